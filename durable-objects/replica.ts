@@ -1,5 +1,5 @@
 import { DurableObject } from 'cloudflare:workers';
-import { type Bindings, parseConfig } from '../src/config.ts';
+import type { Bindings } from '../src/config.ts';
 import {
   channelTo,
   linkTo,
@@ -12,6 +12,8 @@ import {
 import { type Channel, serveChannel } from '../src/protocol/channel.ts';
 import type { Identity, JoinRequest } from '../src/protocol/join.ts';
 import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';
+import { placedObject, placementOf } from '../src/protocol/placement.ts';
+import { replicaSettings } from '../src/protocol/replica-settings.ts';
 import { RETENTION } from './keyspace/retention.ts';
 import { DamagedError, damage, noteDamage } from './replica/damage.ts';
 import { Driver } from './replica/driver.ts';
@@ -238,8 +240,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #run(identity: Identity, log: RaftLog): void {
     const { sql } = this.ctx.storage;
     const life: Life = { over: false };
-    const { compactionIntervalSeconds, tenant } = parseConfig(this.env.GUNWALE_CONFIG);
-    const { together } = tenant;
+    const { compactionIntervalSeconds, together } = replicaSettings(this.env.GUNWALE_CONFIG);
     const limits = { ...RETENTION, ms: compactionIntervalSeconds * 1000 };
     const driver = new Driver(
       this.#host(identity, life),
@@ -358,7 +359,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#poking = true;
     const { LOOPS, LOOPS_GATEWAY } = this.env;
     const poke = LOOPS
-      ? LOOPS.getByName(tenant).fetch('http://loops/poke', { method: 'POST' })
+      ? placedObject(LOOPS, tenant, placementOf(this.env)).fetch('http://loops/poke', { method: 'POST' })
       : LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/poke`, { method: 'POST' });
     const done = Promise.resolve(poke)
       .then((response) => response?.arrayBuffer())

@@ -10,6 +10,7 @@ import { parseTokenFile } from './authn/static-token.ts';
 import { authorizationFaults, authorizationSchema } from './authz/configuration.ts';
 import { textReadBy } from './config-text.ts';
 import { shardsFault } from './keyspace/shards.ts';
+import { DEFAULT_COMPACTION_SECONDS } from './protocol/replica-settings.ts';
 
 /** A service account signing key: a private JWK and its key id; the first in the list signs, all verify. */
 const signingKey = v.object({ kid: v.string(), privateJwk: v.record(v.string(), v.unknown()) });
@@ -78,7 +79,7 @@ const fields = v.object({
   /** How long events are kept. */
   eventTTLSeconds: v.optional(positive, 3600),
   /** How long a shard keeps history for watches to resume and pages to stay consistent. */
-  compactionIntervalSeconds: v.optional(positive, 300),
+  compactionIntervalSeconds: v.optional(positive, DEFAULT_COMPACTION_SECONDS),
   /** Admission plugins to turn on and off, by upstream's names. */
   admissionPlugins: v.optional(
     v.pipe(
@@ -145,7 +146,12 @@ export function parseConfig(text: string): Config {
 
 /** Bindings of the Worker and of the replica processes; which of them exist depends on the process layout. */
 export interface Bindings {
-  GUNWALE_CONFIG: string;
+  /** Settings and keys of cluster `default` as JSON. If set, stored settings are not used. */
+  GUNWALE_CONFIG?: string;
+  /** Secret that wraps the stored settings and keys, see `tenants/root-key.ts`. */
+  GUNWALE_ROOT_KEY?: string;
+  /** Replica count, locations and jurisdiction as JSON, see `protocol/placement.ts`. */
+  GUNWALE_PLACEMENT?: string;
   /** Places whose replicas this process owns, as JSON list; absent: all of them (one process, or production). */
   GUNWALE_OWN_REPLICAS?: string;
   /** Takes audit events, a line each; absent: they go to the Worker's log. */

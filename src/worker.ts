@@ -49,7 +49,7 @@ const servers = new WeakMap<Bindings, Server>();
 function serverOf(env: Bindings): Server {
   const known = servers.get(env);
   if (known !== undefined) return known;
-  const config = parseConfig(env.GUNWALE_CONFIG);
+  const config = parseConfig(env.GUNWALE_CONFIG ?? '');
   const keyspace = keyspaceClient(env, config.tenant, waitUntil);
   const metrics = new Metrics(new Date());
   const seats = config.maxRequestsInflight + config.maxMutatingRequestsInflight;

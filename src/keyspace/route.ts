@@ -1,5 +1,5 @@
 import type { Bindings } from '../config.ts';
-import { channelTo, linkTo, ownsReplica, type ReplicaLink, slotOf, spareId } from '../protocol/address.ts';
+import { channelTo, linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../protocol/address.ts';
 import type { Channel, Keep } from '../protocol/channel.ts';
 import type { Members } from '../protocol/members.ts';
 import { Feeds } from './feeds.ts';
@@ -135,7 +135,7 @@ export function routeTo(
       );
       for (const known of await Promise.all(asked)) if (known !== undefined) route.know(known);
     },
-    slotOf: (id) => (env.GUNWALE_REPLICA_SLOTS === undefined ? 0 : slotOf(env, id)),
+    slotOf: (id) => (slotCount(env) === 0 ? 0 : slotOf(env, id)),
     spare: (highest, slot) => spareId(env, highest, slot),
     async join() {
       const listed = [...members]; // as they are now: an operator may change the list meanwhile

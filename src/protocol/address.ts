@@ -1,5 +1,6 @@
 import type { Bindings } from '../config.ts';
 import { Channel, type Keep } from './channel.ts';
+import { placedObject, placementOf } from './placement.ts';
 import { within } from './within.ts';
 
 /** How long a replica may take to open a connection. */
@@ -10,18 +11,23 @@ export function replicaName(tenant: string, shard: string, id: number): string {
   return `${tenant}/${shard}/${id}`;
 }
 
+/** Number of processes or locations that replica ids cycle through; 0 if there are none. */
+export function slotCount(env: Bindings): number {
+  return Number(env.GUNWALE_REPLICA_SLOTS ?? placementOf(env)?.replicas ?? 0);
+}
+
 /**
  * The place in an installation that a replica belongs to, by its id alone: with three places 1, 4, 7 … belong to the
  * first. So a replica that takes another's place needs no new configuration: each process owns a place, not an id.
  */
 export function slotOf(env: Bindings, id: number): number {
-  const slots = Number(env.GUNWALE_REPLICA_SLOTS ?? 0);
+  const slots = slotCount(env);
   return slots > 0 ? ((id - 1) % slots) + 1 : id;
 }
 
 /** The lowest id above `highest` that belongs to a place; where there are no places, the next id. */
 export function spareId(env: Bindings, highest: number, slot: number): number {
-  const slots = Number(env.GUNWALE_REPLICA_SLOTS ?? 0);
+  const slots = slotCount(env);
   return slots > 0 ? highest + 1 + ((((slot - highest - 1) % slots) + slots) % slots) : highest + 1;
 }
 
@@ -53,7 +59,9 @@ export interface ReplicaCalls {
  */
 export function linkTo(env: Bindings, tenant: string, shard: string, id: number): ReplicaLink {
   const url = (operation: string) => `http://replica/${replicaName(tenant, shard, id)}/${operation}`;
-  const own = ownsReplica(env, id) ? env.REPLICA!.getByName(replicaName(tenant, shard, id)) : undefined;
+  const own = ownsReplica(env, id)
+    ? placedObject(env.REPLICA!, replicaName(tenant, shard, id), placementOf(env), id)
+    : undefined;
   const fetcher: Pick<Fetcher, 'fetch'> | undefined = own ?? env[`REPLICA_PROCESS_${slotOf(env, id)}`];
   if (fetcher === undefined) throw new TypeError(`no route to replica ${id}`);
   return {
