@@ -1,6 +1,6 @@
 import { WorkerEntrypoint } from 'cloudflare:workers';
-import type { Bindings } from '../src/config.ts';
 import { ownsReplica, parseReplicaUrl } from '../src/protocol/address.ts';
+import type { Bindings } from '../src/protocol/bindings.ts';
 
 /**
  * The door of a replica process: what other processes of the same installation call. It leads only to replicas that this

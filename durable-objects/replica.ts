@@ -1,5 +1,4 @@
 import { DurableObject } from 'cloudflare:workers';
-import type { Bindings } from '../src/config.ts';
 import {
   channelTo,
   linkTo,
@@ -9,6 +8,7 @@ import {
   type ReplicaLink,
   replicaName,
 } from '../src/protocol/address.ts';
+import type { Bindings } from '../src/protocol/bindings.ts';
 import { type Channel, serveChannel } from '../src/protocol/channel.ts';
 import type { Identity, JoinRequest } from '../src/protocol/join.ts';
 import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';

@@ -1,22 +1,23 @@
 import { waitUntil } from 'cloudflare:workers';
 import { controlLoopsClass } from '../durable-objects/control-loops/index.ts';
 import { documentCache } from './aggregation/documents.ts';
+import type { TenantUid, UserInfo } from './api/identity.ts';
 import { createApp } from './app.ts';
 import { Auditor } from './audit/index.ts';
 import { parseAuditPolicy } from './audit/policy.ts';
 import { type AuditBackend, AuditSink, LOG_BATCHING } from './audit/sink.ts';
 import { webhookBackend } from './audit/webhook.ts';
 import { bootstrap } from './bootstrap/index.ts';
-import { type Bindings, type Config, parseConfig } from './config.ts';
+import { type Config, parseConfig } from './config.ts';
 import { Metrics } from './discovery/metrics.ts';
 import { FlowControl } from './flowcontrol/index.ts';
 import { keyspaceClient, membersClient, seatClaimer } from './keyspace/client.ts';
-import type { Keyspace } from './keyspace/types.ts';
 import { type Outbound, outboundOf } from './outbound/index.ts';
 import { currentPolicy } from './policy/bundle.ts';
+import type { Bindings } from './protocol/bindings.ts';
+import type { Keyspace } from './protocol/keyspace.ts';
 import { FanOut, isForFanOut } from './registry/fan-out.ts';
 import type { ClientRequest } from './request/client-request.ts';
-import type { TenantUid, UserInfo } from './request/context.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './request/shared-requests.ts';
 
 export { LoopsGateway } from '../durable-objects/control-loops/index.ts';

@@ -14,10 +14,10 @@ import {
 } from '../../src/aggregation/availability.ts';
 import { AGGREGATOR, identityHeaders, peerOf } from '../../src/aggregation/peer.ts';
 import type { KubeObject } from '../../src/api/object.ts';
+import { builtins, type Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { OutboundError } from '../../src/outbound/index.ts';
 import { ServiceError } from '../../src/outbound/service.ts';
-import { builtins, type Resource } from '../../src/registry/resource.ts';
 import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

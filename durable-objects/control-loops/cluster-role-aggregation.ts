@@ -1,7 +1,7 @@
 import { objects, texts } from '../../src/api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../src/api/object.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
-import type { Requirement } from '../../src/keyspace/types.ts';
+import type { Requirement } from '../../src/protocol/keyspace.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

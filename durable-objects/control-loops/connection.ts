@@ -1,8 +1,8 @@
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
+import type { Resource } from '../../src/api/resource.ts';
 import type { Config } from '../../src/config.ts';
-import type { Keyspace } from '../../src/keyspace/types.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
-import type { Resource } from '../../src/registry/resource.ts';
+import type { Keyspace } from '../../src/protocol/keyspace.ts';
 
 /** What the control loops need of the process that they live in. */
 export interface LoopConnection {

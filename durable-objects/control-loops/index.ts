@@ -1,5 +1,6 @@
-import type { Bindings, Config } from '../../src/config.ts';
-import type { Operation, WorkItem } from '../../src/keyspace/types.ts';
+import type { Config } from '../../src/config.ts';
+import type { Bindings } from '../../src/protocol/bindings.ts';
+import type { Operation, WorkItem } from '../../src/protocol/keyspace.ts';
 import { ApiServices } from './api-services.ts';
 import { cleanBootstrapToken } from './bootstrap-tokens.ts';
 import { CertificateRequests } from './certificates.ts';

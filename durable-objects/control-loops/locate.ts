@@ -1,7 +1,7 @@
 import type { KubeObject } from '../../src/api/object.ts';
+import { builtins, type Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
-import type { StoredRecord } from '../../src/keyspace/types.ts';
-import { builtins, type Resource } from '../../src/registry/resource.ts';
+import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 import type { LoopConnection } from './connection.ts';
 
 /** Where a record belongs in the API. */

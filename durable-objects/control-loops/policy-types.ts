@@ -1,7 +1,7 @@
 import { type Served, typeWarnings } from '../../src/admission/policies/type-checking.ts';
 import { at, int } from '../../src/api/fields.ts';
+import { builtins, type Resource } from '../../src/api/resource.ts';
 import { resolvedSchema } from '../../src/discovery/openapi/resolved.ts';
-import { builtins, type Resource } from '../../src/registry/resource.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

@@ -1,7 +1,7 @@
-import type { Revision, Selector } from '../../src/keyspace/types.ts';
+import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
 import type { PolicyPage } from '../../src/protocol/messages.ts';
 import { bareRecord } from '../../src/protocol/records.ts';
-import { matches } from './selector.ts';
+import { matches } from '../../src/protocol/selector-match.ts';
 import type { StateMachine } from './state.ts';
 import { type LiveKey, type Range, rangeOf, type Version } from './storage.ts';
 

@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/keyspace/types.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
 import { RECORD_OVERHEAD } from './cache.ts';
 import { lowerBound } from './search.ts';
 import type { Range, Version } from './storage.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/keyspace/types.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
 
 /** How much history is kept for watches to resume and pages to stay consistent. */
 export interface RetentionLimits {

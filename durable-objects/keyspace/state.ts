@@ -4,8 +4,6 @@
  * answer includes them.
  */
 
-import type { Condition, Revision, WorkItem } from '../../src/keyspace/types.ts';
-import { isPolicyKey } from '../../src/keyspace/types.ts';
 import {
   type BatchCommand,
   type Command,
@@ -13,6 +11,8 @@ import {
   FORMAT,
   type Format,
 } from '../../src/protocol/commands.ts';
+import type { Condition, Revision, WorkItem } from '../../src/protocol/keyspace.ts';
+import { isPolicyKey } from '../../src/protocol/keyspace.ts';
 import { createRevisionOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
 import { RecordCache } from './cache.ts';
 import { Checkpoints } from './checkpoints.ts';

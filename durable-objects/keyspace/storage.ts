@@ -1,5 +1,5 @@
-import type { Revision, WorkItem } from '../../src/keyspace/types.ts';
 import { BASE_LEVEL } from '../../src/protocol/commands.ts';
+import type { Revision, WorkItem } from '../../src/protocol/keyspace.ts';
 import type { Answered } from './outcomes.ts';
 
 /** One put or delete of one key: an entry of the history. */

@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/keyspace/types.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
 import type { Answered } from './outcomes.ts';
 import { at } from './recent.ts';
 import type { Changes, Expiry, Range, Version, WorkRow } from './storage.ts';

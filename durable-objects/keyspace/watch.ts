@@ -3,11 +3,11 @@
  * encoded frame with the others of its group (same prefix, same selector); one that lags reads on from history as credit
  * comes back. Pure: frames leave through the function given.
  */
-import type { Revision, Selector } from '../../src/keyspace/types.ts';
+import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
 import { restampRecord } from '../../src/protocol/records.ts';
+import { matches } from '../../src/protocol/selector-match.ts';
 import { type EventType, encodeEvent, encodeFrame, WATCH_WINDOW } from '../../src/protocol/watch.ts';
 import { listPage } from './list.ts';
-import { matches } from './selector.ts';
 import type { Change, StateMachine } from './state.ts';
 import { type Range, rangeOf, type Version } from './storage.ts';
 

@@ -5,8 +5,9 @@
  *
  * A row is JSON with bytes after it. Unknown members are carried along, so a sender may be newer than the receiver.
  */
-import type { Revision } from '../../src/keyspace/types.ts';
+
 import { Reader, Writer } from '../../src/protocol/bytes.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
 import { checksum } from '../keyspace/checksum.ts';
 import type { Answered } from '../keyspace/outcomes.ts';
 import type { Scalars, Version, WorkRow } from '../keyspace/storage.ts';

@@ -1,4 +1,4 @@
-import type { Consistency, Revision } from '../../src/keyspace/types.ts';
+import type { Consistency, Revision } from '../../src/protocol/keyspace.ts';
 import type { Ready } from '../raft/types.ts';
 import type { Core } from './core.ts';
 import { Reads, RevisionWaits } from './reads.ts';

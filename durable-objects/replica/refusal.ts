@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/keyspace/types.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
 import type { Status } from '../../src/protocol/messages.ts';
 
 /** Why a replica does not serve an operation; becomes the status of its answer. */

@@ -1,5 +1,5 @@
-import type { Revision } from '../../src/keyspace/types.ts';
 import { PROPOSAL_WINDOW_MS, stampOf } from '../../src/protocol/commands.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
 import { checksum, plus, shareOf } from '../keyspace/checksum.ts';
 import type { Answered } from '../keyspace/outcomes.ts';
 import {

@@ -1,8 +1,8 @@
 import type { KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import type { Half } from '../discovery/admission-metrics.ts';
-import type { Batch } from '../keyspace/types.ts';
 import { PolicyChangedError } from '../policy/guard.ts';
-import type { Resource } from '../registry/resource.ts';
+import type { Batch } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import type { DeleteOptions } from '../request/options.ts';
 import { forbidden, type StatusCause, type StatusError } from '../status/status.ts';

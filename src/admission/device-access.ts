@@ -1,8 +1,8 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { forbiddenError } from '../authz/attributes.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
-import type { Resource } from '../registry/resource.ts';
 import type { RequestContext } from '../request/context.ts';
 import { causes, type StatusCause, StatusError } from '../status/status.ts';
 import { builtinRow, lookUp } from './lookup.ts';

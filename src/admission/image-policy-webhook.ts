@@ -1,8 +1,8 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
-import { ExpiringCache } from '../authn/cache.ts';
 import { callHook, HookError } from '../outbound/hook.ts';
 import { isTransient, withRetries } from '../outbound/review-client.ts';
+import { ExpiringCache } from '../util/cache.ts';
 import { type Attributes, type Plugin, refusal } from './chain.ts';
 import type { Settings } from './configuration.ts';
 

@@ -1,8 +1,8 @@
 import type { KubeObject } from '../api/object.ts';
+import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
-import type { RecordMeta, StoredRecord } from '../keyspace/types.ts';
+import type { RecordMeta, StoredRecord } from '../protocol/keyspace.ts';
 import { keyOf } from '../registry/keys.ts';
-import { builtins, type Resource } from '../registry/resource.ts';
 import type { RequestContext } from '../request/context.ts';
 
 /** The row of a built-in resource that a plugin looks at. */

@@ -1,12 +1,12 @@
 import { mapOf } from '../api/fields.ts';
 import { type KubeObject, omitEmpty } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { builtinKind, type KindType } from '../apply/kind-type.ts';
 import { type Bindings, withDecisions } from '../cel/expressions.ts';
 import type { Decisions } from '../cel/library/authorizer.ts';
 import type { BoundPolicy } from '../policy/admission-policies.ts';
 import { expectedOf } from '../registry/endpoint.ts';
 import { kindTypeOf } from '../registry/managers.ts';
-import type { Resource } from '../registry/resource.ts';
 import type { StatusError } from '../status/status.ts';
 import { type Attributes, type Plugin, Reinvocation, refusal } from './chain.ts';
 import { NamespaceReader } from './matching/match.ts';

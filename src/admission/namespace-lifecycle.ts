@@ -1,4 +1,4 @@
-import type { StoredRecord } from '../keyspace/types.ts';
+import type { StoredRecord } from '../protocol/keyspace.ts';
 import { forbidden, notFound, type StatusError, type Subject } from '../status/status.ts';
 import { type Plugin, refusal } from './chain.ts';
 

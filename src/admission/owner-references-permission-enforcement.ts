@@ -1,6 +1,6 @@
 import { groupOf } from '../api/fields.ts';
 import { deepEqual, type KubeObject, type OwnerReference } from '../api/object.ts';
-import { builtins, type Resource } from '../registry/resource.ts';
+import { builtins, type Resource } from '../api/resource.ts';
 import { type Attributes, type Plugin, refusal } from './chain.ts';
 import { requireAny, type Wanted } from './permission.ts';
 

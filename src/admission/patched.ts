@@ -1,12 +1,12 @@
 import { applyDefaults } from '../api/defaults.ts';
 import { objects, text } from '../api/fields.ts';
 import { deepEqual, inKeyOrder, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { builtinKind } from '../apply/kind-type.ts';
 import { plainValue } from '../codec/json.ts';
 import { DecodeError, decodeTyped, decodeUntyped } from '../codec/typed.ts';
 import { defaultCustom, pruneCustom } from '../registry/custom.ts';
 import { expectedOf } from '../registry/endpoint.ts';
-import type { Resource } from '../registry/resource.ts';
 import { internalError, plainError } from '../status/status.ts';
 import type { Attributes } from './chain.ts';
 import { inVersion } from './versions.ts';

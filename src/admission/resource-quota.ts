@@ -1,7 +1,7 @@
 import { mapOf } from '../api/fields.ts';
 import { deepCopy, type KubeObject } from '../api/object.ts';
 import { decodeStored } from '../codec/stored.ts';
-import type { Condition, Operation, StoredRecord } from '../keyspace/types.ts';
+import type { Condition, Operation, StoredRecord } from '../protocol/keyspace.ts';
 import { keyOf } from '../registry/keys.ts';
 import { managed } from '../registry/managers.ts';
 import { putOf, type Scope } from '../registry/scope.ts';

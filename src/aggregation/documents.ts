@@ -1,10 +1,10 @@
+import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import { ExpiringCache } from '../authn/cache.ts';
 import type { Config } from '../config.ts';
-import type { Keyspace } from '../keyspace/types.ts';
 import { type Outbound, OutboundError } from '../outbound/index.ts';
 import { ServiceError } from '../outbound/service.ts';
-import type { UserInfo } from '../request/context.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
+import { ExpiringCache } from '../util/cache.ts';
 import type { AggregatedVersion } from './api-service.ts';
 import { discoveryEntry, STALE } from './discovery.ts';
 import { AGGREGATOR, identityHeaders, peerOf } from './peer.ts';

@@ -1,6 +1,6 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
-import type { WorkItem } from '../keyspace/types.ts';
+import type { WorkItem } from '../protocol/keyspace.ts';
 import { aggregatedVersion, isAggregated, isAutomanaged, serviceTerm } from './api-service.ts';
 import { saysLocal } from './availability.ts';
 

@@ -1,7 +1,7 @@
-import type { Resource } from '../registry/resource.ts';
 import { autoscalerFromV2, autoscalerToV2 } from './conversions/autoscaler.ts';
 import { eventFromCore, eventToCore } from './conversions/event.ts';
 import type { KubeObject } from './object.ts';
+import type { Resource } from './resource.ts';
 
 type Conversion = (object: KubeObject) => KubeObject;
 

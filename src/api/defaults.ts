@@ -1,6 +1,6 @@
-import { toBase64 } from '../codec/base64.ts';
 import type { Field, Message } from '../codec/plan.ts';
 import { message, messageName } from '../codec/plan.ts';
+import { toBase64 } from '../util/base64.ts';
 import { objects, size } from './fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from './object.ts';
 import { deepCopy, EmptyMap, isObject, setKey } from './object.ts';

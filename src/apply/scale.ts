@@ -1,10 +1,8 @@
 import type { ManagedFieldsEntry } from '../api/object.ts';
+import type { ReplicasPaths } from '../api/resource.ts';
 import { difference, fieldElement, hasPath, isEmptySet, setOf } from './field-set.ts';
 import type { Owners } from './managers.ts';
 import { readOwners, writeOwners } from './managers.ts';
-
-/** Where the parent keeps its replicas, for example `spec.replicas`, by the parent's apiVersion; versions without scale have none. */
-export type ReplicasPaths = Readonly<Record<string, string | undefined>>;
 
 const SCALE_VERSION = 'autoscaling/v1';
 const REPLICAS_OF_SCALE = ['f:spec', 'f:replicas'];

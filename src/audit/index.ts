@@ -1,5 +1,5 @@
+import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
-import type { RequestInfo, UserInfo } from '../request/context.ts';
 import { AuditRecord } from './event.ts';
 import { type AuditLevel, type AuditPolicy, auditConfig } from './policy.ts';
 import type { AuditSink } from './sink.ts';

@@ -1,5 +1,5 @@
 import { stringifyJson } from '../codec/json.ts';
-import { settledElsewhere } from '../keyspace/settled-elsewhere.ts';
+import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import type { AuditEvent } from './event.ts';
 
 /** Where finished events go, as their JSON texts. Rejects when they were not taken. */

@@ -1,10 +1,7 @@
-import type { UserInfo } from '../request/context.ts';
+import type { UserInfo } from '../api/identity.ts';
+import { ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED } from '../api/identity.ts';
 import { unauthorized } from '../status/status.ts';
 import type { Authenticated, AuthenticationDeps } from './index.ts';
-
-export const ANONYMOUS = 'system:anonymous';
-export const AUTHENTICATED = 'system:authenticated';
-export const UNAUTHENTICATED = 'system:unauthenticated';
 
 /** The user with the group of all that are known, which anonymous ones do not get. */
 export function withAuthenticated(user: UserInfo): UserInfo {

@@ -1,3 +1,5 @@
+import type { RequestInfo, UserInfo } from '../api/identity.ts';
+import { ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED } from '../api/identity.ts';
 import { domainPathFaults } from '../api/validation/checks.ts';
 import { type Attributes, attributesOf, forbiddenError } from '../authz/attributes.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
@@ -5,10 +7,8 @@ import { aggregate, grantsFor } from '../authz/rbac.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
-import type { RequestInfo, UserInfo } from '../request/context.ts';
 import { repeatedValues } from '../request/repeated.ts';
 import { badRequest, StatusError } from '../status/status.ts';
-import { ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED } from './anonymous.ts';
 
 const GROUP = 'authentication.k8s.io';
 const PREFIX = 'impersonate-';

@@ -1,8 +1,8 @@
+import type { TenantUid, UserInfo } from '../api/identity.ts';
 import type { Config } from '../config.ts';
-import type { Keyspace } from '../keyspace/types.ts';
 import type { Outbound } from '../outbound/index.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import type { TenantUid, UserInfo } from '../request/context.ts';
 import { StatusError, unauthorized } from '../status/status.ts';
 import { anonymous } from './anonymous.ts';
 import { bearerToken } from './bearer.ts';

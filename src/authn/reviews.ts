@@ -1,7 +1,8 @@
+import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { Config } from '../config.ts';
 import { unreachable } from '../outbound/index.ts';
-import type { RequestContext, UserInfo } from '../request/context.ts';
+import type { RequestContext } from '../request/context.ts';
 import { badRequest } from '../status/status.ts';
 import { anonymous } from './anonymous.ts';
 import { apiAudiences } from './audiences.ts';

@@ -1,6 +1,6 @@
 import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
+import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import type { UserInfo } from '../request/context.ts';
 import type { TokenDeps } from './index.ts';
 import { type ServiceAccountKey, serviceAccountKeys } from './service-account-keys.ts';
 import { keys, readStored } from './stored.ts';

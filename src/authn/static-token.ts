@@ -1,5 +1,5 @@
+import type { UserInfo } from '../api/identity.ts';
 import type { Config } from '../config.ts';
-import type { UserInfo } from '../request/context.ts';
 import type { TokenDeps } from './index.ts';
 import type { TokenIdentity } from './token.ts';
 

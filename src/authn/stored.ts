@@ -1,5 +1,5 @@
 import type { KubeObject } from '../api/object.ts';
-import type { Keyspace } from '../keyspace/types.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 
 const decoder = new TextDecoder();
 

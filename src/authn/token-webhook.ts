@@ -1,10 +1,10 @@
 import { text, texts } from '../api/fields.ts';
+import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
 import type { Config } from '../config.ts';
 import { ReviewError, sendReview } from '../outbound/review-client.ts';
-import type { UserInfo } from '../request/context.ts';
+import { ExpiringCache, hex } from '../util/cache.ts';
 import { apiAudiences } from './audiences.ts';
-import { ExpiringCache, hex } from './cache.ts';
 import type { TokenDeps } from './index.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
 

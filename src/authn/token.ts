@@ -1,4 +1,4 @@
-import type { UserInfo } from '../request/context.ts';
+import type { UserInfo } from '../api/identity.ts';
 import type { TokenDeps } from './index.ts';
 
 /** A token that some authenticator took: whose it is, and for which of the asked audiences it is good. */

@@ -2,10 +2,10 @@ import type { ClientRequest } from '../request/client-request.ts';
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
 import { X509Certificate } from '@peculiar/x509';
-import type { UserInfo } from '../request/context.ts';
+import type { UserInfo } from '../api/identity.ts';
+import { AUTHENTICATED } from '../api/identity.ts';
 import { unauthorized } from '../status/status.ts';
-import { AUTHENTICATED } from './anonymous.ts';
-import { ExpiringCache, hex } from './cache.ts';
+import { ExpiringCache, hex } from '../util/cache.ts';
 import { chainTo } from './certificate-chain.ts';
 import { certificatesOfPem } from './certificates.ts';
 import type { Authenticated, AuthenticationDeps } from './index.ts';

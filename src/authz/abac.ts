@@ -1,7 +1,7 @@
 import * as v from 'valibot';
-import { AUTHENTICATED } from '../authn/anonymous.ts';
+import type { UserInfo } from '../api/identity.ts';
+import { AUTHENTICATED } from '../api/identity.ts';
 import { lenientObject, parseLenientFile } from '../config-text.ts';
-import type { UserInfo } from '../request/context.ts';
 import type { Attributes, Verdict } from './attributes.ts';
 
 const text = v.optional(v.string(), '');

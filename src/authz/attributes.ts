@@ -1,5 +1,5 @@
-import type { Requirement } from '../keyspace/types.ts';
-import type { RequestInfo, UserInfo } from '../request/context.ts';
+import type { RequestInfo, UserInfo } from '../api/identity.ts';
+import type { Requirement } from '../protocol/keyspace.ts';
 import { parseLabelSelector } from '../request/selectors.ts';
 import { forbidden, StatusError } from '../status/status.ts';
 

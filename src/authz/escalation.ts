@@ -1,9 +1,10 @@
+import type { UserInfo } from '../api/identity.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import { type PolicyRule, policyRules } from '../policy/rbac-index.ts';
 import { requireName } from '../registry/keys.ts';
-import type { Resource } from '../registry/resource.ts';
-import type { RequestContext, UserInfo } from '../request/context.ts';
+import type { RequestContext } from '../request/context.ts';
 import { badRequest, forbidden, notFound, plainError } from '../status/status.ts';
 import { authorize, isSuperuser } from './index.ts';
 import { aggregate, grantsFor } from './rbac.ts';

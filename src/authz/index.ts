@@ -1,7 +1,7 @@
-import type { Keyspace } from '../keyspace/types.ts';
+import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
-import type { RequestInfo, UserInfo } from '../request/context.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 import { type Attributes, attributesOf, forbiddenError, type Verdict } from './attributes.ts';
 import type { AuthorizerChain } from './chain.ts';
 import { aggregate } from './rbac.ts';

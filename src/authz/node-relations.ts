@@ -1,6 +1,6 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import type { Keyspace } from '../keyspace/types.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 
 /** Kinds of objects that a node may be related to. */
 export type RelatedKind =

@@ -1,11 +1,12 @@
 import { objects, text, texts } from '../api/fields.ts';
+import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { selfSubjectReview, tokenReview } from '../authn/reviews.ts';
 import { withSender } from '../authn/sender.ts';
 import type { Config } from '../config.ts';
-import type { Requirement } from '../keyspace/types.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
-import type { RequestContext, UserInfo } from '../request/context.ts';
+import type { Requirement } from '../protocol/keyspace.ts';
+import type { RequestContext } from '../request/context.ts';
 import { parseLabelSelector } from '../request/selectors.ts';
 import { badRequest, causes, invalid, type StatusCause } from '../status/status.ts';
 import { type Attributes, type FieldRequirement, fieldRequirements } from './attributes.ts';

@@ -1,5 +1,5 @@
+import type { UserInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
-import type { UserInfo } from '../request/context.ts';
 import { isAbout } from './abac.ts';
 import type { AuthorizationData } from './index.ts';
 import { nodeOf } from './node.ts';

@@ -1,13 +1,13 @@
+import type { TenantUid } from '../api/identity.ts';
 import type { KubeObject, ManagedFieldsEntry, ObjectMeta } from '../api/object.ts';
+import { builtins, type Resource } from '../api/resource.ts';
 import { builtinKind } from '../apply/kind-type.ts';
 import { updateManagedFields } from '../apply/managed-fields.ts';
 import { encodeStored } from '../codec/stored.ts';
 import type { Config } from '../config.ts';
-import type { Condition, Keyspace, Operation, ValueTag } from '../keyspace/types.ts';
+import type { Condition, Keyspace, Operation, ValueTag } from '../protocol/keyspace.ts';
 import { keyOf } from '../registry/keys.ts';
 import { recordMeta, workOfPut } from '../registry/meta.ts';
-import { builtins, type Resource } from '../registry/resource.ts';
-import type { TenantUid } from '../request/context.ts';
 import { type BootstrapObject, bootstrapObjects, timeOf } from './objects.ts';
 
 /** The record that says which version of the bootstrap objects a tenant has. */

@@ -1,6 +1,6 @@
 import { type JsonObject, type JsonValue, type KubeObject, sortedMap } from '../api/object.ts';
 import { canonicalResource, QuantityError } from '../api/quantity.ts';
-import { fromBase64, toBase64 } from './base64.ts';
+import { fromBase64, toBase64 } from '../util/base64.ts';
 import { RAW_EXTENSION } from './custom.ts';
 import { parseRawJson, parseTree, stringifyJson } from './json.ts';
 import type { Field, Message } from './plan.ts';

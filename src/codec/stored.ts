@@ -3,7 +3,7 @@
  * offsets in the tag let answers be made by copying bytes, which is what most reads do.
  */
 import { isObject, type JsonObject, type JsonValue, type KubeObject, setKey } from '../api/object.ts';
-import type { StoredRecord, ValueTag } from '../keyspace/types.ts';
+import type { StoredRecord, ValueTag } from '../protocol/keyspace.ts';
 import { arrange } from './arrange.ts';
 import { parseRawJson, parseTree, stringifyJson } from './json.ts';
 import { keepsRawJson } from './plan.ts';

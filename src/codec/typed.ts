@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { EmptyList, EmptyMap, omitEmpty, setKey, sortedMap, withPlainNumbers } from '../api/object.ts';
-import { base64Fault } from './base64.ts';
+import { base64Fault } from '../util/base64.ts';
 import { RAW_EXTENSION, Refused, readers, readResource, schemaUnions, WrongType } from './custom.ts';
 import type { ParsedValue } from './json.ts';
 import { asWritten, plainValue } from './json.ts';

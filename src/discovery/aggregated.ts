@@ -1,5 +1,5 @@
 import type { JsonObject } from '../api/object.ts';
-import type { Resource, Subresource } from '../registry/resource.ts';
+import type { Resource, Subresource } from '../api/resource.ts';
 import type { Catalog, GroupRows, GroupVersionRows } from './catalog.ts';
 import { verbsOf } from './groups.ts';
 

@@ -1,7 +1,7 @@
 import type { AggregatedVersion } from '../aggregation/api-service.ts';
+import { builtins, type Resource } from '../api/resource.ts';
 import bootstrap from '../api/tables/bootstrap.json';
 import tables from '../api/tables/resources.json';
-import { builtins, type Resource } from '../registry/resource.ts';
 import { compareVersions } from './version.ts';
 
 /** The rows of one group version, in the order in which aggregated discovery lists them. */

@@ -1,5 +1,5 @@
 import type { JsonObject } from '../api/object.ts';
-import type { Resource, Subresource, Verb } from '../registry/resource.ts';
+import type { Resource, Subresource, Verb } from '../api/resource.ts';
 import { type Catalog, type GroupRows, type GroupVersionRows, legacyOrder } from './catalog.ts';
 
 /** Discovery without aggregation: metav1.APIVersions, APIGroupList, APIGroup and APIResourceList. */

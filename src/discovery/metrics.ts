@@ -1,6 +1,6 @@
+import type { RequestInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { AuditLevel } from '../audit/policy.ts';
-import type { RequestInfo } from '../request/context.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
 import { Histogram, renderFamilies, Series } from './prometheus.ts';

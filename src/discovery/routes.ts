@@ -1,5 +1,5 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
-import { builtins } from '../registry/resource.ts';
+import { builtins } from '../api/resource.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
 import {
   type Endpoint,

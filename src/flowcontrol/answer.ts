@@ -1,4 +1,4 @@
-import type { RequestInfo } from '../request/context.ts';
+import type { RequestInfo } from '../api/identity.ts';
 
 const STREAMS: ReadonlySet<string> = new Set(['attach', 'exec', 'proxy', 'log', 'portforward']);
 

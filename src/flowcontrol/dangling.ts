@@ -1,6 +1,6 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
-import type { WorkItem } from '../keyspace/types.ts';
+import type { WorkItem } from '../protocol/keyspace.ts';
 
 const GROUP_VERSION = 'flowcontrol.apiserver.k8s.io/v1';
 

@@ -1,4 +1,4 @@
-import type { RequestInfo, UserInfo } from '../request/context.ts';
+import type { RequestInfo, UserInfo } from '../api/identity.ts';
 
 /** Bytes read for one seat, and the most seats that a request is taken to need (upstream's numbers). */
 const BYTES_PER_SEAT = 100_000;

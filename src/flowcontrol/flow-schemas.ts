@@ -1,6 +1,6 @@
 import { bool, int, mapOf, objects, text, texts } from '../api/fields.ts';
+import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
-import type { RequestInfo, UserInfo } from '../request/context.ts';
 
 interface ResourceRule {
   verbs: readonly string[];

@@ -1,8 +1,8 @@
+import type { RequestInfo, TenantUid } from '../api/identity.ts';
 import type { FlowMetrics } from '../discovery/flow-metrics.ts';
-import { settledElsewhere } from '../keyspace/settled-elsewhere.ts';
-import type { SeatClaim } from '../protocol/seats.ts';
-import type { RequestInfo, TenantUid } from '../request/context.ts';
+import type { ClaimSeats } from '../protocol/seats.ts';
 import { endsOnce } from '../request/ends-once.ts';
+import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { type Asked, Estimates, type Extent } from './estimate.ts';
 import type { Classification, FlowIndex } from './flow-schemas.ts';
 import { type Admitted, Levels } from './levels.ts';
@@ -22,9 +22,6 @@ const UNCLAIMED = 0.25;
 export interface Pass {
   done(): void;
 }
-
-/** Asks for seats of priority levels; gives those that this isolate has, in order, or undefined where nobody can say. */
-export type ClaimSeats = (claims: readonly SeatClaim[]) => Promise<readonly number[] | undefined>;
 
 /** What priority and fairness takes from its surroundings. */
 export interface FlowSurroundings {

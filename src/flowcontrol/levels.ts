@@ -1,6 +1,6 @@
+import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import type { FlowCounts, FlowMetrics } from '../discovery/flow-metrics.ts';
 import type { SeatClaim } from '../protocol/seats.ts';
-import type { RequestInfo, UserInfo } from '../request/context.ts';
 import type { Classification, FlowIndex, PriorityLevel } from './flow-schemas.ts';
 import { QueueSet, type Ticket } from './queue-set.ts';
 

@@ -1,31 +1,8 @@
 /** The Worker's side of a shard: finds the replica to ask, retries what may be retried, and turns answers into results. */
 
-import type { Bindings } from '../config.ts';
-import type { ClaimSeats } from '../flowcontrol/index.ts';
+import type { Bindings } from '../protocol/bindings.ts';
 import { Writer } from '../protocol/bytes.ts';
 import { encodeProposal, proposalId } from '../protocol/commands.ts';
-import {
-  type Answer,
-  decodeAnswer,
-  decodeGetAnswer,
-  decodeListAnswer,
-  decodePolicyAnswer,
-  decodeProposeAnswer,
-  decodeWorkAnswer,
-  encodeGet,
-  encodeList,
-  type Status,
-} from '../protocol/messages.ts';
-import { InTurn, type Platform } from './in-turn.ts';
-import { realTime } from './line.ts';
-import { ShardMembers } from './members.ts';
-import { Remembering } from './recent-records.ts';
-import { type Route, routeTo } from './route.ts';
-import { claimSeats } from './seats.ts';
-import { ShardedKeyspace } from './sharded.ts';
-import { MAIN, type ShardSpec } from './shards.ts';
-import { SharedLists } from './shared-lists.ts';
-import { SharedWatches } from './shared-watches.ts';
 import {
   type Batch,
   CompactedError,
@@ -44,7 +21,30 @@ import {
   UnavailableError,
   type WatchRequest,
   type WatchStream,
-} from './types.ts';
+} from '../protocol/keyspace.ts';
+import {
+  type Answer,
+  decodeAnswer,
+  decodeGetAnswer,
+  decodeListAnswer,
+  decodePolicyAnswer,
+  decodeProposeAnswer,
+  decodeWorkAnswer,
+  encodeGet,
+  encodeList,
+  type Status,
+} from '../protocol/messages.ts';
+import type { ClaimSeats } from '../protocol/seats.ts';
+import { InTurn, type Platform } from './in-turn.ts';
+import { realTime } from './line.ts';
+import { ShardMembers } from './members.ts';
+import { Remembering } from './recent-records.ts';
+import { type Route, routeTo } from './route.ts';
+import { claimSeats } from './seats.ts';
+import { ShardedKeyspace } from './sharded.ts';
+import { MAIN, type ShardSpec } from './shards.ts';
+import { SharedLists } from './shared-lists.ts';
+import { SharedWatches } from './shared-watches.ts';
 import { openWatch } from './watch.ts';
 
 /** Largest value of a record in bytes. */

@@ -1,5 +1,5 @@
+import type { Revision, Selector } from '../protocol/keyspace.ts';
 import { type Budget, Feed, type FeedSurroundings, type Interest } from './feed.ts';
-import type { Revision, Selector } from './types.ts';
 
 /** How many watches of single keys of one collection are worth a feed of the whole collection. */
 const SINGLE_KEYS = 8;

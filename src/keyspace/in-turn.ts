@@ -1,4 +1,3 @@
-import { type Basis, type Clock, type Group, Line, NOT_COMMITTED, revisionOf } from './line.ts';
 import {
   type Batch,
   type Consistency,
@@ -14,7 +13,8 @@ import {
   type StoredRecord,
   type WatchRequest,
   type WatchStream,
-} from './types.ts';
+} from '../protocol/keyspace.ts';
+import { type Basis, type Clock, type Group, Line, NOT_COMMITTED, revisionOf } from './line.ts';
 
 const DEADLINE_MS = 8_000;
 

@@ -1,5 +1,5 @@
-import { SizedMap } from './sized-map.ts';
-import type { ListPage } from './types.ts';
+import type { ListPage } from '../protocol/keyspace.ts';
+import { SizedMap } from '../util/sized-map.ts';
 
 /** Memory that a record takes besides its bytes, roughly. */
 const RECORD_OVERHEAD = 500;

@@ -1,5 +1,5 @@
-import { settledElsewhere } from './settled-elsewhere.ts';
-import type { Operation, ProposeResult, Revision, StoredRecord } from './types.ts';
+import type { Operation, ProposeResult, Revision, StoredRecord } from '../protocol/keyspace.ts';
+import { settledElsewhere } from '../util/settled-elsewhere.ts';
 
 type Put = Extract<Operation, { type: 'put' }>;
 

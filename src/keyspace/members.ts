@@ -1,10 +1,10 @@
 import type { JoinAnswer } from '../protocol/join.ts';
+import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
 import type { Surroundings } from './client.ts';
 import { joinStep } from './join.ts';
 import type { Route } from './route.ts';
-import { UnavailableError } from './types.ts';
 
 const CALL_MS = 2_000;
 const POLL_MS = 100;

@@ -1,4 +1,3 @@
-import { SizedMap } from './sized-map.ts';
 import type {
   Batch,
   Consistency,
@@ -11,7 +10,8 @@ import type {
   StoredRecord,
   WatchRequest,
   WatchStream,
-} from './types.ts';
+} from '../protocol/keyspace.ts';
+import { SizedMap } from '../util/sized-map.ts';
 
 const MAX_BYTES = 2 << 20;
 const ENTRY_OVERHEAD = 500;

@@ -1,6 +1,7 @@
-import type { Bindings } from '../config.ts';
 import { channelTo, linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../protocol/address.ts';
+import type { Bindings } from '../protocol/bindings.ts';
 import type { Channel, Keep } from '../protocol/channel.ts';
+import type { Revision } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
 import { Feeds } from './feeds.ts';
 import { found } from './founding.ts';
@@ -10,7 +11,6 @@ import { askMembers } from './members.ts';
 import { RecentRecords } from './recent-records.ts';
 import { ListMemory } from './shared-lists.ts';
 import { type Floor, unknownFloor } from './side-shard.ts';
-import type { Revision } from './types.ts';
 
 /** What an isolate remembers of a shard. */
 export interface ShardMemory {

@@ -1,5 +1,3 @@
-import { MAIN, Placement, prefixesOf, type ShardSpec } from './shards.ts';
-import { type Floor, openNamespace, SideShard } from './side-shard.ts';
 import {
   type Batch,
   type Condition,
@@ -18,7 +16,9 @@ import {
   type WatchRequest,
   type WatchStream,
   type WorkItem,
-} from './types.ts';
+} from '../protocol/keyspace.ts';
+import { MAIN, Placement, prefixesOf, type ShardSpec } from './shards.ts';
+import { type Floor, openNamespace, SideShard } from './side-shard.ts';
 
 const NAMESPACES = '/registry/namespaces/';
 /** Index of `main` among a tenant's shards. */

@@ -1,7 +1,7 @@
+import { type Keyspace, type ListPage, type ListRequest, UnavailableError } from '../protocol/keyspace.ts';
+import { Settlement, settledElsewhere } from '../util/settled-elsewhere.ts';
 import type { Platform } from './in-turn.ts';
 import { KnownPages } from './known-pages.ts';
-import { Settlement, settledElsewhere } from './settled-elsewhere.ts';
-import { type Keyspace, type ListPage, type ListRequest, UnavailableError } from './types.ts';
 
 const DEADLINE_MS = 8_000;
 /** Bytes of records that an isolate remembers of a shard's lists. */

@@ -1,6 +1,3 @@
-import { type Batch, type Feed, type FeedEnd, type FeedSurroundings, type Follower, revisionOf } from './feed.ts';
-import type { Feeds } from './feeds.ts';
-import { settledElsewhere } from './settled-elsewhere.ts';
 import {
   CompactedError,
   type Consistency,
@@ -10,7 +7,10 @@ import {
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
-} from './types.ts';
+} from '../protocol/keyspace.ts';
+import { settledElsewhere } from '../util/settled-elsewhere.ts';
+import { type Batch, type Feed, type FeedEnd, type FeedSurroundings, type Follower, revisionOf } from './feed.ts';
+import type { Feeds } from './feeds.ts';
 
 /** Bytes that may wait for a reader while others read on. */
 const WAITING_BYTES = 1 << 20;

@@ -7,8 +7,8 @@ import type {
   RecordMeta,
   Revision,
   StoredRecord,
-} from './types.ts';
-import { OverloadedError, POLICY_FLOOR_KEY } from './types.ts';
+} from '../protocol/keyspace.ts';
+import { OverloadedError, POLICY_FLOOR_KEY } from '../protocol/keyspace.ts';
 
 /** Below it lie the uids of namespaces that take nothing more. */
 const CLOSED = '/shard/closed-namespaces/';

@@ -1,3 +1,10 @@
+import {
+  FutureRevisionError,
+  UnavailableError,
+  type WatchEvent,
+  type WatchRequest,
+  type WatchStream,
+} from '../protocol/keyspace.ts';
 import { decodeAnswer, STATUSES } from '../protocol/messages.ts';
 import {
   decodeFrame,
@@ -9,16 +16,9 @@ import {
   type WatchFrame,
   type WatchStart,
 } from '../protocol/watch.ts';
+import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import type { Surroundings } from './client.ts';
 import type { Route } from './route.ts';
-import { settledElsewhere } from './settled-elsewhere.ts';
-import {
-  FutureRevisionError,
-  UnavailableError,
-  type WatchEvent,
-  type WatchRequest,
-  type WatchStream,
-} from './types.ts';
 
 /** How long a first dial may try the replicas, and a lost watch to find another. */
 const OPEN_MS = 8_000;

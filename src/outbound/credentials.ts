@@ -1,4 +1,4 @@
-import type { ClientConfig } from './client-config.ts';
+import type { ClientConfig } from '../api/client-config.ts';
 import type { Credentials } from './connection.ts';
 
 const DEFAULT_PORT = '443';

@@ -1,8 +1,8 @@
+import type { ClientConfig } from '../api/client-config.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { JsonSyntaxError, parseJson, stringifyJson } from '../codec/json.ts';
 import { parseYaml, YamlSyntaxError } from '../codec/yaml.ts';
 import type { RequestContext } from '../request/context.ts';
-import type { ClientConfig } from './client-config.ts';
 import type { Connection, Credentials } from './connection.ts';
 import { resolveService, ServiceError } from './service.ts';
 import { OutboundError, type OutboundRequest, unreachable } from './types.ts';

@@ -1,7 +1,7 @@
 import { int, mapOf, objects, text, texts } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { decodeStored } from '../codec/stored.ts';
-import type { Keyspace } from '../keyspace/types.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 
 /** Where a Service is reached. */
 export interface ServiceAddress {

@@ -1,9 +1,9 @@
 import { type AggregatedVersion, aggregatedVersion } from '../aggregation/api-service.ts';
+import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { FlowIndex, flowEntry } from '../flowcontrol/flow-schemas.ts';
-import { type Keyspace, POLICY_PREFIXES, type Revision, type StoredRecord } from '../keyspace/types.ts';
-import type { Resource } from '../registry/resource.ts';
-import type { TenantUid } from '../request/context.ts';
+import { type Keyspace, POLICY_PREFIXES, type Revision, type StoredRecord } from '../protocol/keyspace.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
 import { customResources } from './custom-resources.ts';
 import { quotaOfMark } from './quota-marks.ts';

@@ -1,9 +1,9 @@
+import type { TenantUid } from '../api/identity.ts';
+import { builtins, type Resource } from '../api/resource.ts';
 import { type AuthorizerChain, usualChain } from '../authz/chain.ts';
 import type { AuthorizationData } from '../authz/index.ts';
 import { Line, realTime } from '../keyspace/line.ts';
-import { type Batch, isPolicyKey, type Keyspace, type ProposeResult, type Revision } from '../keyspace/types.ts';
-import { builtins, type Resource } from '../registry/resource.ts';
-import type { TenantUid } from '../request/context.ts';
+import { type Batch, isPolicyKey, type Keyspace, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
 import { StatusError, tooManyRequests } from '../status/status.ts';
 import { currentPolicy, notePolicyRevision, type PolicyBundle, policyAsOf, policyFor } from './bundle.ts';
 

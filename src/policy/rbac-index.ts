@@ -1,6 +1,6 @@
 import { text, texts } from '../api/fields.ts';
+import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import type { UserInfo } from '../request/context.ts';
 
 /** rbac.authorization.k8s.io/v1 PolicyRule; absent lists are empty. */
 export interface PolicyRule {

@@ -1,4 +1,4 @@
-import type { Bindings } from '../config.ts';
+import type { Bindings } from './bindings.ts';
 import { Channel, type Keep } from './channel.ts';
 import { placedObject, placementOf } from './placement.ts';
 import { within } from './within.ts';

@@ -5,7 +5,7 @@
  * A frame holds any number of calls (`id, operation, body`) or of answers (`id, 1, body`; `id, 0, ""` where the operation
  * threw).
  */
-import { settledElsewhere } from '../keyspace/settled-elsewhere.ts';
+import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { Reader } from './bytes.ts';
 import { FrameSender, Frames } from './frames.ts';
 import { within } from './within.ts';

@@ -6,8 +6,9 @@
  * The payload of a batch is made by the Worker and carried through unchanged. `level` is the version of the format:
  * before 2 the ids of proposals told no time, and are ignored.
  */
-import type { Batch, Condition, Operation, Revision, WorkItem } from '../keyspace/types.ts';
+
 import { latin1, Reader, Writer } from './bytes.ts';
+import type { Batch, Condition, Operation, Revision, WorkItem } from './keyspace.ts';
 import { encodeBody } from './records.ts';
 
 export const COMMAND_LEVEL = 2;

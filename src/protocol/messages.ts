@@ -2,6 +2,9 @@
  * Requests of the Worker to a replica and their answers, as bodies of `fetch` calls to
  * `http://replica/TENANT/SHARD/ID/OPERATION`. Every answer begins with a status and the leader that the replica knows.
  */
+
+import { Reader, Writer } from './bytes.ts';
+import { LOOPS } from './commands.ts';
 import type {
   Consistency,
   GetResult,
@@ -13,9 +16,7 @@ import type {
   Selector,
   StoredRecord,
   WorkItem,
-} from '../keyspace/types.ts';
-import { Reader, Writer } from './bytes.ts';
-import { LOOPS } from './commands.ts';
+} from './keyspace.ts';
 import { decodeRecord } from './records.ts';
 import { readSelector, writeSelector } from './selectors.ts';
 

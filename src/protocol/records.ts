@@ -6,8 +6,9 @@
  *
  * What follows the two revisions is the *body*, made by the Worker; the revisions are stamped at apply.
  */
-import type { RecordMeta, Revision, StoredRecord, ValueTag } from '../keyspace/types.ts';
+
 import { Reader, Writer } from './bytes.ts';
+import type { RecordMeta, Revision, StoredRecord, ValueTag } from './keyspace.ts';
 
 /** Bytes before the body: the two revisions. */
 export const HEADER = 16;

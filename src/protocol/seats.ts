@@ -45,3 +45,6 @@ export function readGrants(payload: Uint8Array): number[] {
   for (let left = reader.varint(); left > 0; left--) grants.push(reader.varint());
   return grants;
 }
+
+/** Asks for seats of priority levels; gives those that this isolate has, in order, or undefined where nobody can say. */
+export type ClaimSeats = (claims: readonly SeatClaim[]) => Promise<readonly number[] | undefined>;

@@ -1,5 +1,5 @@
-import type { Requirement, Selector } from '../keyspace/types.ts';
 import type { Reader, Writer } from './bytes.ts';
+import type { Requirement, Selector } from './keyspace.ts';
 
 const OPERATORS = ['in', 'notIn', 'exists', 'notExists', 'gt', 'lt'] as const;
 

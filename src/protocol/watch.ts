@@ -3,8 +3,9 @@
  * of frames consumed) and requests for progress; the replica sends `started`, then state and events, each frame within
  * credit.
  */
-import type { Consistency, Revision, Selector, WatchEvent } from '../keyspace/types.ts';
+
 import { Reader, Writer } from './bytes.ts';
+import type { Consistency, Revision, Selector, WatchEvent } from './keyspace.ts';
 import { readConsistency, writeConsistency } from './messages.ts';
 import { decodeRecord } from './records.ts';
 import { readSelector, writeSelector } from './selectors.ts';

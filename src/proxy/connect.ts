@@ -1,7 +1,7 @@
 import { admit, validate } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
-import type { Resource } from '../registry/resource.ts';
+import type { Resource } from '../api/resource.ts';
 import { attributesOf } from '../registry/scope.ts';
 import type { RequestContext } from '../request/context.ts';
 

@@ -1,4 +1,4 @@
-import type { Resource } from '../registry/resource.ts';
+import type { Resource } from '../api/resource.ts';
 import type { RequestContext } from '../request/context.ts';
 import { methodNotAllowed } from '../status/status.ts';
 import { serveProxy } from './proxies.ts';

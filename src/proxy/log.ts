@@ -1,7 +1,7 @@
 import { int, text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { OutboundError, unreachable } from '../outbound/index.ts';
-import type { Resource } from '../registry/resource.ts';
 import type { RequestContext } from '../request/context.ts';
 import {
   badRequest,

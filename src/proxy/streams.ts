@@ -1,8 +1,8 @@
 import { text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { attributesOf } from '../authz/attributes.ts';
 import { AuthorizerError, authorize } from '../authz/index.ts';
-import type { Resource } from '../registry/resource.ts';
 import type { RequestContext } from '../request/context.ts';
 import { badRequest, forbidden } from '../status/status.ts';
 import { isUpgrade, passUpgradeOn } from './backend.ts';

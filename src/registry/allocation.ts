@@ -1,5 +1,5 @@
 import type { KubeObject } from '../api/object.ts';
-import type { Operation } from '../keyspace/types.ts';
+import type { Operation } from '../protocol/keyspace.ts';
 import { markQuota, releaseQuota } from './quotas.ts';
 import type { Allocate, Scope } from './scope.ts';
 import { allocateService, releaseService } from './services/allocate.ts';

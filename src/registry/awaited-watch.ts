@@ -1,4 +1,4 @@
-import { FutureRevisionError, type WatchEvent, type WatchStream } from '../keyspace/types.ts';
+import { FutureRevisionError, type WatchEvent, type WatchStream } from '../protocol/keyspace.ts';
 
 /** Milliseconds that a watch may take to open before its answer begins without it. */
 const PROMPT_MS = 500;

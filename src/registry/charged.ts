@@ -1,7 +1,7 @@
 import type { Attributes } from '../admission/chain.ts';
 import { charge } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
-import type { Batch, ProposeResult } from '../keyspace/types.ts';
+import type { Batch, ProposeResult } from '../protocol/keyspace.ts';
 import { internalError } from '../status/status.ts';
 
 /** Milliseconds for which a write tries to be charged while others are. */

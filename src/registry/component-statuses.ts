@@ -1,11 +1,11 @@
-import { holds } from '../../durable-objects/keyspace/selector.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { unreachable } from '../outbound/index.ts';
+import { holds } from '../protocol/selector-match.ts';
 import type { RequestContext } from '../request/context.ts';
 import { parseListOptions } from '../request/list-options.ts';
 import { notFound } from '../status/status.ts';
 import { formOf, presenterOf, respond, respondObject } from './present.ts';
-import type { Resource } from './resource.ts';
 
 const TIMEOUT_MS = 20_000;
 const MAX_MESSAGE = 10 * 1024;

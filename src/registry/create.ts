@@ -7,8 +7,8 @@ import { deepCopy, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
 import { validateCreate } from '../api/validation/index.ts';
 import { checkEscalation } from '../authz/escalation.ts';
-import type { Condition, StoredRecord } from '../keyspace/types.ts';
 import { byPolicy } from '../policy/guard.ts';
+import type { Condition, StoredRecord } from '../protocol/keyspace.ts';
 import { alreadyExists, forbidden, invalid, plainError, StatusError } from '../status/status.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 

@@ -1,9 +1,9 @@
+import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
-import type { StoredRecord } from '../keyspace/types.ts';
+import type { StoredRecord } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import { isCurrentDefinition } from './custom.ts';
 import { keyOf } from './keys.ts';
-import { builtins, type Resource } from './resource.ts';
 
 /**
  * Waits until the definition of a custom resource is another than the one that made this row: its schema changed, the

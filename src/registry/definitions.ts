@@ -1,15 +1,15 @@
 import { condition, mapOf } from '../api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import { builtins, type Resource } from '../api/resource.ts';
 import { formatTime } from '../api/time.ts';
 import { CLEANUP_FINALIZER, establish, withConditions } from '../extensions/establish.ts';
-import type { StoredRecord } from '../keyspace/types.ts';
 import { currentPolicy } from '../policy/bundle.ts';
+import type { StoredRecord } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import { StatusError } from '../status/status.ts';
 import { deleteObject } from './delete.ts';
 import { managed } from './managers.ts';
 import { toObject } from './present.ts';
-import { builtins, type Resource } from './resource.ts';
 import type { Scope } from './scope.ts';
 import { updateObject } from './update.ts';
 

@@ -1,6 +1,7 @@
 import type { KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { listJson } from '../codec/stored.ts';
-import type { StoredRecord } from '../keyspace/types.ts';
+import type { StoredRecord } from '../protocol/keyspace.ts';
 import { readDeleteOptions } from '../request/body.ts';
 import type { RequestContext } from '../request/context.ts';
 import { parseListOptions } from '../request/list-options.ts';
@@ -11,7 +12,6 @@ import { type Deleted, deletedStatus, deleteObject } from './delete.ts';
 import { isDefinition } from './deletion.ts';
 import { readRecords } from './list.ts';
 import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
-import type { Resource } from './resource.ts';
 import type { Scope } from './scope.ts';
 
 /** Deletions of a collection that are under way at a time: they share commits. */

@@ -1,8 +1,8 @@
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { formatTime } from '../api/time.ts';
 import { CLEANUP_FINALIZER, withConditions } from '../extensions/establish.ts';
 import type { DeleteOptions } from '../request/options.ts';
-import type { Resource } from './resource.ts';
 
 const ORPHAN = 'orphan';
 const FOREGROUND = 'foregroundDeletion';

@@ -1,5 +1,6 @@
 import { serveAggregated } from '../aggregation/serve.ts';
 import type { KubeObject } from '../api/object.ts';
+import { builtins, type Resource, type Verb } from '../api/resource.ts';
 import { pathSegment } from '../api/validation/names.ts';
 import { issueServiceAccountToken } from '../authn/token-request.ts';
 import { inNamespaceOf, isReview, serveReview } from '../authz/reviews.ts';
@@ -28,7 +29,6 @@ import { requireName } from './keys.ts';
 import { serveList } from './list.ts';
 import { formOf, respondObject } from './present.ts';
 import { serveGet } from './read.ts';
-import { builtins, type Resource, type Verb } from './resource.ts';
 import { ensureNamespace } from './scope.ts';
 import { admitAndFill, admitCall } from './subresources/admitted.ts';
 import { serveBinding } from './subresources/binding.ts';

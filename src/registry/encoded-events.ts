@@ -1,6 +1,6 @@
-import type { WatchEvent } from '../keyspace/types.ts';
+import type { Resource } from '../api/resource.ts';
+import type { WatchEvent } from '../protocol/keyspace.ts';
 import type { MediaType } from '../request/negotiate.ts';
-import type { Resource } from './resource.ts';
 
 /** An event as the watchers of one row in one media type get it. */
 interface Encoded {

@@ -1,5 +1,6 @@
 import { applyDefaults } from '../api/defaults.ts';
 import type { KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { attributesOf as authorizationOf, forbiddenError } from '../authz/attributes.ts';
 import { authorize } from '../authz/index.ts';
 import type { Expected } from '../codec/body.ts';
@@ -7,7 +8,6 @@ import type { RequestContext } from '../request/context.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { badRequest } from '../status/status.ts';
 import { defaultCustom } from './custom.ts';
-import type { Resource } from './resource.ts';
 import type { Scope } from './scope.ts';
 import { applyStrategyDefaults } from './strategy.ts';
 

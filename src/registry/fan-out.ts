@@ -1,6 +1,6 @@
-import { Settlement, settledElsewhere } from '../keyspace/settled-elsewhere.ts';
 import { encodeFanOut, type FanOutFrame, type FanOutOffer } from '../protocol/fan-out.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { Settlement, settledElsewhere } from '../util/settled-elsewhere.ts';
 
 /** Bytes that may wait for the front. */
 const WAITING_BYTES = 4 << 20;

@@ -1,4 +1,5 @@
 import { deepCopy, isObject, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { requireFormat } from '../codec/body.ts';
 import { objectJson } from '../codec/stored.ts';
 import type { Decoded } from '../codec/typed.ts';
@@ -15,7 +16,6 @@ import { checkName, createAuthorizer, defaulted, expectedOf, scopeOf } from './e
 import { managed } from './managers.ts';
 import { applyPatch, patchKind } from './patch.ts';
 import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
-import type { Resource } from './resource.ts';
 import { ensureNamespace, type Scope, type Written } from './scope.ts';
 import { updateObject } from './update.ts';
 

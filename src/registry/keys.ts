@@ -1,7 +1,7 @@
+import type { Resource } from '../api/resource.ts';
 import { pathSegment } from '../api/validation/names.ts';
-import type { Requirement, Selector } from '../keyspace/types.ts';
+import type { Requirement, Selector } from '../protocol/keyspace.ts';
 import { badRequest, notFound } from '../status/status.ts';
-import type { Resource } from './resource.ts';
 
 /** Key prefix of a resource's records, without a trailing slash. Resources that store nothing have none. */
 function root(resource: Resource): string {

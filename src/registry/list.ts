@@ -1,3 +1,4 @@
+import type { Resource } from '../api/resource.ts';
 import { type ListMetadata, listJson } from '../codec/stored.ts';
 import {
   CompactedError,
@@ -5,7 +6,7 @@ import {
   type EncodedAnswer,
   type ListPage,
   type StoredRecord,
-} from '../keyspace/types.ts';
+} from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import { type ContinueToken, decodeContinue, encodeContinue } from '../request/continue.ts';
 import { type ListOptions, listConsistency, parseListOptions } from '../request/list-options.ts';
@@ -13,7 +14,6 @@ import type { Negotiated } from '../request/negotiate.ts';
 import { badRequest, expired } from '../status/status.ts';
 import { collectionPrefix, selectorOf } from './keys.ts';
 import { canSplice, formOf, presenterOf, respond, respondEncoded, toObject } from './present.ts';
-import type { Resource } from './resource.ts';
 
 /** What a list found: the records of the page asked for, and where the next begins. */
 export interface Listed {

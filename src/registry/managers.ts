@@ -1,5 +1,6 @@
 import { convertTo } from '../api/conversion.ts';
 import { type KubeObject, omitEmpty } from '../api/object.ts';
+import { builtins, type CustomResource, type Resource } from '../api/resource.ts';
 import { builtinKind, customKind, type KindType } from '../apply/kind-type.ts';
 import {
   type FieldManagerOptions,
@@ -10,7 +11,6 @@ import {
 import { withoutEmptiedMeta } from '../apply/server-side-apply.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { inVersion } from './custom.ts';
-import { builtins, type CustomResource, type Resource } from './resource.ts';
 import type { Scope } from './scope.ts';
 import { strategyOf } from './strategy.ts';
 

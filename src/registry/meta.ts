@@ -2,10 +2,10 @@ import { apiServiceTerms, apiServiceWork } from '../aggregation/work.ts';
 import { convertTo, storageVersion } from '../api/conversion.ts';
 import { int } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { builtins, type Resource } from '../api/resource.ts';
 import { namesDecided } from '../extensions/establish.ts';
 import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
-import type { RecordMeta, ValueTag, WorkItem } from '../keyspace/types.ts';
-import { builtins, type Resource } from './resource.ts';
+import type { RecordMeta, ValueTag, WorkItem } from '../protocol/keyspace.ts';
 
 /** Seconds that an event lives after its last write. */
 export const EVENT_TTL = 3600;

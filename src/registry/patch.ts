@@ -1,6 +1,7 @@
 import { convert } from '../api/conversion.ts';
 import { text } from '../api/fields.ts';
 import { deepCopy, inKeyOrder, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { goText } from '../apply/go-text.ts';
 import { jsonPatch, jsonPatchUnknownFields } from '../apply/json-patch.ts';
 import { mergePatch } from '../apply/merge-patch.ts';
@@ -36,7 +37,6 @@ import {
 import { pruneCustom } from './custom.ts';
 import { checkName, defaulted } from './endpoint.ts';
 import { fieldManagerOptions, kindTypeOf, managed } from './managers.ts';
-import type { Resource } from './resource.ts';
 import { ensureNamespace, type Scope, subject } from './scope.ts';
 
 export type PatchKind = 'json' | 'merge' | 'strategic' | 'apply';

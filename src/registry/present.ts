@@ -1,6 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { convert } from '../api/conversion.ts';
 import { type JsonObject, type KubeObject, omitEmpty } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { arrange } from '../codec/arrange.ts';
 import { stringifyJson } from '../codec/json.ts';
 import { encodeProtobuf, encodeWatchFrame } from '../codec/protobuf.ts';
@@ -8,13 +9,12 @@ import { decodeStored, type ListMetadata, listMetadata } from '../codec/stored.t
 import { toPartialObjectMetadata, toPartialObjectMetadataList, toTable } from '../codec/table/index.ts';
 import { checkTransform } from '../codec/table/partial.ts';
 import { stringifyYaml } from '../codec/yaml.ts';
-import type { EncodedAnswer, StoredRecord } from '../keyspace/types.ts';
+import type { EncodedAnswer, StoredRecord } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
 import { WholeResponse } from '../request/whole-response.ts';
 import { badRequest } from '../status/status.ts';
 import { readCustom } from './custom.ts';
-import type { Resource } from './resource.ts';
 
 const encoder = new TextEncoder();
 /** Answers below this many bytes are not worth compressing (upstream's threshold). */

@@ -1,6 +1,6 @@
 import type { KubeObject } from '../api/object.ts';
-import type { Operation } from '../keyspace/types.ts';
 import { quotaMark } from '../policy/quota-marks.ts';
+import type { Operation } from '../protocol/keyspace.ts';
 import type { Allocate, Scope } from './scope.ts';
 
 const tag = { storageVersion: '', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };

@@ -1,12 +1,12 @@
+import type { Resource } from '../api/resource.ts';
 import { objectJson } from '../codec/stored.ts';
-import type { Consistency } from '../keyspace/types.ts';
+import type { Consistency } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import { parseResourceVersion } from '../request/list-options.ts';
 import { queryFlag } from '../request/numbers.ts';
 import { badRequest, notFound } from '../status/status.ts';
 import { keyOf } from './keys.ts';
 import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
-import type { Resource } from './resource.ts';
 
 /** Throws 400 for a parameter that reads of objects had once. */
 export function refuseExport({ url }: RequestContext): void {

@@ -3,14 +3,14 @@ import { ACTIVE, namespaceKey, namespaceRefusal } from '../admission/namespace-l
 import { toStorage } from '../api/conversion.ts';
 import { groupOf } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { encodeStored } from '../codec/stored.ts';
-import type { Condition, Operation, StoredRecord } from '../keyspace/types.ts';
+import type { Condition, Operation, StoredRecord } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { badRequest, plainError, type StatusError, type Subject } from '../status/status.ts';
 import { customToStorage } from './custom.ts';
 import { recordMeta, ttlOf, workOfPut } from './meta.ts';
-import type { Resource } from './resource.ts';
 
 export const OPTIMISTIC_LOCK =
   'the object has been modified; please apply your changes to the latest version and try again';

@@ -7,11 +7,11 @@ import {
   type KubeObject,
   omitEmpty,
 } from '../api/object.ts';
+import { builtins, type Resource, type Strategy } from '../api/resource.ts';
 import { formatTime } from '../api/time.ts';
 import { plainValue } from '../codec/json.ts';
 import { decodeTyped } from '../codec/typed.ts';
 import { keepPath, removePath, setPath, type TablePath, tablePath } from './paths.ts';
-import { builtins, type Resource, type Strategy } from './resource.ts';
 import { resetMetadata, type StrategyContext, type StrategyHooks } from './strategies/hooks.ts';
 import { strategyHooks } from './strategies/index.ts';
 

@@ -3,21 +3,20 @@ import { deviceAccessFaults } from '../admission/device-access.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import type { KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { validateUpdate } from '../api/validation/index.ts';
 import { keepTimesOfNoop } from '../apply/managed-fields.ts';
 import { checkEscalation } from '../authz/escalation.ts';
-import type { Operation, StoredRecord } from '../keyspace/types.ts';
 import { byPolicy } from '../policy/guard.ts';
+import type { Operation, StoredRecord } from '../protocol/keyspace.ts';
 import { causes, conflict, invalid, notFound, plainError, StatusError } from '../status/status.ts';
 import { releasesOf } from './allocation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 import { AllocationLost, commitNew, prepareNew } from './create.ts';
-
 import { keyOf } from './keys.ts';
 import { workOfDelete } from './meta.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
-import type { Resource } from './resource.ts';
 import {
   type Allocate,
   attributesOf,

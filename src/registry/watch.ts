@@ -1,7 +1,8 @@
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import { watchEventJson } from '../codec/stored.ts';
-import type { WatchEvent, WatchRequest, WatchStream } from '../keyspace/types.ts';
+import type { WatchEvent, WatchRequest, WatchStream } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { endpoints, type Negotiated, negotiateWatch } from '../request/negotiate.ts';
@@ -12,7 +13,6 @@ import { encodedOnce } from './encoded-events.ts';
 import type { SharedAnswer } from './fan-out.ts';
 import { collectionPrefix, selectorOf, singleName } from './keys.ts';
 import { canSplice, type Presenter, presenterOf, toObject } from './present.ts';
-import type { Resource } from './resource.ts';
 
 /** Milliseconds between bookmarks of a watch that asked for them, as upstream's watch cache sends them. */
 const BOOKMARK_MS = 60_000;

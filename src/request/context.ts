@@ -1,43 +1,15 @@
 import type { Plugin } from '../admission/chain.ts';
+import type { RequestInfo, TenantUid, UserInfo } from '../api/identity.ts';
+import type { Resource } from '../api/resource.ts';
 import type { AuditRecord } from '../audit/event.ts';
 import type { Config } from '../config.ts';
 import type { AdmissionMetrics } from '../discovery/admission-metrics.ts';
 import type { Extent } from '../flowcontrol/estimate.ts';
-import type { Keyspace } from '../keyspace/types.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 import type { FanOut } from '../registry/fan-out.ts';
-import type { Resource } from '../registry/resource.ts';
 import type { ClientRequest } from './client-request.ts';
-
-declare const tenantBrand: unique symbol;
-/** A tenant's uid, made only where a request enters: whatever names a storage key takes one. */
-export type TenantUid = string & { readonly [tenantBrand]: true };
-
-/** Who a request comes from (authentication.k8s.io UserInfo). */
-export interface UserInfo {
-  name: string;
-  uid?: string;
-  groups: string[];
-  extra: Record<string, string[]>;
-}
-
-/** The verbs that authorization knows. Non-resource requests use the lower-case HTTP method. */
-export interface RequestInfo {
-  isResourceRequest: boolean;
-  /** Path below the tenant, for example `/api/v1/namespaces/default/pods`. */
-  path: string;
-  verb: string;
-  apiPrefix: string;
-  group: string;
-  version: string;
-  namespace: string;
-  resource: string;
-  subresource: string;
-  name: string;
-  /** Path parts after the resource, for proxies. */
-  parts: string[];
-}
 
 /** What every stage may read, and the earlier stages fill in. */
 export interface RequestContext {

@@ -1,5 +1,5 @@
-import type { Consistency, Requirement, Revision } from '../keyspace/types.ts';
-import type { Resource } from '../registry/resource.ts';
+import type { Resource } from '../api/resource.ts';
+import type { Consistency, Requirement, Revision } from '../protocol/keyspace.ts';
 import { badRequest, causes, invalid, plainError, type StatusCause } from '../status/status.ts';
 import { integerFault, queryFlag, queryInteger } from './numbers.ts';
 import { parseFieldSelector, parseLabelSelector } from './selectors.ts';

@@ -1,11 +1,11 @@
 import { AggregatedDocuments } from '../aggregation/documents.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
+import { builtins } from '../api/resource.ts';
 import type { AppDeps } from '../app.ts';
 import { serveIssuer } from '../authn/issuer.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
 import { dumpOf } from '../flowcontrol/dump.ts';
 import { unreachable } from '../outbound/index.ts';
-import { builtins } from '../registry/resource.ts';
 import type { RequestContext } from './context.ts';
 import { serveReplicas } from './replicas.ts';
 

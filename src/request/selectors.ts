@@ -1,6 +1,6 @@
+import type { Resource } from '../api/resource.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../api/validation/labels.ts';
-import type { Requirement } from '../keyspace/types.ts';
-import type { Resource } from '../registry/resource.ts';
+import type { Requirement } from '../protocol/keyspace.ts';
 import { badRequest } from '../status/status.ts';
 
 type Token = { kind: 'symbol' | 'word' | 'end'; text: string };

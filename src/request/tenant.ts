@@ -1,6 +1,6 @@
+import type { TenantUid } from '../api/identity.ts';
 import type { Config } from '../config.ts';
 import { noSuchResource } from '../status/status.ts';
-import type { TenantUid } from './context.ts';
 
 /**
  * The tenant that a path speaks of (`/clusters/NAME/…`, else the default one), and the path below it. This is the one

@@ -5,7 +5,7 @@ import {
   OverloadedError,
   TooLargeError,
   UnavailableError,
-} from '../keyspace/types.ts';
+} from '../protocol/keyspace.ts';
 import { encodeTree } from '../registry/present.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { negotiateError, wantsPretty } from '../request/negotiate.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import type { RequestInfo, UserInfo } from '../../src/api/identity.ts';
 import { AuditRecord } from '../../src/audit/event.ts';
 import { goDuration } from '../../src/audit/latency.ts';
 import { auditConfig, parseAuditPolicy, passedOver } from '../../src/audit/policy.ts';
 import { AuditSink, LOG_BATCHING } from '../../src/audit/sink.ts';
 import { webhookBackend } from '../../src/audit/webhook.ts';
 import type { OutboundRequest } from '../../src/outbound/index.ts';
-import type { RequestInfo, UserInfo } from '../../src/request/context.ts';
 
 const user = (name: string, ...groups: string[]): UserInfo => ({ name, groups, extra: {} });
 const resource = (

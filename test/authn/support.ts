@@ -1,10 +1,11 @@
 import { exportJWK, generateKeyPair } from 'jose';
+import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
 import type { AuthenticationDeps } from '../../src/authn/index.ts';
 import { type Config, parseConfig } from '../../src/config.ts';
-import type { RecordMeta } from '../../src/keyspace/types.ts';
 import { unreachable } from '../../src/outbound/index.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
-import type { RequestContext, RequestInfo, TenantUid, UserInfo } from '../../src/request/context.ts';
+import type { RecordMeta } from '../../src/protocol/keyspace.ts';
+import type { RequestContext } from '../../src/request/context.ts';
 import { StatusError } from '../../src/status/status.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 

@@ -1,4 +1,5 @@
 import { describe, expect, test, vi } from 'vitest';
+import type { TenantUid } from '../../src/api/identity.ts';
 import type { JsonObject } from '../../src/api/object.ts';
 import { attributesOf } from '../../src/authz/attributes.ts';
 import { authorizerChain } from '../../src/authz/chain.ts';
@@ -7,7 +8,6 @@ import { rulesOf } from '../../src/authz/rules.ts';
 import { parseConfig } from '../../src/config.ts';
 import { OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
-import type { TenantUid } from '../../src/request/context.ts';
 import { infoOf } from '../authn/support.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 import { attributes, statusOf, userOf } from './support.ts';

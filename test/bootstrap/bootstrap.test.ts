@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, test } from 'vitest';
+import type { TenantUid } from '../../src/api/identity.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
 import { firstAddress } from '../../src/bootstrap/objects.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { type Config, parseConfig } from '../../src/config.ts';
-import type { TenantUid } from '../../src/request/context.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const tenant = 't-1' as TenantUid;

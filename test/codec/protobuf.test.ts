@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { JsonObject, JsonValue, KubeObject } from '../../src/api/object.ts';
+import { builtins } from '../../src/api/resource.ts';
 import { arrange } from '../../src/codec/arrange.ts';
 import { parseJson, plainValue, stringifyJson } from '../../src/codec/json.ts';
 import type { Field, Message } from '../../src/codec/plan.ts';
@@ -13,7 +14,6 @@ import {
   ProtobufError,
 } from '../../src/codec/protobuf.ts';
 import { decodeTyped } from '../../src/codec/typed.ts';
-import { builtins } from '../../src/registry/resource.ts';
 import recorded from './testdata/protobuf.json';
 
 const fromBase64 = (text: string) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));

@@ -3,7 +3,7 @@ import type { KubeObject } from '../../src/api/object.ts';
 import { parseJson } from '../../src/codec/json.ts';
 import { decodeStored, encodeStored, listJson, objectJson, watchEventJson } from '../../src/codec/stored.ts';
 import { decodeTyped } from '../../src/codec/typed.ts';
-import type { StoredRecord } from '../../src/keyspace/types.ts';
+import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 function record(object: KubeObject, modRevision: number, schema = 0): StoredRecord {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonValue, KubeObject } from '../../src/api/object.ts';
+import { builtins, type Resource } from '../../src/api/resource.ts';
 import {
   checkTransform,
   parseIncludeObject,
@@ -8,7 +9,6 @@ import {
   toPartialObjectMetadataList,
   toTable,
 } from '../../src/codec/table/index.ts';
-import { builtins, type Resource } from '../../src/registry/resource.ts';
 import recorded from './testdata/tables.json';
 
 const now = new Date('2026-11-29T20:00:00Z');

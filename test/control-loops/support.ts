@@ -1,6 +1,7 @@
 import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
 import { ApiClient } from '../../durable-objects/control-loops/connection.ts';
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
+import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { createApp } from '../../src/app.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
 import { type Config, parseConfig } from '../../src/config.ts';
@@ -9,7 +10,6 @@ import { Metrics } from '../../src/discovery/metrics.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';
 import { type Outbound, unreachable } from '../../src/outbound/index.ts';
 import { currentPolicy } from '../../src/policy/bundle.ts';
-import type { TenantUid, UserInfo } from '../../src/request/context.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const server: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };

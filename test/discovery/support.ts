@@ -1,9 +1,9 @@
 import type { JsonObject } from '../../src/api/object.ts';
+import type { Resource } from '../../src/api/resource.ts';
 import type { CustomRows } from '../../src/discovery/catalog.ts';
 import { Metrics } from '../../src/discovery/metrics.ts';
 import { answerDiscovery, type DiscoveryDeps } from '../../src/discovery/routes.ts';
 import { customResources } from '../../src/policy/custom-resources.ts';
-import type { Resource } from '../../src/registry/resource.ts';
 
 const well = async () => {};
 export const now = new Date('2026-11-29T20:00:00Z');

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeatLedger, shareOf } from '../../durable-objects/replica/seat-ledger.ts';
+import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { FlowMetrics } from '../../src/discovery/flow-metrics.ts';
 import { renderFamilies } from '../../src/discovery/prometheus.ts';
 import { Estimates } from '../../src/flowcontrol/estimate.ts';
@@ -8,7 +9,6 @@ import { FlowIndex, flowEntry } from '../../src/flowcontrol/flow-schemas.ts';
 import { FlowControl, type Pass } from '../../src/flowcontrol/index.ts';
 import { RetryAfter } from '../../src/flowcontrol/retry-after.ts';
 import type { SeatClaim } from '../../src/protocol/seats.ts';
-import type { RequestInfo, TenantUid, UserInfo } from '../../src/request/context.ts';
 
 const schema = (name: string, precedence: number, level: string, user: string) =>
   flowEntry({

@@ -5,6 +5,7 @@ import { RecentRecords } from '../../src/keyspace/recent-records.ts';
 import type { Route } from '../../src/keyspace/route.ts';
 import { ListMemory } from '../../src/keyspace/shared-lists.ts';
 import { unknownFloor } from '../../src/keyspace/side-shard.ts';
+import { PROPOSAL_ID_LENGTH, stampOf } from '../../src/protocol/commands.ts';
 import {
   CompactedError,
   FutureRevisionError,
@@ -12,8 +13,7 @@ import {
   OverloadedError,
   TooLargeError,
   UnavailableError,
-} from '../../src/keyspace/types.ts';
-import { PROPOSAL_ID_LENGTH, stampOf } from '../../src/protocol/commands.ts';
+} from '../../src/protocol/keyspace.ts';
 import { encodeFailure, encodeGetAnswer, encodeProposeAnswer } from '../../src/protocol/messages.ts';
 
 type Reply = (operation: string, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;

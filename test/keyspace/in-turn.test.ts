@@ -1,7 +1,7 @@
 import fc, { type Scheduler } from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { InTurn, type Lines, type Platform } from '../../src/keyspace/in-turn.ts';
-import { type Batch, type Keyspace, OutcomeUnknownError, type ProposeResult } from '../../src/keyspace/types.ts';
+import { type Batch, type Keyspace, OutcomeUnknownError, type ProposeResult } from '../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const KEY = '/registry/configmaps/n/words';

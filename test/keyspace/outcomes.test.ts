@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { type Outcome, StateMachine } from '../../durable-objects/keyspace/state.ts';
 import type { Storage } from '../../durable-objects/keyspace/storage.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
-import type { Batch } from '../../src/keyspace/types.ts';
 import {
   encodeCompact,
   encodeEntry,
@@ -13,6 +12,7 @@ import {
   PROPOSAL_WINDOW_MS,
   proposalId,
 } from '../../src/protocol/commands.ts';
+import type { Batch } from '../../src/protocol/keyspace.ts';
 import { MapStorage } from '../support/map-storage.ts';
 import { memorySql } from '../support/sqlite.ts';
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import type { TenantUid } from '../../src/api/identity.ts';
+import { builtins } from '../../src/api/resource.ts';
 import { ShardedKeyspace } from '../../src/keyspace/sharded.ts';
 import { SHARDABLE, shardsFault } from '../../src/keyspace/shards.ts';
 import { unknownFloor } from '../../src/keyspace/side-shard.ts';
-import type { Batch, Operation, WorkItem } from '../../src/keyspace/types.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
-import { builtins } from '../../src/registry/resource.ts';
-import type { TenantUid } from '../../src/request/context.ts';
+import type { Batch, Operation, WorkItem } from '../../src/protocol/keyspace.ts';
 import { forbidden, StatusError } from '../../src/status/status.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 

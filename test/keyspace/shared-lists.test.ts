@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { ListMemory, SharedLists } from '../../src/keyspace/shared-lists.ts';
-import { type ListPage, type ListRequest, type StoredRecord, UnavailableError } from '../../src/keyspace/types.ts';
+import { type ListPage, type ListRequest, type StoredRecord, UnavailableError } from '../../src/protocol/keyspace.ts';
 
 const LIST: ListRequest = { prefix: '/registry/pods/', limit: 0, consistency: { type: 'linearizable' } };
 

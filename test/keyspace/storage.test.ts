@@ -6,7 +6,6 @@ import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../durable-objects/keyspace/storage.ts';
 import { RaftLog } from '../../durable-objects/replica/raft-log.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
-import type { Operation } from '../../src/keyspace/types.ts';
 import {
   encodeCompact,
   encodeEntry,
@@ -15,6 +14,7 @@ import {
   KIND,
   proposalId,
 } from '../../src/protocol/commands.ts';
+import type { Operation } from '../../src/protocol/keyspace.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { MapStorage } from '../support/map-storage.ts';
 import { memorySql } from '../support/sqlite.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ClientConfig } from '../../src/outbound/client-config.ts';
+import type { ClientConfig } from '../../src/api/client-config.ts';
 import { credentialsFor } from '../../src/outbound/credentials.ts';
 
 const names = ['a.example.com:8443', 'b.example.com', '*.example.com', '*.org:444', 'hook.ns.svc', '*.svc:8443', '*'];

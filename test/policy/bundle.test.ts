@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { Operation } from '../../src/keyspace/types.ts';
+import type { TenantUid } from '../../src/api/identity.ts';
 import { currentPolicy } from '../../src/policy/bundle.ts';
-import type { TenantUid } from '../../src/request/context.ts';
+import type { Operation } from '../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };

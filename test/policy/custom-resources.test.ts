@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { TenantUid } from '../../src/api/identity.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
-import type { TenantUid } from '../../src/request/context.ts';
 import { store } from '../authz/support.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import type { TenantUid } from '../../src/api/identity.ts';
 import { attributesOf } from '../../src/authz/attributes.ts';
 import { requireAllowed } from '../../src/authz/index.ts';
-import type { Batch, Keyspace } from '../../src/keyspace/types.ts';
 import { policyFor } from '../../src/policy/bundle.ts';
 import { byPolicy, RequestPolicy } from '../../src/policy/guard.ts';
-import type { TenantUid } from '../../src/request/context.ts';
+import type { Batch, Keyspace } from '../../src/protocol/keyspace.ts';
 import { infoOf } from '../authn/support.ts';
 import { binding, byKey, role, statusOf, store, userOf } from '../authz/support.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';

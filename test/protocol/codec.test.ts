@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Condition, Operation, RecordMeta, Requirement, WorkItem } from '../../src/keyspace/types.ts';
 import { Reader, Writer } from '../../src/protocol/bytes.ts';
 import { decodeCommand, encodeEntry, encodeProposal, KIND, PROPOSAL_ID_LENGTH } from '../../src/protocol/commands.ts';
+import type { Condition, Operation, RecordMeta, Requirement, WorkItem } from '../../src/protocol/keyspace.ts';
 import {
   decodeAnswer,
   decodeGetAnswer,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Keyspace } from '../../src/keyspace/types.ts';
+import type { Keyspace } from '../../src/protocol/keyspace.ts';
 import { testApp } from '../support/app.ts';
 
 const path = '/api/v1/namespaces/default/configmaps';

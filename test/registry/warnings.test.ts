@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
-import { builtins } from '../../src/registry/resource.ts';
+import { builtins } from '../../src/api/resource.ts';
 import { warningsAbout } from '../../src/registry/warnings/index.ts';
 
 const row = (groupVersion: string, resource: string) => builtins.get(groupVersion)!.get(resource)!;

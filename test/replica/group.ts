@@ -5,8 +5,8 @@ import { RaftLog } from '../../durable-objects/replica/raft-log.ts';
 import type { Sql } from '../../durable-objects/replica/sql.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
 import { Transport } from '../../durable-objects/replica/transport.ts';
-import type { Batch, Operation } from '../../src/keyspace/types.ts';
 import { encodeProposal, type Format, proposalId } from '../../src/protocol/commands.ts';
+import type { Batch, Operation } from '../../src/protocol/keyspace.ts';
 import { memorySql } from '../support/sqlite.ts';
 
 const NO_SINK = { send: () => undefined, end: () => undefined, wake: () => undefined };

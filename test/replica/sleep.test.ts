@@ -3,8 +3,8 @@ import { Driver } from '../../durable-objects/replica/driver.ts';
 import type { Host } from '../../durable-objects/replica/host.ts';
 import { RaftLog } from '../../durable-objects/replica/raft-log.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
-import type { Operation } from '../../src/keyspace/types.ts';
 import { encodeProposal, proposalId } from '../../src/protocol/commands.ts';
+import type { Operation } from '../../src/protocol/keyspace.ts';
 import { memorySql } from '../support/sqlite.ts';
 
 const LIMITS = { ms: 300_000, revisions: 1_000, bytes: 1 << 20 };

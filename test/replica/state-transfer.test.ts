@@ -9,8 +9,8 @@ import { SqlStaging, STATE_TABLES } from '../../durable-objects/replica/sql-stag
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
 import { StateSink } from '../../durable-objects/replica/state-sink.ts';
 import { StateSource } from '../../durable-objects/replica/state-source.ts';
-import type { Operation } from '../../src/keyspace/types.ts';
 import { encodeCompact, encodeEntry, encodeProposal, KIND, proposalId } from '../../src/protocol/commands.ts';
+import type { Operation } from '../../src/protocol/keyspace.ts';
 import { memorySql } from '../support/sqlite.ts';
 
 const MEMBERSHIP = { voters: [1, 2, 3], learners: [4], votersOutgoing: [], learnersNext: [], autoLeave: false };

@@ -11,7 +11,7 @@ import {
   type StoredRecord,
   UnavailableError,
   type Operation as Write,
-} from '../../src/keyspace/types.ts';
+} from '../../src/protocol/keyspace.ts';
 import type { Listing, Operation, Outcome, Precondition, Request, Shown } from '../support/history/index.ts';
 import type { Isolate } from './isolate.ts';
 import { Watching } from './watcher.ts';

@@ -1,5 +1,5 @@
 import { MembershipError, ShardMembers } from '../../src/keyspace/members.ts';
-import { UnavailableError } from '../../src/keyspace/types.ts';
+import { UnavailableError } from '../../src/protocol/keyspace.ts';
 import type { Network, Place } from './network.ts';
 import type { ReplicaObject } from './replica-object.ts';
 import { routeOf } from './route.ts';

@@ -1,5 +1,5 @@
-import type { Bindings } from '../../src/config.ts';
 import { newMemory, type Route, routeTo } from '../../src/keyspace/route.ts';
+import type { Bindings } from '../../src/protocol/bindings.ts';
 import type { Keep } from '../../src/protocol/channel.ts';
 import type { Network, Place } from './network.ts';
 import type { ReplicaObject } from './replica-object.ts';

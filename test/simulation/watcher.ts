@@ -1,4 +1,4 @@
-import type { WatchEvent, WatchStream } from '../../src/keyspace/types.ts';
+import type { WatchEvent, WatchStream } from '../../src/protocol/keyspace.ts';
 import type { Sight, Watch } from '../support/history/index.ts';
 import { asked, type SimulatedClient } from './client.ts';
 

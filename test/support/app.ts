@@ -1,13 +1,13 @@
 import { documentCache } from '../../src/aggregation/documents.ts';
+import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { createApp } from '../../src/app.ts';
 import { parseConfig } from '../../src/config.ts';
 import { FlowMetrics } from '../../src/discovery/flow-metrics.ts';
 import { Metrics } from '../../src/discovery/metrics.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';
-import type { Keyspace } from '../../src/keyspace/types.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import { forgetPolicy } from '../../src/policy/bundle.ts';
-import type { TenantUid, UserInfo } from '../../src/request/context.ts';
+import type { Keyspace } from '../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from './memory-keyspace.ts';
 
 /** Who a test acts as unless it says otherwise: an administrator. */

@@ -3,6 +3,14 @@ import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
 import { type Cursor, Hub } from '../../durable-objects/keyspace/watch.ts';
 import {
+  encodeCompact,
+  encodeEntry,
+  encodeExpire,
+  encodeProposal,
+  KIND,
+  proposalId,
+} from '../../src/protocol/commands.ts';
+import {
   type Batch,
   CompactedError,
   type Consistency,
@@ -20,15 +28,7 @@ import {
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
-} from '../../src/keyspace/types.ts';
-import {
-  encodeCompact,
-  encodeEntry,
-  encodeExpire,
-  encodeProposal,
-  KIND,
-  proposalId,
-} from '../../src/protocol/commands.ts';
+} from '../../src/protocol/keyspace.ts';
 import { decodeAnswer, decodePolicyAnswer, encodePolicyAnswer } from '../../src/protocol/messages.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { decodeFrame } from '../../src/protocol/watch.ts';

@@ -1,6 +1,6 @@
 import { mapOf, text } from '../../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
-import { builtins, type Resource } from '../../registry/resource.ts';
+import { builtins, type Resource } from '../../api/resource.ts';
 import type { Attributes } from '../chain.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
 import { matchedRow, type Rule, readRules } from './rules.ts';

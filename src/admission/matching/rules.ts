@@ -1,6 +1,6 @@
 import { objects, text, texts } from '../../api/fields.ts';
 import type { JsonValue } from '../../api/object.ts';
-import type { Resource } from '../../registry/resource.ts';
+import type { Resource } from '../../api/resource.ts';
 import type { Attributes } from '../chain.ts';
 
 /** Rules of webhooks and policies (k8s.io/apiserver, pkg/admission/plugin/webhook/predicates/rules). */

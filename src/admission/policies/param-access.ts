@@ -1,8 +1,9 @@
 import { mapOf, text } from '../../api/fields.ts';
+import type { UserInfo } from '../../api/identity.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
+import type { Resource } from '../../api/resource.ts';
 import { authorize, isSuperuser } from '../../authz/index.ts';
-import type { Resource } from '../../registry/resource.ts';
-import type { RequestContext, UserInfo } from '../../request/context.ts';
+import type { RequestContext } from '../../request/context.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
 import { ConfigurationError, paramRow } from './params.ts';

@@ -1,7 +1,7 @@
 import { convert } from '../../api/conversion.ts';
 import { mapOf, text } from '../../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
-import { builtins, type Resource } from '../../registry/resource.ts';
+import { builtins, type Resource } from '../../api/resource.ts';
 import type { RequestContext } from '../../request/context.ts';
 import type { Attributes } from '../chain.ts';
 import { lookUp, lookUpAll } from '../lookup.ts';

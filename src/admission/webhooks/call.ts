@@ -1,8 +1,8 @@
+import type { Resource } from '../../api/resource.ts';
 import { CONDITIONS_BUDGET, Evaluator, withDecisions } from '../../cel/expressions.ts';
 import type { Decisions } from '../../cel/library/authorizer.ts';
 import { credentialsFor } from '../../outbound/credentials.ts';
 import { callHook, HookError } from '../../outbound/hook.ts';
-import type { Resource } from '../../registry/resource.ts';
 import { badRequest, internalError, StatusError } from '../../status/status.ts';
 import { type Attributes, refusal } from '../chain.ts';
 import { askConditions } from '../conditions.ts';

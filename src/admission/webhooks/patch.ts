@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
+import type { Resource } from '../../api/resource.ts';
 import { JsonSyntaxError, parseJson } from '../../codec/json.ts';
-import type { Resource } from '../../registry/resource.ts';
 import { internalError } from '../../status/status.ts';
 import type { Attributes } from '../chain.ts';
 import { applyOperations, PatchFault } from '../json-patches.ts';

@@ -1,5 +1,5 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
-import type { Resource } from '../../registry/resource.ts';
+import type { Resource } from '../../api/resource.ts';
 import type { Attributes } from '../chain.ts';
 import { requestOf } from '../policies/inputs.ts';
 import type { Versioned } from '../versions.ts';

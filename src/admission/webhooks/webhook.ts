@@ -1,8 +1,8 @@
+import { type ClientConfig, readClientConfig } from '../../api/client-config.ts';
 import { int, objects, text, texts } from '../../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { ExpressionCompiler } from '../../cel/expressions.ts';
 import { type MatchCondition, readConditions } from '../../cel/match-conditions.ts';
-import { type ClientConfig, readClientConfig } from '../../outbound/client-config.ts';
 import type { Match } from '../matching/match.ts';
 import { readRules } from '../matching/rules.ts';
 import { labelTest } from '../matching/selectors.ts';

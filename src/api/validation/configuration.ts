@@ -1,7 +1,7 @@
 import { jsonTypeName } from '../../apply/json-type.ts';
-import { fromBase64 } from '../../codec/base64.ts';
 import { JsonSyntaxError, parseJson } from '../../codec/json.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
+import { fromBase64 } from '../../util/base64.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../object.ts';
 import { part, text, unchanged } from './checks.ts';
 import type { Validator } from './index.ts';

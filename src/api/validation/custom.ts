@@ -3,9 +3,9 @@ import { listTypeFaults } from '../../extensions/list-types.ts';
 import { hasRules, validateRules } from '../../extensions/rule-validation.ts';
 import { ratchet, validateSchema } from '../../extensions/schema-validation.ts';
 import type { Structural } from '../../extensions/structural.ts';
-import type { CustomResource, Resource } from '../../registry/resource.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { isObject, type JsonValue, type KubeObject } from '../object.ts';
+import type { CustomResource, Resource } from '../resource.ts';
 
 const MAX_INT32 = 2 ** 31 - 1;
 

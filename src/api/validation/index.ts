@@ -1,6 +1,6 @@
-import type { Resource } from '../../registry/resource.ts';
 import type { StatusCause } from '../../status/status.ts';
 import type { KubeObject, ObjectMeta } from '../object.ts';
+import type { Resource } from '../resource.ts';
 import { admissionPolicyValidators } from './admission-policies.ts';
 import { definitionValidators } from './apiextensions.ts';
 import { apiRegistrationValidators } from './apiregistration.ts';

@@ -1,6 +1,6 @@
-import type { Resource } from '../../registry/resource.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject, type ObjectMeta } from '../object.ts';
+import type { Resource } from '../resource.ts';
 import { labelValueErrors, qualifiedNameErrors } from './labels.ts';
 import { dnsLabelErrors, type NameRule, nameRule, pathSegment } from './names.ts';
 

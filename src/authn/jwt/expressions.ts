@@ -1,3 +1,4 @@
+import type { UserInfo } from '../../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { type Expr, partsOf } from '../../cel/ast.ts';
 import { unescapeName } from '../../cel/declarations.ts';
@@ -6,7 +7,6 @@ import { type Program, ProgramError, planProgram } from '../../cel/interpreter.t
 import { environmentWith } from '../../cel/kubernetes.ts';
 import { DYN, listOf, mapOf, STRING, struct } from '../../cel/types.ts';
 import { CelList, CelMap, Fault, TextList, type Value } from '../../cel/values.ts';
-import type { UserInfo } from '../../request/context.ts';
 
 /** Cost at which an expression ends (k8s.io/apiserver, pkg/apis/cel, PerCallLimit). */
 const CALL_LIMIT = 1_000_000;

@@ -1,7 +1,7 @@
+import type { UserInfo } from '../../api/identity.ts';
 import type { JsonObject, JsonValue } from '../../api/object.ts';
 import { jsonTypeName } from '../../apply/json-type.ts';
 import { Fault, type Value } from '../../cel/values.ts';
-import type { UserInfo } from '../../request/context.ts';
 import { TokenFault } from '../token.ts';
 import type { JwtConfiguration } from './configuration.ts';
 import {

@@ -1,8 +1,8 @@
 import { text } from '../../api/fields.ts';
 import type { JsonObject, JsonValue } from '../../api/object.ts';
-import { ExpiringCache } from '../../authn/cache.ts';
-import type { Requirement } from '../../keyspace/types.ts';
 import { ReviewError, type ReviewRuntime, sendReview } from '../../outbound/review-client.ts';
+import type { Requirement } from '../../protocol/keyspace.ts';
+import { ExpiringCache } from '../../util/cache.ts';
 import type { Attributes, Decision, Verdict } from '../attributes.ts';
 import { durationMilliseconds, type WebhookConfiguration } from '../configuration.ts';
 import { compileMatchCondition, type MatchCondition, matchesReview } from './match.ts';

@@ -1,5 +1,5 @@
 import { isObject, type JsonValue, type KubeObject } from '../../api/object.ts';
-import type { CustomResource } from '../../registry/resource.ts';
+import type { CustomResource } from '../../api/resource.ts';
 import { ageColumn, type Column, nameColumn } from './columns.ts';
 import { nameOf, since } from './format.ts';
 import { compilePath, type Path, PathError } from './jsonpath.ts';

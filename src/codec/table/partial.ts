@@ -1,6 +1,6 @@
 import { ROUND_TRIP } from '../../api/conversions/autoscaler.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
-import type { Resource } from '../../registry/resource.ts';
+import type { Resource } from '../../api/resource.ts';
 import { TEMPLATE_GENERATION } from '../../registry/strategies/daemon-set.ts';
 import { notConvertible } from '../../status/status.ts';
 

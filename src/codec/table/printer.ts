@@ -1,5 +1,5 @@
 import type { JsonValue, KubeObject } from '../../api/object.ts';
-import type { Resource } from '../../registry/resource.ts';
+import type { Resource } from '../../api/resource.ts';
 
 /** The cells of one object in the order of its resource's columns. `now` is milliseconds since the epoch. */
 export type Printer = (object: KubeObject, now: number) => JsonValue[];

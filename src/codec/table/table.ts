@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
-import type { Resource } from '../../registry/resource.ts';
+import type { Resource } from '../../api/resource.ts';
 import { badRequest } from '../../status/status.ts';
 import { accessPrinters } from './access.ts';
 import { autoscalingPrinters } from './autoscaling.ts';

@@ -1,5 +1,5 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
-import type { Resource } from '../../registry/resource.ts';
+import type { Resource } from '../../api/resource.ts';
 import type { GroupVersionRows } from '../catalog.ts';
 import { camelGroup, type Definition, JSON_TYPES, type Operation, type PathOperations, type Paths } from './model.ts';
 

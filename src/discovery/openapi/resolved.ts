@@ -1,6 +1,6 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
+import type { Resource } from '../../api/resource.ts';
 import type { Structural } from '../../extensions/structural.ts';
-import type { Resource } from '../../registry/resource.ts';
 import { bareDefinition, builtinDefinitions } from './builtin.ts';
 import { objectDefinition } from './custom.ts';
 import type { Definition, GroupVersionKind } from './model.ts';

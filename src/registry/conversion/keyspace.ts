@@ -1,10 +1,10 @@
 import type { KubeObject } from '../../api/object.ts';
+import type { Resource } from '../../api/resource.ts';
 import { decodeStored, encodeStored } from '../../codec/stored.ts';
-import type { Batch, Keyspace, Operation, StoredRecord, WatchEvent, WatchStream } from '../../keyspace/types.ts';
+import type { Batch, Keyspace, Operation, StoredRecord, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
 import type { RequestContext } from '../../request/context.ts';
 import { pruneToVersion, settleStored } from '../custom.ts';
 import { recordMeta } from '../meta.ts';
-import type { Resource } from '../resource.ts';
 import { convertCustom } from './webhook.ts';
 
 type Put = Extract<Operation, { type: 'put' }>;

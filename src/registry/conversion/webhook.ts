@@ -1,8 +1,8 @@
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
+import type { Resource } from '../../api/resource.ts';
 import { callHook, HookError } from '../../outbound/hook.ts';
 import type { RequestContext } from '../../request/context.ts';
 import { plainError } from '../../status/status.ts';
-import type { Resource } from '../resource.ts';
 
 const GROUP = 'apiextensions.k8s.io';
 const KNOWN = ['v1', 'v1beta1'];

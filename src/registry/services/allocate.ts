@@ -1,7 +1,7 @@
 import { builtinRow, lookUpAll } from '../../admission/lookup.ts';
 import { objectAt, text, texts } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
-import type { Operation } from '../../keyspace/types.ts';
+import type { Operation } from '../../protocol/keyspace.ts';
 import { causes, internalError, invalid } from '../../status/status.ts';
 import type { Allocate, Scope } from '../scope.ts';
 import { Allocation, addressKey, portKey } from './allocation.ts';

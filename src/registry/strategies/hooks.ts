@@ -1,5 +1,5 @@
+import type { UserInfo } from '../../api/identity.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
-import type { UserInfo } from '../../request/context.ts';
 
 /** What a strategy may look at besides the objects. */
 export interface StrategyContext {

@@ -1,12 +1,12 @@
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
+import { builtins, type Resource } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
 import { readObject } from '../../request/body.ts';
 import type { RequestContext } from '../../request/context.ts';
 import { writeOptions } from '../../request/options.ts';
 import { badRequest, conflict, plainError } from '../../status/status.ts';
 import { formOf, respondObject } from '../present.ts';
-import { builtins, type Resource } from '../resource.ts';
 import { ensureNamespace, OPTIMISTIC_LOCK, type Scope, subject } from '../scope.ts';
 import { updateObject } from '../update.ts';
 import { admitCall } from './admitted.ts';

@@ -1,7 +1,8 @@
 import { objectAt, objectsAt, text } from '../../api/fields.ts';
 import { deepCopy, type JsonObject, type KubeObject } from '../../api/object.ts';
+import { builtins, type Resource } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
-import type { StoredRecord } from '../../keyspace/types.ts';
+import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { readObject } from '../../request/body.ts';
 import type { RequestContext } from '../../request/context.ts';
 import { type DeleteOptions, type RawDeleteOptions, validDeleteOptions, writeOptions } from '../../request/options.ts';
@@ -21,7 +22,6 @@ import { expectedOf } from '../endpoint.ts';
 import { keyOf } from '../keys.ts';
 import { managed } from '../managers.ts';
 import { formOf, respondObject, toObject } from '../present.ts';
-import { builtins, type Resource } from '../resource.ts';
 import { ensureNamespace, readConfirmed, type Scope, subject } from '../scope.ts';
 import { updateObject } from '../update.ts';
 import { admitCall } from './admitted.ts';

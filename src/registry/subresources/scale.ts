@@ -2,8 +2,9 @@ import { admit } from '../../admission/chain.ts';
 import { pluginsOf } from '../../admission/plugins.ts';
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
+import type { ReplicasPaths, Resource } from '../../api/resource.ts';
 import { withManagedFields } from '../../apply/managed-fields.ts';
-import { managedFieldsFromScale, managedFieldsOfScale, type ReplicasPaths } from '../../apply/scale.ts';
+import { managedFieldsFromScale, managedFieldsOfScale } from '../../apply/scale.ts';
 import { readBody, readObject } from '../../request/body.ts';
 import type { RequestContext } from '../../request/context.ts';
 import { writeOptions } from '../../request/options.ts';
@@ -15,7 +16,6 @@ import { managed } from '../managers.ts';
 import { applyPatch, patchKind } from '../patch.ts';
 import { formOf, presenterOf, respond, toObject } from '../present.ts';
 import { refuseExport } from '../read.ts';
-import type { Resource } from '../resource.ts';
 import { attributesOf, ensureNamespace, readConfirmed, type Scope } from '../scope.ts';
 import { type Update, updateObject } from '../update.ts';
 

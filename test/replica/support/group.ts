@@ -7,8 +7,8 @@ import type { Refusal } from '../../../durable-objects/replica/refusal.ts';
 import type { Sql } from '../../../durable-objects/replica/sql.ts';
 import { SqlStaging } from '../../../durable-objects/replica/sql-staging.ts';
 import { SqlStorage } from '../../../durable-objects/replica/sql-storage.ts';
-import type { Operation } from '../../../src/keyspace/types.ts';
 import { encodeProposal, proposalId } from '../../../src/protocol/commands.ts';
+import type { Operation } from '../../../src/protocol/keyspace.ts';
 import { emptySql, memorySql, transactionSync } from '../../support/sqlite.ts';
 
 /** Small, so that a replica is soon too far behind for the log. */

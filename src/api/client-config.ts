@@ -1,5 +1,5 @@
-import { int, text } from '../api/fields.ts';
-import { isObject, type JsonObject } from '../api/object.ts';
+import { int, text } from './fields.ts';
+import { isObject, type JsonObject } from './object.ts';
 
 /** Where a webhook is, before a Service is looked up. */
 export interface ClientConfig {

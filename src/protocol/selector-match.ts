@@ -1,5 +1,5 @@
-import type { Requirement, Selector } from '../../src/keyspace/types.ts';
-import { metaOf } from '../../src/protocol/records.ts';
+import type { Requirement, Selector } from './keyspace.ts';
+import { metaOf } from './records.ts';
 
 /** Whether a stored record matches a selector; its value is not looked at. */
 export function matches(record: Uint8Array, selector: Selector | undefined): boolean {

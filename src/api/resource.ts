@@ -1,8 +1,7 @@
-import fieldSelectors from '../api/tables/fieldselectors.json';
-import metadataStrategies from '../api/tables/metadata-strategies.json';
-import resources from '../api/tables/resources.json';
-import type { ReplicasPaths } from '../apply/scale.ts';
-import type { ClientConfig } from '../outbound/client-config.ts';
+import type { ClientConfig } from './client-config.ts';
+import fieldSelectors from './tables/fieldselectors.json';
+import metadataStrategies from './tables/metadata-strategies.json';
+import resources from './tables/resources.json';
 
 export type Verb = 'create' | 'delete' | 'deletecollection' | 'get' | 'list' | 'patch' | 'update' | 'watch';
 
@@ -191,3 +190,6 @@ export const builtins: ReadonlyMap<string, ReadonlyMap<string, Resource>> = new 
     new Map(Object.entries(rows).map(([name, raw]) => [name, row(gv, name, raw)])),
   ]),
 );
+
+/** Where the parent keeps its replicas, for example `spec.replicas`, by the parent's apiVersion; versions without scale have none. */
+export type ReplicasPaths = Readonly<Record<string, string | undefined>>;

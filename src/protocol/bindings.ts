@@ -1,0 +1,28 @@
+/** Bindings of the Worker and of the replica processes; which of them exist depends on the process layout. */
+export interface Bindings {
+  /** Settings and keys of cluster `default` as JSON. If set, stored settings are not used. */
+  GUNWALE_CONFIG?: string;
+  /** Secret that wraps the stored settings and keys, see `tenants/root-key.ts`. */
+  GUNWALE_ROOT_KEY?: string;
+  /** Replica count, locations and jurisdiction as JSON, see `protocol/placement.ts`. */
+  GUNWALE_PLACEMENT?: string;
+  /** Places whose replicas this process owns, as JSON list; absent: all of them (one process, or production). */
+  GUNWALE_OWN_REPLICAS?: string;
+  /** Takes audit events, a line each; absent: they go to the Worker's log. */
+  AUDIT_LOG?: Fetcher;
+  /** The egress service, which calls peers against private authorities: by binding (`npm start`, Workers VPC) … */
+  EGRESS?: Fetcher;
+  /** … or by URL (a tunnel); and its key, where the runtime does not put that on. */
+  EGRESS_URL?: string;
+  EGRESS_KEY?: string;
+  /** Number of places among which the replicas' ids are spread, see `slotOf`; absent: there are none. */
+  GUNWALE_REPLICA_SLOTS?: string;
+  /** Durable Object namespace of the replicas, where they live in this process. */
+  REPLICA?: DurableObjectNamespace;
+  /** Durable Object namespace of the control loops, in the API process. */
+  LOOPS?: DurableObjectNamespace;
+  /** In a replica process: the service that leads to the API process's control loops. */
+  LOOPS_GATEWAY?: Fetcher;
+  /** Services that lead to the gateway of the process owning place N: `REPLICA_PROCESS_1` … */
+  [replicaProcess: `REPLICA_PROCESS_${number}`]: Fetcher | undefined;
+}
