@@ -1,10 +1,4 @@
 import {
-  type AggregatedVersion,
-  AUTOMANAGED_LABEL,
-  aggregatedVersion,
-  isAutomanaged,
-} from '../../src/aggregation/api-service.ts';
-import {
   type Finding,
   failedDiscovery,
   LOCAL,
@@ -13,6 +7,12 @@ import {
   withAvailability,
 } from '../../src/aggregation/availability.ts';
 import { AGGREGATOR, identityHeaders, peerOf } from '../../src/aggregation/peer.ts';
+import {
+  type AggregatedVersion,
+  AUTOMANAGED_LABEL,
+  aggregatedVersion,
+  isAutomanaged,
+} from '../../src/api/api-service.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { builtins, type Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';

@@ -1,8 +1,8 @@
 import { countable, usageOf } from '../../src/admission/quota/recount.ts';
-import { listOf, sameList } from '../../src/admission/resource-lists.ts';
 import { mapOf } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { builtins, type Resource } from '../../src/api/resource.ts';
+import { listOf, sameList } from '../../src/api/resource-lists.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 import { collectionPrefix } from '../../src/registry/keys.ts';

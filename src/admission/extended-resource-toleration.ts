@@ -1,5 +1,5 @@
 import { mapOf, objects } from '../api/fields.ts';
-import { isExtendedResource } from '../api/validation/resource-names.ts';
+import { isExtendedResource } from '../validation/resource-names.ts';
 import type { Plugin } from './chain.ts';
 import { lastingContainersOf } from './pods.ts';
 

@@ -1,10 +1,10 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import { podResources } from '../api/pod-resources.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import { type Attributes, type Plugin, refusal } from './chain.ts';
 import { limitFaults } from './limits.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
-import { podResources } from './pod-resources.ts';
 
 const limitRanges = builtinRow('v1', 'limitranges');
 const ANNOTATION = 'kubernetes.io/limit-ranger';

@@ -1,4 +1,3 @@
-import { applyDefaults } from '../api/defaults.ts';
 import { objects, text } from '../api/fields.ts';
 import { deepEqual, inKeyOrder, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
@@ -7,6 +6,7 @@ import { plainValue } from '../codec/json.ts';
 import { DecodeError, decodeTyped, decodeUntyped } from '../codec/typed.ts';
 import { defaultCustom, pruneCustom } from '../registry/custom.ts';
 import { expectedOf } from '../registry/endpoint.ts';
+import { applyDefaults } from '../resources/defaults.ts';
 import { internalError, plainError } from '../status/status.ts';
 import type { Attributes } from './chain.ts';
 import { inVersion } from './versions.ts';

@@ -1,9 +1,9 @@
 import { mapOf, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
+import { listOf } from '../api/resource-lists.ts';
 import { type Plugin, refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
-import { listOf } from './resource-lists.ts';
 
 const classes = builtinRow('storage.k8s.io/v1', 'storageclasses');
 const ANNOTATION = 'volume.beta.kubernetes.io/storage-class';

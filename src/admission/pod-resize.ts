@@ -1,10 +1,10 @@
 import { mapOf, objects, text, texts } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
+import { podResources } from '../api/pod-resources.ts';
 import { compareQuantities, unitsOf } from '../api/quantity.ts';
+import { listOf } from '../api/resource-lists.ts';
 import { type Attributes, type Plugin, refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
-import { podResources } from './pod-resources.ts';
-import { listOf } from './resource-lists.ts';
 
 const nodes = builtinRow('v1', 'nodes');
 

@@ -1,7 +1,7 @@
 import { mapOf, objects } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import { qosClass } from '../api/qos.ts';
 import { parseTree } from '../codec/json.ts';
-import { qosClass } from '../registry/strategies/pod.ts';
 import { notFound, plainError } from '../status/status.ts';
 import type { Attributes, Plugin } from './chain.ts';
 import { settingsOf } from './configuration.ts';

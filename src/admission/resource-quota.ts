@@ -1,5 +1,6 @@
 import { mapOf } from '../api/fields.ts';
 import { deepCopy, type KubeObject } from '../api/object.ts';
+import type { ResourceList } from '../api/resource-lists.ts';
 import { decodeStored } from '../codec/stored.ts';
 import type { Condition, Operation, StoredRecord } from '../protocol/keyspace.ts';
 import { keyOf } from '../registry/keys.ts';
@@ -12,7 +13,6 @@ import { builtinRow, lookUpAll } from './lookup.ts';
 import { type Assessment, assess, type Limited } from './quota/charge.ts';
 import type { Evaluator } from './quota/evaluator.ts';
 import { evaluatorOf } from './quota/evaluators.ts';
-import type { ResourceList } from './resource-lists.ts';
 
 const quotas = builtinRow('v1', 'resourcequotas');
 const none: readonly string[] = [];

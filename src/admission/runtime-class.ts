@@ -1,6 +1,6 @@
 import { objectAt, objectsAt } from '../api/fields.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import { pathSegment } from '../api/validation/names.ts';
+import { pathSegment } from '../meta/names.ts';
 import { plainError } from '../status/status.ts';
 import { type Attributes, type Plugin, refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';

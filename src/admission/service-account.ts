@@ -1,7 +1,7 @@
 import { at, mapOf, objectAt, objectsAt, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import { pathSegment } from '../api/validation/names.ts';
 import { secretNames } from '../authz/node-relations.ts';
+import { pathSegment } from '../meta/names.ts';
 import { generatedName } from '../registry/names.ts';
 import type { RequestContext } from '../request/context.ts';
 import { plainError } from '../status/status.ts';

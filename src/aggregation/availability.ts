@@ -1,7 +1,7 @@
+import type { ServiceReference } from '../api/api-service.ts';
 import { condition, int, mapOf, objects, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
-import type { ServiceReference } from './api-service.ts';
 
 /** What was found of the server of an APIService, without the time. */
 export interface Finding {

@@ -1,6 +1,6 @@
+import type { AggregatedVersion } from '../api/api-service.ts';
 import { objects, text, texts } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import type { AggregatedVersion } from './api-service.ts';
 
 type Named = Pick<AggregatedVersion, 'group' | 'version'>;
 

@@ -1,3 +1,4 @@
+import type { AggregatedVersion } from '../api/api-service.ts';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import type { Config } from '../config.ts';
@@ -5,7 +6,6 @@ import { type Outbound, OutboundError } from '../outbound/index.ts';
 import { ServiceError } from '../outbound/service.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { ExpiringCache } from '../util/cache.ts';
-import type { AggregatedVersion } from './api-service.ts';
 import { discoveryEntry, STALE } from './discovery.ts';
 import { AGGREGATOR, identityHeaders, peerOf } from './peer.ts';
 

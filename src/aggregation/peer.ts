@@ -1,10 +1,10 @@
+import type { AggregatedVersion } from '../api/api-service.ts';
 import type { UserInfo } from '../api/identity.ts';
 import type { Config } from '../config.ts';
 import type { OutboundRequest } from '../outbound/index.ts';
 import { resolveService } from '../outbound/service.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { authorityOf } from '../proxy/target.ts';
-import type { AggregatedVersion } from './api-service.ts';
 
 /** Who the server is to the others when it asks for itself. */
 export const AGGREGATOR: UserInfo = { name: 'system:kube-aggregator', groups: ['system:masters'], extra: {} };

@@ -1,3 +1,4 @@
+import type { AggregatedVersion } from '../api/api-service.ts';
 import { OutboundError, unreachable } from '../outbound/index.ts';
 import { ServiceError } from '../outbound/service.ts';
 import { isUpgrade, passUpgradeOn } from '../proxy/backend.ts';
@@ -7,7 +8,6 @@ import { tenantOf } from '../request/tenant.ts';
 import { hasDotSegments, writtenPath } from '../request/url.ts';
 import { plainText } from '../status/answer.ts';
 import { noSuchResource, StatusError } from '../status/status.ts';
-import type { AggregatedVersion } from './api-service.ts';
 import { identityHeaders, isIdentityHeader, type Peer, peerOf } from './peer.ts';
 
 /** Discovery has to be quick: clients wait for all groups. */

@@ -1,5 +1,5 @@
+import type { AggregatedVersion } from '../api/api-service.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import type { AggregatedVersion } from './api-service.ts';
 
 /** Parts of a Swagger document that others refer to, with the prefix of a reference to them. */
 const SHARED = { definitions: '#/definitions/', parameters: '#/parameters/' } as const;

@@ -1,7 +1,7 @@
+import { aggregatedVersion, isAggregated, isAutomanaged, serviceTerm } from '../api/api-service.ts';
 import { mapOf, objects, text } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
-import { aggregatedVersion, isAggregated, isAutomanaged, serviceTerm } from './api-service.ts';
 import { saysLocal } from './availability.ts';
 
 const SERVICE_LABEL = 'kubernetes.io/service-name';

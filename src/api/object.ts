@@ -190,3 +190,11 @@ const keysOf = (object: JsonObject) =>
 
 const isNone = (value: JsonValue | undefined) =>
   value === undefined || value === null || isOmitted(value) || (isObject(value) && keysOf(value).length === 0);
+
+/** OpenAPI as this server thinks of it, before it is written as version 2 or 3. */
+
+export interface GroupVersionKind extends JsonObject {
+  group: string;
+  version: string;
+  kind: string;
+}

@@ -1,8 +1,8 @@
 import type { JsonObject, KubeObject, ManagedFieldsEntry, ObjectMeta } from '../api/object.ts';
 import { deepEqual, omitEmpty } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
-import { isPlainManager } from '../api/validation/metadata.ts';
 import { arrange } from '../codec/arrange.ts';
+import { isPlainManager } from '../meta/metadata.ts';
 import { ItemError } from './list-items.ts';
 import type { Owners } from './managers.ts';
 import { capUpdateManagers, ownerId, readOwners, writeOwners } from './managers.ts';

@@ -1,6 +1,6 @@
 import { list, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import { labelValueErrors, qualifiedNameErrors } from '../api/validation/labels.ts';
+import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 
 function valuesFaults(operator: string, values: JsonValue[], path: string): StatusCause[] {

@@ -1,5 +1,5 @@
 import { isObject } from '../api/object.ts';
-import type { Structural } from '../extensions/structural.ts';
+import type { Structural } from '../meta/structural.ts';
 import type { Range } from './cost-numbers.ts';
 import {
   BOOL,

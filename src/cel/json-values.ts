@@ -1,5 +1,5 @@
 import { deepEqual, isObject, type JsonObject, type JsonValue, setKey, WrittenNumber } from '../api/object.ts';
-import type { Structural } from '../extensions/structural.ts';
+import type { Structural } from '../meta/structural.ts';
 import { unescapeName, withTypeMeta } from './declarations.ts';
 import { formatDuration, formatTimestamp, parseDuration, parseTimestamp } from './library/time.ts';
 import { ArrayList, CelList, CelMap, Duration, equal, Fault, Timestamp, Uint, type Value } from './values.ts';

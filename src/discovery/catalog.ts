@@ -1,8 +1,8 @@
-import type { AggregatedVersion } from '../aggregation/api-service.ts';
+import type { AggregatedVersion } from '../api/api-service.ts';
 import { builtins, type Resource } from '../api/resource.ts';
 import bootstrap from '../api/tables/bootstrap.json';
 import tables from '../api/tables/resources.json';
-import { compareVersions } from './version.ts';
+import { compareVersions } from '../api/version.ts';
 
 /** The rows of one group version, in the order in which aggregated discovery lists them. */
 export interface GroupVersionRows {

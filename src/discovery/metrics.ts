@@ -1,10 +1,10 @@
 import type { RequestInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
+import { versionInfo } from '../api/version.ts';
 import type { AuditLevel } from '../audit/policy.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
 import { Histogram, renderFamilies, Series } from './prometheus.ts';
-import { versionInfo } from './version.ts';
 
 /** What is known of a request once it is over. */
 export interface RequestOutcome {

@@ -1,5 +1,5 @@
+import { versionInfo } from '../api/version.ts';
 import { Series } from './prometheus.ts';
-import { versionInfo } from './version.ts';
 
 /** A request that Pod Security looks at. */
 export interface Examined {

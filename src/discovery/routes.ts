@@ -1,5 +1,6 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import { builtins } from '../api/resource.ts';
+import { versionInfo } from '../api/version.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
 import {
   type Endpoint,
@@ -36,7 +37,6 @@ import {
 import { type Metrics, renderHealth } from './metrics.ts';
 import { answerOpenApi } from './openapi/routes.ts';
 import { answerFlagz, answerStatusz } from './pages.ts';
-import { versionInfo } from './version.ts';
 
 /** What a request for discovery says. */
 export interface DiscoveryRequest {

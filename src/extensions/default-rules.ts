@@ -1,10 +1,10 @@
 import { deepCopy, deepEqual, inKeyOrder, isObject, type JsonValue } from '../api/object.ts';
 import { DecodeError } from '../codec/typed.ts';
+import { prune } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { coerceEmbedded, embeddedFaults } from './embedded.ts';
 import { defaultRuleFaults } from './rule-validation.ts';
 import { validateSchema } from './schema-validation.ts';
-import { prune } from './structural.ts';
 import { propertiesOf, type RawSchema, schemaAt } from './structural-rules.ts';
 
 /** A cause whose field was found inside of the value at `at`. */

@@ -1,10 +1,10 @@
 import { inKeyOrder, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import { validateCommonMetadata } from '../api/validation/metadata.ts';
-import { dns1035LabelErrors } from '../api/validation/names.ts';
 import { plainValue } from '../codec/json.ts';
 import { DecodeError, decodeUntyped } from '../codec/typed.ts';
+import { validateCommonMetadata } from '../meta/metadata.ts';
+import { dns1035LabelErrors } from '../meta/names.ts';
+import type { Structural } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Structural } from './structural.ts';
 
 /** Whole objects inside of custom ones (`x-kubernetes-embedded-resource`): their type and metadata are like any object's. */
 

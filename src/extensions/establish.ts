@@ -1,6 +1,6 @@
 import { at, condition, mapOf, objects } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue } from '../api/object.ts';
-import { bundleFault } from '../api/validation/ca-bundle.ts';
+import { bundleFault } from '../meta/ca-bundle.ts';
 
 /** Finalizer that keeps a deleted definition until its objects are gone. */
 export const CLEANUP_FINALIZER = 'customresourcecleanup.apiextensions.k8s.io';

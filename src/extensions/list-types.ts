@@ -1,6 +1,6 @@
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import type { Structural } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Structural } from './structural.ts';
 
 /** Indexes at which a value comes for the second time. */
 function secondTimes(values: readonly JsonValue[]): number[] {

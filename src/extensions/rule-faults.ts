@@ -1,9 +1,9 @@
 import { type Declaration, declare, escapeName } from '../cel/declarations.ts';
+import type { Structural, ValidationRule } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { fieldPathOf } from './rule-paths.ts';
 import { type CompiledRule, compileRules, maxCardinality } from './rules.ts';
 import { shownRule } from './shown.ts';
-import type { Structural, ValidationRule } from './structural.ts';
 import { propertiesOf, type RawSchema, schemaAt } from './structural-rules.ts';
 
 /** Checks of `x-kubernetes-validations` when a definition is written. */

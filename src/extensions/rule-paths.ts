@@ -1,5 +1,5 @@
 import { isObject } from '../api/object.ts';
-import type { Structural } from './structural.ts';
+import type { Structural } from '../meta/structural.ts';
 
 /** Field paths of validation rules: `.spec.names['a.b']`. */
 

@@ -3,9 +3,9 @@ import { type Declaration, declare, escapeName, withTypeMeta } from '../cel/decl
 import { CostExceeded } from '../cel/evaluation.ts';
 import { schemaValue } from '../cel/json-values.ts';
 import { Fault, NONE, Optional, type Value } from '../cel/values.ts';
+import type { Structural, ValidationRule } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { type CompiledRule, compileRules } from './rules.ts';
-import type { Structural, ValidationRule } from './structural.ts';
 
 /** Evaluation of `x-kubernetes-validations` (apiextensions-apiserver, pkg/apiserver/schema/cel). */
 

@@ -5,8 +5,8 @@ import { type Program, ProgramError, planProgram } from '../cel/interpreter.ts';
 import { environmentWith } from '../cel/kubernetes.ts';
 import { estimateCost } from '../cel/static-cost.ts';
 import { optionalOf } from '../cel/types.ts';
+import type { Structural, ValidationRule } from '../meta/structural.ts';
 import { fieldPathOf } from './rule-paths.ts';
-import type { Structural, ValidationRule } from './structural.ts';
 
 /** A rule of `x-kubernetes-validations`, compiled. */
 export interface CompiledRule {

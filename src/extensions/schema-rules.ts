@@ -1,4 +1,4 @@
-import { oneOf } from '../api/validation/checks.ts';
+import { oneOf } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { propertiesOf, type RawSchema, schemaAt } from './structural-rules.ts';
 

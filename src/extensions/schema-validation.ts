@@ -1,10 +1,10 @@
 import type { RE2JS } from 're2js';
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { stringifyJson } from '../codec/json.ts';
+import { hasFormat } from '../meta/formats.ts';
+import type { Structural } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { hasFormat } from './formats.ts';
 import { compilePattern } from './patterns.ts';
-import type { Structural } from './structural.ts';
 
 /** Compiled patterns by schema: compiling one costs more than most matches. */
 const compiled = new WeakMap<Structural, RE2JS>();

@@ -1,7 +1,7 @@
 import { deepEqual, EmptyMap, isObject, type JsonObject } from '../api/object.ts';
+import type { Structural } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { patternError } from './patterns.ts';
-import type { Structural } from './structural.ts';
 
 /** What a schema must be like to be structural (upstream's rules, which make pruning and defaulting possible). */
 

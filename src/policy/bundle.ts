@@ -1,4 +1,4 @@
-import { type AggregatedVersion, aggregatedVersion } from '../aggregation/api-service.ts';
+import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts';
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';

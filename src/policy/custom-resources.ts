@@ -2,7 +2,7 @@ import { readClientConfig } from '../api/client-config.ts';
 import { condition, mapOf, objects, text, texts } from '../api/fields.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
 import type { CustomResource, Resource, Strategy, Subresource, Verb } from '../api/resource.ts';
-import { compareVersions } from '../discovery/version.ts';
+import { compareVersions } from '../api/version.ts';
 
 const verbs: ReadonlySet<Verb> = new Set([
   'delete',

@@ -1,4 +1,4 @@
-import { addressText, parseLeniently } from '../api/validation/cidr.ts';
+import { addressText, parseLeniently } from '../meta/cidr.ts';
 
 /** What a name in a proxy path asks for: `name`, `name:port` or `scheme:name:port`. */
 export interface Target {

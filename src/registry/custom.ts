@@ -2,8 +2,8 @@ import { objects } from '../api/fields.ts';
 import { deepCopy, isObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { coerceEmbedded } from '../extensions/embedded.ts';
-import { unknownFormats } from '../extensions/formats.ts';
-import { applySchemaDefaults, dropNulls, prune, type Structural } from '../extensions/structural.ts';
+import { unknownFormats } from '../meta/formats.ts';
+import { applySchemaDefaults, dropNulls, prune, type Structural } from '../meta/structural.ts';
 import { isDefinition } from './deletion.ts';
 
 const schemaOf = (resource: Resource) => resource.custom?.schema as Structural | undefined;

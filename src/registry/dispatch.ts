@@ -1,11 +1,11 @@
 import { serveAggregated } from '../aggregation/serve.ts';
 import type { KubeObject } from '../api/object.ts';
 import { builtins, type Resource, type Verb } from '../api/resource.ts';
-import { pathSegment } from '../api/validation/names.ts';
 import { issueServiceAccountToken } from '../authn/token-request.ts';
 import { inNamespaceOf, isReview, serveReview } from '../authz/reviews.ts';
 import type { Config } from '../config.ts';
 import { unknownPath } from '../discovery/routes.ts';
+import { pathSegment } from '../meta/names.ts';
 import { connectionOf } from '../proxy/connections.ts';
 import { serveLog } from '../proxy/log.ts';
 import { readObject } from '../request/body.ts';

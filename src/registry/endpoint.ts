@@ -1,4 +1,3 @@
-import { applyDefaults } from '../api/defaults.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { attributesOf as authorizationOf, forbiddenError } from '../authz/attributes.ts';
@@ -6,6 +5,7 @@ import { authorize } from '../authz/index.ts';
 import type { Expected } from '../codec/body.ts';
 import type { RequestContext } from '../request/context.ts';
 import type { WriteOptions } from '../request/options.ts';
+import { applyDefaults } from '../resources/defaults.ts';
 import { badRequest } from '../status/status.ts';
 import { defaultCustom } from './custom.ts';
 import type { Scope } from './scope.ts';

@@ -1,5 +1,5 @@
 import type { Resource } from '../api/resource.ts';
-import { pathSegment } from '../api/validation/names.ts';
+import { pathSegment } from '../meta/names.ts';
 import type { Requirement, Selector } from '../protocol/keyspace.ts';
 import { badRequest, notFound } from '../status/status.ts';
 

@@ -1,5 +1,5 @@
 import type { RequestInfo } from '../api/identity.ts';
-import { pathSegment } from '../api/validation/names.ts';
+import { pathSegment } from '../meta/names.ts';
 import { queryFlag } from './numbers.ts';
 
 /** A path that names a special verb and nothing else; upstream answers 500 in plain text. */

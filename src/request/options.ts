@@ -1,5 +1,5 @@
-import { validateFieldManager } from '../api/validation/metadata.ts';
 import type { FieldValidation } from '../codec/body.ts';
+import { validateFieldManager } from '../meta/metadata.ts';
 import { causes, invalid, type StatusCause } from '../status/status.ts';
 import { queryFlag, queryInteger } from './numbers.ts';
 

@@ -1,5 +1,5 @@
 import type { Resource } from '../api/resource.ts';
-import { labelValueErrors, qualifiedNameErrors } from '../api/validation/labels.ts';
+import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import type { Requirement } from '../protocol/keyspace.ts';
 import { badRequest } from '../status/status.ts';
 

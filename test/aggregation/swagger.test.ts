@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { AggregatedVersion } from '../../src/aggregation/api-service.ts';
 import { mergeSwagger } from '../../src/aggregation/swagger.ts';
+import type { AggregatedVersion } from '../../src/api/api-service.ts';
 
 const version = { groupVersion: 'g/v1' } as AggregatedVersion;
 const refersTo = (name: string) => ({ $ref: `#/definitions/${name}` });

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { bundleFault } from '../../src/api/validation/ca-bundle.ts';
 import { establish } from '../../src/extensions/establish.ts';
+import { bundleFault } from '../../src/meta/ca-bundle.ts';
 import { authority } from '../support/authority.ts';
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');

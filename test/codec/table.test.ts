@@ -8,7 +8,7 @@ import {
   toPartialObjectMetadata,
   toPartialObjectMetadataList,
   toTable,
-} from '../../src/codec/table/index.ts';
+} from '../../src/printers/index.ts';
 import recorded from './testdata/tables.json';
 
 const now = new Date('2026-11-29T20:00:00Z');

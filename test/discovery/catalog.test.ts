@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { AggregatedVersion } from '../../src/aggregation/api-service.ts';
+import type { AggregatedVersion } from '../../src/api/api-service.ts';
 import { catalogOf } from '../../src/discovery/catalog.ts';
 
 it('a catalog has the group versions of its own bundle, also where the custom resources are those of another', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { compareVersions } from '../../src/api/version.ts';
 import { catalogOf } from '../../src/discovery/catalog.ts';
 import { unknownPath } from '../../src/discovery/routes.ts';
-import { compareVersions } from '../../src/discovery/version.ts';
 import { StatusError } from '../../src/status/status.ts';
 import { ask, askJson, customRows, deps, now } from './support.ts';
 import recorded from './testdata/discovery.json';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { hasFormat, unknownFormats } from '../../src/extensions/formats.ts';
 import { validateSchema } from '../../src/extensions/schema-validation.ts';
+import { hasFormat, unknownFormats } from '../../src/meta/formats.ts';
 
 /** As kube-apiserver 1.36.3 answers. */
 const cases: Record<string, { yes: string[]; no: string[] }> = {

@@ -5,7 +5,7 @@ import { coerceEmbedded, embeddedFaults } from '../../src/extensions/embedded.ts
 import { listTypeFaults } from '../../src/extensions/list-types.ts';
 import { compilePattern, patternError } from '../../src/extensions/patterns.ts';
 import { ratchet, validateSchema } from '../../src/extensions/schema-validation.ts';
-import type { Structural } from '../../src/extensions/structural.ts';
+import type { Structural } from '../../src/meta/structural.ts';
 
 const list = (type: string, keys?: string[]): Structural => ({
   type: 'object',

@@ -3,8 +3,8 @@ import type { JsonObject } from '../../src/api/object.ts';
 import { ruleFaults } from '../../src/extensions/rule-faults.ts';
 import { fieldPathOf } from '../../src/extensions/rule-paths.ts';
 import { validateRules } from '../../src/extensions/rule-validation.ts';
-import type { Structural, ValidationRule } from '../../src/extensions/structural.ts';
 import type { RawSchema } from '../../src/extensions/structural-rules.ts';
+import type { Structural, ValidationRule } from '../../src/meta/structural.ts';
 
 const RULES = 'x-kubernetes-validations';
 const withSpec = (spec: Structural): Structural => ({ type: 'object', properties: { spec } });

@@ -1,5 +1,5 @@
 import { mapOf, objects, text, texts } from '../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../api/object.ts';
+import type { GroupVersionKind, JsonObject, KubeObject } from '../../api/object.ts';
 import { namespaceType, requestType } from '../../cel/admission-types.ts';
 import { declare } from '../../cel/declarations.ts';
 import { CompileError, check, type Environment, withVariables } from '../../cel/environment.ts';
@@ -7,8 +7,7 @@ import { variableType } from '../../cel/expressions.ts';
 import { LIBRARY_TYPES } from '../../cel/functions.ts';
 import { kubernetesEnvironment } from '../../cel/kubernetes.ts';
 import { type CelType, DYN, struct } from '../../cel/types.ts';
-import type { GroupVersionKind } from '../../discovery/openapi/model.ts';
-import type { Structural } from '../../extensions/structural.ts';
+import type { Structural } from '../../meta/structural.ts';
 
 /**
  * Checks the expressions of ValidatingAdmissionPolicies against the schemas of what they match (k8s.io/apiserver,

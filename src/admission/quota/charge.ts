@@ -1,7 +1,16 @@
 import { mapOf, objects, text, texts } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
 import { compareQuantities } from '../../api/quantity.ts';
-import { add, growth, listOf, only, type ResourceList, sameList, showList, withoutZeros } from '../resource-lists.ts';
+import {
+  add,
+  growth,
+  listOf,
+  only,
+  type ResourceList,
+  sameList,
+  showList,
+  withoutZeros,
+} from '../../api/resource-lists.ts';
 import type { Evaluator, ScopeRequirement, Write } from './evaluator.ts';
 
 /** The requirements that a quota's scopes are. */

@@ -1,7 +1,7 @@
 import { at, mapOf, text } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
 import { compareQuantities, wholeUp } from '../../api/quantity.ts';
-import { listOf, type ResourceList } from '../resource-lists.ts';
+import { listOf, type ResourceList } from '../../api/resource-lists.ts';
 import { type Evaluator, requirementHolds } from './evaluator.ts';
 
 const CLASS_SUFFIX = '.storageclass.storage.k8s.io/';

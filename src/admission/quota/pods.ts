@@ -1,9 +1,9 @@
 import { at, int, mapOf, objects, text } from '../../api/fields.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
-import { qosClass } from '../../registry/strategies/pod.ts';
-import { hasPodLevelResources, podResources } from '../pod-resources.ts';
+import { hasPodLevelResources, podResources } from '../../api/pod-resources.ts';
+import { qosClass } from '../../api/qos.ts';
+import { listOf, type ResourceList } from '../../api/resource-lists.ts';
 import { lastingContainersOf } from '../pods.ts';
-import { listOf, type ResourceList } from '../resource-lists.ts';
 import { type Evaluator, requirementHolds, type ScopeRequirement } from './evaluator.ts';
 
 const COUNT = 'count/pods';

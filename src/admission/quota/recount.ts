@@ -1,7 +1,7 @@
 import { mapOf } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
-import { add, listOf, only, type ResourceList } from '../resource-lists.ts';
+import { add, listOf, only, type ResourceList } from '../../api/resource-lists.ts';
 import { isInScopes } from './charge.ts';
 import { evaluatorOf } from './evaluators.ts';
 

@@ -1,6 +1,6 @@
 import { int, mapOf, objects, text } from '../../api/fields.ts';
 import type { JsonObject } from '../../api/object.ts';
-import { add, max, type ResourceList } from '../resource-lists.ts';
+import { add, max, type ResourceList } from '../../api/resource-lists.ts';
 import type { Evaluator } from './evaluator.ts';
 
 const COUNT = 'count/resourceclaims.resource.k8s.io';

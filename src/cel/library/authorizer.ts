@@ -1,4 +1,4 @@
-import { dnsLabelErrors, dnsSubdomainErrors } from '../../api/validation/names.ts';
+import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { Fault, Opaque } from '../values.ts';
 

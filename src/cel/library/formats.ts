@@ -1,6 +1,6 @@
-import { labelValueErrors, qualifiedNameErrors } from '../../api/validation/labels.ts';
-import { dns1035LabelErrors, dnsLabelErrors, dnsSubdomainErrors } from '../../api/validation/names.ts';
-import { hasFormat } from '../../extensions/formats.ts';
+import { hasFormat } from '../../meta/formats.ts';
+import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
+import { dns1035LabelErrors, dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { NONE, Opaque, Optional, TextList } from '../values.ts';
 import { uriError } from './url.ts';

@@ -1,5 +1,5 @@
-import { addressText, type Cidr, masked, parseCidr } from '../../api/validation/cidr.ts';
-import { isIPv4, isIPv6 } from '../../api/validation/ip.ts';
+import { addressText, type Cidr, masked, parseCidr } from '../../meta/cidr.ts';
+import { isIPv4, isIPv6 } from '../../meta/ip.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { Fault, noOverload, Opaque } from '../values.ts';
 

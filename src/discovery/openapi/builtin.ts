@@ -1,3 +1,4 @@
+import type { GroupVersionKind } from '../../api/object.ts';
 import rawOperations from '../../api/tables/operations.json';
 import rawTypes from '../../api/tables/types.json';
 import { described, descriptionFacts, unpackDescriptions } from './descriptions.ts';
@@ -5,7 +6,6 @@ import {
   ALL_TYPES,
   camelGroup,
   type Definition,
-  type GroupVersionKind,
   JSON_TYPES,
   type Operation,
   type Paths,

@@ -1,12 +1,4 @@
-import type { JsonObject } from '../../api/object.ts';
-
-/** OpenAPI as this server thinks of it, before it is written as version 2 or 3. */
-
-export interface GroupVersionKind extends JsonObject {
-  group: string;
-  version: string;
-  kind: string;
-}
+import type { GroupVersionKind, JsonObject } from '../../api/object.ts';
 
 /** One method of one path. */
 export interface Operation {

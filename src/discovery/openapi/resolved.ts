@@ -1,9 +1,10 @@
+import type { GroupVersionKind } from '../../api/object.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
-import type { Structural } from '../../extensions/structural.ts';
+import type { Structural } from '../../meta/structural.ts';
 import { bareDefinition, builtinDefinitions } from './builtin.ts';
 import { objectDefinition } from './custom.ts';
-import type { Definition, GroupVersionKind } from './model.ts';
+import type { Definition } from './model.ts';
 
 /** Schemas of kinds with what they refer to in its place (k8s.io/apiserver, pkg/cel/openapi/resolver). */
 

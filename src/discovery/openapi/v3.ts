@@ -1,8 +1,7 @@
-import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
+import { type GroupVersionKind, isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import {
   closure,
   type Definition,
-  type GroupVersionKind,
   namedDefinitions,
   type Operation,
   type Parameter,

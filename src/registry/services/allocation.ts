@@ -1,10 +1,10 @@
 import type { KubeObject } from '../../api/object.ts';
 import { builtins } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
-import { validateCreate } from '../../api/validation/index.ts';
 import { encodeStored } from '../../codec/stored.ts';
 import type { Condition, Operation } from '../../protocol/keyspace.ts';
 import { invalid, type StatusError } from '../../status/status.ts';
+import { validateCreate } from '../../validation/index.ts';
 import { keyOf } from '../keys.ts';
 import { recordMeta } from '../meta.ts';
 import { readConfirmed, type Scope } from '../scope.ts';

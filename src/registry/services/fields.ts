@@ -1,6 +1,6 @@
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
-import { addressErrors } from '../../api/validation/cidr.ts';
+import { addressErrors } from '../../meta/cidr.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { type Family, familyOf } from './ranges.ts';
 

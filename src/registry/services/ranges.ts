@@ -1,4 +1,4 @@
-import { isIPv4, isIPv6 } from '../../api/validation/ip.ts';
+import { isIPv4, isIPv6 } from '../../meta/ip.ts';
 
 export type Family = 'IPv4' | 'IPv6';
 

@@ -1,8 +1,6 @@
+import { APP_ARMOR_ANNOTATION } from '../../api/annotations.ts';
 import { at, objectAt, objectsAt, text } from '../../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../api/object.ts';
-
-/** Annotations that named the AppArmor profile of a container before there was a field: this and the container's name. */
-export const APP_ARMOR_ANNOTATION = 'container.apparmor.security.beta.kubernetes.io/';
 /** What is said of the annotation. */
 export const APP_ARMOR_ADVICE = 'deprecated since v1.30; use the "appArmorProfile" field instead';
 const MAX_PROFILE = 4095;

@@ -1,9 +1,7 @@
+import { TEMPLATE_GENERATION } from '../../api/annotations.ts';
 import { objectAt } from '../../api/fields.ts';
 import { deepEqual, type KubeObject } from '../../api/object.ts';
 import type { StrategyHooks } from './hooks.ts';
-
-/** Where apps/v1 shows how often the template has changed. */
-export const TEMPLATE_GENERATION = 'deprecated.daemonset.template.generation';
 
 const generationOf = ({ metadata }: KubeObject): number => Number(metadata.annotations?.[TEMPLATE_GENERATION] ?? 0);
 

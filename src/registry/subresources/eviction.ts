@@ -1,4 +1,5 @@
 import { objectAt, objectsAt, text } from '../../api/fields.ts';
+import { matchesLabelSelector } from '../../api/label-selector.ts';
 import { deepCopy, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
@@ -26,7 +27,6 @@ import { ensureNamespace, readConfirmed, type Scope, subject } from '../scope.ts
 import { updateObject } from '../update.ts';
 import { admitCall } from './admitted.ts';
 import { setPodCondition } from './binding.ts';
-import { matchesLabelSelector } from './label-selector.ts';
 import { success } from './success.ts';
 
 /** Pods that a budget lets go before the disruption controller has seen them go; more are too many to keep account of. */

@@ -1,6 +1,6 @@
 import { objectsAt, text, texts } from '../../api/fields.ts';
 import type { JsonObject } from '../../api/object.ts';
-import { addressText, type Cidr, masked, parseCidr, parseLeniently } from '../../api/validation/cidr.ts';
+import { addressText, type Cidr, masked, parseCidr, parseLeniently } from '../../meta/cidr.ts';
 
 /** IPv4 addresses in the form of IPv6 show as what they are. */
 function shown({ family, address, mapped }: Cidr): string {

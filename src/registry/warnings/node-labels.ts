@@ -1,6 +1,6 @@
 import { mapOf, objectAt, objectsAt, text, texts } from '../../api/fields.ts';
 import type { JsonObject, JsonValue } from '../../api/object.ts';
-import { labelValueErrors } from '../../api/validation/labels.ts';
+import { labelValueErrors } from '../../meta/labels.ts';
 
 /** Labels of nodes that have a successor, and what upstream says of each. */
 const deprecated: ReadonlyMap<string, string> = new Map([
