@@ -10,7 +10,7 @@ import { authenticate } from './authn/index.ts';
 import type { Verdict } from './authz/attributes.ts';
 import { authorizerChain } from './authz/chain.ts';
 import { AuthorizerError, authorizeRequest, isSuperuser } from './authz/index.ts';
-import type { Config } from './config.ts';
+import type { Config } from './config/index.ts';
 import type { Metrics } from './discovery/metrics.ts';
 import { isLasting, isLongRunning, tooManyFlows } from './flowcontrol/answer.ts';
 import type { FlowControl } from './flowcontrol/index.ts';

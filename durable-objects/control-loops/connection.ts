@@ -1,6 +1,6 @@
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
-import type { Config } from '../../src/config.ts';
+import type { Config } from '../../src/config/index.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
 

@@ -1,4 +1,5 @@
-import type { Config } from '../../src/config.ts';
+import type { LoopName } from '../../src/config/control-loops.ts';
+import type { Config } from '../../src/config/index.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import type { Operation, WorkItem } from '../../src/protocol/keyspace.ts';
 import { ApiServices } from './api-services.ts';
@@ -9,7 +10,6 @@ import type { LoopConnection } from './connection.ts';
 import { settleDefinition } from './custom-resource-definition.ts';
 import { markDangling } from './flow-schemas.ts';
 import { GarbageCollector } from './garbage-collector.ts';
-import type { LoopName } from './names.ts';
 import { NamespaceTermination } from './namespace.ts';
 import { fillNamespace } from './namespace-content.ts';
 import type { Outcome } from './outcome.ts';

@@ -1,7 +1,7 @@
 import { mapOf, text } from '../api/fields.ts';
+import type { Settings } from '../config/admission/configuration.ts';
 import { tooManyRequests } from '../status/status.ts';
 import type { Attributes, Plugin } from './chain.ts';
-import type { Settings } from './configuration.ts';
 
 type Limit = Settings['EventRateLimit']['limits'][number];
 

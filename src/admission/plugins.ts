@@ -1,4 +1,6 @@
-import type { Config } from '../config.ts';
+import type { Settings } from '../config/admission/configuration.ts';
+import { chosen, type PluginChoice } from '../config/admission/order.ts';
+import type { Config } from '../config/index.ts';
 import type { RequestContext } from '../request/context.ts';
 import { alwaysAdmit, alwaysDeny } from './always.ts';
 import { alwaysPullImages } from './always-pull-images.ts';
@@ -9,7 +11,6 @@ import {
   clusterTrustBundleAttest,
 } from './certificates.ts';
 import type { Plugin } from './chain.ts';
-import { type Settings, settingsOf } from './configuration.ts';
 import { defaultIngressClass, defaultStorageClass } from './default-classes.ts';
 import { defaultTolerationSeconds } from './default-toleration-seconds.ts';
 import { denyServiceExternalIPs } from './deny-service-external-ips.ts';
@@ -24,7 +25,6 @@ import { namespaceAutoProvision } from './namespace-auto-provision.ts';
 import { namespaceExists } from './namespace-exists.ts';
 import { namespaceLifecycle } from './namespace-lifecycle.ts';
 import { nodeRestriction } from './node-restriction.ts';
-import { chosen, type PluginChoice } from './order.ts';
 import { ownerReferencesPermissionEnforcement } from './owner-references-permission-enforcement.ts';
 import { persistentVolumeClaimResize } from './persistent-volume-claim-resize.ts';
 import { podNodeSelector } from './pod-node-selector.ts';
@@ -36,6 +36,7 @@ import { priority } from './priority.ts';
 import { resourceQuota } from './resource-quota.ts';
 import { runtimeClass } from './runtime-class.ts';
 import { serviceAccount } from './service-account.ts';
+import { settingsOf } from './settings.ts';
 import { storageObjectInUseProtection } from './storage-protection.ts';
 import { taintNodesByCondition } from './taint-nodes.ts';
 import { validatingAdmissionPolicy } from './validating-policy.ts';

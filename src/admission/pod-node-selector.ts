@@ -2,8 +2,8 @@ import { mapOf, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import { forbidden, notFound, plainError } from '../status/status.ts';
 import { type Attributes, type Plugin, subjectOf } from './chain.ts';
-import { settingsOf } from './configuration.ts';
 import { builtinRow, lookUp } from './lookup.ts';
+import { settingsOf } from './settings.ts';
 
 const namespaces = builtinRow('v1', 'namespaces');
 const ANNOTATION = 'scheduler.alpha.kubernetes.io/node-selector';

@@ -1,11 +1,6 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { aggregate } from '../authz/rbac.ts';
-import { internalError, invalid, type StatusCause } from '../status/status.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
-import { settingsOf } from './configuration.ts';
-import { builtinRow, lookUpAll, namespaceLabels } from './lookup.ts';
-import type { Pod } from './pod-security/faults.ts';
 import {
   asksNothing,
   compareLevels,
@@ -16,9 +11,14 @@ import {
   readPolicy,
   sameDemand,
   show,
-} from './pod-security/policy.ts';
+} from '../config/admission/pod-security.ts';
+import { internalError, invalid, type StatusCause } from '../status/status.ts';
+import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { builtinRow, lookUpAll, namespaceLabels } from './lookup.ts';
+import type { Pod } from './pod-security/faults.ts';
 import { details, reasons, violations } from './pod-security/registry.ts';
 import { lastingContainersOf, templateOf, workloads } from './pods.ts';
+import { settingsOf } from './settings.ts';
 
 const pods = builtinRow('v1', 'pods');
 

@@ -4,8 +4,8 @@ import { qosClass } from '../api/qos.ts';
 import { parseTree } from '../codec/json.ts';
 import { notFound, plainError } from '../status/status.ts';
 import type { Attributes, Plugin } from './chain.ts';
-import { settingsOf } from './configuration.ts';
 import { builtinRow, lookUp } from './lookup.ts';
+import { settingsOf } from './settings.ts';
 import { covers, mergeTolerations } from './tolerations.ts';
 
 const namespaces = builtinRow('v1', 'namespaces');

@@ -1,7 +1,7 @@
 import type { AggregatedVersion } from '../api/api-service.ts';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import { type Outbound, OutboundError } from '../outbound/index.ts';
 import { ServiceError } from '../outbound/service.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';

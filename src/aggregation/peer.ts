@@ -1,6 +1,6 @@
 import type { AggregatedVersion } from '../api/api-service.ts';
 import type { UserInfo } from '../api/identity.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import type { OutboundRequest } from '../outbound/index.ts';
 import { resolveService } from '../outbound/service.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';

@@ -1,7 +1,7 @@
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
+import { type AuditLevel, type AuditPolicy, auditConfig } from '../config/audit/policy.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
 import { AuditRecord } from './event.ts';
-import { type AuditLevel, type AuditPolicy, auditConfig } from './policy.ts';
 import type { AuditSink } from './sink.ts';
 
 /** Told of every request, with the level that the policy gives it, and of every event that was made. */

@@ -1,5 +1,5 @@
 import type { TenantUid, UserInfo } from '../api/identity.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import type { ClientRequest } from '../request/client-request.ts';

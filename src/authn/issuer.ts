@@ -1,4 +1,4 @@
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { methodNotAllowed, notAcceptable } from '../status/status.ts';
 import { serviceAccountKeys } from './service-account-keys.ts';

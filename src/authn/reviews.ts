@@ -1,6 +1,6 @@
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { RequestContext } from '../request/context.ts';
 import { badRequest } from '../status/status.ts';

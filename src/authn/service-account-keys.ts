@@ -1,5 +1,5 @@
 import { importJWK, type JWK } from 'jose';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 
 /** One service account key, ready for use. */
 export interface ServiceAccountKey {

@@ -1,7 +1,7 @@
 import { SignJWT } from 'jose';
 import { text } from '../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import { requireName } from '../registry/keys.ts';
 import type { RequestContext } from '../request/context.ts';
 import { badRequest, causes, conflict, invalid, notFound, type StatusCause } from '../status/status.ts';

@@ -1,7 +1,7 @@
 import { text, texts } from '../api/fields.ts';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import { ReviewError, sendReview } from '../outbound/review-client.ts';
 import { ExpiringCache, hex } from '../util/cache.ts';
 import { apiAudiences } from './audiences.ts';

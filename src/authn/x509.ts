@@ -4,10 +4,10 @@ import 'reflect-metadata';
 import { X509Certificate } from '@peculiar/x509';
 import type { UserInfo } from '../api/identity.ts';
 import { AUTHENTICATED } from '../api/identity.ts';
+import { certificatesOfPem } from '../config/authn/certificates.ts';
 import { unauthorized } from '../status/status.ts';
 import { ExpiringCache, hex } from '../util/cache.ts';
 import { chainTo } from './certificate-chain.ts';
-import { certificatesOfPem } from './certificates.ts';
 import type { Authenticated, AuthenticationDeps } from './index.ts';
 
 /** A verified certificate: who it is, and for how long it and its chain are good. */

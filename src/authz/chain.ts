@@ -1,9 +1,10 @@
-import type { Config } from '../config.ts';
+import { parseAbacPolicy } from '../config/authz/abac.ts';
+import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
+import type { Config } from '../config/index.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { ReviewRuntime } from '../outbound/review-client.ts';
-import { authorizeByAbac, parseAbacPolicy } from './abac.ts';
+import { authorizeByAbac } from './abac.ts';
 import type { Attributes, Verdict } from './attributes.ts';
-import type { AuthorizerConfiguration } from './configuration.ts';
 import type { AuthorizationData } from './index.ts';
 import { authorizeByNode } from './node.ts';
 import { authorizeByRbac } from './rbac.ts';

@@ -3,7 +3,7 @@ import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { selfSubjectReview, tokenReview } from '../authn/reviews.ts';
 import { withSender } from '../authn/sender.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { Requirement } from '../protocol/keyspace.ts';
 import type { RequestContext } from '../request/context.ts';

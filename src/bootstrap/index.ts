@@ -4,7 +4,7 @@ import { builtins, type Resource } from '../api/resource.ts';
 import { builtinKind } from '../apply/kind-type.ts';
 import { updateManagedFields } from '../apply/managed-fields.ts';
 import { encodeStored } from '../codec/stored.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import type { Condition, Keyspace, Operation, ValueTag } from '../protocol/keyspace.ts';
 import { keyOf } from '../registry/keys.ts';
 import { recordMeta, workOfPut } from '../registry/meta.ts';

@@ -1,7 +1,7 @@
 import { objects } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import table from '../api/tables/bootstrap.json';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import { danglingCondition } from '../flowcontrol/dangling.ts';
 
 /** What bootstrap objects depend on besides the table. */

@@ -1,7 +1,7 @@
 import type { RequestInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
 import { versionInfo } from '../api/version.ts';
-import type { AuditLevel } from '../audit/policy.ts';
+import type { AuditLevel } from '../config/audit/policy.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
 import { Histogram, renderFamilies, Series } from './prometheus.ts';

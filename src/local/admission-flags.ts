@@ -1,7 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
 import { parse } from 'yaml';
-import { type Settings, settingsFault, settingsSchema } from '../admission/configuration.ts';
+import { type Settings, settingsFault, settingsSchema } from '../config/admission/configuration.ts';
 import { readGiven } from './files.ts';
 import { UsageError } from './usage.ts';
 import { connectionOf, credentialsOf } from './webhook-kubeconfig.ts';

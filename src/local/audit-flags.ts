@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import type { AuditWebhook } from '../audit/webhook.ts';
-import { durationMilliseconds } from '../authz/configuration.ts';
+import type { AuditWebhook } from '../config/audit/webhook.ts';
+import { durationMilliseconds } from '../config/authz/configuration.ts';
 import { type Flag, UsageError } from './usage.ts';
 import { connectionOf } from './webhook-kubeconfig.ts';
 

@@ -1,14 +1,9 @@
 import { resolve } from 'node:path';
 import * as v from 'valibot';
-import type { authenticationSchema } from '../authn/configuration.ts';
-import {
-  authenticationFaults,
-  authenticationFile,
-  jwtAndAnonymous,
-  SIGNING_ALGORITHMS,
-} from '../authn/jwt/configuration.ts';
-import { durationMilliseconds } from '../authz/configuration.ts';
-import { parseConfigFile } from '../config-text.ts';
+import type { authenticationSchema } from '../config/authn/configuration.ts';
+import { authenticationFaults, authenticationFile, jwtAndAnonymous, SIGNING_ALGORITHMS } from '../config/authn/jwt.ts';
+import { durationMilliseconds } from '../config/authz/configuration.ts';
+import { parseConfigFile } from '../config/text.ts';
 import { readCertificates, readGiven } from './files.ts';
 import { type Flag, names, UsageError } from './usage.ts';
 import { connectionOf } from './webhook-kubeconfig.ts';

@@ -1,13 +1,13 @@
 import { isAbsolute, resolve } from 'node:path';
 import * as v from 'valibot';
-import { parseAbacPolicy } from '../authz/abac.ts';
+import { parseAbacPolicy } from '../config/authz/abac.ts';
 import {
   AUTHORIZER_TYPES,
   authorizationFaults,
   authorizationFile,
   authorizationSchema,
-} from '../authz/configuration.ts';
-import { parseConfigFile } from '../config-text.ts';
+} from '../config/authz/configuration.ts';
+import { parseConfigFile } from '../config/text.ts';
 import { readChecked, readGiven } from './files.ts';
 import { type Flag, names, UsageError } from './usage.ts';
 import { connectionOf } from './webhook-kubeconfig.ts';

@@ -1,6 +1,6 @@
 import { createPrivateKey } from 'node:crypto';
 import { resolve } from 'node:path';
-import { durationMilliseconds } from '../authz/configuration.ts';
+import { durationMilliseconds } from '../config/authz/configuration.ts';
 import type { ClusterKeys, KeyPair } from './certificates.ts';
 import { readCertificates, readGiven } from './files.ts';
 import { type Flag, UsageError } from './usage.ts';

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { type LoopName, loopNames } from '../../durable-objects/control-loops/names.ts';
-import { choiceFault, type PluginChoice } from '../admission/order.ts';
+import { choiceFault, type PluginChoice } from '../config/admission/order.ts';
+import { type LoopName, loopNames } from '../config/control-loops.ts';
 import { type AuditWebhookFlags, auditWebhookFlags } from './audit-flags.ts';
 import { type AuthenticationFlags, authenticationFlags } from './authentication-flags.ts';
 import { type AuthorizationFlags, authorizationFlags } from './authorization-flags.ts';

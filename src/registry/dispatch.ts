@@ -3,7 +3,7 @@ import type { KubeObject } from '../api/object.ts';
 import { builtins, type Resource, type Verb } from '../api/resource.ts';
 import { issueServiceAccountToken } from '../authn/token-request.ts';
 import { inNamespaceOf, isReview, serveReview } from '../authz/reviews.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import { unknownPath } from '../discovery/routes.ts';
 import { pathSegment } from '../meta/names.ts';
 import { connectionOf } from '../proxy/connections.ts';

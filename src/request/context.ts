@@ -2,7 +2,7 @@ import type { Plugin } from '../admission/chain.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../api/identity.ts';
 import type { Resource } from '../api/resource.ts';
 import type { AuditRecord } from '../audit/event.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import type { AdmissionMetrics } from '../discovery/admission-metrics.ts';
 import type { Extent } from '../flowcontrol/estimate.ts';
 import type { Outbound } from '../outbound/index.ts';

@@ -1,5 +1,5 @@
 import type { TenantUid } from '../api/identity.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../config/index.ts';
 import { noSuchResource } from '../status/status.ts';
 
 /**

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { settingsOf } from '../../src/admission/configuration.ts';
 import { idle } from '../../src/admission/idle.ts';
-import { absent, choiceFault, chosen, order } from '../../src/admission/order.ts';
 import { enabledPlugins, pluginsWith } from '../../src/admission/plugins.ts';
-import { parseConfig } from '../../src/config.ts';
+import { settingsOf } from '../../src/admission/settings.ts';
+import { absent, choiceFault, chosen, order } from '../../src/config/admission/order.ts';
+import { parseConfig } from '../../src/config/index.ts';
 import { parseOptions } from '../../src/local/options.ts';
 
 const plugins = pluginsWith(settingsOf(undefined));

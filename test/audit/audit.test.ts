@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import type { RequestInfo, UserInfo } from '../../src/api/identity.ts';
 import { AuditRecord } from '../../src/audit/event.ts';
 import { goDuration } from '../../src/audit/latency.ts';
-import { auditConfig, parseAuditPolicy, passedOver } from '../../src/audit/policy.ts';
 import { AuditSink, LOG_BATCHING } from '../../src/audit/sink.ts';
 import { webhookBackend } from '../../src/audit/webhook.ts';
+import { auditConfig, parseAuditPolicy, passedOver } from '../../src/config/audit/policy.ts';
 import type { OutboundRequest } from '../../src/outbound/index.ts';
 
 const user = (name: string, ...groups: string[]): UserInfo => ({ name, groups, extra: {} });

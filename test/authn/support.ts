@@ -1,7 +1,7 @@
 import { exportJWK, generateKeyPair } from 'jose';
 import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
 import type { AuthenticationDeps } from '../../src/authn/index.ts';
-import { type Config, parseConfig } from '../../src/config.ts';
+import { type Config, parseConfig } from '../../src/config/index.ts';
 import { unreachable } from '../../src/outbound/index.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
 import type { RecordMeta } from '../../src/protocol/keyspace.ts';

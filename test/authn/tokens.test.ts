@@ -4,9 +4,9 @@ import { authenticate } from '../../src/authn/index.ts';
 import { serveConfiguration, serveKeys } from '../../src/authn/issuer.ts';
 import { tokenReview } from '../../src/authn/reviews.ts';
 import { serviceAccountKeys } from '../../src/authn/service-account-keys.ts';
-import { parseTokenFile } from '../../src/authn/static-token.ts';
 import { issueServiceAccountToken } from '../../src/authn/token-request.ts';
-import type { Config } from '../../src/config.ts';
+import { parseTokenFile } from '../../src/config/authn/token-file.ts';
+import type { Config } from '../../src/config/index.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 import { makeConfig, makeContext, makeDeps, now, statusOf, store, userOf } from './support.ts';
 

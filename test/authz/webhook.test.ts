@@ -5,7 +5,7 @@ import { attributesOf } from '../../src/authz/attributes.ts';
 import { authorizerChain } from '../../src/authz/chain.ts';
 import { AuthorizerError, authorize, requireAllowed } from '../../src/authz/index.ts';
 import { rulesOf } from '../../src/authz/rules.ts';
-import { parseConfig } from '../../src/config.ts';
+import { parseConfig } from '../../src/config/index.ts';
 import { OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
 import { infoOf } from '../authn/support.ts';

@@ -4,7 +4,7 @@ import type { KubeObject } from '../../src/api/object.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
 import { firstAddress } from '../../src/bootstrap/objects.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
-import { type Config, parseConfig } from '../../src/config.ts';
+import { type Config, parseConfig } from '../../src/config/index.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const tenant = 't-1' as TenantUid;

@@ -11,7 +11,7 @@ import {
 import { beforeAll, describe, expect, test } from 'vitest';
 import { mapOf, objects, text } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
-import type { Config } from '../../src/config.ts';
+import type { Config } from '../../src/config/index.ts';
 import { Cluster } from './support.ts';
 
 const PATH = '/apis/certificates.k8s.io/v1/certificatesigningrequests';

@@ -4,7 +4,7 @@ import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts
 import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { createApp } from '../../src/app.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
-import { type Config, parseConfig } from '../../src/config.ts';
+import { type Config, parseConfig } from '../../src/config/index.ts';
 import { FlowMetrics } from '../../src/discovery/flow-metrics.ts';
 import { Metrics } from '../../src/discovery/metrics.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';

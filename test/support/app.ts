@@ -1,7 +1,7 @@
 import { documentCache } from '../../src/aggregation/documents.ts';
 import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { createApp } from '../../src/app.ts';
-import { parseConfig } from '../../src/config.ts';
+import { parseConfig } from '../../src/config/index.ts';
 import { FlowMetrics } from '../../src/discovery/flow-metrics.ts';
 import { Metrics } from '../../src/discovery/metrics.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';

@@ -1,3 +1,4 @@
+import type { Demand, Version } from '../../config/admission/pod-security.ts';
 import {
   allowPrivilegeEscalation,
   type Check,
@@ -18,7 +19,6 @@ import {
   windowsHostProcess,
 } from './checks.ts';
 import type { Fault, Pod } from './faults.ts';
-import type { Demand, Version } from './policy.ts';
 import {
   appArmorProfile,
   seccompAnnotations,

@@ -1,9 +1,9 @@
 import { isObject, type JsonObject } from '../../api/object.ts';
 import { jsonTypeName } from '../../apply/json-type.ts';
-import type { Config } from '../../config.ts';
+import { type JwtConfiguration, SIGNING_ALGORITHMS } from '../../config/authn/jwt.ts';
+import type { Config } from '../../config/index.ts';
 import type { TokenDeps } from '../index.ts';
 import { TokenFault, type TokenIdentity } from '../token.ts';
-import { type JwtConfiguration, SIGNING_ALGORITHMS } from './configuration.ts';
 import { decodedPart } from './decoded.ts';
 import { expandDistributed } from './distributed.ts';
 import { Provider } from './provider.ts';

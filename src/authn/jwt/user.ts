@@ -2,8 +2,7 @@ import type { UserInfo } from '../../api/identity.ts';
 import type { JsonObject, JsonValue } from '../../api/object.ts';
 import { jsonTypeName } from '../../apply/json-type.ts';
 import { Fault, type Value } from '../../cel/values.ts';
-import { TokenFault } from '../token.ts';
-import type { JwtConfiguration } from './configuration.ts';
+import type { JwtConfiguration } from '../../config/authn/jwt.ts';
 import {
   type ClaimExpression,
   compileClaims,
@@ -11,7 +10,8 @@ import {
   evaluateClaims,
   evaluateUser,
   textsOf,
-} from './expressions.ts';
+} from '../../config/authn/jwt-expressions.ts';
+import { TokenFault } from '../token.ts';
 
 const CREDENTIAL_ID = 'authentication.kubernetes.io/credential-id';
 

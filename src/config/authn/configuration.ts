@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { connectionSchema } from '../outbound/connection.ts';
-import { jwtAndAnonymous, SIGNING_ALGORITHMS } from './jwt/configuration.ts';
+import { connectionSchema } from '../../outbound/connection.ts';
+import { jwtAndAnonymous, SIGNING_ALGORITHMS } from './jwt.ts';
 
 const names = v.optional(v.array(v.pipe(v.string(), v.trim(), v.minLength(1))), []);
 

@@ -1,7 +1,6 @@
 import * as v from 'valibot';
-import type { Config } from '../config.ts';
-import { connectionSchema, credentialsSchema } from '../outbound/connection.ts';
-import { isLevel, type Level, parseVersion, type Version } from './pod-security/policy.ts';
+import { connectionSchema, credentialsSchema } from '../../outbound/connection.ts';
+import { isLevel, type Level, parseVersion, type Version } from './pod-security.ts';
 
 /** Configuration of the plugins that take one, in upstream's formats, by the plugin's name. */
 
@@ -122,11 +121,6 @@ export const settingsSchema = v.object({
 
 /** The settings of a cluster. */
 export type Settings = v.InferOutput<typeof settingsSchema>;
-
-const usual: Settings = v.parse(settingsSchema, {});
-
-/** The settings of a cluster; those that nobody gave are upstream's. */
-export const settingsOf = (config: Config | undefined): Settings => config?.admission ?? usual;
 
 /** What is wrong with settings for the plugins that are turned on, if something is. */
 export const settingsFault = (settings: Pick<Settings, 'ImagePolicyWebhook'>, enable: readonly string[]) =>

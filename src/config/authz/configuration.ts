@@ -1,9 +1,9 @@
 import * as v from 'valibot';
-import { textReadBy } from '../config-text.ts';
-import { connectionSchema } from '../outbound/connection.ts';
-import { parseDuration } from '../request/numbers.ts';
+import { connectionSchema } from '../../outbound/connection.ts';
+import { parseDuration } from '../../request/numbers.ts';
+import { textReadBy } from '../text.ts';
 import { parseAbacPolicy } from './abac.ts';
-import { compileMatchCondition } from './webhook/match.ts';
+import { compileMatchCondition } from './webhook-match.ts';
 
 /** apiserver.config.k8s.io/v1 AuthorizationConfiguration: its shape here, its rules below. */
 

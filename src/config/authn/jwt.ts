@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import { certificatesOfPem } from '../certificates.ts';
-import { compileClaims, compileUser, mentionsClaim } from './expressions.ts';
+import { certificatesOfPem } from './certificates.ts';
+import { compileClaims, compileUser, mentionsClaim } from './jwt-expressions.ts';
 
 /** apiserver.config.k8s.io/v1 AuthenticationConfiguration: its shape here, its rules below. */
 

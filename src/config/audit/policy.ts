@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import type { RequestInfo, UserInfo } from '../api/identity.ts';
-import { lenientObject, parseLenientFile } from '../config-text.ts';
+import type { RequestInfo, UserInfo } from '../../api/identity.ts';
+import { lenientObject, parseLenientFile } from '../text.ts';
 
 /** How much of a request is recorded, least first. */
 export const LEVELS = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;

@@ -1,16 +1,16 @@
 import * as v from 'valibot';
-import { loopNames } from '../durable-objects/control-loops/names.ts';
+import { shardsFault } from '../keyspace/shards.ts';
+import { DEFAULT_COMPACTION_SECONDS } from '../protocol/replica-settings.ts';
 import { settingsFault, settingsSchema } from './admission/configuration.ts';
 import { choiceFault } from './admission/order.ts';
 import { parseAuditPolicy } from './audit/policy.ts';
 import { auditWebhookSchema } from './audit/webhook.ts';
 import { authenticationSchema } from './authn/configuration.ts';
-import { authenticationFaults } from './authn/jwt/configuration.ts';
-import { parseTokenFile } from './authn/static-token.ts';
+import { authenticationFaults } from './authn/jwt.ts';
+import { parseTokenFile } from './authn/token-file.ts';
 import { authorizationFaults, authorizationSchema } from './authz/configuration.ts';
-import { textReadBy } from './config-text.ts';
-import { shardsFault } from './keyspace/shards.ts';
-import { DEFAULT_COMPACTION_SECONDS } from './protocol/replica-settings.ts';
+import { loopNames } from './control-loops.ts';
+import { textReadBy } from './text.ts';
 
 /** A service account signing key: a private JWK and its key id; the first in the list signs, all verify. */
 const signingKey = v.object({ kid: v.string(), privateJwk: v.record(v.string(), v.unknown()) });

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { parseYaml } from './codec/yaml.ts';
+import { parseYaml } from '../codec/yaml.ts';
 
 /** What is null in a configuration file counts as left out, as for kube-apiserver. */
 function withoutNulls(value: unknown): unknown {
