@@ -1,60 +1,29 @@
 import { type Context, Hono, type MiddlewareHandler } from 'hono';
-import type { Plugin } from './admission/chain.ts';
 import { enabledPlugins } from './admission/plugins.ts';
-import type { DocumentCache } from './aggregation/documents.ts';
 import type { RequestInfo, TenantUid, UserInfo } from './api/identity.ts';
-import type { Auditor, AuditRecord } from './audit/index.ts';
+import type { AuditRecord } from './audit/index.ts';
 import type { Layer } from './audit/latency.ts';
 import { constraintOf, impersonate } from './authn/impersonation.ts';
 import { authenticate } from './authn/index.ts';
-import type { Verdict } from './authz/attributes.ts';
 import { authorizerChain } from './authz/chain.ts';
 import { AuthorizerError, authorizeRequest, isSuperuser } from './authz/index.ts';
-import type { Config } from './config/index.ts';
-import type { Metrics } from './discovery/metrics.ts';
+import type { Plugin, RequestContext } from './context/context.ts';
 import { isLasting, isLongRunning, tooManyFlows } from './flowcontrol/answer.ts';
-import type { FlowControl } from './flowcontrol/index.ts';
-import type { ShardMembers } from './keyspace/members.ts';
-import { type Outbound, unreachable } from './outbound/index.ts';
+import { unreachable } from './outbound/index.ts';
+import type { Verdict } from './policy/authorizer.ts';
 import { RequestPolicy } from './policy/guard.ts';
 import type { Keyspace } from './protocol/keyspace.ts';
-import { serveResource } from './registry/dispatch.ts';
-import type { FanOut } from './registry/fan-out.ts';
-import type { RequestContext } from './request/context.ts';
 import { deadlineOf, endsWithin, tooLate } from './request/deadline.ts';
 import { endsOnce } from './request/ends-once.ts';
+import { answerError, plainInternalError } from './request/error-response.ts';
 import { requestInfo, UnreadablePathError } from './request/info.ts';
-import { serveNonResource } from './request/non-resource.ts';
-import { tenantOf } from './request/tenant.ts';
 import { decodedPath, requestUrl, writtenPath } from './request/url.ts';
 import { warningHeaders } from './request/warnings.ts';
-import { answerError, plainInternalError } from './status/answer.ts';
+import type { AppDeps } from './routes/deps.ts';
+import { serveResource } from './routes/dispatch.ts';
+import { serveNonResource } from './routes/non-resource.ts';
 import { ofFilter } from './status/status.ts';
-
-/** What the pipeline is made of; functions and values, so that tests give their own. */
-export interface AppDeps {
-  config: Config;
-  keyspace: (tenant: TenantUid) => Keyspace;
-  /** The replicas of a tenant's shard, for its operator; absent where there are none. */
-  members?: (tenant: TenantUid, shard: string) => ShardMembers | undefined;
-  metrics: Metrics;
-  flowControl: FlowControl;
-  /** Absent where nothing is audited. */
-  auditor?: Auditor;
-  now: () => Date;
-  /** Reaches peers outside of the cluster; absent where there is no way out. */
-  outbound?: Outbound;
-  /** Discovery and OpenAPI of aggregated API servers, as they were answered last; absent: they are left out. */
-  documents?: DocumentCache;
-  /** Where the events of many watches go once; absent where no front could take them. */
-  fanOut?: FanOut;
-  /** Waits so many milliseconds; absent: by the clock. */
-  sleep?: (milliseconds: number) => Promise<void>;
-  /** The runtime's `waitUntil`. */
-  keep?: (work: Promise<unknown>) => void;
-  /** Identity of calls that the process makes to itself. */
-  loopback?: UserInfo;
-}
+import { tenantOf } from './tenants/resolve.ts';
 
 /** What the stages of one request hand to each other. */
 interface Variables {

@@ -9,14 +9,14 @@ import { webhookBackend } from './audit/webhook.ts';
 import { bootstrap } from './bootstrap/index.ts';
 import { parseAuditPolicy } from './config/audit/policy.ts';
 import { type Config, parseConfig } from './config/index.ts';
-import { Metrics } from './discovery/metrics.ts';
+import { FanOut, isForFanOut } from './context/fan-out.ts';
 import { FlowControl } from './flowcontrol/index.ts';
 import { keyspaceClient, membersClient, seatClaimer } from './keyspace/client.ts';
+import { Metrics } from './metrics/metrics.ts';
 import { type Outbound, outboundOf } from './outbound/index.ts';
 import { currentPolicy } from './policy/bundle.ts';
 import type { Bindings } from './protocol/bindings.ts';
 import type { Keyspace } from './protocol/keyspace.ts';
-import { FanOut, isForFanOut } from './registry/fan-out.ts';
 import type { ClientRequest } from './request/client-request.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './request/shared-requests.ts';
 

@@ -1,7 +1,8 @@
 import { mapOf, objects } from '../api/fields.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import { causes } from '../status/status.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 import { containersOf } from './pods.ts';
 
 const ALWAYS = 'Always';

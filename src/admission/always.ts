@@ -1,4 +1,5 @@
-import { type Plugin, refusal } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 
 /** Says yes to everything, as no plugin would. */
 export const alwaysAdmit: Plugin = { name: 'AlwaysAdmit', operations: [] };

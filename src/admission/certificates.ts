@@ -3,7 +3,8 @@ import 'reflect-metadata';
 import { PemConverter, Pkcs10CertificateRequest } from '@peculiar/x509';
 import { mapOf, text } from '../api/fields.ts';
 import { deepEqual, type JsonValue } from '../api/object.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 import { requireSigner } from './permission.ts';
 
 const REQUESTS = 'certificates.k8s.io/certificatesigningrequests';

@@ -1,7 +1,7 @@
 import type { Evaluator } from '../cel/expressions.ts';
 import { type MatchCondition, matchConditions, type Verdict } from '../cel/match-conditions.ts';
-import type { ConditionOwner } from '../discovery/admission-metrics.ts';
-import type { Attributes } from './chain.ts';
+import type { Attributes } from '../context/context.ts';
+import type { ConditionOwner } from '../metrics/admission-metrics.ts';
 
 /** Asks the match conditions of a webhook or policy about a request, and counts it in the metrics. */
 export function askConditions(

@@ -1,7 +1,7 @@
 import { objectAt } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
-import type { Attributes, Plugin } from './chain.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
 
 const storageClasses = builtinRow('storage.k8s.io/v1', 'storageclasses');

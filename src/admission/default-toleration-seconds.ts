@@ -1,6 +1,6 @@
 import { objectAt, objectsAt } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
-import type { Plugin } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
 
 /** Taints of nodes that have failed, which every pod tolerates for five minutes. */
 const TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'];

@@ -1,5 +1,6 @@
 import { mapOf, texts } from '../api/fields.ts';
-import { type Plugin, refusal } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 
 /** Lets services have no external addresses that they did not have before. */
 export const denyServiceExternalIPs: Plugin = {

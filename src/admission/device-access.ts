@@ -3,7 +3,7 @@ import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { forbiddenError } from '../authz/attributes.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
 import { causes, type StatusCause, StatusError } from '../status/status.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { question, type Wanted } from './permission.ts';

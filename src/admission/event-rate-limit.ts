@@ -1,7 +1,7 @@
 import { mapOf, text } from '../api/fields.ts';
 import type { Settings } from '../config/admission/configuration.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import { tooManyRequests } from '../status/status.ts';
-import type { Attributes, Plugin } from './chain.ts';
 
 type Limit = Settings['EventRateLimit']['limits'][number];
 

@@ -1,6 +1,6 @@
 import { mapOf, objects } from '../api/fields.ts';
+import type { Plugin } from '../context/context.ts';
 import { isExtendedResource } from '../validation/resource-names.ts';
-import type { Plugin } from './chain.ts';
 import { lastingContainersOf } from './pods.ts';
 
 /** Lets pods that ask for extended resources onto the nodes that are kept for them. */

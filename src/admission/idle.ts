@@ -1,4 +1,4 @@
-import type { Plugin } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
 
 /**
  * Plugins that upstream runs although the features are off that they are for: they look at nothing, and the metrics count

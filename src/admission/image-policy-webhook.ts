@@ -1,10 +1,12 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
 import type { Settings } from '../config/admission/configuration.ts';
-import { callHook, HookError } from '../outbound/hook.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
+import { callHook } from '../context/hook.ts';
+import { HookError } from '../outbound/hook.ts';
 import { isTransient, withRetries } from '../outbound/review-client.ts';
 import { ExpiringCache } from '../util/cache.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 
 const REMEMBERED = 1024;
 const TIMEOUT_SECONDS = 30;

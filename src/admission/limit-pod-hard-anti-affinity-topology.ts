@@ -1,6 +1,7 @@
 import { at, objects, text } from '../api/fields.ts';
+import type { Plugin } from '../context/context.ts';
 import { forbidden } from '../status/status.ts';
-import { type Plugin, subjectOf } from './chain.ts';
+import { subjectOf } from './chain.ts';
 
 const HOST = 'kubernetes.io/hostname';
 

@@ -2,7 +2,8 @@ import { mapOf, objects, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { podResources } from '../api/pod-resources.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 import { limitFaults } from './limits.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
 

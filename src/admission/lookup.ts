@@ -1,9 +1,9 @@
 import type { KubeObject } from '../api/object.ts';
 import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
+import type { RequestContext } from '../context/context.ts';
 import type { RecordMeta, StoredRecord } from '../protocol/keyspace.ts';
 import { keyOf } from '../registry/keys.ts';
-import type { RequestContext } from '../request/context.ts';
 
 /** The row of a built-in resource that a plugin looks at. */
 export function builtinRow(groupVersion: string, resource: string): Resource {

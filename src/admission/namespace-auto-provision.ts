@@ -1,8 +1,8 @@
+import type { Plugin } from '../context/context.ts';
 import { createObject } from '../registry/create.ts';
 import { defaulted } from '../registry/endpoint.ts';
 import { managed } from '../registry/managers.ts';
 import { StatusError } from '../status/status.ts';
-import type { Plugin } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { isInNamespace } from './namespace-exists.ts';
 

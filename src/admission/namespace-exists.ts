@@ -1,5 +1,5 @@
+import type { Attributes, Plugin } from '../context/context.ts';
 import { notFound } from '../status/status.ts';
-import type { Attributes, Plugin } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 
 const namespaces = builtinRow('v1', 'namespaces');

@@ -1,6 +1,7 @@
+import type { Plugin } from '../context/context.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
 import { forbidden, notFound, type StatusError, type Subject } from '../status/status.ts';
-import { type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 
 const PROTECTED: ReadonlySet<string> = new Set(['default', 'kube-system', 'kube-public']);
 

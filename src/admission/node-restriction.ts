@@ -1,8 +1,9 @@
 import { mapOf, text } from '../api/fields.ts';
 import { deepCopy, deepEqual, type KubeObject } from '../api/object.ts';
 import { nodeOf } from '../authz/node.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import { subjectOfRequest } from './certificates.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 import { restrictNode } from './node-restriction/nodes.ts';
 import { restrictPod } from './node-restriction/pods.ts';
 import { restrictToken } from './node-restriction/tokens.ts';

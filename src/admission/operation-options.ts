@@ -1,5 +1,5 @@
 import type { JsonObject } from '../api/object.ts';
-import type { Attributes } from './chain.ts';
+import type { Attributes } from '../context/context.ts';
 
 const API_VERSION = 'meta.k8s.io/v1';
 

@@ -1,7 +1,8 @@
 import { groupOf } from '../api/fields.ts';
 import { deepEqual, type KubeObject, type OwnerReference } from '../api/object.ts';
 import { builtins, type Resource } from '../api/resource.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 import { requireAny, type Wanted } from './permission.ts';
 
 const ownersOf = (object: KubeObject | undefined): OwnerReference[] => object?.metadata.ownerReferences ?? [];

@@ -4,11 +4,11 @@ import type { Resource } from '../api/resource.ts';
 import { builtinKind } from '../apply/kind-type.ts';
 import { plainValue } from '../codec/json.ts';
 import { DecodeError, decodeTyped, decodeUntyped } from '../codec/typed.ts';
+import type { Attributes } from '../context/context.ts';
 import { defaultCustom, pruneCustom } from '../registry/custom.ts';
 import { expectedOf } from '../registry/endpoint.ts';
 import { applyDefaults } from '../resources/defaults.ts';
 import { internalError, plainError } from '../status/status.ts';
-import type { Attributes } from './chain.ts';
 import { inVersion } from './versions.ts';
 
 const groupVersionOf = ({ group, version }: { group: string; version: string }) =>

@@ -1,6 +1,6 @@
-import type { Attributes as Question } from '../authz/attributes.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
+import type { Attributes as Question } from '../policy/authorizer.ts';
 import type { StatusError } from '../status/status.ts';
 
 /** A question to the authorizers about a resource; what is left out is empty. */

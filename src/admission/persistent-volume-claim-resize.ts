@@ -2,7 +2,8 @@ import { mapOf, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import { listOf } from '../api/resource-lists.ts';
-import { type Plugin, refusal } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 
 const classes = builtinRow('storage.k8s.io/v1', 'storageclasses');

@@ -1,7 +1,7 @@
 import type { Settings } from '../config/admission/configuration.ts';
 import { chosen, type PluginChoice } from '../config/admission/order.ts';
 import type { Config } from '../config/index.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { Plugin, RequestContext } from '../context/context.ts';
 import { alwaysAdmit, alwaysDeny } from './always.ts';
 import { alwaysPullImages } from './always-pull-images.ts';
 import {
@@ -10,7 +10,6 @@ import {
   certificateSubjectRestriction,
   clusterTrustBundleAttest,
 } from './certificates.ts';
-import type { Plugin } from './chain.ts';
 import { defaultIngressClass, defaultStorageClass } from './default-classes.ts';
 import { defaultTolerationSeconds } from './default-toleration-seconds.ts';
 import { denyServiceExternalIPs } from './deny-service-external-ips.ts';

@@ -1,7 +1,8 @@
 import { mapOf, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import { forbidden, notFound, plainError } from '../status/status.ts';
-import { type Attributes, type Plugin, subjectOf } from './chain.ts';
+import { subjectOf } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { settingsOf } from './settings.ts';
 

@@ -3,7 +3,8 @@ import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { podResources } from '../api/pod-resources.ts';
 import { compareQuantities, unitsOf } from '../api/quantity.ts';
 import { listOf } from '../api/resource-lists.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 
 const nodes = builtinRow('v1', 'nodes');

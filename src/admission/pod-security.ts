@@ -12,8 +12,9 @@ import {
   sameDemand,
   show,
 } from '../config/admission/pod-security.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import { internalError, invalid, type StatusCause } from '../status/status.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 import { builtinRow, lookUpAll, namespaceLabels } from './lookup.ts';
 import type { Pod } from './pod-security/faults.ts';
 import { details, reasons, violations } from './pod-security/registry.ts';

@@ -1,5 +1,5 @@
 import { mapOf, text } from '../api/fields.ts';
-import type { Plugin } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 
 const nodes = builtinRow('v1', 'nodes');

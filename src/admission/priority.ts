@@ -1,6 +1,7 @@
 import { objectAt } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
+import { refusal } from './chain.ts';
 import { builtinRow, lookUp, lookUpAll } from './lookup.ts';
 
 const classes = builtinRow('scheduling.k8s.io/v1', 'priorityclasses');

@@ -1,8 +1,9 @@
 import { objectAt, objectsAt } from '../api/fields.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import { pathSegment } from '../meta/names.ts';
 import { plainError } from '../status/status.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { mergeTolerations } from './tolerations.ts';
 

@@ -1,11 +1,11 @@
 import { at, mapOf, objectAt, objectsAt, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { secretNames } from '../authz/node-relations.ts';
+import type { Attributes, Plugin, RequestContext } from '../context/context.ts';
 import { pathSegment } from '../meta/names.ts';
 import { generatedName } from '../registry/names.ts';
-import type { RequestContext } from '../request/context.ts';
 import { plainError } from '../status/status.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 
 const DEFAULT = 'default';

@@ -1,4 +1,4 @@
-import type { Plugin } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
 
 /** Finalizers that keep storage from going while it is used; a controller takes them off again. */
 const finalizers: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
 import { objectAt, objectsAt } from '../api/fields.ts';
-import type { Plugin } from './chain.ts';
+import type { Plugin } from '../context/context.ts';
 
 const NOT_READY = { key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' } as const;
 

@@ -1,9 +1,10 @@
 import { withDecisions } from '../cel/expressions.ts';
 import type { Decisions } from '../cel/library/authorizer.ts';
 import { stringifyJson } from '../codec/json.ts';
+import type { Attributes, Plugin } from '../context/context.ts';
 import type { BoundPolicy } from '../policy/admission-policies.ts';
 import type { StatusError } from '../status/status.ts';
-import { type Attributes, type Plugin, refusal } from './chain.ts';
+import { refusal } from './chain.ts';
 import { NamespaceReader } from './matching/match.ts';
 import { bindingsOf, deciderOf } from './policies/inputs.ts';
 import {

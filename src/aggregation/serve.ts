@@ -1,13 +1,13 @@
 import type { AggregatedVersion } from '../api/api-service.ts';
+import type { RequestContext } from '../context/context.ts';
 import { OutboundError, unreachable } from '../outbound/index.ts';
 import { ServiceError } from '../outbound/service.ts';
 import { isUpgrade, passUpgradeOn } from '../proxy/backend.ts';
 import { answeredHeaders, forwardedHeaders } from '../proxy/headers.ts';
-import type { RequestContext } from '../request/context.ts';
-import { tenantOf } from '../request/tenant.ts';
+import { plainText } from '../request/error-response.ts';
 import { hasDotSegments, writtenPath } from '../request/url.ts';
-import { plainText } from '../status/answer.ts';
 import { noSuchResource, StatusError } from '../status/status.ts';
+import { tenantOf } from '../tenants/resolve.ts';
 import { identityHeaders, isIdentityHeader, type Peer, peerOf } from './peer.ts';
 
 /** Discovery has to be quick: clients wait for all groups. */

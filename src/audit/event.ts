@@ -1,8 +1,8 @@
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import { deepCopy, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import type { Verdict } from '../authz/attributes.ts';
 import { decodeBody } from '../codec/body.ts';
 import { type AuditConfig, type AuditStage, LEVELS } from '../config/audit/policy.ts';
+import type { Verdict } from '../policy/authorizer.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { StatusError } from '../status/status.ts';
 import { Latency } from './latency.ts';

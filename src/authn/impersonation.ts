@@ -1,9 +1,10 @@
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import { ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED } from '../api/identity.ts';
-import { type Attributes, attributesOf, forbiddenError } from '../authz/attributes.ts';
+import { attributesOf, forbiddenError } from '../authz/attributes.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
 import { aggregate, grantsFor } from '../authz/rbac.ts';
 import { domainPathFaults } from '../meta/checks.ts';
+import type { Attributes } from '../policy/authorizer.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { ClientHeaders } from '../request/client-request.ts';

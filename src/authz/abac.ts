@@ -1,6 +1,6 @@
 import type { UserInfo } from '../api/identity.ts';
 import type { AbacPolicy } from '../config/authz/abac.ts';
-import type { Attributes, Verdict } from './attributes.ts';
+import type { Attributes, Verdict } from '../policy/authorizer.ts';
 
 /** Whether a policy is about a user: both its user and its group are, as far as it names them. */
 export function isAbout(policy: AbacPolicy, user: UserInfo): boolean {

@@ -1,42 +1,8 @@
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
+import type { Attributes, FieldRequirement } from '../policy/authorizer.ts';
 import type { Requirement } from '../protocol/keyspace.ts';
 import { parseLabelSelector } from '../request/selectors.ts';
 import { forbidden, StatusError } from '../status/status.ts';
-
-/** What an authorizer decides about: a RequestInfo with its user, or the spec of an access review. */
-export interface Attributes {
-  user: UserInfo;
-  verb: string;
-  isResourceRequest: boolean;
-  /** Only for non-resource requests. */
-  path: string;
-  group: string;
-  version: string;
-  resource: string;
-  subresource: string;
-  namespace: string;
-  name: string;
-  /** Requirements of the field selector, for authorizers that look at it (Node). */
-  fieldSelector?: readonly FieldRequirement[];
-  /** Requirements of the label selector, for webhooks. */
-  labelSelector?: readonly Requirement[];
-}
-
-export interface FieldRequirement {
-  key: string;
-  operator: '=' | '!=';
-  value: string;
-}
-
-export type Decision = 'allow' | 'deny' | 'noOpinion';
-
-/** An authorizer's answer; `reason` is shown in reviews and after the refusal. */
-export interface Verdict {
-  decision: Decision;
-  reason: string;
-  /** What kept the authorizer from its answer: a request that is not allowed by another fails with it. */
-  error?: string;
-}
 
 /** The attributes of a request. `query` tells the selectors of list, watch and deletecollection. */
 export function attributesOf(user: UserInfo, info: RequestInfo, query?: URLSearchParams): Attributes {

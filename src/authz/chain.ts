@@ -3,24 +3,11 @@ import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
 import type { Config } from '../config/index.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { ReviewRuntime } from '../outbound/review-client.ts';
+import type { Authorizer, AuthorizerChain } from '../policy/authorizer.ts';
 import { authorizeByAbac } from './abac.ts';
-import type { Attributes, Verdict } from './attributes.ts';
-import type { AuthorizationData } from './index.ts';
 import { authorizeByNode } from './node.ts';
 import { authorizeByRbac } from './rbac.ts';
 import { WebhookAuthorizer } from './webhook/index.ts';
-
-/** One authorizer of a cluster. */
-export type Authorizer = (attributes: Attributes, data: AuthorizationData) => Verdict | Promise<Verdict>;
-
-/** The authorizers of a cluster behind the one for superusers, in the order that they are asked. */
-export interface AuthorizerChain {
-  readonly authorizers: readonly Authorizer[];
-  /** Their types, in the same order. */
-  readonly types: readonly string[];
-  /** Lines of the ABAC policy. */
-  readonly abac: ReturnType<typeof parseAbacPolicy>;
-}
 
 const rbac: Authorizer = (attributes, { bundle }) => authorizeByRbac(bundle.rbac, attributes);
 const node: Authorizer = (attributes, { keyspace }) => authorizeByNode(attributes, keyspace);

@@ -1,17 +1,8 @@
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
-import type { PolicyBundle } from '../policy/bundle.ts';
+import type { Attributes, AuthorizationData, Verdict } from '../policy/authorizer.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
-import type { Keyspace } from '../protocol/keyspace.ts';
-import { type Attributes, attributesOf, forbiddenError, type Verdict } from './attributes.ts';
-import type { AuthorizerChain } from './chain.ts';
+import { attributesOf, forbiddenError } from './attributes.ts';
 import { aggregate } from './rbac.ts';
-
-/** What authorizers may look at besides the attributes. */
-export interface AuthorizationData {
-  bundle: PolicyBundle;
-  keyspace: Keyspace;
-  chain: AuthorizerChain;
-}
 
 const SUPERUSERS = 'system:masters';
 

@@ -1,9 +1,9 @@
 import type { UserInfo } from '../api/identity.ts';
 import type { JsonValue } from '../api/object.ts';
 import bootstrap from '../api/tables/bootstrap.json';
+import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { policyRules } from '../policy/rbac-index.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
-import type { Attributes, Verdict } from './attributes.ts';
 import { isRelated, type RelatedKind } from './node-relations.ts';
 import { ruleAllows } from './rbac.ts';
 

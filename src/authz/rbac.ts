@@ -1,6 +1,6 @@
 import type { UserInfo } from '../api/identity.ts';
+import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { type Binding, matchingSubject, type PolicyRule, type RbacIndex, type Subject } from '../policy/rbac-index.ts';
-import type { Attributes, Verdict } from './attributes.ts';
 
 const includes = (list: readonly string[], value: string) => list.includes('*') || list.includes(value);
 

@@ -1,7 +1,7 @@
 import type { UserInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
+import type { AuthorizationData } from '../policy/authorizer.ts';
 import { isAbout } from './abac.ts';
-import type { AuthorizationData } from './index.ts';
 import { nodeOf } from './node.ts';
 import { aggregate, grantsFor, missingRole } from './rbac.ts';
 

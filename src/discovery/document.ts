@@ -1,7 +1,7 @@
 import { text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { encodeProtobuf } from '../codec/protobuf.ts';
-import { encodeTree } from '../registry/present.ts';
+import { encodeTree } from '../request/encode.ts';
 import { type Negotiated, PROTOBUF_TYPE } from '../request/negotiate.ts';
 
 /** A document that stays the same for as long as its catalog, kept with every encoding that was asked for. */

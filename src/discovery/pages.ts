@@ -1,6 +1,6 @@
 import type { JsonObject } from '../api/object.ts';
 import { versionInfo } from '../api/version.ts';
-import { encodeTree } from '../registry/present.ts';
+import { encodeTree } from '../request/encode.ts';
 import { acceptsText, JSON_TYPE, negotiateKind, PROTOBUF_TYPE, wantsPretty, YAML_TYPE } from '../request/negotiate.ts';
 import { noAcceptedRepresentation } from '../status/status.ts';
 import type { DiscoveryDeps, DiscoveryRequest } from './routes.ts';

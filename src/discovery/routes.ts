@@ -1,7 +1,9 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import { builtins } from '../api/resource.ts';
 import { versionInfo } from '../api/version.ts';
+import { type Metrics, renderHealth } from '../metrics/metrics.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
+import { plainText } from '../request/error-response.ts';
 import {
   type Endpoint,
   endpoints,
@@ -12,7 +14,6 @@ import {
   negotiateAggregated,
   wantsPretty,
 } from '../request/negotiate.ts';
-import { plainText } from '../status/answer.ts';
 import { methodNotAllowed, noSuchResource } from '../status/status.ts';
 import { type Elsewhere, groupDiscoveryList } from './aggregated.ts';
 import {
@@ -34,7 +35,6 @@ import {
   healthEndpoints,
   runChecks,
 } from './health.ts';
-import { type Metrics, renderHealth } from './metrics.ts';
 import { answerOpenApi } from './openapi/routes.ts';
 import { answerFlagz, answerStatusz } from './pages.ts';
 

@@ -1,14 +1,14 @@
 import type { RequestInfo, TenantUid } from '../api/identity.ts';
-import type { FlowMetrics } from '../discovery/flow-metrics.ts';
+import type { FlowMetrics } from '../metrics/flow-metrics.ts';
+import type { Classification, FlowIndex } from '../policy/flow-schemas.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { type Asked, Estimates, type Extent } from './estimate.ts';
-import type { Classification, FlowIndex } from './flow-schemas.ts';
 import { type Admitted, Levels } from './levels.ts';
 import { RetryAfter } from './retry-after.ts';
 
-export type { Classification } from './flow-schemas.ts';
+export type { Classification } from '../policy/flow-schemas.ts';
 
 /** How long a request waits for seats (upstream: a quarter of the request's 60 s). */
 const MAX_WAIT_MS = 15_000;

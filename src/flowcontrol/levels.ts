@@ -1,7 +1,7 @@
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
-import type { FlowCounts, FlowMetrics } from '../discovery/flow-metrics.ts';
+import type { FlowCounts, FlowMetrics } from '../metrics/flow-metrics.ts';
+import type { Classification, FlowIndex, PriorityLevel } from '../policy/flow-schemas.ts';
 import type { SeatClaim } from '../protocol/seats.ts';
-import type { Classification, FlowIndex, PriorityLevel } from './flow-schemas.ts';
 import { QueueSet, type Ticket } from './queue-set.ts';
 
 /** A request as a level sees it. */

@@ -1,11 +1,7 @@
-import type { ClientConfig } from '../api/client-config.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import { JsonSyntaxError, parseJson, stringifyJson } from '../codec/json.ts';
+import { JsonSyntaxError, parseJson } from '../codec/json.ts';
 import { parseYaml, YamlSyntaxError } from '../codec/yaml.ts';
-import type { RequestContext } from '../request/context.ts';
-import type { Connection, Credentials } from './connection.ts';
-import { resolveService, ServiceError } from './service.ts';
-import { OutboundError, type OutboundRequest, unreachable } from './types.ts';
+import { UNREACHABLE_CODE } from '../context/hook.ts';
 
 /** Why a hook gave no usable answer; `code` is that of its answer, or of the Status that upstream makes of the failure. */
 export class HookError extends Error {
@@ -15,108 +11,13 @@ export class HookError extends Error {
     this.code = code;
   }
 }
-
-const UNREACHABLE_CODE = 503;
 /** Go prints only so much of a body in an error. */
 const MAX_SHOWN = 2048;
-
-/**
- * Posts a review to a hook and gives what it answered, decoded but unverified. Throws {@link HookError} in client-go's
- * words. `timeoutSeconds` is told to the hook, too; `credentials` are shown to it.
- */
-export async function callHook(
-  ctx: RequestContext,
-  client: ClientConfig,
-  review: JsonObject,
-  timeoutSeconds: number,
-  credentials?: Shown,
-): Promise<JsonObject> {
-  const plain = await requestTo(ctx, client, stringifyJson(review), timeoutSeconds);
-  const request = credentials === undefined ? plain : withCredentials(plain, credentials);
-  const timeout = timeoutSeconds * 1000;
-  let response: Response;
-  let body: string;
-  const { outbound = unreachable } = ctx;
-  try {
-    response = await outbound({ ...request, timeoutMilliseconds: timeout });
-    body = await bodyWithin(request, response, timeout);
-  } catch (error) {
-    if (!(error instanceof OutboundError)) throw error;
-    throw new HookError(error.message, UNREACHABLE_CODE);
-  }
-  return answerTo(review, response, body);
-}
 
 /** What a peer answers to a review, decoded but unverified. Throws {@link HookError} in client-go's words. */
 export function answerTo(review: JsonObject, response: Response, body: string): JsonObject {
   if (response.status < 200 || response.status > 206) throw refusal(response, body);
   return asKind(decodeAnswer(response, body), review);
-}
-
-/** What a hook is shown, and how else it is known than by its URL. */
-type Shown = Credentials & Partial<Pick<Connection, 'insecure' | 'serverName'>>;
-
-const withCredentials = (
-  request: OutboundRequest,
-  { identity, authorization, insecure, serverName }: Shown,
-): OutboundRequest => ({
-  ...request,
-  ...(insecure && { insecure }),
-  ...(serverName && { serverName }),
-  headers: { ...request.headers, ...(authorization !== '' && { authorization }) },
-  ...(identity && { identity }),
-});
-
-async function requestTo(
-  ctx: RequestContext,
-  client: ClientConfig,
-  body: string,
-  timeoutSeconds: number,
-): Promise<OutboundRequest> {
-  const { service } = client;
-  const name = service && `${service.name}.${service.namespace}.svc`;
-  const base = service ? `https://${name}:${service.port}${rooted(service.path)}` : client.url;
-  const request: OutboundRequest = {
-    url: `${base}?timeout=${timeoutSeconds}s`,
-    method: 'POST',
-    headers: {
-      'content-type': 'application/json',
-      accept: 'application/json, */*',
-      'user-agent': 'kube-apiserver-admission',
-    },
-    body,
-    authority: client.caBundle,
-    signal: ctx.request.signal,
-  };
-  if (service === undefined) return request;
-  try {
-    return { ...request, dial: await resolveService(ctx.keyspace, service, ctx.config?.serviceRoutes) };
-  } catch (error) {
-    if (!(error instanceof ServiceError)) throw error;
-    throw new HookError(new OutboundError(request, error.message).message, UNREACHABLE_CODE);
-  }
-}
-
-const rooted = (path: string) => (path === '' || path.startsWith('/') ? path : `/${path}`);
-
-/** The body of an answer, which has as long as its head had. */
-async function bodyWithin(request: OutboundRequest, response: Response, timeout: number): Promise<string> {
-  const late = 'unexpected error when reading response body. Please retry. Original error: context deadline exceeded';
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  const limit = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new HookError(late, UNREACHABLE_CODE)), timeout);
-  });
-  try {
-    return await Promise.race([response.text(), limit]);
-  } catch (error) {
-    if (error instanceof HookError) throw error;
-    throw new HookError(
-      `unexpected error when reading response body. Please retry. Original error: ${new OutboundError(request, 'unexpected EOF').reason}`,
-      UNREACHABLE_CODE,
-    );
-  } finally {
-    clearTimeout(timer);
-  }
 }
 
 const SENTENCES: ReadonlyMap<number, string> = new Map([

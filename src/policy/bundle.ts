@@ -2,10 +2,10 @@ import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
-import { FlowIndex, flowEntry } from '../flowcontrol/flow-schemas.ts';
 import { type Keyspace, POLICY_PREFIXES, type Revision, type StoredRecord } from '../protocol/keyspace.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
 import { customResources } from './custom-resources.ts';
+import { FlowIndex, flowEntry } from './flow-schemas.ts';
 import { quotaOfMark } from './quota-marks.ts';
 import { type RbacEntry, RbacIndex, rbacEntry } from './rbac-index.ts';
 

@@ -1,10 +1,10 @@
 import type { TenantUid } from '../api/identity.ts';
 import { builtins, type Resource } from '../api/resource.ts';
-import { type AuthorizerChain, usualChain } from '../authz/chain.ts';
-import type { AuthorizationData } from '../authz/index.ts';
+import { usualChain } from '../authz/chain.ts';
 import { Line, realTime } from '../keyspace/line.ts';
 import { type Batch, isPolicyKey, type Keyspace, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
 import { StatusError, tooManyRequests } from '../status/status.ts';
+import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
 import { currentPolicy, notePolicyRevision, type PolicyBundle, policyAsOf, policyFor } from './bundle.ts';
 
 /** How often a write is decided anew because the policy moved under it: writers of policy do that to each other. */

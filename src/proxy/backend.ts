@@ -1,7 +1,7 @@
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
+import type { RequestContext } from '../context/context.ts';
 import { type Outbound, OutboundError, type OutboundRequest, unreachable } from '../outbound/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import type { RequestContext } from '../request/context.ts';
 import { badRequest, plainError, serviceUnavailable } from '../status/status.ts';
 import { answeredHeaders, forwardedHeaders } from './headers.ts';
 import { rewriteLinks } from './links.ts';

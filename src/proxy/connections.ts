@@ -1,5 +1,5 @@
 import type { Resource } from '../api/resource.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
 import { methodNotAllowed } from '../status/status.ts';
 import { serveProxy } from './proxies.ts';
 import { serveStream } from './streams.ts';

@@ -1,7 +1,7 @@
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
+import type { RequestContext } from '../context/context.ts';
 import { OutboundError } from '../outbound/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import type { RequestContext } from '../request/context.ts';
 import { internalError, type StatusError } from '../status/status.ts';
 import { type Location, upgradeAt } from './backend.ts';
 

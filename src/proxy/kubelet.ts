@@ -1,7 +1,7 @@
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { int, objectAt, objectsAt, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
 import { notFound, plainError } from '../status/status.ts';
 import type { Location } from './backend.ts';
 import { authorityOf } from './target.ts';

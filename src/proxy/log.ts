@@ -1,8 +1,8 @@
 import { int, text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import type { RequestContext } from '../context/context.ts';
 import { OutboundError, unreachable } from '../outbound/index.ts';
-import type { RequestContext } from '../request/context.ts';
 import {
   badRequest,
   causes,

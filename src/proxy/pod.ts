@@ -1,7 +1,7 @@
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { objectAt, objectsAt, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
 import { badRequest, notFound } from '../status/status.ts';
 import { type Kubelet, kubeletOf } from './kubelet.ts';
 

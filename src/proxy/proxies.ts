@@ -2,7 +2,7 @@ import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { int, objectAt, objectsAt, text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
 import { writtenPath } from '../request/url.ts';
 import { badRequest, notFound, serviceUnavailable } from '../status/status.ts';
 import { type Location, passOn } from './backend.ts';

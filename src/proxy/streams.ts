@@ -3,7 +3,7 @@ import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { attributesOf } from '../authz/attributes.ts';
 import { AuthorizerError, authorize } from '../authz/index.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
 import { badRequest, forbidden } from '../status/status.ts';
 import { isUpgrade, passUpgradeOn } from './backend.ts';
 import { admitConnect } from './connect.ts';

@@ -1,6 +1,6 @@
-import type { Attributes } from '../admission/chain.ts';
 import { charge } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
+import type { Attributes } from '../context/context.ts';
 import type { Batch, ProposeResult } from '../protocol/keyspace.ts';
 import { internalError } from '../status/status.ts';
 

@@ -1,8 +1,8 @@
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import type { RequestContext } from '../context/context.ts';
 import { unreachable } from '../outbound/index.ts';
 import { holds } from '../protocol/selector-match.ts';
-import type { RequestContext } from '../request/context.ts';
 import { parseListOptions } from '../request/list-options.ts';
 import { notFound } from '../status/status.ts';
 import { formOf, presenterOf, respond, respondObject } from './present.ts';

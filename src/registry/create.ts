@@ -5,11 +5,11 @@ import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import { deepCopy, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
-import { checkEscalation } from '../authz/escalation.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Condition, StoredRecord } from '../protocol/keyspace.ts';
 import { alreadyExists, forbidden, invalid, plainError, StatusError } from '../status/status.ts';
 import { validateCreate } from '../validation/index.ts';
+import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 
 import { defaultCustom } from './custom.ts';

@@ -1,7 +1,7 @@
 import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
+import type { RequestContext } from '../context/context.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
-import type { RequestContext } from '../request/context.ts';
 import { isCurrentDefinition } from './custom.ts';
 import { keyOf } from './keys.ts';
 

@@ -1,9 +1,9 @@
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { listJson } from '../codec/stored.ts';
+import { readDeleteOptions } from '../context/body.ts';
+import type { RequestContext } from '../context/context.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
-import { readDeleteOptions } from '../request/body.ts';
-import type { RequestContext } from '../request/context.ts';
 import { parseListOptions } from '../request/list-options.ts';
 import type { DeleteOptions } from '../request/options.ts';
 import { StatusError } from '../status/status.ts';

@@ -3,7 +3,7 @@ import type { Resource } from '../api/resource.ts';
 import { attributesOf as authorizationOf, forbiddenError } from '../authz/attributes.ts';
 import { authorize } from '../authz/index.ts';
 import type { Expected } from '../codec/body.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { RequestContext } from '../context/context.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { applyDefaults } from '../resources/defaults.ts';
 import { badRequest } from '../status/status.ts';

@@ -1,5 +1,6 @@
 import type { Resource } from '../api/resource.ts';
 import { type ListMetadata, listJson } from '../codec/stored.ts';
+import type { RequestContext } from '../context/context.ts';
 import {
   CompactedError,
   type Consistency,
@@ -7,7 +8,6 @@ import {
   type ListPage,
   type StoredRecord,
 } from '../protocol/keyspace.ts';
-import type { RequestContext } from '../request/context.ts';
 import { type ContinueToken, decodeContinue, encodeContinue } from '../request/continue.ts';
 import { type ListOptions, listConsistency, parseListOptions } from '../request/list-options.ts';
 import type { Negotiated } from '../request/negotiate.ts';

@@ -6,17 +6,16 @@ import { arrange } from '../codec/arrange.ts';
 import { stringifyJson } from '../codec/json.ts';
 import { encodeProtobuf, encodeWatchFrame } from '../codec/protobuf.ts';
 import { decodeStored, type ListMetadata, listMetadata } from '../codec/stored.ts';
-import { stringifyYaml } from '../codec/yaml.ts';
+import type { RequestContext } from '../context/context.ts';
 import { toPartialObjectMetadata, toPartialObjectMetadataList, toTable } from '../printers/index.ts';
 import { checkTransform } from '../printers/partial.ts';
 import type { EncodedAnswer, StoredRecord } from '../protocol/keyspace.ts';
-import type { RequestContext } from '../request/context.ts';
+import { encoder, encodeTree } from '../request/encode.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
 import { WholeResponse } from '../request/whole-response.ts';
 import { badRequest } from '../status/status.ts';
 import { readCustom } from './custom.ts';
 
-const encoder = new TextEncoder();
 /** Answers below this many bytes are not worth compressing (upstream's threshold). */
 const GZIP_THRESHOLD = 128 * 1024;
 
@@ -54,14 +53,6 @@ export function formOf(ctx: RequestContext, resource: Resource, collection: bool
   const { headers } = ctx.request;
   const pretty = wantsPretty(ctx.url.searchParams, headers.get('user-agent'));
   return negotiate(headers.get('accept'), endpoint, pretty);
-}
-
-/** Bytes of a tree in a media type. Kinds without protobuf never get here with it: negotiation refuses them. */
-export function encodeTree(object: JsonObject, form: Negotiated, groupVersion: string, kind: string): Uint8Array {
-  if (form.mediaType === 'application/vnd.kubernetes.protobuf')
-    return encodeProtobuf(object as KubeObject, groupVersion, kind);
-  if (form.mediaType === 'application/yaml') return encoder.encode(stringifyYaml(object));
-  return encoder.encode(form.pretty ? stringifyJson(object, true) : `${stringifyJson(object)}\n`);
 }
 
 /** Encodes single objects, lists and watch events of one resource in the form that a client asked for. */

@@ -1,7 +1,7 @@
 import type { Resource } from '../api/resource.ts';
 import { objectJson } from '../codec/stored.ts';
+import type { RequestContext } from '../context/context.ts';
 import type { Consistency } from '../protocol/keyspace.ts';
-import type { RequestContext } from '../request/context.ts';
 import { parseResourceVersion } from '../request/list-options.ts';
 import { queryFlag } from '../request/numbers.ts';
 import { badRequest, notFound } from '../status/status.ts';

@@ -1,12 +1,11 @@
-import type { Attributes } from '../admission/chain.ts';
 import { ACTIVE, namespaceKey, namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { toStorage } from '../api/conversion.ts';
 import { groupOf } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { encodeStored } from '../codec/stored.ts';
+import type { Attributes, RequestContext } from '../context/context.ts';
 import type { Condition, Operation, StoredRecord } from '../protocol/keyspace.ts';
-import type { RequestContext } from '../request/context.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { badRequest, plainError, type StatusError, type Subject } from '../status/status.ts';
 import { customToStorage } from './custom.ts';

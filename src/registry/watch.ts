@@ -2,15 +2,15 @@ import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import { watchEventJson } from '../codec/stored.ts';
+import type { RequestContext } from '../context/context.ts';
+import type { SharedAnswer } from '../context/fan-out.ts';
 import type { WatchEvent, WatchRequest, WatchStream } from '../protocol/keyspace.ts';
-import type { RequestContext } from '../request/context.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { endpoints, type Negotiated, negotiateWatch } from '../request/negotiate.ts';
 import { badRequest, expired, resourceVersionTooLarge } from '../status/status.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
 import { definitionChange } from './definition-watch.ts';
 import { encodedOnce } from './encoded-events.ts';
-import type { SharedAnswer } from './fan-out.ts';
 import { collectionPrefix, selectorOf, singleName } from './keys.ts';
 import { canSplice, type Presenter, presenterOf, toObject } from './present.ts';
 

@@ -2,10 +2,10 @@ import { exportJWK, generateKeyPair } from 'jose';
 import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
 import type { AuthenticationDeps } from '../../src/authn/index.ts';
 import { type Config, parseConfig } from '../../src/config/index.ts';
+import type { RequestContext } from '../../src/context/context.ts';
 import { unreachable } from '../../src/outbound/index.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
 import type { RecordMeta } from '../../src/protocol/keyspace.ts';
-import type { RequestContext } from '../../src/request/context.ts';
 import { StatusError } from '../../src/status/status.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 

@@ -2,11 +2,11 @@ import { decodeJwt, SignJWT } from 'jose';
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { authenticate } from '../../src/authn/index.ts';
 import { serveConfiguration, serveKeys } from '../../src/authn/issuer.ts';
-import { tokenReview } from '../../src/authn/reviews.ts';
 import { serviceAccountKeys } from '../../src/authn/service-account-keys.ts';
-import { issueServiceAccountToken } from '../../src/authn/token-request.ts';
 import { parseTokenFile } from '../../src/config/authn/token-file.ts';
 import type { Config } from '../../src/config/index.ts';
+import { issueServiceAccountToken } from '../../src/registry/auth/token-request.ts';
+import { tokenReview } from '../../src/registry/auth/token-reviews.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 import { makeConfig, makeContext, makeDeps, now, statusOf, store, userOf } from './support.ts';
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { JsonObject } from '../../src/api/object.ts';
-import type { Attributes } from '../../src/authz/attributes.ts';
 import { authorizeByRbac } from '../../src/authz/rbac.ts';
+import type { Attributes } from '../../src/policy/authorizer.ts';
 import { type RbacEntry, RbacIndex, rbacEntry } from '../../src/policy/rbac-index.ts';
 
 /** The seed of a run that failed, to run it again. */

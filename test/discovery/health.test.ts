@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RequestInfo } from '../../src/api/identity.ts';
-import { Metrics } from '../../src/discovery/metrics.ts';
-import { Histogram, renderFamilies, Series } from '../../src/discovery/prometheus.ts';
+import { Metrics } from '../../src/metrics/metrics.ts';
+import { Histogram, renderFamilies, Series } from '../../src/metrics/prometheus.ts';
 import { ask, deps, now } from './support.ts';
 
 const text = async (path: string, from = deps()) => (await ask(path, {}, from))?.text();

@@ -1,8 +1,8 @@
 import type { JsonObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
 import type { CustomRows } from '../../src/discovery/catalog.ts';
-import { Metrics } from '../../src/discovery/metrics.ts';
 import { answerDiscovery, type DiscoveryDeps } from '../../src/discovery/routes.ts';
+import { Metrics } from '../../src/metrics/metrics.ts';
 import { customResources } from '../../src/policy/custom-resources.ts';
 
 const well = async () => {};

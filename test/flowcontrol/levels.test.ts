@@ -2,12 +2,12 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeatLedger, shareOf } from '../../durable-objects/replica/seat-ledger.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
-import { FlowMetrics } from '../../src/discovery/flow-metrics.ts';
-import { renderFamilies } from '../../src/discovery/prometheus.ts';
 import { Estimates } from '../../src/flowcontrol/estimate.ts';
-import { FlowIndex, flowEntry } from '../../src/flowcontrol/flow-schemas.ts';
 import { FlowControl, type Pass } from '../../src/flowcontrol/index.ts';
 import { RetryAfter } from '../../src/flowcontrol/retry-after.ts';
+import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
+import { renderFamilies } from '../../src/metrics/prometheus.ts';
+import { FlowIndex, flowEntry } from '../../src/policy/flow-schemas.ts';
 import type { SeatClaim } from '../../src/protocol/seats.ts';
 
 const schema = (name: string, precedence: number, level: string, user: string) =>

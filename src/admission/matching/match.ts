@@ -1,7 +1,7 @@
 import { mapOf, text } from '../../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
-import type { Attributes } from '../chain.ts';
+import type { Attributes } from '../../context/context.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
 import { matchedRow, type Rule, readRules } from './rules.ts';
 import { type Labels, type LabelTest, labelTest } from './selectors.ts';

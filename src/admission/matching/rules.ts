@@ -1,7 +1,7 @@
 import { objects, text, texts } from '../../api/fields.ts';
 import type { JsonValue } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
-import type { Attributes } from '../chain.ts';
+import type { Attributes } from '../../context/context.ts';
 
 /** Rules of webhooks and policies (k8s.io/apiserver, pkg/admission/plugin/webhook/predicates/rules). */
 export interface Rule {

@@ -1,6 +1,7 @@
 import { mapOf } from '../../api/fields.ts';
 import { deepEqual, type JsonValue } from '../../api/object.ts';
-import { type Attributes, refusal } from '../chain.ts';
+import type { Attributes } from '../../context/context.ts';
+import { refusal } from '../chain.ts';
 
 /** Labels of Kubernetes that a kubelet may set. */
 const KUBELET_LABELS: ReadonlySet<string> = new Set([

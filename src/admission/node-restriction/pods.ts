@@ -1,8 +1,9 @@
 import { mapOf, objects, text } from '../../api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { configMapNames, secretNames } from '../../authz/node-relations.ts';
+import type { Attributes } from '../../context/context.ts';
 import { notFound } from '../../status/status.ts';
-import { type Attributes, refusal } from '../chain.ts';
+import { refusal } from '../chain.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
 
 const pods = builtinRow('v1', 'pods');

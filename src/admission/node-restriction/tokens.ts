@@ -1,7 +1,8 @@
 import { mapOf, objects, text, texts } from '../../api/fields.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
+import type { Attributes } from '../../context/context.ts';
 import { notFound } from '../../status/status.ts';
-import { type Attributes, refusal } from '../chain.ts';
+import { refusal } from '../chain.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
 import { requireAny } from '../permission.ts';
 

@@ -8,7 +8,7 @@ import {
   ExpressionCompiler,
 } from '../../cel/expressions.ts';
 import { type MatchCondition, readConditions, type Verdict } from '../../cel/match-conditions.ts';
-import type { Attributes } from '../chain.ts';
+import type { Attributes } from '../../context/context.ts';
 import { askConditions } from '../conditions.ts';
 
 /** What validating and mutating policies have in common once compiled. */

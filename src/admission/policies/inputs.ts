@@ -2,13 +2,13 @@ import { at } from '../../api/fields.ts';
 import type { UserInfo } from '../../api/identity.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
-import { type Attributes as AccessAttributes, fieldRequirements } from '../../authz/attributes.ts';
+import { fieldRequirements } from '../../authz/attributes.ts';
 import { authorize } from '../../authz/index.ts';
 import type { Bindings, Decide } from '../../cel/expressions.ts';
 import { dynValue } from '../../cel/json-values.ts';
 import { authorizerValue, type Decisions, requestResourceValue } from '../../cel/library/authorizer.ts';
-import type { RequestContext } from '../../request/context.ts';
-import type { Attributes } from '../chain.ts';
+import type { Attributes, RequestContext } from '../../context/context.ts';
+import type { Attributes as AccessAttributes } from '../../policy/authorizer.ts';
 import { operationOptions } from '../operation-options.ts';
 import type { Versioned } from '../versions.ts';
 

@@ -1,9 +1,9 @@
 import { mapOf } from '../../api/fields.ts';
 import { isObject, type KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
+import type { Attributes } from '../../context/context.ts';
 import type { BoundPolicy } from '../../policy/admission-policies.ts';
 import { samePolicies } from '../../policy/admission-policies.ts';
-import type { Attributes } from '../chain.ts';
 import { isExemptFromPolicies, type Match, matchRequest, type NamespaceReader, readMatch } from '../matching/match.ts';
 import { ConfigurationError, paramRow, paramsOf } from './params.ts';
 

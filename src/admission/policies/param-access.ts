@@ -3,7 +3,7 @@ import type { UserInfo } from '../../api/identity.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { authorize, isSuperuser } from '../../authz/index.ts';
-import type { RequestContext } from '../../request/context.ts';
+import type { RequestContext } from '../../context/context.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
 import { ConfigurationError, paramRow } from './params.ts';

@@ -2,8 +2,7 @@ import { convert } from '../../api/conversion.ts';
 import { mapOf, text } from '../../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
-import type { RequestContext } from '../../request/context.ts';
-import type { Attributes } from '../chain.ts';
+import type { Attributes, RequestContext } from '../../context/context.ts';
 import { lookUp, lookUpAll } from '../lookup.ts';
 import { labelTest } from '../matching/selectors.ts';
 

@@ -3,8 +3,8 @@ import type { JsonValue, KubeObject } from '../../api/object.ts';
 import type { Bindings } from '../../cel/expressions.ts';
 import { Evaluator, type Expression, OutOfBudget, POLICY_BUDGET } from '../../cel/expressions.ts';
 import { typeName } from '../../cel/values.ts';
+import type { Attributes } from '../../context/context.ts';
 import { shownMessage } from '../../extensions/rule-validation.ts';
-import type { Attributes } from '../chain.ts';
 import { type Compiled, compiledOnce, conditionsHold, startPolicy } from './compiled.ts';
 
 /** One ValidatingAdmissionPolicy, compiled, and what it says of an object. */

@@ -1,6 +1,6 @@
 import type { KubeObject } from '../../api/object.ts';
 import type { ResourceList } from '../../api/resource-lists.ts';
-import type { Attributes } from '../chain.ts';
+import type { Attributes } from '../../context/context.ts';
 
 /** One requirement of a quota's scopes. */
 export interface ScopeRequirement {

@@ -1,10 +1,12 @@
 import type { Resource } from '../../api/resource.ts';
 import { CONDITIONS_BUDGET, Evaluator, withDecisions } from '../../cel/expressions.ts';
 import type { Decisions } from '../../cel/library/authorizer.ts';
+import type { Attributes } from '../../context/context.ts';
+import { callHook } from '../../context/hook.ts';
 import { credentialsFor } from '../../outbound/credentials.ts';
-import { callHook, HookError } from '../../outbound/hook.ts';
+import { HookError } from '../../outbound/hook.ts';
 import { badRequest, internalError, StatusError } from '../../status/status.ts';
-import { type Attributes, refusal } from '../chain.ts';
+import { refusal } from '../chain.ts';
 import { askConditions } from '../conditions.ts';
 import { matchRequest, type NamespaceReader } from '../matching/match.ts';
 import { bindingsOf, deciderOf } from '../policies/inputs.ts';

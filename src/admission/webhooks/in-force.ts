@@ -1,7 +1,7 @@
 import type { KubeObject } from '../../api/object.ts';
+import type { Attributes } from '../../context/context.ts';
 import type { AdmissionPolicies } from '../../policy/admission-policies.ts';
 import { sameConfigurations } from '../../policy/admission-policies.ts';
-import type { Attributes } from '../chain.ts';
 import { isExempt } from '../matching/match.ts';
 import { CallFailure, Denial, type Invocation } from './call.ts';
 

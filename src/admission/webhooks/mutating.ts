@@ -1,7 +1,7 @@
 import type { KubeObject } from '../../api/object.ts';
 import { stringifyJson } from '../../codec/json.ts';
+import { type Attributes, type Plugin, Reinvocation } from '../../context/context.ts';
 import { internalError, StatusError } from '../../status/status.ts';
-import { type Attributes, type Plugin, Reinvocation } from '../chain.ts';
 import { NamespaceReader } from '../matching/match.ts';
 import { Rounds } from '../rounds.ts';
 import { versioned } from '../versions.ts';

@@ -1,8 +1,8 @@
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { JsonSyntaxError, parseJson } from '../../codec/json.ts';
+import type { Attributes } from '../../context/context.ts';
 import { internalError } from '../../status/status.ts';
-import type { Attributes } from '../chain.ts';
 import { applyOperations, PatchFault } from '../json-patches.ts';
 import { takePatched } from '../patched.ts';
 import { CallFailure } from './call.ts';

@@ -1,6 +1,6 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
-import type { Attributes } from '../chain.ts';
+import type { Attributes } from '../../context/context.ts';
 import { requestOf } from '../policies/inputs.ts';
 import type { Versioned } from '../versions.ts';
 

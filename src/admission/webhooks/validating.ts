@@ -1,5 +1,5 @@
 import type { KubeObject } from '../../api/object.ts';
-import type { Attributes, Plugin } from '../chain.ts';
+import type { Attributes, Plugin } from '../../context/context.ts';
 import { NamespaceReader } from '../matching/match.ts';
 import { versioned } from '../versions.ts';
 import { ask, CallFailure, denial, failedClosed, type Invocation, invocationOf } from './call.ts';

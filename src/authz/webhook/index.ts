@@ -3,9 +3,9 @@ import type { JsonObject, JsonValue } from '../../api/object.ts';
 import { durationMilliseconds, type WebhookConfiguration } from '../../config/authz/configuration.ts';
 import { compileMatchCondition, type MatchCondition, matchesReview } from '../../config/authz/webhook-match.ts';
 import { ReviewError, type ReviewRuntime, sendReview } from '../../outbound/review-client.ts';
+import type { Attributes, Decision, Verdict } from '../../policy/authorizer.ts';
 import type { Requirement } from '../../protocol/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
-import type { Attributes, Decision, Verdict } from '../attributes.ts';
 
 const CACHED_ANSWERS = 8192;
 /** Requests whose own texts are longer are not remembered: they would push out others'. */

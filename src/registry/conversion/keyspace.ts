@@ -1,8 +1,8 @@
 import type { KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { decodeStored, encodeStored } from '../../codec/stored.ts';
+import type { RequestContext } from '../../context/context.ts';
 import type { Batch, Keyspace, Operation, StoredRecord, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
-import type { RequestContext } from '../../request/context.ts';
 import { pruneToVersion, settleStored } from '../custom.ts';
 import { recordMeta } from '../meta.ts';
 import { convertCustom } from './webhook.ts';

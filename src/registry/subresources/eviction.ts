@@ -3,9 +3,9 @@ import { matchesLabelSelector } from '../../api/label-selector.ts';
 import { deepCopy, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
+import { readObject } from '../../context/body.ts';
+import type { RequestContext } from '../../context/context.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
-import { readObject } from '../../request/body.ts';
-import type { RequestContext } from '../../request/context.ts';
 import { type DeleteOptions, type RawDeleteOptions, validDeleteOptions, writeOptions } from '../../request/options.ts';
 import {
   badRequest,

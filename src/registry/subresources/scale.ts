@@ -5,8 +5,8 @@ import { deepCopy, deepEqual, isObject, type JsonObject, type JsonValue, type Ku
 import type { ReplicasPaths, Resource } from '../../api/resource.ts';
 import { withManagedFields } from '../../apply/managed-fields.ts';
 import { managedFieldsFromScale, managedFieldsOfScale } from '../../apply/scale.ts';
-import { readBody, readObject } from '../../request/body.ts';
-import type { RequestContext } from '../../request/context.ts';
+import { readBody, readObject } from '../../context/body.ts';
+import type { RequestContext } from '../../context/context.ts';
 import { writeOptions } from '../../request/options.ts';
 import { causes, internalError, invalid, notFound, plainError } from '../../status/status.ts';
 import { defaultCustom } from '../custom.ts';

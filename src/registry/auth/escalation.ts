@@ -1,13 +1,13 @@
-import type { UserInfo } from '../api/identity.ts';
-import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import type { Resource } from '../api/resource.ts';
-import type { PolicyBundle } from '../policy/bundle.ts';
-import { type PolicyRule, policyRules } from '../policy/rbac-index.ts';
-import { requireName } from '../registry/keys.ts';
-import type { RequestContext } from '../request/context.ts';
-import { badRequest, forbidden, notFound, plainError } from '../status/status.ts';
-import { authorize, isSuperuser } from './index.ts';
-import { aggregate, grantsFor } from './rbac.ts';
+import type { UserInfo } from '../../api/identity.ts';
+import { deepEqual, isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
+import type { Resource } from '../../api/resource.ts';
+import { authorize, isSuperuser } from '../../authz/index.ts';
+import { aggregate, grantsFor } from '../../authz/rbac.ts';
+import type { RequestContext } from '../../context/context.ts';
+import type { PolicyBundle } from '../../policy/bundle.ts';
+import { type PolicyRule, policyRules } from '../../policy/rbac-index.ts';
+import { badRequest, forbidden, notFound, plainError } from '../../status/status.ts';
+import { requireName } from '../keys.ts';
 
 const GROUP = 'rbac.authorization.k8s.io';
 const everything: PolicyRule[] = [

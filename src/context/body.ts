@@ -1,10 +1,15 @@
 import type { JsonObject } from '../api/object.ts';
 import { decodeBody, decodeObject, type Expected, type FieldValidation, typeOf } from '../codec/body.ts';
 import { type Decoded, decodeTyped } from '../codec/typed.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import {
+  type DeleteOptions,
+  deleteOptionsOfQuery,
+  type RawDeleteOptions,
+  validDeleteOptions,
+} from '../request/options.ts';
 import { badRequest, requestEntityTooLarge, StatusError } from '../status/status.ts';
-import type { ClientRequest } from './client-request.ts';
 import type { RequestContext } from './context.ts';
-import { type DeleteOptions, deleteOptionsOfQuery, type RawDeleteOptions, validDeleteOptions } from './options.ts';
 
 /** Most bytes that a request body may have: twice what etcd takes, as upstream. */
 export const BODY_LIMIT = 3 * 1024 * 1024;

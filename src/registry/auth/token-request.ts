@@ -1,13 +1,13 @@
 import { SignJWT } from 'jose';
-import { text } from '../api/fields.ts';
-import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import type { Config } from '../config/index.ts';
-import { requireName } from '../registry/keys.ts';
-import type { RequestContext } from '../request/context.ts';
-import { badRequest, causes, conflict, invalid, notFound, type StatusCause } from '../status/status.ts';
+import { text } from '../../api/fields.ts';
+import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
+import { serviceAccountKeys } from '../../authn/service-account-keys.ts';
+import { keys, readStored } from '../../authn/stored.ts';
+import type { Config } from '../../config/index.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { badRequest, causes, conflict, invalid, notFound, type StatusCause } from '../../status/status.ts';
+import { requireName } from '../keys.ts';
 import { withSender } from './sender.ts';
-import { serviceAccountKeys } from './service-account-keys.ts';
-import { keys, readStored } from './stored.ts';
 
 const GROUP = 'authentication.k8s.io';
 const kind = { group: GROUP, name: 'TokenRequest' };

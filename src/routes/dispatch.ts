@@ -1,15 +1,30 @@
 import { serveAggregated } from '../aggregation/serve.ts';
 import type { KubeObject } from '../api/object.ts';
 import { builtins, type Resource, type Verb } from '../api/resource.ts';
-import { issueServiceAccountToken } from '../authn/token-request.ts';
-import { inNamespaceOf, isReview, serveReview } from '../authz/reviews.ts';
 import type { Config } from '../config/index.ts';
+import { readObject } from '../context/body.ts';
+import type { RequestContext } from '../context/context.ts';
 import { unknownPath } from '../discovery/routes.ts';
 import { pathSegment } from '../meta/names.ts';
 import { connectionOf } from '../proxy/connections.ts';
 import { serveLog } from '../proxy/log.ts';
-import { readObject } from '../request/body.ts';
-import type { RequestContext } from '../request/context.ts';
+import { inNamespaceOf, isReview, serveReview } from '../registry/auth/access-reviews.ts';
+import { issueServiceAccountToken } from '../registry/auth/token-request.ts';
+import { serveComponentStatus, serveComponentStatuses } from '../registry/component-statuses.ts';
+import { convertingKeyspace } from '../registry/conversion/keyspace.ts';
+import { serveDelete, serveDeleteCollection } from '../registry/deletes.ts';
+import { expectedOf, scopeOf } from '../registry/endpoint.ts';
+import { serveCreate, servePatch, serveUpdate } from '../registry/handlers.ts';
+import { requireName } from '../registry/keys.ts';
+import { serveList } from '../registry/list.ts';
+import { formOf, respondObject } from '../registry/present.ts';
+import { serveGet } from '../registry/read.ts';
+import { ensureNamespace } from '../registry/scope.ts';
+import { admitAndFill, admitCall } from '../registry/subresources/admitted.ts';
+import { serveBinding } from '../registry/subresources/binding.ts';
+import { serveEviction } from '../registry/subresources/eviction.ts';
+import { serveScale } from '../registry/subresources/scale.ts';
+import { serveWatch } from '../registry/watch.ts';
 import { writeOptions } from '../request/options.ts';
 import {
   badRequest,
@@ -20,21 +35,6 @@ import {
   notFound,
   plainError,
 } from '../status/status.ts';
-import { serveComponentStatus, serveComponentStatuses } from './component-statuses.ts';
-import { convertingKeyspace } from './conversion/keyspace.ts';
-import { serveDelete, serveDeleteCollection } from './deletes.ts';
-import { expectedOf, scopeOf } from './endpoint.ts';
-import { serveCreate, servePatch, serveUpdate } from './handlers.ts';
-import { requireName } from './keys.ts';
-import { serveList } from './list.ts';
-import { formOf, respondObject } from './present.ts';
-import { serveGet } from './read.ts';
-import { ensureNamespace } from './scope.ts';
-import { admitAndFill, admitCall } from './subresources/admitted.ts';
-import { serveBinding } from './subresources/binding.ts';
-import { serveEviction } from './subresources/eviction.ts';
-import { serveScale } from './subresources/scale.ts';
-import { serveWatch } from './watch.ts';
 
 type Handler = (ctx: RequestContext, resource: Resource, config: Config) => Promise<Response>;
 

@@ -1,7 +1,7 @@
-import type { KubeObject } from '../api/object.ts';
-import { builtinKind } from '../apply/kind-type.ts';
-import { managerOf, updateManagedFields } from '../apply/managed-fields.ts';
-import type { RequestContext } from '../request/context.ts';
+import type { KubeObject } from '../../api/object.ts';
+import { builtinKind } from '../../apply/kind-type.ts';
+import { managerOf, updateManagedFields } from '../../apply/managed-fields.ts';
+import type { RequestContext } from '../../context/context.ts';
 
 /**
  * The object of a request that is answered but not stored, with the managed fields that a create would record: the

@@ -6,10 +6,6 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../protocol/keyspace.ts';
-import { encodeTree } from '../registry/present.ts';
-import type { ClientRequest } from '../request/client-request.ts';
-import { negotiateError, wantsPretty } from '../request/negotiate.ts';
-import { WholeResponse } from '../request/whole-response.ts';
 import {
   expired,
   internalError,
@@ -19,7 +15,11 @@ import {
   StatusError,
   timeout,
   tooManyRequests,
-} from './status.ts';
+} from '../status/status.ts';
+import type { ClientRequest } from './client-request.ts';
+import { encodeTree } from './encode.ts';
+import { negotiateError, wantsPretty } from './negotiate.ts';
+import { WholeResponse } from './whole-response.ts';
 
 /** What a client is told of an error that is not a StatusError; undefined for faults of the server's own. */
 function statusOf(error: unknown): StatusError | undefined {

@@ -1,8 +1,8 @@
 import * as v from 'valibot';
-import type { AppDeps } from '../app.ts';
+import type { RequestContext } from '../context/context.ts';
 import { MembershipError } from '../keyspace/members.ts';
 import { badRequest, methodNotAllowed, serviceUnavailable } from '../status/status.ts';
-import type { RequestContext } from './context.ts';
+import type { AppDeps } from './deps.ts';
 
 /**
  * The members of one of the tenant's shards, for its operator: a path of our own beside Kubernetes'. Like every path that is no

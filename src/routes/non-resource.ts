@@ -1,12 +1,12 @@
 import { AggregatedDocuments } from '../aggregation/documents.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
 import { builtins } from '../api/resource.ts';
-import type { AppDeps } from '../app.ts';
 import { serveIssuer } from '../authn/issuer.ts';
+import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
 import { dumpOf } from '../flowcontrol/dump.ts';
 import { unreachable } from '../outbound/index.ts';
-import type { RequestContext } from './context.ts';
+import type { AppDeps } from './deps.ts';
 import { serveReplicas } from './replicas.ts';
 
 /** Paths whose answers tell which resources there are, so that the policy must be current. */

@@ -1,13 +1,13 @@
-import type { UserInfo } from '../api/identity.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import type { Config } from '../config/index.ts';
-import { unreachable } from '../outbound/index.ts';
-import type { RequestContext } from '../request/context.ts';
-import { badRequest } from '../status/status.ts';
-import { anonymous } from './anonymous.ts';
-import { apiAudiences } from './audiences.ts';
-import { authenticateToken } from './bearer.ts';
-import { TokenFault, type TokenIdentity } from './token.ts';
+import type { UserInfo } from '../../api/identity.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
+import { anonymous } from '../../authn/anonymous.ts';
+import { apiAudiences } from '../../authn/audiences.ts';
+import { authenticateToken } from '../../authn/bearer.ts';
+import { TokenFault, type TokenIdentity } from '../../authn/token.ts';
+import type { Config } from '../../config/index.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { unreachable } from '../../outbound/index.ts';
+import { badRequest } from '../../status/status.ts';
 
 const API_VERSION = 'authentication.k8s.io/v1';
 

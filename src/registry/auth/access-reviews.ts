@@ -1,18 +1,19 @@
-import { objects, text, texts } from '../api/fields.ts';
-import type { UserInfo } from '../api/identity.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import { selfSubjectReview, tokenReview } from '../authn/reviews.ts';
-import { withSender } from '../authn/sender.ts';
-import type { Config } from '../config/index.ts';
-import type { RequestPolicy } from '../policy/guard.ts';
-import type { Requirement } from '../protocol/keyspace.ts';
-import type { RequestContext } from '../request/context.ts';
-import { parseLabelSelector } from '../request/selectors.ts';
-import { badRequest, causes, invalid, type StatusCause } from '../status/status.ts';
-import { type Attributes, type FieldRequirement, fieldRequirements } from './attributes.ts';
-import { authorize } from './index.ts';
-import { selectorFaults } from './review-selectors.ts';
-import { rulesOf } from './rules.ts';
+import { objects, text, texts } from '../../api/fields.ts';
+import type { UserInfo } from '../../api/identity.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
+import { fieldRequirements } from '../../authz/attributes.ts';
+import { authorize } from '../../authz/index.ts';
+import { selectorFaults } from '../../authz/review-selectors.ts';
+import { rulesOf } from '../../authz/rules.ts';
+import type { Config } from '../../config/index.ts';
+import type { RequestContext } from '../../context/context.ts';
+import type { Attributes, FieldRequirement } from '../../policy/authorizer.ts';
+import type { RequestPolicy } from '../../policy/guard.ts';
+import type { Requirement } from '../../protocol/keyspace.ts';
+import { parseLabelSelector } from '../../request/selectors.ts';
+import { badRequest, causes, invalid, type StatusCause } from '../../status/status.ts';
+import { withSender } from './sender.ts';
+import { selfSubjectReview, tokenReview } from './token-reviews.ts';
 
 const GROUP = 'authorization.k8s.io';
 

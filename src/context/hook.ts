@@ -1,0 +1,103 @@
+import type { ClientConfig } from '../api/client-config.ts';
+import type { JsonObject } from '../api/object.ts';
+import { stringifyJson } from '../codec/json.ts';
+import type { Connection, Credentials } from '../outbound/connection.ts';
+import { answerTo, HookError } from '../outbound/hook.ts';
+import { resolveService, ServiceError } from '../outbound/service.ts';
+import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
+import type { RequestContext } from './context.ts';
+
+export const UNREACHABLE_CODE = 503;
+
+/**
+ * Posts a review to a hook and gives what it answered, decoded but unverified. Throws {@link HookError} in client-go's
+ * words. `timeoutSeconds` is told to the hook, too; `credentials` are shown to it.
+ */
+export async function callHook(
+  ctx: RequestContext,
+  client: ClientConfig,
+  review: JsonObject,
+  timeoutSeconds: number,
+  credentials?: Shown,
+): Promise<JsonObject> {
+  const plain = await requestTo(ctx, client, stringifyJson(review), timeoutSeconds);
+  const request = credentials === undefined ? plain : withCredentials(plain, credentials);
+  const timeout = timeoutSeconds * 1000;
+  let response: Response;
+  let body: string;
+  const { outbound = unreachable } = ctx;
+  try {
+    response = await outbound({ ...request, timeoutMilliseconds: timeout });
+    body = await bodyWithin(request, response, timeout);
+  } catch (error) {
+    if (!(error instanceof OutboundError)) throw error;
+    throw new HookError(error.message, UNREACHABLE_CODE);
+  }
+  return answerTo(review, response, body);
+}
+
+/** What a hook is shown, and how else it is known than by its URL. */
+type Shown = Credentials & Partial<Pick<Connection, 'insecure' | 'serverName'>>;
+
+const withCredentials = (
+  request: OutboundRequest,
+  { identity, authorization, insecure, serverName }: Shown,
+): OutboundRequest => ({
+  ...request,
+  ...(insecure && { insecure }),
+  ...(serverName && { serverName }),
+  headers: { ...request.headers, ...(authorization !== '' && { authorization }) },
+  ...(identity && { identity }),
+});
+
+async function requestTo(
+  ctx: RequestContext,
+  client: ClientConfig,
+  body: string,
+  timeoutSeconds: number,
+): Promise<OutboundRequest> {
+  const { service } = client;
+  const name = service && `${service.name}.${service.namespace}.svc`;
+  const base = service ? `https://${name}:${service.port}${rooted(service.path)}` : client.url;
+  const request: OutboundRequest = {
+    url: `${base}?timeout=${timeoutSeconds}s`,
+    method: 'POST',
+    headers: {
+      'content-type': 'application/json',
+      accept: 'application/json, */*',
+      'user-agent': 'kube-apiserver-admission',
+    },
+    body,
+    authority: client.caBundle,
+    signal: ctx.request.signal,
+  };
+  if (service === undefined) return request;
+  try {
+    return { ...request, dial: await resolveService(ctx.keyspace, service, ctx.config?.serviceRoutes) };
+  } catch (error) {
+    if (!(error instanceof ServiceError)) throw error;
+    throw new HookError(new OutboundError(request, error.message).message, UNREACHABLE_CODE);
+  }
+}
+
+const rooted = (path: string) => (path === '' || path.startsWith('/') ? path : `/${path}`);
+
+/** The body of an answer, which has as long as its head had. */
+async function bodyWithin(request: OutboundRequest, response: Response, timeout: number): Promise<string> {
+  const late = 'unexpected error when reading response body. Please retry. Original error: context deadline exceeded';
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const limit = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new HookError(late, UNREACHABLE_CODE)), timeout);
+  });
+  try {
+    return await Promise.race([response.text(), limit]);
+  } catch (error) {
+    if (error instanceof HookError) throw error;
+    throw new HookError(
+      `unexpected error when reading response body. Please retry. Original error: ${new OutboundError(request, 'unexpected EOF').reason}`,
+      UNREACHABLE_CODE,
+    );
+  } finally {
+    clearTimeout(timer);
+  }
+}

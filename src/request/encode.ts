@@ -1,0 +1,15 @@
+import type { JsonObject, KubeObject } from '../api/object.ts';
+import { stringifyJson } from '../codec/json.ts';
+import { encodeProtobuf } from '../codec/protobuf.ts';
+import { stringifyYaml } from '../codec/yaml.ts';
+import type { Negotiated } from './negotiate.ts';
+
+export const encoder = new TextEncoder();
+
+/** Bytes of a tree in a media type. Kinds without protobuf never get here with it: negotiation refuses them. */
+export function encodeTree(object: JsonObject, form: Negotiated, groupVersion: string, kind: string): Uint8Array {
+  if (form.mediaType === 'application/vnd.kubernetes.protobuf')
+    return encodeProtobuf(object as KubeObject, groupVersion, kind);
+  if (form.mediaType === 'application/yaml') return encoder.encode(stringifyYaml(object));
+  return encoder.encode(form.pretty ? stringifyJson(object, true) : `${stringifyJson(object)}\n`);
+}
