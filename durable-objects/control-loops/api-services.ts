@@ -1,11 +1,3 @@
-import {
-  type Finding,
-  failedDiscovery,
-  LOCAL,
-  PASSED,
-  serviceFault,
-  withAvailability,
-} from '../../src/aggregation/availability.ts';
 import { AGGREGATOR, identityHeaders, peerOf } from '../../src/aggregation/peer.ts';
 import {
   type AggregatedVersion,
@@ -18,6 +10,14 @@ import { builtins, type Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { OutboundError } from '../../src/outbound/index.ts';
 import { ServiceError } from '../../src/outbound/service.ts';
+import {
+  type Finding,
+  failedDiscovery,
+  LOCAL,
+  PASSED,
+  serviceFault,
+  withAvailability,
+} from '../../src/resources/api-service-availability.ts';
 import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

@@ -1,6 +1,6 @@
 import type { JsonObject, KubeObject, OwnerReference } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
-import { keyOf } from '../../src/registry/keys.ts';
+import { keyOf } from '../../src/resources/keys.ts';
 import { ApiClient, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { type Located, Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';

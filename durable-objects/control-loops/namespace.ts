@@ -1,7 +1,7 @@
 import { isObject, type KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
-import { collectionPrefix } from '../../src/registry/keys.ts';
+import { collectionPrefix } from '../../src/resources/keys.ts';
 import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import { type ContentReport, nextConditions } from './namespace-conditions.ts';

@@ -5,7 +5,7 @@ import { builtins, type Resource } from '../../src/api/resource.ts';
 import { listOf, sameList } from '../../src/api/resource-lists.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import type { StoredRecord } from '../../src/protocol/keyspace.ts';
-import { collectionPrefix } from '../../src/registry/keys.ts';
+import { collectionPrefix } from '../../src/resources/keys.ts';
 import { ApiClient, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';

@@ -3,7 +3,7 @@ import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { RecordMeta, StoredRecord } from '../protocol/keyspace.ts';
-import { keyOf } from '../registry/keys.ts';
+import { keyOf } from '../resources/keys.ts';
 
 /** The row of a built-in resource that a plugin looks at. */
 export function builtinRow(groupVersion: string, resource: string): Resource {

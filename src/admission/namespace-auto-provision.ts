@@ -1,7 +1,7 @@
 import type { Plugin } from '../context/context.ts';
 import { createObject } from '../registry/create.ts';
-import { defaulted } from '../registry/endpoint.ts';
-import { managed } from '../registry/managers.ts';
+import { defaulted } from '../resources/endpoint.ts';
+import { managed } from '../resources/managers.ts';
 import { StatusError } from '../status/status.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { isInNamespace } from './namespace-exists.ts';

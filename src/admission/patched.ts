@@ -5,9 +5,9 @@ import { builtinKind } from '../apply/kind-type.ts';
 import { plainValue } from '../codec/json.ts';
 import { DecodeError, decodeTyped, decodeUntyped } from '../codec/typed.ts';
 import type { Attributes } from '../context/context.ts';
-import { defaultCustom, pruneCustom } from '../registry/custom.ts';
-import { expectedOf } from '../registry/endpoint.ts';
+import { defaultCustom, pruneCustom } from '../resources/custom.ts';
 import { applyDefaults } from '../resources/defaults.ts';
+import { expectedOf } from '../resources/endpoint.ts';
 import { internalError, plainError } from '../status/status.ts';
 import { inVersion } from './versions.ts';
 

@@ -3,7 +3,7 @@ import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { secretNames } from '../authz/node-relations.ts';
 import type { Attributes, Plugin, RequestContext } from '../context/context.ts';
 import { pathSegment } from '../meta/names.ts';
-import { generatedName } from '../registry/names.ts';
+import { generatedName } from '../resources/names.ts';
 import { plainError } from '../status/status.ts';
 import { refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';

@@ -2,7 +2,7 @@ import { convertTo } from '../api/conversion.ts';
 import { type KubeObject, omitEmpty } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Attributes } from '../context/context.ts';
-import { convertCustom } from '../registry/conversion/webhook.ts';
+import { convertCustom } from '../resources/conversion-webhook.ts';
 
 /** The objects of a request in one version of its resource. */
 export interface Versioned {

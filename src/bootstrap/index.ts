@@ -6,8 +6,8 @@ import { updateManagedFields } from '../apply/managed-fields.ts';
 import { encodeStored } from '../codec/stored.ts';
 import type { Config } from '../config/index.ts';
 import type { Condition, Keyspace, Operation, ValueTag } from '../protocol/keyspace.ts';
-import { keyOf } from '../registry/keys.ts';
-import { recordMeta, workOfPut } from '../registry/meta.ts';
+import { keyOf } from '../resources/keys.ts';
+import { recordMeta, workOfPut } from '../resources/meta.ts';
 import { type BootstrapObject, bootstrapObjects, timeOf } from './objects.ts';
 
 /** The record that says which version of the bootstrap objects a tenant has. */

@@ -3,7 +3,7 @@ import { pluginsOf } from '../admission/plugins.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import type { RequestContext } from '../context/context.ts';
-import { attributesOf } from '../registry/scope.ts';
+import { attributesOf } from '../resources/scope.ts';
 
 /** Admits a connection to an object; `options` of that kind is what the client asks of it. Gives what plugins made of it. */
 export async function admitConnect(

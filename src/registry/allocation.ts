@@ -1,7 +1,7 @@
 import type { KubeObject } from '../api/object.ts';
 import type { Operation } from '../protocol/keyspace.ts';
+import type { Allocate, Scope } from '../resources/scope.ts';
 import { markQuota, releaseQuota } from './quotas.ts';
-import type { Allocate, Scope } from './scope.ts';
 import { allocateService, releaseService } from './services/allocate.ts';
 
 /** What commits beside the objects of a resource when they come and change, and when they go. */

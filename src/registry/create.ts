@@ -7,32 +7,30 @@ import { deepCopy, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Condition, StoredRecord } from '../protocol/keyspace.ts';
-import { alreadyExists, forbidden, invalid, plainError, StatusError } from '../status/status.ts';
-import { validateCreate } from '../validation/index.ts';
-import { checkEscalation } from './auth/escalation.ts';
-import { assessCharge, proposeCharged } from './charged.ts';
-
-import { defaultCustom } from './custom.ts';
-import { keyOf } from './keys.ts';
-import { generatedName } from './names.ts';
-import { dedupOwnerReferences } from './owner-references.ts';
-import { toObject } from './present.ts';
+import { defaultCustom } from '../resources/custom.ts';
+import { keyOf } from '../resources/keys.ts';
+import { generatedName } from '../resources/names.ts';
 import {
   type Allocate,
   attributesOf,
   type Companions,
   ensureNamespace,
   kindSubject,
-  namespaceConditions,
   putOf,
   readConfirmed,
   recordOf,
-  requireLiveNamespace,
   type Scope,
   subject,
   type Written,
-} from './scope.ts';
-import { defaultName, prepareForCreate } from './strategy.ts';
+} from '../resources/scope.ts';
+import { defaultName, prepareForCreate } from '../resources/strategy.ts';
+import { alreadyExists, forbidden, invalid, plainError, StatusError } from '../status/status.ts';
+import { validateCreate } from '../validation/index.ts';
+import { checkEscalation } from './auth/escalation.ts';
+import { assessCharge, proposeCharged } from './charged.ts';
+import { namespaceConditions, requireLiveNamespace } from './live-namespace.ts';
+import { dedupOwnerReferences } from './owner-references.ts';
+import { toObject } from './present.ts';
 import { warningsAbout } from './warnings/index.ts';
 
 /** Names that are tried before the client is told that none was free. */

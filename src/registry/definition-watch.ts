@@ -2,8 +2,8 @@ import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
-import { isCurrentDefinition } from './custom.ts';
-import { keyOf } from './keys.ts';
+import { isCurrentDefinition } from '../resources/custom.ts';
+import { keyOf } from '../resources/keys.ts';
 
 /**
  * Waits until the definition of a custom resource is another than the one that made this row: its schema changed, the

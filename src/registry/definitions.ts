@@ -6,11 +6,11 @@ import type { RequestContext } from '../context/context.ts';
 import { CLEANUP_FINALIZER, establish, withConditions } from '../extensions/establish.ts';
 import { currentPolicy } from '../policy/bundle.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
+import { managed } from '../resources/managers.ts';
+import type { Scope } from '../resources/scope.ts';
 import { StatusError } from '../status/status.ts';
 import { deleteObject } from './delete.ts';
-import { managed } from './managers.ts';
 import { toObject } from './present.ts';
-import type { Scope } from './scope.ts';
 import { updateObject } from './update.ts';
 
 const PARALLEL = 32;

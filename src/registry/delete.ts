@@ -5,8 +5,6 @@ import { formatTime } from '../api/time.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Operation, StoredRecord } from '../protocol/keyspace.ts';
 import type { DeleteOptions } from '../request/options.ts';
-import { conflict, notFound, StatusError } from '../status/status.ts';
-import { releasesOf } from './allocation.ts';
 import {
   deletionFinalizers,
   gracefulDeletion,
@@ -14,10 +12,9 @@ import {
   markAsDeleting,
   markDefinition,
   type Period,
-} from './deletion.ts';
-import { keyOf } from './keys.ts';
-import { workOfDelete } from './meta.ts';
-import { toObject } from './present.ts';
+} from '../resources/deletion.ts';
+import { keyOf } from '../resources/keys.ts';
+import { workOfDelete } from '../resources/meta.ts';
 import {
   attributesOf,
   kindSubject,
@@ -27,7 +24,10 @@ import {
   type Scope,
   sameBytes,
   subject,
-} from './scope.ts';
+} from '../resources/scope.ts';
+import { conflict, notFound, StatusError } from '../status/status.ts';
+import { releasesOf } from './allocation.ts';
+import { toObject } from './present.ts';
 
 /** What a delete did. */
 export interface Deleted {

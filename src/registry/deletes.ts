@@ -6,13 +6,13 @@ import type { RequestContext } from '../context/context.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
 import { parseListOptions } from '../request/list-options.ts';
 import type { DeleteOptions } from '../request/options.ts';
+import { isDefinition } from '../resources/deletion.ts';
+import type { Scope } from '../resources/scope.ts';
 import { StatusError } from '../status/status.ts';
 import { finishDefinition } from './definitions.ts';
 import { type Deleted, deletedStatus, deleteObject } from './delete.ts';
-import { isDefinition } from './deletion.ts';
 import { readRecords } from './list.ts';
 import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
-import type { Scope } from './scope.ts';
 
 /** Deletions of a collection that are under way at a time: they share commits. */
 const PARALLEL = 32;

@@ -7,16 +7,16 @@ import { contentType, readBody, readObject } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { Negotiated } from '../request/negotiate.ts';
 import { type WriteOptions, writeOptions } from '../request/options.ts';
+import { pruneCustom } from '../resources/custom.ts';
+import { isDefinition } from '../resources/deletion.ts';
+import { checkName, createAuthorizer, defaulted, expectedOf, scopeOf } from '../resources/endpoint.ts';
+import { managed } from '../resources/managers.ts';
+import { ensureNamespace, type Scope, type Written } from '../resources/scope.ts';
 import { allocatorOf } from './allocation.ts';
 import { createObject } from './create.ts';
-import { pruneCustom } from './custom.ts';
 import { finishDefinition, settleDefinitions } from './definitions.ts';
-import { isDefinition } from './deletion.ts';
-import { checkName, createAuthorizer, defaulted, expectedOf, scopeOf } from './endpoint.ts';
-import { managed } from './managers.ts';
 import { applyPatch, patchKind } from './patch.ts';
 import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
-import { ensureNamespace, type Scope, type Written } from './scope.ts';
 import { updateObject } from './update.ts';
 
 /** Reads the object of a create or update, with its defaults. */

@@ -11,8 +11,8 @@ import {
 import { type ContinueToken, decodeContinue, encodeContinue } from '../request/continue.ts';
 import { type ListOptions, listConsistency, parseListOptions } from '../request/list-options.ts';
 import type { Negotiated } from '../request/negotiate.ts';
+import { collectionPrefix, selectorOf } from '../resources/keys.ts';
 import { badRequest, expired } from '../status/status.ts';
-import { collectionPrefix, selectorOf } from './keys.ts';
 import { canSplice, formOf, presenterOf, respond, respondEncoded, toObject } from './present.ts';
 
 /** What a list found: the records of the page asked for, and where the next begins. */

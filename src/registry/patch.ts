@@ -22,6 +22,10 @@ import {
 import { parseYaml } from '../codec/yaml.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import type { WriteOptions } from '../request/options.ts';
+import { pruneCustom } from '../resources/custom.ts';
+import { checkName, defaulted } from '../resources/endpoint.ts';
+import { fieldManagerOptions, kindTypeOf, managed } from '../resources/managers.ts';
+import { ensureNamespace, type Scope, subject } from '../resources/scope.ts';
 import {
   badRequest,
   causes,
@@ -34,10 +38,6 @@ import {
   unknownBodyFormat,
   unsupportedMediaType,
 } from '../status/status.ts';
-import { pruneCustom } from './custom.ts';
-import { checkName, defaulted } from './endpoint.ts';
-import { fieldManagerOptions, kindTypeOf, managed } from './managers.ts';
-import { ensureNamespace, type Scope, subject } from './scope.ts';
 
 export type PatchKind = 'json' | 'merge' | 'strategic' | 'apply';
 

@@ -13,8 +13,8 @@ import type { EncodedAnswer, StoredRecord } from '../protocol/keyspace.ts';
 import { encoder, encodeTree } from '../request/encode.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
 import { WholeResponse } from '../request/whole-response.ts';
+import { readCustom } from '../resources/custom.ts';
 import { badRequest } from '../status/status.ts';
-import { readCustom } from './custom.ts';
 
 /** Answers below this many bytes are not worth compressing (upstream's threshold). */
 const GZIP_THRESHOLD = 128 * 1024;

@@ -1,7 +1,7 @@
 import type { KubeObject } from '../api/object.ts';
 import { quotaMark } from '../policy/quota-marks.ts';
 import type { Operation } from '../protocol/keyspace.ts';
-import type { Allocate, Scope } from './scope.ts';
+import type { Allocate, Scope } from '../resources/scope.ts';
 
 const tag = { storageVersion: '', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
 const value = new TextEncoder().encode('{}');

@@ -4,8 +4,8 @@ import type { RequestContext } from '../context/context.ts';
 import type { Consistency } from '../protocol/keyspace.ts';
 import { parseResourceVersion } from '../request/list-options.ts';
 import { queryFlag } from '../request/numbers.ts';
+import { keyOf } from '../resources/keys.ts';
 import { badRequest, notFound } from '../status/status.ts';
-import { keyOf } from './keys.ts';
 import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
 
 /** Throws 400 for a parameter that reads of objects had once. */

@@ -8,16 +8,8 @@ import { keepTimesOfNoop } from '../apply/managed-fields.ts';
 import type { Attributes } from '../context/context.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Operation, StoredRecord } from '../protocol/keyspace.ts';
-import { causes, conflict, invalid, notFound, plainError, StatusError } from '../status/status.ts';
-import { validateUpdate } from '../validation/index.ts';
-import { releasesOf } from './allocation.ts';
-import { checkEscalation } from './auth/escalation.ts';
-import { assessCharge, proposeCharged } from './charged.ts';
-import { AllocationLost, commitNew, prepareNew } from './create.ts';
-import { keyOf } from './keys.ts';
-import { workOfDelete } from './meta.ts';
-import { dedupOwnerReferences } from './owner-references.ts';
-import { toObject } from './present.ts';
+import { keyOf } from '../resources/keys.ts';
+import { workOfDelete } from '../resources/meta.ts';
 import {
   type Allocate,
   attributesOf,
@@ -32,8 +24,16 @@ import {
   sameBytes,
   subject,
   type Written,
-} from './scope.ts';
-import { prepareForUpdate, strategyOf } from './strategy.ts';
+} from '../resources/scope.ts';
+import { prepareForUpdate, strategyOf } from '../resources/strategy.ts';
+import { causes, conflict, invalid, notFound, plainError, StatusError } from '../status/status.ts';
+import { validateUpdate } from '../validation/index.ts';
+import { releasesOf } from './allocation.ts';
+import { checkEscalation } from './auth/escalation.ts';
+import { assessCharge, proposeCharged } from './charged.ts';
+import { AllocationLost, commitNew, prepareNew } from './create.ts';
+import { dedupOwnerReferences } from './owner-references.ts';
+import { toObject } from './present.ts';
 import { warningsAbout } from './warnings/index.ts';
 
 /** Milliseconds for which a write that names no version goes on trying against concurrent ones, as upstream's requests. */

@@ -7,11 +7,11 @@ import type { SharedAnswer } from '../context/fan-out.ts';
 import type { WatchEvent, WatchRequest, WatchStream } from '../protocol/keyspace.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { endpoints, type Negotiated, negotiateWatch } from '../request/negotiate.ts';
+import { collectionPrefix, selectorOf, singleName } from '../resources/keys.ts';
 import { badRequest, expired, resourceVersionTooLarge } from '../status/status.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
 import { definitionChange } from './definition-watch.ts';
 import { encodedOnce } from './encoded-events.ts';
-import { collectionPrefix, selectorOf, singleName } from './keys.ts';
 import { canSplice, type Presenter, presenterOf, toObject } from './present.ts';
 
 /** Milliseconds between bookmarks of a watch that asked for them, as upstream's watch cache sends them. */

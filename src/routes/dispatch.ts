@@ -13,19 +13,19 @@ import { issueServiceAccountToken } from '../registry/auth/token-request.ts';
 import { serveComponentStatus, serveComponentStatuses } from '../registry/component-statuses.ts';
 import { convertingKeyspace } from '../registry/conversion/keyspace.ts';
 import { serveDelete, serveDeleteCollection } from '../registry/deletes.ts';
-import { expectedOf, scopeOf } from '../registry/endpoint.ts';
 import { serveCreate, servePatch, serveUpdate } from '../registry/handlers.ts';
-import { requireName } from '../registry/keys.ts';
 import { serveList } from '../registry/list.ts';
 import { formOf, respondObject } from '../registry/present.ts';
 import { serveGet } from '../registry/read.ts';
-import { ensureNamespace } from '../registry/scope.ts';
 import { admitAndFill, admitCall } from '../registry/subresources/admitted.ts';
 import { serveBinding } from '../registry/subresources/binding.ts';
 import { serveEviction } from '../registry/subresources/eviction.ts';
 import { serveScale } from '../registry/subresources/scale.ts';
 import { serveWatch } from '../registry/watch.ts';
 import { writeOptions } from '../request/options.ts';
+import { expectedOf, scopeOf } from '../resources/endpoint.ts';
+import { requireName } from '../resources/keys.ts';
+import { ensureNamespace } from '../resources/scope.ts';
 import {
   badRequest,
   internalError,

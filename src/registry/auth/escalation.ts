@@ -6,8 +6,8 @@ import { aggregate, grantsFor } from '../../authz/rbac.ts';
 import type { RequestContext } from '../../context/context.ts';
 import type { PolicyBundle } from '../../policy/bundle.ts';
 import { type PolicyRule, policyRules } from '../../policy/rbac-index.ts';
+import { requireName } from '../../resources/keys.ts';
 import { badRequest, forbidden, notFound, plainError } from '../../status/status.ts';
-import { requireName } from '../keys.ts';
 
 const GROUP = 'rbac.authorization.k8s.io';
 const everything: PolicyRule[] = [

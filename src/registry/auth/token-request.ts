@@ -5,8 +5,8 @@ import { serviceAccountKeys } from '../../authn/service-account-keys.ts';
 import { keys, readStored } from '../../authn/stored.ts';
 import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
+import { requireName } from '../../resources/keys.ts';
 import { badRequest, causes, conflict, invalid, notFound, type StatusCause } from '../../status/status.ts';
-import { requireName } from '../keys.ts';
 import { withSender } from './sender.ts';
 
 const GROUP = 'authentication.k8s.io';

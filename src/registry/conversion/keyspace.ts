@@ -3,9 +3,9 @@ import type { Resource } from '../../api/resource.ts';
 import { decodeStored, encodeStored } from '../../codec/stored.ts';
 import type { RequestContext } from '../../context/context.ts';
 import type { Batch, Keyspace, Operation, StoredRecord, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
-import { pruneToVersion, settleStored } from '../custom.ts';
-import { recordMeta } from '../meta.ts';
-import { convertCustom } from './webhook.ts';
+import { convertCustom } from '../../resources/conversion-webhook.ts';
+import { pruneToVersion, settleStored } from '../../resources/custom.ts';
+import { recordMeta } from '../../resources/meta.ts';
 
 type Put = Extract<Operation, { type: 'put' }>;
 

@@ -2,8 +2,8 @@ import { builtinRow, lookUpAll } from '../../admission/lookup.ts';
 import { objectAt, text, texts } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
 import type { Operation } from '../../protocol/keyspace.ts';
+import type { Allocate, Scope } from '../../resources/scope.ts';
 import { causes, internalError, invalid } from '../../status/status.ts';
-import type { Allocate, Scope } from '../scope.ts';
 import { Allocation, addressKey, portKey } from './allocation.ts';
 import {
   dropForType,

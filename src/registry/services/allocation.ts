@@ -3,11 +3,11 @@ import { builtins } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
 import { encodeStored } from '../../codec/stored.ts';
 import type { Condition, Operation } from '../../protocol/keyspace.ts';
+import { keyOf } from '../../resources/keys.ts';
+import { recordMeta } from '../../resources/meta.ts';
+import { readConfirmed, type Scope } from '../../resources/scope.ts';
 import { invalid, type StatusError } from '../../status/status.ts';
 import { validateCreate } from '../../validation/index.ts';
-import { keyOf } from '../keys.ts';
-import { recordMeta } from '../meta.ts';
-import { readConfirmed, type Scope } from '../scope.ts';
 import type { Family } from './ranges.ts';
 
 /** Key prefix of the node ports that are taken, a record each. */

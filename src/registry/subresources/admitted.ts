@@ -2,7 +2,7 @@ import { admit, validate } from '../../admission/chain.ts';
 import { pluginsOf } from '../../admission/plugins.ts';
 import { deepCopy, type KubeObject } from '../../api/object.ts';
 import { byPolicy } from '../../policy/guard.ts';
-import { attributesOf, type Scope } from '../scope.ts';
+import { attributesOf, type Scope } from '../../resources/scope.ts';
 
 /**
  * Admits what is posted to an endpoint that is a call rather than an object, and does it; plugins may change it in place.

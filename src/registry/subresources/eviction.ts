@@ -7,6 +7,10 @@ import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { type DeleteOptions, type RawDeleteOptions, validDeleteOptions, writeOptions } from '../../request/options.ts';
+import { expectedOf } from '../../resources/endpoint.ts';
+import { keyOf } from '../../resources/keys.ts';
+import { managed } from '../../resources/managers.ts';
+import { ensureNamespace, readConfirmed, type Scope, subject } from '../../resources/scope.ts';
 import {
   badRequest,
   causes,
@@ -19,11 +23,7 @@ import {
   tooManyRequests,
 } from '../../status/status.ts';
 import { deleteObject } from '../delete.ts';
-import { expectedOf } from '../endpoint.ts';
-import { keyOf } from '../keys.ts';
-import { managed } from '../managers.ts';
 import { formOf, respondObject, toObject } from '../present.ts';
-import { ensureNamespace, readConfirmed, type Scope, subject } from '../scope.ts';
 import { updateObject } from '../update.ts';
 import { admitCall } from './admitted.ts';
 import { setPodCondition } from './binding.ts';

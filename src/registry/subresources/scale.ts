@@ -8,15 +8,15 @@ import { managedFieldsFromScale, managedFieldsOfScale } from '../../apply/scale.
 import { readBody, readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { writeOptions } from '../../request/options.ts';
+import { defaultCustom } from '../../resources/custom.ts';
+import { checkName, createAuthorizer, expectedOf, scopeOf } from '../../resources/endpoint.ts';
+import { keyOf } from '../../resources/keys.ts';
+import { managed } from '../../resources/managers.ts';
+import { attributesOf, ensureNamespace, readConfirmed, type Scope } from '../../resources/scope.ts';
 import { causes, internalError, invalid, notFound, plainError } from '../../status/status.ts';
-import { defaultCustom } from '../custom.ts';
-import { checkName, createAuthorizer, expectedOf, scopeOf } from '../endpoint.ts';
-import { keyOf } from '../keys.ts';
-import { managed } from '../managers.ts';
 import { applyPatch, patchKind } from '../patch.ts';
 import { formOf, presenterOf, respond, toObject } from '../present.ts';
 import { refuseExport } from '../read.ts';
-import { attributesOf, ensureNamespace, readConfirmed, type Scope } from '../scope.ts';
 import { type Update, updateObject } from '../update.ts';
 
 /** The row of a resource's scale: the same names, another kind. */

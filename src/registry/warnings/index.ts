@@ -2,7 +2,7 @@ import { at, int, objectAt, objectsAt, text, texts } from '../../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
-import { writeWarnings } from '../custom.ts';
+import { writeWarnings } from '../../resources/custom.ts';
 import { addressWarnings, eachAddress, eachRange, peerWarnings } from './addresses.ts';
 import { keyPairFault } from './key-pair.ts';
 import { expressionWarnings, labelAdvice, selectedLabelWarnings, termWarnings } from './node-labels.ts';

@@ -1,7 +1,7 @@
 import { APP_ARMOR_ANNOTATION } from '../../api/annotations.ts';
 import { mapOf, objectAt, objectsAt, text as textOf, texts, at as valueAt } from '../../api/fields.ts';
 import { deepEqual, type JsonObject } from '../../api/object.ts';
-import { APP_ARMOR_ADVICE, appArmorOf } from '../strategies/app-armor.ts';
+import { APP_ARMOR_ADVICE, appArmorOf } from '../../resources/strategies/app-armor.ts';
 import { addressWarnings, eachAddress } from './addresses.ts';
 import { placementWarnings, podAffinityWarnings } from './node-labels.ts';
 import { containerResourceWarnings, fractionWarnings } from './resources.ts';

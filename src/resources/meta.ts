@@ -1,4 +1,3 @@
-import { apiServiceTerms, apiServiceWork } from '../aggregation/work.ts';
 import { convertTo, storageVersion } from '../api/conversion.ts';
 import { int } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
@@ -6,6 +5,7 @@ import { builtins, type Resource } from '../api/resource.ts';
 import { namesDecided } from '../extensions/establish.ts';
 import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
 import type { RecordMeta, ValueTag, WorkItem } from '../protocol/keyspace.ts';
+import { apiServiceTerms, apiServiceWork } from './api-service-work.ts';
 
 /** Seconds that an event lives after its last write. */
 export const EVENT_TTL = 3600;

@@ -2,7 +2,7 @@ import { aggregatedVersion, isAggregated, isAutomanaged, serviceTerm } from '../
 import { mapOf, objects, text } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
-import { saysLocal } from './availability.ts';
+import { saysLocal } from './api-service-availability.ts';
 
 const SERVICE_LABEL = 'kubernetes.io/service-name';
 

@@ -5,9 +5,9 @@ import { authorize } from '../authz/index.ts';
 import type { Expected } from '../codec/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { WriteOptions } from '../request/options.ts';
-import { applyDefaults } from '../resources/defaults.ts';
 import { badRequest } from '../status/status.ts';
 import { defaultCustom } from './custom.ts';
+import { applyDefaults } from './defaults.ts';
 import type { Scope } from './scope.ts';
 import { applyStrategyDefaults } from './strategy.ts';
 

@@ -1,9 +1,9 @@
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
-import type { Resource } from '../../api/resource.ts';
-import type { RequestContext } from '../../context/context.ts';
-import { callHook } from '../../context/hook.ts';
-import { HookError } from '../../outbound/hook.ts';
-import { plainError } from '../../status/status.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
+import type { RequestContext } from '../context/context.ts';
+import { callHook } from '../context/hook.ts';
+import { HookError } from '../outbound/hook.ts';
+import { plainError } from '../status/status.ts';
 
 const GROUP = 'apiextensions.k8s.io';
 const KNOWN = ['v1', 'v1beta1'];

@@ -1,9 +1,9 @@
-import { LOCAL, withAvailability } from '../../aggregation/availability.ts';
 import { convertTo } from '../../api/conversion.ts';
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { deepCopy, deepEqual, EmptyMap, isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { formatTime } from '../../api/time.ts';
-import { labelsOfTemplate } from '../../resources/defaults.ts';
+import { LOCAL, withAvailability } from '../api-service-availability.ts';
+import { labelsOfTemplate } from '../defaults.ts';
 import { daemonSetHooks, daemonSetStatusHooks } from './daemon-set.ts';
 import { assign, type StrategyHooks } from './hooks.ts';
 import { ephemeralContainersHooks, podHooks, podStatusHooks, resizeHooks } from './pod.ts';

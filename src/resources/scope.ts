@@ -1,4 +1,3 @@
-import { ACTIVE, namespaceKey, namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { toStorage } from '../api/conversion.ts';
 import { groupOf } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
@@ -83,12 +82,6 @@ export function attributesOf(
   return { ctx, resource, subresource, operation, namespace, name, object, old, dryRun: options.dryRun };
 }
 
-/** The condition that a new object's namespace takes it, for resources that live in one. */
-export function namespaceConditions({ resource, namespace }: Scope): Condition[] {
-  if (!resource.namespaced) return [];
-  return [{ type: 'field', key: namespaceKey(namespace), field: 'status.phase', value: ACTIVE }];
-}
-
 /** What etcd takes in one request by default, less what surrounds the value there: the key three times, and framing. */
 const MAX_CUSTOM_VALUE = (1536 << 10) - 256;
 
@@ -127,15 +120,6 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
 /** Reads a record so that an answer may rest on it: confirmed by a quorum. */
 export async function readConfirmed(ctx: RequestContext, key: string): Promise<StoredRecord | undefined> {
   return (await ctx.keyspace.get([key], { type: 'linearizable' })).records[0];
-}
-
-/** Throws the refusal of a namespace that is missing or ending; admission asks that before anything else is checked. */
-export async function requireLiveNamespace(scope: Scope): Promise<void> {
-  if (!scope.resource.namespaced) return;
-  const record = await readConfirmed(scope.ctx, namespaceKey(scope.namespace));
-  if (record?.meta.fields['status.phase'] !== ACTIVE) {
-    throw namespaceRefusal(record, scope.namespace, subject(scope), scope.name);
-  }
 }
 
 /** Whether two stored values are the same. */
