@@ -15,9 +15,9 @@ import { listPage, policyPage } from '../keyspace/list.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import { rangeOf, type Version } from '../keyspace/storage.ts';
 import type { Driver } from './driver.ts';
-import { serveMembers } from './members.ts';
 import { Refusal } from './refusal.ts';
 import { decodeRowRequest, encodeRow, encodeVersion } from './repair.ts';
+import { serveMembers } from './serve-members.ts';
 
 /** One operation of the Worker's: takes the request's body, answers with an encoded answer, throws Refusal. */
 type Operation = (driver: Driver, body: Uint8Array, suspect: number) => Promise<Uint8Array>;

@@ -1,7 +1,7 @@
 import type { UserInfo } from '../api/identity.ts';
 import { ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED } from '../api/identity.ts';
 import { unauthorized } from '../status/status.ts';
-import type { Authenticated, AuthenticationDeps } from './index.ts';
+import type { Authenticated, AuthenticationDeps } from './types.ts';
 
 /** The user with the group of all that are known, which anonymous ones do not get. */
 export function withAuthenticated(user: UserInfo): UserInfo {

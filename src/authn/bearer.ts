@@ -2,12 +2,12 @@ import { unauthorized } from '../status/status.ts';
 import { withAuthenticated } from './anonymous.ts';
 import { apiAudiences } from './audiences.ts';
 import { bootstrapToken } from './bootstrap-token.ts';
-import type { Authenticated, AuthenticationDeps, Authenticator, TokenDeps } from './index.ts';
 import { jwtToken } from './jwt/index.ts';
 import { serviceAccountToken } from './service-account-token.ts';
 import { staticToken } from './static-token.ts';
 import { type TokenAuthenticator, TokenFault, type TokenIdentity } from './token.ts';
 import { webhookToken } from './token-webhook.ts';
+import type { Authenticated, AuthenticationDeps, Authenticator, TokenDeps } from './types.ts';
 
 const EXTRA_SPACE = 'the provided Authorization header contains extra space before the bearer token, and is ignored';
 

@@ -1,7 +1,7 @@
 import { isObject, type JsonObject } from '../api/object.ts';
-import type { TokenDeps } from './index.ts';
 import { keys, readStored } from './stored.ts';
 import type { TokenIdentity } from './token.ts';
+import type { TokenDeps } from './types.ts';
 
 const GROUP = 'system:bootstrappers';
 const groupPattern = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;

@@ -2,7 +2,7 @@ import type { ClientHeaders, ClientRequest } from '../request/client-request.ts'
 import { repeatedValues } from '../request/repeated.ts';
 import { unauthorized } from '../status/status.ts';
 import { withAuthenticated } from './anonymous.ts';
-import type { Authenticated, AuthenticationDeps } from './index.ts';
+import type { Authenticated, AuthenticationDeps } from './types.ts';
 import { certifiedSubject } from './x509.ts';
 
 /** The values of a repeated header; empty ones are none. */

@@ -1,10 +1,10 @@
 import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import type { TokenDeps } from './index.ts';
 import { type ServiceAccountKey, serviceAccountKeys } from './service-account-keys.ts';
 import { keys, readStored } from './stored.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
+import type { TokenDeps } from './types.ts';
 
 /** Clocks may differ by this much, and a deleted object's tokens live on for it. */
 const LEEWAY_SECONDS = 60;

@@ -1,8 +1,8 @@
 import type { UserInfo } from '../api/identity.ts';
 import { parseTokenFile } from '../config/authn/token-file.ts';
 import type { Config } from '../config/index.ts';
-import type { TokenDeps } from './index.ts';
 import type { TokenIdentity } from './token.ts';
+import type { TokenDeps } from './types.ts';
 
 async function digest(text: string): Promise<Uint8Array> {
   return new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(text)));

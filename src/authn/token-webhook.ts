@@ -5,8 +5,8 @@ import type { Config } from '../config/index.ts';
 import { ReviewError, sendReview } from '../outbound/review-client.ts';
 import { ExpiringCache, hex } from '../util/cache.ts';
 import { apiAudiences } from './audiences.ts';
-import type { TokenDeps } from './index.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
+import type { TokenDeps } from './types.ts';
 
 const TIMEOUT_MILLISECONDS = 30_000;
 const CACHED_ANSWERS = 4096;

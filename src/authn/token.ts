@@ -1,5 +1,5 @@
 import type { UserInfo } from '../api/identity.ts';
-import type { TokenDeps } from './index.ts';
+import type { TokenDeps } from './types.ts';
 
 /** A token that some authenticator took: whose it is, and for which of the asked audiences it is good. */
 export interface TokenIdentity {

@@ -1,7 +1,7 @@
 import type { ClientHeaders } from '../request/client-request.ts';
 import { unauthorized } from '../status/status.ts';
 import { requireToken } from './bearer.ts';
-import type { Authenticator } from './index.ts';
+import type { Authenticator } from './types.ts';
 
 /** Subprotocol in which a WebSocket client hands over its token, which browsers let it put nowhere else. */
 const BEARER_PROTOCOL = 'base64url.bearer.authorization.k8s.io.';

@@ -8,7 +8,7 @@ import { certificatesOfPem } from '../config/authn/certificates.ts';
 import { unauthorized } from '../status/status.ts';
 import { ExpiringCache, hex } from '../util/cache.ts';
 import { chainTo } from './certificate-chain.ts';
-import type { Authenticated, AuthenticationDeps } from './index.ts';
+import type { Authenticated, AuthenticationDeps } from './types.ts';
 
 /** A verified certificate: who it is, and for how long it and its chain are good. */
 interface Verified {

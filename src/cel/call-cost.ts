@@ -1,3 +1,4 @@
+import type { Expr } from './ast.ts';
 import {
   CHECK_COST,
   fixed,
@@ -12,7 +13,6 @@ import {
   timesFactor,
   UNKNOWN,
 } from './cost-numbers.ts';
-import type { CallEstimate, CostNode, SizeOf } from './static-cost.ts';
 import type { CelType } from './types.ts';
 
 /** What a call is estimated to cost without its arguments (cel-go, and library.CostEstimator of k8s.io/apiserver). */
@@ -270,4 +270,26 @@ const BY_OVERLOAD: ReadonlyMap<string, Estimate> = new Map<string, Estimate>([
 export function callCost(call: CallToEstimate): CallEstimate {
   const estimate = BY_NAME.get(call.name) ?? BY_OVERLOAD.get(call.overload) ?? one;
   return estimate(call) ?? { cost: ONE };
+}
+
+/**
+ * Estimates what an expression can cost at most, before there is any data (cel-go's checker.Cost, by whose results
+ * CRDs are accepted or refused).
+ */
+
+/** A part of an expression as the estimate sees it. */
+export interface CostNode {
+  expr?: Expr | undefined;
+  /** Fields from a variable to the value, with `@items`, `@values`, `@keys`; absent where it is computed. */
+  path?: readonly string[] | undefined;
+  type: CelType;
+  size?: Range | undefined;
+}
+
+/** The size of a value that only the schema tells; `undefined` where it does not. */
+export type SizeOf = (path: readonly string[]) => Range | undefined;
+
+export interface CallEstimate {
+  cost: Range;
+  size?: Range | undefined;
 }

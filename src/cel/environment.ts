@@ -1,10 +1,6 @@
 import type { Expr } from './ast.ts';
-import { Checker } from './checker.ts';
 import type { Functions } from './functions.ts';
-import { formatIssues, SyntaxIssue } from './issues.ts';
-import { literalTypeIssues } from './literal-types.ts';
-import { literalIssues } from './literals.ts';
-import { parse, type Syntax } from './parser.ts';
+import type { Syntax } from './parser.ts';
 import type { CelType } from './types.ts';
 
 /** What an expression may use. */
@@ -33,22 +29,4 @@ export class CompileError extends Error {}
 export function withVariables(base: Environment, more: Readonly<Record<string, CelType>>): Environment {
   const variables = new Map([...base.variables, ...Object.entries(more)]);
   return { ...base, variables, variableType: (name) => variables.get(name) ?? base.typeNames.get(name) };
-}
-
-/** Parses and checks an expression. Throws a {@link CompileError}. */
-export function check(env: Environment, source: string): Checked {
-  let expr: Expr;
-  try {
-    expr = parse(source, env);
-  } catch (error) {
-    if (!(error instanceof SyntaxIssue)) throw error;
-    throw new CompileError(formatIssues(error.issues, source));
-  }
-  const checker = new Checker(env);
-  const type = checker.run(expr);
-  const faults = checker.issues.length > 0 ? checker.issues : literalIssues(env, expr);
-  const mixed = env.mixedLiterals || checker.issues.length > 0 ? [] : literalTypeIssues(expr);
-  const issues = [...faults, ...mixed];
-  if (issues.length > 0) throw new CompileError(formatIssues(issues, source));
-  return { expr, type };
 }

@@ -1,6 +1,7 @@
 import { namespaceType, requestType } from './admission-types.ts';
 import { mentions } from './ast.ts';
-import { CompileError, check, type Environment, withVariables } from './environment.ts';
+import { check } from './check.ts';
+import { CompileError, type Environment, withVariables } from './environment.ts';
 import { LIBRARY_TYPES } from './functions.ts';
 import { type Outcome, type Program, ProgramError, planProgram } from './interpreter.ts';
 import { kubernetesEnvironment } from './kubernetes.ts';

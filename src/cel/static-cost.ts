@@ -1,5 +1,5 @@
 import { type Call, type Comprehension, type Expr, isBinding, type List, type MapExpr } from './ast.ts';
-import { callCost } from './call-cost.ts';
+import { type CallEstimate, type CostNode, callCost, type SizeOf } from './call-cost.ts';
 import {
   fixed,
   LIST_COST,
@@ -13,28 +13,6 @@ import {
   union,
 } from './cost-numbers.ts';
 import { type CelType, isOptional } from './types.ts';
-
-/**
- * Estimates what an expression can cost at most, before there is any data (cel-go's checker.Cost, by whose results
- * CRDs are accepted or refused).
- */
-
-/** A part of an expression as the estimate sees it. */
-export interface CostNode {
-  expr?: Expr | undefined;
-  /** Fields from a variable to the value, with `@items`, `@values`, `@keys`; absent where it is computed. */
-  path?: readonly string[] | undefined;
-  type: CelType;
-  size?: Range | undefined;
-}
-
-/** The size of a value that only the schema tells; `undefined` where it does not. */
-export type SizeOf = (path: readonly string[]) => Range | undefined;
-
-export interface CallEstimate {
-  cost: Range;
-  size?: Range | undefined;
-}
 
 interface EntrySize {
   kind: 'list' | 'map';

@@ -3,7 +3,7 @@ import { versionInfo } from '../api/version.ts';
 import { encodeTree } from '../request/encode.ts';
 import { acceptsText, JSON_TYPE, negotiateKind, PROTOBUF_TYPE, wantsPretty, YAML_TYPE } from '../request/negotiate.ts';
 import { noAcceptedRepresentation } from '../status/status.ts';
-import type { DiscoveryDeps, DiscoveryRequest } from './routes.ts';
+import type { DiscoveryDeps, DiscoveryRequest } from './types.ts';
 
 /** `/statusz` and `/flagz` (KEP-4827, KEP-4828): what operators read, as text or as a kind of config.k8s.io. */
 

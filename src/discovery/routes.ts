@@ -2,7 +2,6 @@ import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import { builtins } from '../api/resource.ts';
 import { versionInfo } from '../api/version.ts';
 import { type Metrics, renderHealth } from '../metrics/metrics.ts';
-import type { ClientHeaders } from '../request/client-request.ts';
 import { plainText } from '../request/error-response.ts';
 import {
   type Endpoint,
@@ -16,58 +15,13 @@ import {
 } from '../request/negotiate.ts';
 import { methodNotAllowed, noSuchResource } from '../status/status.ts';
 import { type Elsewhere, groupDiscoveryList } from './aggregated.ts';
-import {
-  type AggregatedVersions,
-  type Catalog,
-  type CustomRows,
-  catalogOf,
-  derived,
-  isBuiltinGroup,
-} from './catalog.ts';
+import { type Catalog, catalogOf, derived, isBuiltinGroup } from './catalog.ts';
 import { type Document, documentBody, makeDocument, sha512 } from './document.ts';
 import { apiGroup, apiGroupList, apiResourceList, apiVersions } from './groups.ts';
-import {
-  answerCheck,
-  answerHealth,
-  checksOf,
-  type HealthEndpoint,
-  type HealthProbes,
-  healthEndpoints,
-  runChecks,
-} from './health.ts';
+import { answerCheck, answerHealth, checksOf, type HealthEndpoint, healthEndpoints, runChecks } from './health.ts';
 import { answerOpenApi } from './openapi/routes.ts';
 import { answerFlagz, answerStatusz } from './pages.ts';
-
-/** What a request for discovery says. */
-export interface DiscoveryRequest {
-  /** Path below the tenant. */
-  path: string;
-  method: string;
-  headers: ClientHeaders;
-  query: URLSearchParams;
-  /** Address that the client has used, `host:port`. */
-  host: string;
-  /** Told of documents that are answered, for the audit and the metrics. */
-  answered?: (body: Uint8Array, contentType: string) => void;
-}
-
-/** What the answers are made from. */
-export interface DiscoveryDeps {
-  /** Rows of the tenant's served custom resources; the built-in ones are known. */
-  custom: CustomRows;
-  /** Group versions of other servers, of the same bundle. */
-  aggregated: AggregatedVersions;
-  /** What other servers say of themselves; absent where there are none. */
-  documents?: AggregatedDocuments;
-  health: HealthProbes;
-  metrics: Metrics;
-  /** Flags that the server was started with, by name. */
-  flags?: Readonly<Record<string, string>>;
-  /** Stored objects by `resource.group`, for `/metrics`. */
-  objectCounts(): Promise<ReadonlyMap<string, number>>;
-  /** The clock of headers such as Expires; that of the runtime when left out. */
-  now?(): Date;
-}
+import type { DiscoveryDeps, DiscoveryRequest } from './types.ts';
 
 type Answer = Promise<Response> | undefined;
 

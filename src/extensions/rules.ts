@@ -1,6 +1,7 @@
 import { mentions } from '../cel/ast.ts';
+import { check } from '../cel/check.ts';
 import { type Declaration, declaredSize, MAX_REQUEST } from '../cel/declarations.ts';
-import { type Checked, CompileError, check } from '../cel/environment.ts';
+import { type Checked, CompileError } from '../cel/environment.ts';
 import { type Program, ProgramError, planProgram } from '../cel/interpreter.ts';
 import { environmentWith } from '../cel/kubernetes.ts';
 import { estimateCost } from '../cel/static-cost.ts';

@@ -45,6 +45,7 @@ import { ShardedKeyspace } from './sharded.ts';
 import { MAIN, type ShardSpec } from './shards.ts';
 import { SharedLists } from './shared-lists.ts';
 import { SharedWatches } from './shared-watches.ts';
+import type { Surroundings } from './surroundings.ts';
 import { openWatch } from './watch.ts';
 
 /** Largest value of a record in bytes. */
@@ -55,13 +56,6 @@ const ATTEMPT_MS = 2_000;
 const WAITING_ATTEMPT_MS = 4_000;
 const BACKOFF_MS = 15;
 const MAX_BACKOFF_MS = 250;
-
-/** What the client takes from its surroundings, so that tests may replace it. */
-export interface Surroundings {
-  now(): number;
-  random(): number;
-  sleep(ms: number): Promise<void>;
-}
 
 const WORKER: Surroundings = {
   now: () => Date.now(),

@@ -1,6 +1,6 @@
 import type { Revision, Selector, WatchEvent, WatchStream } from '../protocol/keyspace.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
-import type { Surroundings } from './client.ts';
+import type { Surroundings } from './surroundings.ts';
 
 /** What a feed keeps for those who come a little late, and all feeds of a shard together. */
 const RECENT_BYTES = 256 << 10;

@@ -1,12 +1,11 @@
 import type { JoinAnswer } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
-import { decodeAnswer } from '../protocol/messages.ts';
-import type { Surroundings } from './client.ts';
 import { joinStep } from './join.ts';
 import type { Route } from './route.ts';
+import { askMembers } from './route.ts';
+import type { Surroundings } from './surroundings.ts';
 
-const CALL_MS = 2_000;
 const POLL_MS = 100;
 
 /** The change that was asked for makes no sense for the group. */
@@ -20,23 +19,6 @@ export interface Replacement {
   /** What is being waited for. */
   phase: string;
   members: Members;
-}
-
-/** Asks one replica for `members`; undefined when it does not answer. */
-export async function askMembers(
-  route: Route,
-  id: number,
-  request: MembersRequest,
-  timeoutMs = CALL_MS,
-): Promise<{ status: string; leader: number; members?: Members } | undefined> {
-  try {
-    const body = new TextEncoder().encode(JSON.stringify(request));
-    const { status, leader, payload } = decodeAnswer(await route.link(id).call('members', body, timeoutMs));
-    if (status !== 'ok') return { status, leader };
-    return { status, leader, members: JSON.parse(new TextDecoder().decode(payload)) as Members };
-  } catch {
-    return undefined;
-  }
 }
 
 /** Changes of the members of one shard, while it serves. Every step may be repeated, by anyone. */

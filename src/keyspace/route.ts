@@ -2,12 +2,12 @@ import { channelTo, linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, sp
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Channel, Keep } from '../protocol/channel.ts';
 import type { Revision } from '../protocol/keyspace.ts';
-import type { Members } from '../protocol/members.ts';
+import type { Members, MembersRequest } from '../protocol/members.ts';
+import { decodeAnswer } from '../protocol/messages.ts';
 import { Feeds } from './feeds.ts';
 import { found } from './founding.ts';
 import type { Lines } from './in-turn.ts';
 import { joinStep } from './join.ts';
-import { askMembers } from './members.ts';
 import { RecentRecords } from './recent-records.ts';
 import { ListMemory } from './shared-lists.ts';
 import { type Floor, unknownFloor } from './side-shard.ts';
@@ -181,4 +181,23 @@ export function newMemory(): ShardMemory {
     floor: unknownFloor(),
     channels: new Map(),
   };
+}
+
+const CALL_MS = 2_000;
+
+/** Asks one replica for `members`; undefined when it does not answer. */
+export async function askMembers(
+  route: Route,
+  id: number,
+  request: MembersRequest,
+  timeoutMs = CALL_MS,
+): Promise<{ status: string; leader: number; members?: Members } | undefined> {
+  try {
+    const body = new TextEncoder().encode(JSON.stringify(request));
+    const { status, leader, payload } = decodeAnswer(await route.link(id).call('members', body, timeoutMs));
+    if (status !== 'ok') return { status, leader };
+    return { status, leader, members: JSON.parse(new TextDecoder().decode(payload)) as Members };
+  } catch {
+    return undefined;
+  }
 }

@@ -17,8 +17,8 @@ import {
   type WatchStart,
 } from '../protocol/watch.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
-import type { Surroundings } from './client.ts';
 import type { Route } from './route.ts';
+import type { Surroundings } from './surroundings.ts';
 
 /** How long a first dial may try the replicas, and a lost watch to find another. */
 const OPEN_MS = 8_000;

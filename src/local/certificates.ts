@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { writePrivately } from './data-folder.ts';
+import { writePrivately } from './files.ts';
 
 /** A certificate and its private key, both PEM. */
 export interface KeyPair {

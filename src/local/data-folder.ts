@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { MAIN, shardsFault } from '../keyspace/shards.ts';
+import { writePrivately } from './files.ts';
 import type { Options } from './options.ts';
 import { UsageError } from './options.ts';
 
@@ -131,11 +132,4 @@ export function tenantOf({ tenant, replicas, members, shards }: ClusterRecord) {
     together: true,
     shards: shards.map(({ members, ...shard }) => ({ ...shard, replicas: members ?? first })),
   };
-}
-
-/** Writes a file that only its owner may read, in one step: a crash leaves the old content or the new. */
-export function writePrivately(path: string, content: string): void {
-  const temporary = `${path}.new`;
-  writeFileSync(temporary, content, { mode: 0o600 });
-  renameSync(temporary, path);
 }

@@ -1,4 +1,4 @@
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { UsageError } from './usage.ts';
 
 /** The text of a file that a flag names; `what` is how the refusal calls it. Throws UsageError where it cannot be read. */
@@ -28,4 +28,11 @@ export function readChecked(what: string, path: string | undefined, check: (text
     throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
   }
   return text;
+}
+
+/** Writes a file that only its owner may read, in one step: a crash leaves the old content or the new. */
+export function writePrivately(path: string, content: string): void {
+  const temporary = `${path}.new`;
+  writeFileSync(temporary, content, { mode: 0o600 });
+  renameSync(temporary, path);
 }

@@ -1,6 +1,7 @@
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { check } from '../cel/check.ts';
 import { deviceEnvironment, deviceSelectorCost } from '../cel/device-selectors.ts';
-import { CompileError, check } from '../cel/environment.ts';
+import { CompileError } from '../cel/environment.ts';
 import { shownType } from '../cel/expressions.ts';
 import { ANY, BOOL } from '../cel/types.ts';
 import { each, has, oneOf, part, parts, text, texts } from '../meta/checks.ts';

@@ -1,6 +1,6 @@
 import { exportJWK, generateKeyPair } from 'jose';
 import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
-import type { AuthenticationDeps } from '../../src/authn/index.ts';
+import type { AuthenticationDeps } from '../../src/authn/types.ts';
 import { type Config, parseConfig } from '../../src/config/index.ts';
 import type { RequestContext } from '../../src/context/context.ts';
 import { unreachable } from '../../src/outbound/index.ts';

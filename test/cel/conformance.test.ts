@@ -7,7 +7,8 @@ import {
   type IncrementalTestSuite,
 } from '@bufbuild/cel-spec/testdata/tests.js';
 import { describe, expect, test } from 'vitest';
-import { CompileError, check, withVariables } from '../../src/cel/environment.ts';
+import { check } from '../../src/cel/check.ts';
+import { CompileError, withVariables } from '../../src/cel/environment.ts';
 import { ProgramError, planProgram } from '../../src/cel/interpreter.ts';
 import { kubernetesEnvironment } from '../../src/cel/kubernetes.ts';
 import { parse } from '../../src/cel/parser.ts';

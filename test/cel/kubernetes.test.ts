@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { CompileError, check, withVariables } from '../../src/cel/environment.ts';
+import { check } from '../../src/cel/check.ts';
+import { CompileError, withVariables } from '../../src/cel/environment.ts';
 import { withDecisions } from '../../src/cel/expressions.ts';
 import { LIBRARY_TYPES } from '../../src/cel/functions.ts';
 import { type Outcome, type Program, ProgramError, planProgram } from '../../src/cel/interpreter.ts';

@@ -1,7 +1,8 @@
 import type { JsonObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
 import type { CustomRows } from '../../src/discovery/catalog.ts';
-import { answerDiscovery, type DiscoveryDeps } from '../../src/discovery/routes.ts';
+import { answerDiscovery } from '../../src/discovery/routes.ts';
+import type { DiscoveryDeps } from '../../src/discovery/types.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';
 import { customResources } from '../../src/policy/custom-resources.ts';
 

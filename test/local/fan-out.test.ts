@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { FanOut, type SharedAnswer } from '../../src/context/fan-out.ts';
 import { FanOut as Front } from '../../src/local/front/fan-out.ts';
 import type { ResponseHead } from '../../src/local/front/response-parser.ts';
-import type { ResponseSink } from '../../src/local/front/upstream.ts';
+import type { ResponseSink } from '../../src/local/front/upstream-types.ts';
 
 const HEAD: ResponseHead = { status: 200, reason: 'OK', fields: [], text: '' };
 

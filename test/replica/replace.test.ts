@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { IdentityStore } from '../../durable-objects/replica/identity.ts';
-import { serveMembers } from '../../durable-objects/replica/members.ts';
 import { OPERATIONS } from '../../durable-objects/replica/operations.ts';
 import { Refusal } from '../../durable-objects/replica/refusal.ts';
+import { serveMembers } from '../../durable-objects/replica/serve-members.ts';
 import { migrate } from '../../durable-objects/replica/sql.ts';
 import { MembershipError, ShardMembers } from '../../src/keyspace/members.ts';
 import { type Route, routeTo } from '../../src/keyspace/route.ts';

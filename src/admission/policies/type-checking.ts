@@ -1,8 +1,9 @@
 import { mapOf, objects, text, texts } from '../../api/fields.ts';
 import type { GroupVersionKind, JsonObject, KubeObject } from '../../api/object.ts';
 import { namespaceType, requestType } from '../../cel/admission-types.ts';
+import { check } from '../../cel/check.ts';
 import { declare } from '../../cel/declarations.ts';
-import { CompileError, check, type Environment, withVariables } from '../../cel/environment.ts';
+import { CompileError, type Environment, withVariables } from '../../cel/environment.ts';
 import { variableType } from '../../cel/expressions.ts';
 import { LIBRARY_TYPES } from '../../cel/functions.ts';
 import { kubernetesEnvironment } from '../../cel/kubernetes.ts';

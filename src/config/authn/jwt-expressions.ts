@@ -1,8 +1,9 @@
 import type { UserInfo } from '../../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { type Expr, partsOf } from '../../cel/ast.ts';
+import { check } from '../../cel/check.ts';
 import { unescapeName } from '../../cel/declarations.ts';
-import { CompileError, check, type Environment } from '../../cel/environment.ts';
+import { CompileError, type Environment } from '../../cel/environment.ts';
 import { type Program, ProgramError, planProgram } from '../../cel/interpreter.ts';
 import { environmentWith } from '../../cel/kubernetes.ts';
 import { DYN, listOf, mapOf, STRING, struct } from '../../cel/types.ts';

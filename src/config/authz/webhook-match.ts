@@ -1,5 +1,6 @@
 import type { JsonObject } from '../../api/object.ts';
-import { CompileError, check } from '../../cel/environment.ts';
+import { check } from '../../cel/check.ts';
+import { CompileError } from '../../cel/environment.ts';
 import { type Program, ProgramError, planProgram } from '../../cel/interpreter.ts';
 import { dynValue } from '../../cel/json-values.ts';
 import { environmentWith } from '../../cel/kubernetes.ts';

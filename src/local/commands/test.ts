@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { makeAdmin } from '../certificates.ts';
 import { type LocalCluster, startCluster } from '../cluster.ts';
-import { writePrivately } from '../data-folder.ts';
+import { writePrivately } from '../files.ts';
 import { kubeconfig } from '../kubeconfig.ts';
 import { findKubectl } from '../kubectl.ts';
 import { parseOptions } from '../options.ts';

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { decodeFanOut, type FanOutOffer, LENGTH_BYTES } from '../../protocol/fan-out.ts';
-import type { ResponseSink, UpstreamConnection } from './upstream.ts';
+import type { UpstreamConnection } from './upstream.ts';
+import type { ResponseSink } from './upstream-types.ts';
 
 /** A client for which so much waits is too slow for what it watches: its answer ends, as kube-apiserver's does. */
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024;

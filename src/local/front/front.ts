@@ -5,7 +5,8 @@ import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';
 import { Http2Connection } from './http2-connection.ts';
 import { clientLines } from './request-head.ts';
-import { type UpstreamAddress, UpstreamPool } from './upstream.ts';
+import { UpstreamPool } from './upstream.ts';
+import type { UpstreamAddress } from './upstream-types.ts';
 
 /** The running front. */
 export interface Front {

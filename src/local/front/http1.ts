@@ -17,8 +17,9 @@ import {
 } from './request-head.ts';
 import type { ResponseHead } from './response-parser.ts';
 import type { Slabs } from './slabs.ts';
-import type { ResponseSink, UpstreamConnection, UpstreamPool } from './upstream.ts';
+import type { UpstreamConnection, UpstreamPool } from './upstream.ts';
 import { UpstreamRequest } from './upstream-request.ts';
+import type { ResponseSink } from './upstream-types.ts';
 
 /** Tells for a client's socket what the front adds to its requests. */
 export type ClientLines = (socket: Duplex) => string;

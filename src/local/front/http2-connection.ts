@@ -18,8 +18,9 @@ import { Http2Stream, type StreamHost } from './http2-stream.ts';
 import { localAnswer } from './local-answer.ts';
 import { MAX_HEADER_BYTES, type Refusal, type RequestField, requestField } from './request-head.ts';
 import type { ResponseHead } from './response-parser.ts';
-import type { ResponseSink, UpstreamPool } from './upstream.ts';
+import type { UpstreamPool } from './upstream.ts';
 import { UpstreamRequest } from './upstream-request.ts';
+import type { ResponseSink } from './upstream-types.ts';
 
 /** As many as kube-apiserver allows on a connection. */
 const MAX_STREAMS = 250;

@@ -9,8 +9,8 @@ import {
   refusal,
 } from './request-head.ts';
 import type { ResponseHead } from './response-parser.ts';
-import type { ResponseSink } from './upstream.ts';
 import type { UpstreamRequest } from './upstream-request.ts';
+import type { ResponseSink } from './upstream-types.ts';
 
 /** What a stream needs of its connection. */
 export interface StreamHost {

@@ -9,7 +9,7 @@ import {
   sendRequest,
 } from '../../protocol/shared-requests.ts';
 import { FieldCache } from './response-parser.ts';
-import type { ResponseSink, UpstreamAddress } from './upstream.ts';
+import type { ResponseSink, UpstreamAddress } from './upstream-types.ts';
 
 /** A connection takes no more requests after so long: the runtime keeps some memory of each until it is closed. */
 const LIFE_MS = 10_000;

@@ -1,5 +1,6 @@
 import type { Exchange } from './shared-requests.ts';
-import type { ResponseSink, UpstreamConnection, UpstreamPool } from './upstream.ts';
+import type { UpstreamConnection, UpstreamPool } from './upstream.ts';
+import type { ResponseSink } from './upstream-types.ts';
 
 /** Bodies up to this size go upstream in one piece with their head; the API's own limit is 3 MiB. */
 const MAX_HELD_BYTES = 4 * 1024 * 1024;

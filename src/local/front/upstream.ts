@@ -4,22 +4,7 @@ import type { Refusal } from './request-head.ts';
 import { type ResponseHandler, type ResponseHead, ResponseParser } from './response-parser.ts';
 import { SharedRequests } from './shared-requests.ts';
 import { Slabs } from './slabs.ts';
-
-/** What happens to one request: exactly one of `end` and `fail` comes last, and nothing after `abort`. */
-export interface ResponseSink extends ResponseHandler {
-  /** HEAD answers have no body whatever their headers say. */
-  readonly headRequest: boolean;
-  /** Bytes of the answer that wait for the client. */
-  readonly unsent: number;
-  /** The answer is complete; after 101, the upstream closed its side. */
-  end(): void;
-  /** The upstream broke off; with `failure`, what the client may be told if it got no answer yet. */
-  fail(failure: Refusal | undefined): void;
-  /** The upstream can take more of the request's body again. */
-  drained(): void;
-  /** The request was let go of: nothing more comes. */
-  released?(): void;
-}
+import type { ResponseSink, UpstreamAddress } from './upstream-types.ts';
 
 /** workerd closes a connection that was idle for 5 s: use none that was idle for nearly as long. */
 const MAX_IDLE_MS = 3000;
@@ -44,9 +29,6 @@ const LARGE_AT_ONCE = 2;
 /** For so long after a small answer more of them are expected, and large ones pause between two turns. */
 const SMALL_MS = 10;
 const PAUSE_MS = 1;
-
-/** Where the Worker's runtime listens. */
-export type UpstreamAddress = { path: string } | { port: number; host: string };
 
 /** Keeps connections to the Worker's runtime and lends each to one request at a time. */
 export class UpstreamPool {

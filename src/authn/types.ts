@@ -1,0 +1,41 @@
+import type { TenantUid, UserInfo } from '../api/identity.ts';
+import type { Config } from '../config/index.ts';
+import type { Outbound } from '../outbound/index.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+
+/** What authenticators of tokens may look at besides the token. */
+export interface TokenDeps {
+  config: Config;
+  tenant: TenantUid;
+  /** The bare keyspace: bound objects of tokens are read from it. */
+  keyspace: Keyspace;
+  now: () => Date;
+  /** Reaches providers of tokens and webhooks. */
+  outbound: Outbound;
+  /** Waits so many milliseconds. */
+  sleep: (milliseconds: number) => Promise<void>;
+}
+
+/** What authenticators may look at besides the request. */
+export interface AuthenticationDeps extends TokenDeps {
+  /** Path of the request, which may be open to anonymous users. */
+  path: string;
+  /** Identity of a call that the process makes to itself (control loops); nothing from outside can set it. */
+  loopback?: UserInfo;
+}
+
+export interface Authenticated {
+  user: UserInfo;
+  /** Texts for `Warning: 299` headers. */
+  warnings?: string[];
+}
+
+/** What an authenticator found: who it is, or only what is to be warned of. */
+export type Finding = Authenticated | { user?: undefined; warnings: string[] };
+
+/** Answers undefined where the request carries no credential of its kind; throws Unauthorized for a bad one. */
+export type Authenticator = (
+  request: ClientRequest,
+  deps: AuthenticationDeps,
+) => Promise<Finding | undefined> | Finding | undefined;

@@ -1,0 +1,36 @@
+import type { AggregatedDocuments } from '../aggregation/documents.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import type { ClientHeaders } from '../request/client-request.ts';
+import type { AggregatedVersions, CustomRows } from './catalog.ts';
+import type { HealthProbes } from './health.ts';
+
+/** What a request for discovery says. */
+export interface DiscoveryRequest {
+  /** Path below the tenant. */
+  path: string;
+  method: string;
+  headers: ClientHeaders;
+  query: URLSearchParams;
+  /** Address that the client has used, `host:port`. */
+  host: string;
+  /** Told of documents that are answered, for the audit and the metrics. */
+  answered?: (body: Uint8Array, contentType: string) => void;
+}
+
+/** What the answers are made from. */
+export interface DiscoveryDeps {
+  /** Rows of the tenant's served custom resources; the built-in ones are known. */
+  custom: CustomRows;
+  /** Group versions of other servers, of the same bundle. */
+  aggregated: AggregatedVersions;
+  /** What other servers say of themselves; absent where there are none. */
+  documents?: AggregatedDocuments;
+  health: HealthProbes;
+  metrics: Metrics;
+  /** Flags that the server was started with, by name. */
+  flags?: Readonly<Record<string, string>>;
+  /** Stored objects by `resource.group`, for `/metrics`. */
+  objectCounts(): Promise<ReadonlyMap<string, number>>;
+  /** The clock of headers such as Expires; that of the runtime when left out. */
+  now?(): Date;
+}

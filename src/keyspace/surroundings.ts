@@ -1,0 +1,6 @@
+/** What the client takes from its surroundings, so that tests may replace it. */
+export interface Surroundings {
+  now(): number;
+  random(): number;
+  sleep(ms: number): Promise<void>;
+}
