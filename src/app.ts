@@ -13,6 +13,7 @@ import { unreachable } from './outbound/index.ts';
 import type { Verdict } from './policy/authorizer.ts';
 import { RequestPolicy } from './policy/guard.ts';
 import type { Keyspace } from './protocol/keyspace.ts';
+import { createNamespace } from './registry/create-namespace.ts';
 import { deadlineOf, endsWithin, tooLate } from './request/deadline.ts';
 import { endsOnce } from './request/ends-once.ts';
 import { answerError, plainInternalError } from './request/error-response.ts';
@@ -242,6 +243,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     policy,
     config,
     plugins,
+    createNamespace,
     warnings: c.get('warnings'),
     now,
     outbound,

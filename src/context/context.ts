@@ -28,6 +28,8 @@ export interface RequestContext {
   readonly config?: Config;
   /** The admission plugins that are on, in order; absent only in unit tests of the store: the usual ones. */
   readonly plugins?: readonly Plugin[];
+  /** For NamespaceAutoProvision, which is below the registry; absent only in unit tests of the store. */
+  readonly createNamespace?: (ctx: RequestContext, name: string) => Promise<void>;
   /** Resolved row, once known. */
   resource?: Resource;
   /** Texts of `Warning: 299 - "…"` headers, in order. */

@@ -2,12 +2,10 @@ import type { ClientConfig } from '../api/client-config.ts';
 import type { JsonObject } from '../api/object.ts';
 import { stringifyJson } from '../codec/json.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';
-import { answerTo, HookError } from '../outbound/hook.ts';
+import { answerTo, HookError, UNREACHABLE_CODE } from '../outbound/hook.ts';
 import { resolveService, ServiceError } from '../outbound/service.ts';
 import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
 import type { RequestContext } from './context.ts';
-
-export const UNREACHABLE_CODE = 503;
 
 /**
  * Posts a review to a hook and gives what it answered, decoded but unverified. Throws {@link HookError} in client-go's

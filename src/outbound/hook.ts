@@ -1,7 +1,6 @@
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { JsonSyntaxError, parseJson } from '../codec/json.ts';
 import { parseYaml, YamlSyntaxError } from '../codec/yaml.ts';
-import { UNREACHABLE_CODE } from '../context/hook.ts';
 
 /** Why a hook gave no usable answer; `code` is that of its answer, or of the Status that upstream makes of the failure. */
 export class HookError extends Error {
@@ -110,3 +109,5 @@ function decodeAnswer(response: Response, body: string): JsonObject {
   }
   return value;
 }
+
+export const UNREACHABLE_CODE = 503;

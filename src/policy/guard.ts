@@ -1,6 +1,5 @@
 import type { TenantUid } from '../api/identity.ts';
 import { builtins, type Resource } from '../api/resource.ts';
-import { usualChain } from '../authz/chain.ts';
 import { Line, realTime } from '../keyspace/line.ts';
 import { type Batch, isPolicyKey, type Keyspace, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
 import { StatusError, tooManyRequests } from '../status/status.ts';
@@ -103,7 +102,7 @@ export class RequestPolicy {
   }
 
   /** Takes the cached bundle; loads it on the tenant's first request in this isolate. */
-  static async open(tenant: TenantUid, keyspace: Keyspace, chain = usualChain): Promise<RequestPolicy> {
+  static async open(tenant: TenantUid, keyspace: Keyspace, chain: AuthorizerChain): Promise<RequestPolicy> {
     return new RequestPolicy(tenant, keyspace, chain, await policyFor(tenant, keyspace));
   }
 

@@ -2,8 +2,20 @@
 import * as v from 'valibot';
 
 /** Cloudflare's location hints for Durable Objects. */
-export const LOCATIONS = ['wnam', 'enam', 'sam', 'weur', 'eeur', 'apac', 'oc', 'afr', 'me'] as const;
-export const JURISDICTIONS = ['eu', 'fedramp'] as const;
+export const LOCATIONS = [
+  'wnam',
+  'enam',
+  'sam',
+  'weur',
+  'eeur',
+  'apac',
+  'apac-ne',
+  'apac-se',
+  'oc',
+  'afr',
+  'me',
+] as const;
+export const JURISDICTIONS = ['eu', 'us', 'fedramp', 'fedramp-high'] as const;
 
 export type Location = (typeof LOCATIONS)[number];
 

@@ -1,6 +1,7 @@
 import { exportJWK, generateKeyPair } from 'jose';
 import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
 import type { AuthenticationDeps } from '../../src/authn/types.ts';
+import { usualChain } from '../../src/authz/chain.ts';
 import { type Config, parseConfig } from '../../src/config/index.ts';
 import type { RequestContext } from '../../src/context/context.ts';
 import { unreachable } from '../../src/outbound/index.ts';
@@ -90,7 +91,7 @@ export async function makeContext(
   info: Partial<RequestInfo> = {},
 ): Promise<RequestContext & { policy: RequestPolicy }> {
   const own = crypto.randomUUID() as TenantUid;
-  const policy = await RequestPolicy.open(own, keyspace);
+  const policy = await RequestPolicy.open(own, keyspace, usualChain);
   const request = new Request('https://server/');
   return {
     request,

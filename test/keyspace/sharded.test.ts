@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { TenantUid } from '../../src/api/identity.ts';
 import { builtins } from '../../src/api/resource.ts';
+import { usualChain } from '../../src/authz/chain.ts';
 import { ShardedKeyspace } from '../../src/keyspace/sharded.ts';
 import { SHARDABLE, shardsFault } from '../../src/keyspace/shards.ts';
 import { unknownFloor } from '../../src/keyspace/side-shard.ts';
@@ -190,7 +191,7 @@ describe('policy floor', () => {
 
   /** A request in an isolate of its own, whose right to write events rests on the binding. */
   async function request(keyspace: ShardedKeyspace) {
-    const policy = await RequestPolicy.open(`isolate-${isolates++}` as TenantUid, keyspace);
+    const policy = await RequestPolicy.open(`isolate-${isolates++}` as TenantUid, keyspace, usualChain);
     const decide = () =>
       policy.decide((bundle) => {
         if (!bundle.compiled.has(BINDING)) throw forbidden({ group: '', name: 'events' }, 'e', 'no binding');

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { TenantUid } from '../../src/api/identity.ts';
+import { usualChain } from '../../src/authz/chain.ts';
 import { RequestPolicy } from '../../src/policy/guard.ts';
 import { store } from '../authz/support.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
@@ -32,7 +33,7 @@ const definition = (established: boolean, versions: object[]) => ({
 const open = async (object: object) => {
   const keyspace = memoryKeyspace();
   await store(keyspace, { [KEY]: object });
-  return { keyspace, policy: await RequestPolicy.open(crypto.randomUUID() as TenantUid, keyspace) };
+  return { keyspace, policy: await RequestPolicy.open(crypto.randomUUID() as TenantUid, keyspace, usualChain) };
 };
 
 describe('custom resources', () => {

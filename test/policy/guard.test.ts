@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { TenantUid } from '../../src/api/identity.ts';
 import { attributesOf } from '../../src/authz/attributes.ts';
+import { usualChain } from '../../src/authz/chain.ts';
 import { requireAllowed } from '../../src/authz/index.ts';
 import { policyFor } from '../../src/policy/bundle.ts';
 import { byPolicy, RequestPolicy } from '../../src/policy/guard.ts';
@@ -64,7 +65,7 @@ describe('a request under the policy', () => {
     bind: () => store(memory, bound),
     bindMore: () => store(memory, byKey(role('Role', 'web', 'other', []))),
   };
-  const open = () => RequestPolicy.open(tenant, keyspace);
+  const open = () => RequestPolicy.open(tenant, keyspace, usualChain);
   const authorize = (policy: RequestPolicy, name = 'ann', groups?: string[]) =>
     requireAllowed(attributesOf(userOf(name, groups), infoOf({ namespace: 'web' })), policy);
 
@@ -154,7 +155,7 @@ describe('what is done by a part of the policy', () => {
   async function setUp() {
     const memory = memoryKeyspace();
     await store(memory, bound);
-    const policy = await RequestPolicy.open(crypto.randomUUID() as TenantUid, memory);
+    const policy = await RequestPolicy.open(crypto.randomUUID() as TenantUid, memory, usualChain);
     let changes = 0;
     return {
       ctx: { warnings: ['before'], policy },

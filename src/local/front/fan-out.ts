@@ -1,7 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { decodeFanOut, type FanOutOffer, LENGTH_BYTES } from '../../protocol/fan-out.ts';
-import type { UpstreamConnection } from './upstream.ts';
 import type { ResponseSink } from './upstream-types.ts';
+
+interface Abortable {
+  abort(): void;
+}
 
 /** A client for which so much waits is too slow for what it watches: its answer ends, as kube-apiserver's does. */
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024;
@@ -15,13 +18,13 @@ export class FanOut implements ResponseSink {
   readonly unsent = 0;
   /** In which answers say their number: random, so that nobody else's answer can. */
   readonly header = `x-${randomBytes(16).toString('hex')}`;
-  readonly #open: (offer: FanOutOffer, sink: ResponseSink) => UpstreamConnection;
+  readonly #open: (offer: FanOutOffer, sink: ResponseSink) => Abortable;
   readonly #answers = new Map<number, SharedAnswer>();
-  #connection: UpstreamConnection | undefined;
+  #connection: Abortable | undefined;
   #rest: Buffer | undefined;
 
   /** `open` sends the request for the stream. */
-  constructor(open: (offer: FanOutOffer, sink: ResponseSink) => UpstreamConnection) {
+  constructor(open: (offer: FanOutOffer, sink: ResponseSink) => Abortable) {
     this.#open = open;
   }
 
