@@ -125,7 +125,7 @@ function prepareFolders(runFolder: string, disks: string[]): string {
   return Buffer.byteLength(longest) <= MAX_SOCKET_PATH ? runFolder : mkdtempSync(join(tmpdir(), 'gunwale-'));
 }
 
-/** JSON text of the Worker's configuration, see src/config.ts. */
+/** JSON text of the Worker's configuration, see src/config/index.ts. */
 export function workerConfig(options: Options, tenant: object, keys: ClusterKeys): string {
   return JSON.stringify({
     tenant,

@@ -1,11 +1,15 @@
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Folder of the build outputs, in which the bundled launcher lies itself. */
-export const cacheFolder = dirname(fileURLToPath(import.meta.url));
-export const nodeModules = dirname(dirname(cacheFolder));
-/** Folder of the checkout. */
-export const projectFolder = dirname(nodeModules);
+const packageRoot = (folder: string): string =>
+  existsSync(join(folder, 'wrangler.toml')) || folder === dirname(folder) ? folder : packageRoot(dirname(folder));
+
+/** Folder of the checkout, whether this module runs bundled or from source. */
+export const projectFolder = packageRoot(dirname(fileURLToPath(import.meta.url)));
+export const nodeModules = join(projectFolder, 'node_modules');
+/** Folder of the build outputs. */
+export const cacheFolder = join(nodeModules, '.cache/gunwale');
 
 /** Path of a file below the checkout. */
 export function projectFile(...parts: string[]): string {

@@ -28,7 +28,7 @@ export interface Status extends JsonObject {
   code: number;
 }
 
-/** A failure that a client may see. Thrown anywhere in the pipeline; `src/status/answer.ts` turns it into a response. */
+/** A failure that a client may see. Thrown anywhere in the pipeline; `src/request/error-response.ts` turns it into a response. */
 export class StatusError extends Error {
   readonly status: Status;
   /** Extra response headers, for example Retry-After. */

@@ -6,7 +6,7 @@ import { createPrivateKey, type JsonWebKeyInput } from 'node:crypto';
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { findKubectl } from '../../src/local/kubectl.ts';
+import { findKubectl } from '../runner/kubectl.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 
 interface Tally {

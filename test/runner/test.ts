@@ -1,15 +1,16 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { makeAdmin } from '../certificates.ts';
-import { type LocalCluster, startCluster } from '../cluster.ts';
-import { writePrivately } from '../files.ts';
-import { kubeconfig } from '../kubeconfig.ts';
-import { findKubectl } from '../kubectl.ts';
-import { parseOptions } from '../options.ts';
-import { cacheFolder, nodeModules, projectFile } from '../project.ts';
-import { run, say, type Tally } from '../tools.ts';
+import { makeAdmin } from '../../src/local/certificates.ts';
+import { type LocalCluster, startCluster } from '../../src/local/cluster.ts';
+import { writePrivately } from '../../src/local/files.ts';
+import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { parseOptions } from '../../src/local/options.ts';
+import { cacheFolder, nodeModules, projectFile } from '../../src/local/project.ts';
+import { run } from '../../src/local/tools.ts';
 import { checks } from './check.ts';
+import { findKubectl } from './kubectl.ts';
+import { say, type Tally } from './tools.ts';
 
 /** A suite of `npm test`; later ones do not run when an earlier one failed. */
 type Suite = () => Promise<Tally[]>;

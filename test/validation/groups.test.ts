@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { canonicalCidrErrors, cidrErrors, isStrictSubset, parseCidr } from '../../../src/meta/cidr.ts';
-import { testApp } from '../../support/app.ts';
+import { canonicalCidrErrors, cidrErrors, isStrictSubset, parseCidr } from '../../src/meta/cidr.ts';
+import { testApp } from '../support/app.ts';
 
 const merge = { 'content-type': 'application/merge-patch+json' };
 type Causes = { field: string; message: string }[];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { testApp } from '../../support/app.ts';
+import { testApp } from '../support/app.ts';
 
 const GROUP = 'resource.k8s.io/v1';
 const claims = `/apis/${GROUP}/namespaces/default/resourceclaims`;
