@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { MAIN, shardsFault } from '../keyspace/shards.ts';
-import { writePrivately } from './files.ts';
+import { IGNORE_FILE, markDataFolder, writePrivately } from './files.ts';
 import type { Options } from './options.ts';
 import { UsageError } from './options.ts';
 
@@ -49,8 +49,12 @@ export function openDataFolder(options: Options, defaultProcesses: number): Clus
 function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
   const { data } = options;
   const path = join(data, 'cluster.json');
-  if (existsSync(path)) return matching(options, readRecord(path));
-  if (existsSync(data) && readdirSync(data).some((name) => name !== DEVELOPMENT)) {
+  if (existsSync(path)) {
+    const record = matching(options, readRecord(path));
+    markDataFolder(data);
+    return record;
+  }
+  if (existsSync(data) && readdirSync(data).some((name) => name !== DEVELOPMENT && name !== IGNORE_FILE)) {
     throw new UsageError(`${data} is not empty and is no data folder of Gunwale: choose another with --data.`);
   }
   const replicas = options.replicas ?? DEFAULT_REPLICAS;
@@ -62,7 +66,7 @@ function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
     processes: checkedProcesses(options.processes ?? defaultProcesses, replicas),
     shards,
   };
-  mkdirSync(data, { recursive: true, mode: 0o700 });
+  markDataFolder(data);
   chmodSync(data, 0o700);
   try {
     writeFileSync(path, `${JSON.stringify(record, null, 2)}\n`, { mode: 0o600, flag: 'wx' });

@@ -1,4 +1,5 @@
-import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { UsageError } from './usage.ts';
 
 /** The text of a file that a flag names; `what` is how the refusal calls it. Throws UsageError where it cannot be read. */
@@ -35,4 +36,18 @@ export function writePrivately(path: string, content: string): void {
   const temporary = `${path}.new`;
   writeFileSync(temporary, content, { mode: 0o600 });
   renameSync(temporary, path);
+}
+
+export const IGNORE_FILE = '.gitignore';
+
+/** Creates a private folder for keys and data that git, npm and Biome skip, wherever it is. */
+export function markDataFolder(folder: string): void {
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  if (!isMarked(folder)) appendFileSync(join(folder, IGNORE_FILE), '\n# Gunwale data folder: holds private keys.\n*\n');
+}
+
+/** Whether the folder's ignore file covers all of it. */
+function isMarked(folder: string): boolean {
+  const path = join(folder, IGNORE_FILE);
+  return existsSync(path) && /^\*\r?$/m.test(readFileSync(path, 'utf8'));
 }
