@@ -32,12 +32,12 @@ export interface StartedCluster {
 
 const READY_TIMEOUT_MS = 180_000;
 
-/** Starts the project's launcher and waits for its line `Ready`. Rejects with its output when it ends before. */
+/** Starts the launcher of the project in `root` and waits for its line `Ready`. Rejects with its output if it ends first. */
 export async function startLocalCluster(
   args: string[],
   folder = mkdtempSync(join(tmpdir(), 'gunwale-')),
+  root = join(import.meta.dirname, '../..'),
 ): Promise<StartedCluster> {
-  const root = join(import.meta.dirname, '../..');
   const data = join(folder, 'data');
   const { scripts } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { scripts: { start: string } };
   const launcher = scripts.start.split(' ').slice(2);

@@ -1,0 +1,52 @@
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+
+/** The released version, whose data and wire formats the current code must accept. */
+export const RELEASE = '4803aff7439e3d17ed793ff6f7593e125bdd11c5';
+
+const CHECKOUT = join(import.meta.dirname, '../..');
+/** Packages that the release opens by path. Its imports resolve upward to the checkout's node_modules. */
+const LINKED_PACKAGES = ['@kubernetes', 'kubernetes-types', 'node', 'wrangler'];
+
+/**
+ * Unpacks the release from git, once, and returns its project folder. It uses the checkout's installed packages but has
+ * its own build outputs. Throws when the checkout lacks the commit.
+ */
+export function releaseFolder(checkout: string = CHECKOUT): string {
+  const cache = join(checkout, 'node_modules/.cache/gunwale-releases');
+  const folder = join(cache, RELEASE.slice(0, 7));
+  if (existsSync(folder)) return folder;
+  requireCommit(checkout);
+  mkdirSync(cache, { recursive: true });
+  const staging = mkdtempSync(`${folder}-`);
+  try {
+    unpack(checkout, staging);
+    renameSync(staging, folder);
+  } catch (error) {
+    rmSync(staging, { recursive: true, force: true });
+    // A concurrent test may have unpacked it first.
+    if (!existsSync(folder)) throw error;
+  }
+  return folder;
+}
+
+function requireCommit(checkout: string): void {
+  if (spawnSync('git', ['cat-file', '-e', `${RELEASE}^{commit}`], { cwd: checkout }).status === 0) return;
+  throw new Error(
+    `This test needs release commit ${RELEASE.slice(0, 7)}, which git cannot find in ${checkout}. ` +
+      'Use a full clone, or run `git fetch --unshallow` in a shallow one.',
+  );
+}
+
+function unpack(checkout: string, folder: string): void {
+  const archive = execFileSync('git', ['archive', RELEASE, '.', ':!test'], { cwd: checkout, maxBuffer: Infinity });
+  execFileSync('tar', ['-xmf', '-'], { cwd: folder, input: archive });
+  const modules = join(folder, 'node_modules');
+  mkdirSync(modules);
+  for (const name of LINKED_PACKAGES) {
+    symlinkSync(relative(modules, join(checkout, 'node_modules', name)), join(modules, name));
+  }
+  // The release's launcher runs `npm ci` unless this file is at least as new as its lockfile.
+  writeFileSync(join(modules, '.package-lock.json'), '{}\n');
+}
