@@ -7,7 +7,7 @@ const layers = {
   filters: ['policy', 'flowcontrol', 'authz', 'audit', 'authn'],
   'object handling': ['context', 'resources', 'admission'],
   handlers: ['proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'routes'],
-  entry: ['app', 'server', 'worker'],
+  entry: ['app', 'server', 'deployment', 'worker'],
   'local programs': ['local', 'cli'],
 };
 

@@ -126,10 +126,11 @@ const authentication: Stage = (deps) => async (c, next) => {
   await next();
 };
 
-const policy: Stage = ({ config, now, outbound = unreachable, sleep = pause }) => {
+const policy: Stage = ({ config, settingsRevision, now, outbound = unreachable, sleep = pause }) => {
   const chain = authorizerChain(config.authorization, { outbound, sleep }, now);
   return async (c, next) => {
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain));
+    if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();
   };
 };

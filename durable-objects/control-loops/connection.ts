@@ -7,6 +7,8 @@ import type { Keyspace } from '../../src/protocol/keyspace.ts';
 /** What the control loops need of the process that they live in. */
 export interface LoopConnection {
   config: Config;
+  /** Brings `config` and `api` up to the stored settings; called before each pass. */
+  refresh?: () => Promise<void>;
   /** The bare keyspace: the outbox, index terms and linearizable reads of owners. */
   keyspace: Keyspace;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */

@@ -1,6 +1,5 @@
 import type { LoopName } from '../../src/config/control-loops.ts';
 import type { Config } from '../../src/config/index.ts';
-import type { Bindings } from '../../src/protocol/bindings.ts';
 import type { Operation, WorkItem } from '../../src/protocol/keyspace.ts';
 import { ApiServices } from './api-services.ts';
 import { cleanBootstrapToken } from './bootstrap-tokens.ts';
@@ -164,6 +163,7 @@ export class ControlLoopsObject {
     const due = rows.filter(({ id }) => (this.#waiting.get(id)?.due ?? 0) <= now);
     if (due.length === 0) return false;
     await this.#arm(now + BACKSTOP);
+    await this.#connection.refresh?.();
     const groups = [...Map.groupBy(due, ({ loop, item }) => `${loop} ${item}`).values()];
     for (let at = 0; at < groups.length; at += PARALLEL) {
       const slice = groups.slice(at, at + PARALLEL);
@@ -219,25 +219,3 @@ export class ControlLoopsObject {
     this.#waiting.set(id, { tries, lastRun: now, due: now + delayOf(tries) });
   }
 }
-
-/** The Durable Object class for a process, given how it reaches its API and keyspace. */
-export function controlLoopsClass(connect: (env: Bindings) => LoopConnection) {
-  return class ControlLoops extends ControlLoopsObject {
-    constructor(ctx: DurableObjectState, env: Bindings) {
-      super(ctx, connect(env));
-    }
-  };
-}
-
-/**
- * Entrypoint that a leader pokes: `http://loops/TENANTUID/poke` goes to that tenant's control loops. 404 for any other
- * path, 503 in a process that has no loops.
- */
-export const LoopsGateway = {
-  async fetch(request: Request, env: Bindings): Promise<Response> {
-    const [, tenant, action] = new URL(request.url).pathname.split('/');
-    if (tenant === undefined || tenant === '' || action !== 'poke') return new Response(null, { status: 404 });
-    if (env.LOOPS === undefined) return new Response(null, { status: 503 });
-    return env.LOOPS.get(env.LOOPS.idFromName(tenant)).fetch(request.url, { method: 'POST' });
-  },
-};

@@ -93,7 +93,10 @@ export async function clientCertificate(
   request: ClientRequest,
   deps: AuthenticationDeps,
 ): Promise<Authenticated | undefined> {
-  const { clientCA } = deps.config;
-  const user = clientCA === '' ? undefined : await certifiedSubject(request, clientCA, deps.now().getTime());
+  const { clientCA, edgeClientCertificates } = deps.config;
+  const user =
+    clientCA === '' || !edgeClientCertificates
+      ? undefined
+      : await certifiedSubject(request, clientCA, deps.now().getTime());
   return user === undefined || user.name === '' ? undefined : { user };
 }

@@ -5,7 +5,7 @@ import { builtinKind } from '../apply/kind-type.ts';
 import { updateManagedFields } from '../apply/managed-fields.ts';
 import { encodeStored } from '../codec/stored.ts';
 import type { Config } from '../config/index.ts';
-import type { Condition, Keyspace, Operation, ValueTag } from '../protocol/keyspace.ts';
+import { type Condition, type Keyspace, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import { keyOf } from '../resources/keys.ts';
 import { recordMeta, workOfPut } from '../resources/meta.ts';
 import { type BootstrapObject, bootstrapObjects, timeOf } from './objects.ts';
@@ -18,7 +18,6 @@ const ATTEMPTS = 20;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-const plainTag: ValueTag = { storageVersion: '', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 };
 
 /** Status that a controller of the server applies: who, and the key of the condition that it sets. */
 const appliedStatus: Record<string, { manager: string; condition: string; reason: boolean }> = {
@@ -94,7 +93,7 @@ async function identityOf(tenant: TenantUid): Promise<string> {
 
 function markerOperation(): Operation {
   const value = encoder.encode(JSON.stringify({ version: VERSION }));
-  return { type: 'put', key: MARKER, value, meta: { labels: {}, fields: {}, terms: [], tag: plainTag } };
+  return { type: 'put', key: MARKER, value, meta: PLAIN_META };
 }
 
 /**

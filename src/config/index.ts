@@ -47,6 +47,11 @@ const fields = v.object({
   }),
   /** PEM certificates that client certificates chain to. */
   clientCA: v.optional(v.string(), ''),
+  /**
+   * Whether the certificate in `request.cf` proves an identity. The edge checks possession of its key, but a Worker with a
+   * service binding to this one can set `cf` freely. Stored settings default to false.
+   */
+  edgeClientCertificates: v.optional(v.boolean(), true),
   /** PEM certificates that clients should trust for this server (published as kube-root-ca.crt). */
   serverCA: v.optional(v.string(), ''),
   /** Static token file: CSV lines `token,user,uid,"group1,group2"`. */
@@ -134,6 +139,9 @@ const schema = v.pipe(
 );
 
 export type Config = v.InferOutput<typeof schema>;
+
+/** The fields that an operator may store as a cluster's settings. */
+export const SETTING_NAMES: readonly string[] = Object.keys(fields.entries).filter((name) => name !== 'tenant');
 
 /** Reads the `GUNWALE_CONFIG` binding. Throws with the path and the reason of the first fault. */
 export function parseConfig(text: string): Config {

@@ -68,18 +68,20 @@ export interface ShardedTenant {
   uid: string;
   replicas: readonly number[];
   together: boolean;
+  /** See `RouteOptions`. */
+  create?: boolean;
   shards: readonly ShardSpec[];
 }
 
 /** The route to a tenant's shard; undefined where it has none of that name. */
 function routeOf(
   env: Bindings,
-  { uid, replicas, together, shards }: ShardedTenant,
+  { uid, replicas, together, create, shards }: ShardedTenant,
   name: string,
   keep?: Platform['keep'],
 ): Route | undefined {
   const members = name === MAIN ? replicas : shards.find((spec) => spec.name === name)?.replicas;
-  return members && routeTo(env, uid, name, members, { keep, together });
+  return members && routeTo(env, uid, name, members, { keep, together, create });
 }
 
 /** Makes a request's view of the keyspace of a tenant. `keep` is the runtime's `waitUntil`. */

@@ -1,4 +1,5 @@
 import type { JoinAnswer } from '../protocol/join.ts';
+import { ShardAbsentError } from '../protocol/keyspace.ts';
 
 /** Tokens of first members by id; integer keys, so that equal lists have equal JSON. */
 type Founders = Record<number, string>;
@@ -25,9 +26,10 @@ export type Founding =
  * Makes the first members of a new group out of empty objects, or completes what a broken-off attempt began. Harmless
  * at any time and from many callers at once: a member starts only with a list of tokens, one for each disk, to which all
  * members have durably agreed, so a member whose disk was lost since stays out (see `replica/identity.ts`). The others
- * start without it as long as they are a majority; it is to be replaced like any other.
+ * start without it as long as they are a majority; it is to be replaced like any other. Without `create`, a group that
+ * does not exist yet is left untouched and ShardAbsentError is thrown.
  */
-export async function found(members: readonly number[], ask: AskMember): Promise<Founding> {
+export async function found(members: readonly number[], ask: AskMember, create = true): Promise<Founding> {
   const seen = await askAll(members, (id) => ask(id, { step: 'peek' }));
   if (seen === undefined) return { type: 'unreachable' };
   const identities = [...seen.values()];
@@ -40,6 +42,7 @@ export async function found(members: readonly number[], ask: AskMember): Promise
     const waiting = members.some((id) => !lost.includes(id) && seen.get(id)?.state === 'prepared');
     return waiting ? agree(members, agreed, ask) : outcome(lost);
   }
+  if (!create) throw new ShardAbsentError('the shard has not been created');
   const prepared = await askAll(members, (id) => ask(id, { step: 'prepare' }));
   if (prepared === undefined) return { type: 'unreachable' };
   return agree(members, Object.fromEntries(members.map((id) => [id, prepared.get(id)!.token])), ask);

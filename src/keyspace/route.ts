@@ -88,6 +88,8 @@ export interface RouteOptions {
   keep?: Keep | undefined;
   /** Whether all replicas run on one machine. */
   together?: boolean;
+  /** Whether the first call creates a shard that does not exist; true if absent. */
+  create?: boolean;
 }
 
 /** Route to a tenant's shard whose first members the configuration lists. */
@@ -96,7 +98,7 @@ export function routeTo(
   tenant: string,
   shard: string,
   members: readonly number[],
-  { memory = remembered(`${tenant}/${shard}`), keep, together = false }: RouteOptions = {},
+  { memory = remembered(`${tenant}/${shard}`), keep, together = false, create }: RouteOptions = {},
 ): Route {
   const direct = (id: number) => linkTo(env, tenant, shard, id);
   const shared = (id: number, keep: Keep) => {
@@ -139,7 +141,7 @@ export function routeTo(
     spare: (highest, slot) => spareId(env, highest, slot),
     async join() {
       const listed = [...members]; // as they are now: an operator may change the list meanwhile
-      const founding = await found(listed, (id, step) => joinStep(direct(id), { ...step, tenant, shard, id }));
+      const founding = await found(listed, (id, step) => joinStep(direct(id), { ...step, tenant, shard, id }), create);
       if (founding.type === 'lost')
         console.error('the disks of these replicas are lost', `${tenant}/${shard}`, founding.ids.join(' '));
       return founding.type === 'founded';

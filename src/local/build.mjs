@@ -27,7 +27,7 @@ const forWorkerd = {
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
 const products = [
-  { output: 'worker.js', entry: 'src/worker.ts', options: forWorkerd },
+  { output: 'worker.js', entry: 'src/local/worker/main.ts', options: forWorkerd },
   { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd },
   {
     output: 'local.mjs',

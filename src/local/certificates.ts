@@ -1,15 +1,18 @@
-import { randomUUID, webcrypto, X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import {
+  DAY_MS,
+  type KeyPair,
+  makeAuthority,
+  makeFrontProxyClient,
+  makeLeaf,
+  makeServiceAccountKey,
+  type SigningKey,
+} from '../tenants/pki.ts';
 import { writePrivately } from './files.ts';
-
-/** A certificate and its private key, both PEM. */
-export interface KeyPair {
-  cert: string;
-  key: string;
-}
 
 /** Everything that signs or identifies a local cluster. */
 export interface ClusterKeys {
@@ -20,19 +23,10 @@ export interface ClusterKeys {
   server: KeyPair;
   admin: KeyPair;
   /** Keys that sign service account tokens, the newest first. */
-  serviceAccount: { kid: string; privateJwk: webcrypto.JsonWebKey }[];
+  serviceAccount: SigningKey[];
 }
-
-const DAY_MS = 24 * 3600 * 1000;
-const CA_LIFETIME_MS = 10 * 365 * DAY_MS;
-const LEAF_LIFETIME_MS = 365 * DAY_MS;
 /** Certificates with less life left than this are made anew at start. */
 const RENEW_BEFORE_MS = 30 * DAY_MS;
-/** Start of validity lies back this far, for clients whose clock is behind. */
-const CLOCK_SKEW_MS = 5 * 60 * 1000;
-const CURVE = { name: 'ECDSA', namedCurve: 'P-256' };
-const SIGNATURE = { name: 'ECDSA', hash: 'SHA-256' };
-const TOKEN_ALGORITHM = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' };
 
 /** Names under which clients inside and outside the cluster reach the server, as kube-apiserver's own certificate has. */
 export function serverNames(firstServiceAddress: string, addresses: string[]): string[] {
@@ -63,7 +57,7 @@ export async function clusterKeys(folder: string, names: string[]): Promise<Clus
       folder,
       'front-proxy-client',
       (pair) => lives(pair) && isOf(frontProxyCA)(pair),
-      () => makeLeaf(frontProxyCA, [{ CN: ['front-proxy-client'] }], 'clientAuth', []),
+      () => makeFrontProxyClient(frontProxyCA),
     ),
     server: await keep(
       folder,
@@ -102,32 +96,6 @@ function covers({ cert }: KeyPair, names: string[]): boolean {
   return names.every((name) => (isIP(name) ? certificate.checkIP(name) : certificate.checkHost(name)) !== undefined);
 }
 
-/** Loaded when a certificate is made only: a later start does not need it. */
-async function certificateLibrary(): Promise<typeof import('@peculiar/x509')> {
-  await import('reflect-metadata');
-  return import('@peculiar/x509');
-}
-
-async function makeAuthority(name = 'gunwale-ca'): Promise<KeyPair> {
-  const x509 = await certificateLibrary();
-  const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
-  const cert = await x509.X509CertificateGenerator.createSelfSigned({
-    name: `CN=${name}`,
-    keys,
-    signingAlgorithm: SIGNATURE,
-    ...validity(CA_LIFETIME_MS),
-    extensions: [
-      new x509.BasicConstraintsExtension(true, undefined, true),
-      new x509.KeyUsagesExtension(
-        x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign,
-        true,
-      ),
-      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
-    ],
-  });
-  return { cert: `${cert.toString('pem')}\n`, key: await privatePem(keys.privateKey) };
-}
-
 function makeServer(ca: KeyPair, names: string[]): Promise<KeyPair> {
   return makeLeaf(ca, [{ CN: ['kube-apiserver'] }], 'serverAuth', names);
 }
@@ -137,51 +105,9 @@ export function makeAdmin(ca: KeyPair, name = 'kubernetes-admin'): Promise<KeyPa
   return makeLeaf(ca, [{ O: ['system:masters'] }, { CN: [name] }], 'clientAuth', []);
 }
 
-async function makeLeaf(
-  ca: KeyPair,
-  subject: Record<string, string[]>[],
-  usage: 'serverAuth' | 'clientAuth',
-  names: string[],
-): Promise<KeyPair> {
-  const x509 = await certificateLibrary();
-  const authority = new x509.X509Certificate(ca.cert);
-  const pkcs8 = x509.PemConverter.decodeFirst(ca.key);
-  const signingKey = await webcrypto.subtle.importKey('pkcs8', pkcs8, CURVE, false, ['sign']);
-  const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
-  const alternatives = names.map((value) => ({ type: isIP(value) ? ('ip' as const) : ('dns' as const), value }));
-  const cert = await x509.X509CertificateGenerator.create({
-    subject,
-    issuer: authority.subject,
-    publicKey: keys.publicKey,
-    signingKey,
-    signingAlgorithm: SIGNATURE,
-    ...validity(LEAF_LIFETIME_MS),
-    extensions: [
-      new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage[usage]]),
-      await x509.AuthorityKeyIdentifierExtension.create(authority.publicKey),
-      ...(alternatives.length > 0 ? [new x509.SubjectAlternativeNameExtension(alternatives)] : []),
-    ],
-  });
-  return { cert: `${cert.toString('pem')}\n`, key: await privatePem(keys.privateKey) };
-}
-
-function validity(lifetimeMs: number): { notBefore: Date; notAfter: Date } {
-  const now = Date.now();
-  return { notBefore: new Date(now - CLOCK_SKEW_MS), notAfter: new Date(now + lifetimeMs) };
-}
-
-async function privatePem(key: webcrypto.CryptoKey): Promise<string> {
-  const base64 = Buffer.from(await webcrypto.subtle.exportKey('pkcs8', key)).toString('base64');
-  return `-----BEGIN PRIVATE KEY-----\n${base64.replace(/.{1,64}/g, '$&\n')}-----END PRIVATE KEY-----\n`;
-}
-
 async function serviceAccountKeys(path: string): Promise<ClusterKeys['serviceAccount']> {
   if (existsSync(path)) return JSON.parse(readFileSync(path, 'utf8')) as ClusterKeys['serviceAccount'];
-  const parameters = { ...TOKEN_ALGORITHM, modulusLength: 2048, publicExponent: new Uint8Array([1, 0, 1]) };
-  const { privateKey } = await webcrypto.subtle.generateKey(parameters, true, ['sign', 'verify']);
-  const keys = [{ kid: randomUUID(), privateJwk: await webcrypto.subtle.exportKey('jwk', privateKey) }];
+  const keys = [await makeServiceAccountKey()];
   writePrivately(path, JSON.stringify(keys));
   return keys;
 }

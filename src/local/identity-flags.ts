@@ -1,7 +1,8 @@
 import { createPrivateKey } from 'node:crypto';
 import { resolve } from 'node:path';
 import { durationMilliseconds } from '../config/authz/configuration.ts';
-import type { ClusterKeys, KeyPair } from './certificates.ts';
+import type { KeyPair } from '../tenants/pki.ts';
+import type { ClusterKeys } from './certificates.ts';
 import { readCertificates, readGiven } from './files.ts';
 import { type Flag, UsageError } from './usage.ts';
 

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import type { KeyPair } from './certificates.ts';
+import type { KeyPair } from '../tenants/pki.ts';
 
 /** The credential of a kubeconfig: a client certificate, or a bearer token. */
 export type Credential = KeyPair | { token: string };

@@ -2,7 +2,13 @@ import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
-import { type Keyspace, POLICY_PREFIXES, type Revision, type StoredRecord } from '../protocol/keyspace.ts';
+import {
+  type Keyspace,
+  POLICY_PREFIXES,
+  type Revision,
+  SETTINGS_KEY,
+  type StoredRecord,
+} from '../protocol/keyspace.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
 import { customResources } from './custom-resources.ts';
 import { FlowIndex, flowEntry } from './flow-schemas.ts';
@@ -23,6 +29,8 @@ interface Parts {
   readonly admission: AdmissionPolicies;
   /** Flow schemas and priority levels. */
   readonly flows: FlowIndex;
+  /** The stored settings, still encrypted; undefined where `GUNWALE_CONFIG` supplies them. */
+  readonly settings: StoredRecord | undefined;
 }
 
 /** What a record gives to the part that it belongs to. */
@@ -34,6 +42,7 @@ interface Shares {
   quotas: { namespace: string; name: string };
   admission: KubeObject;
   flows: NonNullable<ReturnType<typeof flowEntry>>;
+  settings: StoredRecord;
 }
 
 type Part = keyof Parts;
@@ -53,6 +62,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
     ),
   admission: admissionPolicies,
   flows: (entries) => new FlowIndex(entries),
+  settings: ([record]) => record,
 };
 
 /** What one policy record compiles to; kept between loads while its modRevision stays. */
@@ -89,6 +99,7 @@ const decoder = new TextDecoder();
 
 async function compile(record: StoredRecord): Promise<Compiled> {
   const { key, modRevision } = record;
+  if (key === SETTINGS_KEY) return { modRevision, part: 'settings', share: { ...record, value: record.value.slice() } };
   const quota = quotaOfMark(key);
   if (quota !== undefined) return { modRevision, part: 'quotas', share: quota };
   const object = JSON.parse(decoder.decode(record.value)) as JsonObject;
@@ -183,6 +194,7 @@ function build(
     limitRanges: part('limitRanges'),
     quotas: part('quotas'),
     admission: part('admission'),
+    settings: part('settings'),
   };
 }
 

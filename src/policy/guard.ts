@@ -81,6 +81,7 @@ export class RequestPolicy {
   /** What holds under the bundle in force: parts by the names that they are followed by, decisions by themselves. */
   readonly #checks = new Map<unknown, (bundle: PolicyBundle) => unknown>();
   readonly #followed = new Set<string>();
+  #settingsRevision: Revision | undefined;
 
   private constructor(tenant: TenantUid, keyspace: Keyspace, chain: AuthorizerChain, bundle: PolicyBundle) {
     this.#chain = chain;
@@ -104,6 +105,24 @@ export class RequestPolicy {
   /** Takes the cached bundle; loads it on the tenant's first request in this isolate. */
   static async open(tenant: TenantUid, keyspace: Keyspace, chain: AuthorizerChain): Promise<RequestPolicy> {
     return new RequestPolicy(tenant, keyspace, chain, await policyFor(tenant, keyspace));
+  }
+
+  /**
+   * Ties the request to the stored settings that authenticated it. Until its first write commits, newer settings reject it
+   * with 429, and the entry point serves it again under those.
+   */
+  pinSettings(revision: Revision): void {
+    this.#settingsRevision = revision;
+    this.#requireSettings(this.#bundle);
+  }
+
+  #requireSettings({ settings }: PolicyBundle): void {
+    if (this.#settingsRevision !== undefined && settings?.modRevision !== this.#settingsRevision)
+      throw tooManyRequests('the settings of the cluster changed, please try again', 1);
+  }
+
+  get #dependsOnPolicy(): boolean {
+    return this.#checks.size > 0 || this.#settingsRevision !== undefined;
   }
 
   /** What the authorizers decide from, under `bundle`. */
@@ -191,6 +210,7 @@ export class RequestPolicy {
   /** Whether the bundle is newer than the one that was in force for this request. */
   #take(bundle: PolicyBundle): boolean {
     if (bundle.revision <= this.#bundle.revision) return false;
+    this.#requireSettings(bundle);
     this.#bundle = bundle;
     return true;
   }
@@ -202,7 +222,7 @@ export class RequestPolicy {
   async #checked<T extends { policyRevision: Revision }>(answer: Promise<T>): Promise<T> {
     const result = await answer;
     notePolicyRevision(this.tenant, result.policyRevision);
-    if (this.#checks.size > 0 && (await this.#advance(result.policyRevision))) await this.#recheck();
+    if (this.#dependsOnPolicy && (await this.#advance(result.policyRevision))) await this.#recheck();
     return result;
   }
 
@@ -210,7 +230,7 @@ export class RequestPolicy {
     const line = writesPolicy(batch) ? writersOf(this.tenant) : undefined;
     await line?.enter(this);
     try {
-      if (policyRevision !== undefined || this.#checks.size === 0) return await this.#send(batch, policyRevision);
+      if (policyRevision !== undefined || !this.#dependsOnPolicy) return await this.#send(batch, policyRevision);
       for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
         if (this.#take(await policyFor(this.tenant, this.bare))) await this.#recheck();
         const result = await this.#send(batch, this.#bundle.revision);
@@ -224,6 +244,7 @@ export class RequestPolicy {
 
   async #send(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
     const result = await this.bare.propose(batch, policyRevision);
+    if (result.ok) this.#settingsRevision = undefined;
     notePolicyRevision(this.tenant, result.policyRevision);
     return result;
   }

@@ -230,6 +230,18 @@ export interface Keyspace {
   work(limit: number): Promise<{ id: number; loop: WorkItem['loop']; item: string }[]>;
 }
 
+const SETTINGS_PREFIX = '/gunwale/settings/';
+/** A cluster's encrypted settings and keys. Outside `/registry/`, so no API path leads to it. */
+export const SETTINGS_KEY = `${SETTINGS_PREFIX}cluster`;
+
+/** Metadata of a record that is not an API object. */
+export const PLAIN_META: RecordMeta = {
+  labels: {},
+  fields: {},
+  terms: [],
+  tag: { storageVersion: '', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 },
+};
+
 /** Key prefixes whose records are policy: a put or delete below one moves the policy revision. */
 export const POLICY_PREFIXES = [
   '/registry/roles/',
@@ -248,6 +260,7 @@ export const POLICY_PREFIXES = [
   '/registry/mutatingadmissionpolicybindings/',
   '/registry/validatingwebhookconfigurations/',
   '/registry/mutatingwebhookconfigurations/',
+  SETTINGS_PREFIX,
 ] as const;
 
 /** The record that says, in a shard without policy, from which policy revision of `main` on decisions are taken. */
@@ -282,6 +295,9 @@ export class OutcomeUnknownError extends Error {}
 
 /** No quorum or no replica answered a read, or a proposal that was certainly not made. */
 export class UnavailableError extends Error {}
+
+/** The shard has no members yet, and this client may not create it. */
+export class ShardAbsentError extends UnavailableError {}
 
 /** The request is larger than the keyspace takes (a value over 3 MiB): 413 or 500. */
 export class TooLargeError extends Error {}

@@ -12,6 +12,8 @@ import type { Keyspace } from '../protocol/keyspace.ts';
 /** What the pipeline is made of; functions and values, so that tests give their own. */
 export interface AppDeps {
   config: Config;
+  /** Revision of the stored settings that `config` was read from; absent with `GUNWALE_CONFIG`. */
+  settingsRevision?: number;
   keyspace: (tenant: TenantUid) => Keyspace;
   /** The replicas of a tenant's shard, for its operator; absent where there are none. */
   members?: (tenant: TenantUid, shard: string) => ShardMembers | undefined;

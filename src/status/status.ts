@@ -83,7 +83,7 @@ const about = (s: Subject, name: string, more: Partial<StatusDetails> = {}): Sta
 });
 
 export const badRequest = (message: string) => make(400, 'BadRequest', message);
-export const unauthorized = () => make(401, 'Unauthorized', 'Unauthorized');
+export const unauthorized = (message = 'Unauthorized') => make(401, 'Unauthorized', message);
 /** `why` follows "is forbidden: "; `name` may be empty, and so may the subject's (a path that is no resource). */
 export const forbidden = (s: Subject, name: string, why: string, causes?: StatusCause[]) =>
   make(

@@ -4,9 +4,11 @@ import { base64url } from 'jose';
 const KEY_BYTES = 32;
 
 /** 256 random bits as base64url. */
-export function generateRootKey(): string {
+export function randomSecret(): string {
   return base64url.encode(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
 }
+
+export const generateRootKey: () => string = randomSecret;
 
 export function isRootKey(text: string): boolean {
   return /^[\w-]{43}$/.test(text);

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { unlessMissing } from '../../durable-objects/control-loops/connection.ts';
-import { LoopsGateway } from '../../durable-objects/control-loops/index.ts';
+import { LoopsGateway } from '../../durable-objects/control-loops/entry.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { Cluster } from './support.ts';
 

@@ -1,10 +1,10 @@
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { FanOut, type SharedAnswer } from '../../src/context/fan-out.ts';
 import { FanOut as Front } from '../../src/local/front/fan-out.ts';
 import type { ResponseHead } from '../../src/local/front/response-parser.ts';
 import type { ResponseSink } from '../../src/local/front/upstream-types.ts';
+import { FanOut, type SharedAnswer } from '../../src/local/worker/fan-out.ts';
 
 const HEAD: ResponseHead = { status: 200, reason: 'OK', fields: [], text: '' };
 

@@ -11,8 +11,8 @@ import { type WebSocket as ServerSocket, WebSocketServer } from 'ws';
 import type { ResponseHead } from '../../src/local/front/response-parser.ts';
 import { SharedRequests } from '../../src/local/front/shared-requests.ts';
 import type { ResponseSink } from '../../src/local/front/upstream-types.ts';
+import { serveSharedRequests } from '../../src/local/worker/shared-requests.ts';
 import type { ClientRequest } from '../../src/request/client-request.ts';
-import { serveSharedRequests } from '../../src/request/shared-requests.ts';
 import { WholeResponse } from '../../src/request/whole-response.ts';
 
 const CF_HEADER = 'cf-0123456789abcdef';

@@ -1,13 +1,13 @@
-import { FrameSender } from '../protocol/frames.ts';
+import { FrameSender } from '../../protocol/frames.ts';
 import {
   type AnswerFrame,
   type RequestFrame,
   readRequests,
   type SharedRequestsOffer,
   sendAnswer,
-} from '../protocol/shared-requests.ts';
-import type { ClientHeaders, ClientRequest } from './client-request.ts';
-import { WholeResponse } from './whole-response.ts';
+} from '../../protocol/shared-requests.ts';
+import type { ClientHeaders, ClientRequest } from '../../request/client-request.ts';
+import { WholeResponse } from '../../request/whole-response.ts';
 
 const NOTHING = new Uint8Array();
 /** Most bytes of an answer in one frame: messages have a largest size. */

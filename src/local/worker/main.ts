@@ -1,0 +1,21 @@
+/** The entry point of `gunwale start`: the deployed Worker plus request multiplexing and fan-out for the local TLS proxy. */
+import { serve, useFanOut } from '../../deployment/index.ts';
+import type { Bindings } from '../../protocol/bindings.ts';
+import { FanOut, isForFanOut } from './fan-out.ts';
+import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
+
+export * from '../../worker.ts';
+
+const fanOut = new FanOut();
+useFanOut(fanOut);
+
+export default {
+  async fetch(request, env): Promise<Response> {
+    if (isForFanOut(request)) return fanOut.serve(request.signal);
+    const offer = sharedRequestsOffer(request);
+    if (offer === undefined) return serve(request, env);
+    const { 0: proxy, 1: socket } = new WebSocketPair();
+    serveSharedRequests(socket, offer, (shared) => serve(shared, env));
+    return new Response(null, { status: 101, webSocket: proxy });
+  },
+} satisfies ExportedHandler<Bindings>;
