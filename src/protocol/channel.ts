@@ -2,12 +2,13 @@
  * Calls of a replica's operations over one WebSocket, many at a time: a call by itself costs the runtime several times as
  * much as a message, and those that come together share one.
  *
- * A frame holds any number of calls (`id, operation, body`) or of answers (`id, 1, body`; `id, 0, ""` where the operation
+ * A frame holds any number of calls (`id, operation, body`) or of answers (`id, 1, body`; `id, 0, flags` where the operation
  * threw).
  */
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { Reader } from './bytes.ts';
 import { FrameSender, Frames } from './frames.ts';
+import { isOverloaded, isRetryable, logPlatformError } from './platform-errors.ts';
 import { within } from './within.ts';
 
 /** A connection that carries nothing for so long is closed: it keeps both ends in memory. */
@@ -23,6 +24,9 @@ export interface ChannelEnds {
   /** Opens the socket; called in the request that carries the connection. */
   dial(): Promise<WebSocket>;
   keep: Keep;
+  /** Overrides for a Durable Object, whose sockets outlive its requests. */
+  idleMs?: number;
+  lifeMs?: number;
 }
 
 /**
@@ -37,14 +41,29 @@ export class Channel {
     this.#ends = ends;
   }
 
-  /** Resolves with the answer; rejects when the replica cannot be reached, failed, or has not answered within `timeoutMs`. */
+  /** Whether a call would leave without waiting for a handshake. */
+  get isOpen(): boolean {
+    return this.#connection?.isOpen === true;
+  }
+
+  /** Starts to connect, unless there is a connection. */
+  open(): void {
+    if (this.#connection === undefined) this.#connect();
+  }
+
+  /**
+   * Resolves with the answer; rejects when the replica cannot be reached, failed, or has not answered within `timeoutMs`.
+   * The error keeps the platform's `retryable` and `overloaded` flags.
+   */
   async call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const connection = this.#connection ?? this.#connect();
+    const { id, response } = connection.call(operation, body);
     try {
       // A timer for each call costs the runtime a good part of the call, but it takes a request for hung that waits for nothing
       // except for what another request is to settle.
-      return await within(timeoutMs, connection.call(operation, body));
+      return await within(timeoutMs, response);
     } catch (error) {
+      connection.abandon(id);
       this.#leave(connection); // it may be dead: the next call tries another
       throw error;
     }
@@ -58,7 +77,7 @@ export class Channel {
   #connect(): Connection {
     const connection = new Connection();
     this.#connection = connection;
-    this.#ends.keep(connection.carry(this.#ends.dial, () => this.#leave(connection)));
+    this.#ends.keep(connection.carry(this.#ends, () => this.#leave(connection)));
     return connection;
   }
 
@@ -76,8 +95,9 @@ class Connection {
   #news: (() => void) | undefined;
   #retired = false;
   #lost = false;
+  isOpen = false;
 
-  call(operation: string, body: Uint8Array): Promise<Uint8Array> {
+  call(operation: string, body: Uint8Array): { id: number; response: Promise<Uint8Array> } {
     const answer = settledElsewhere<Uint8Array>();
     const id = ++this.#last;
     this.#waiting.set(id, answer);
@@ -87,7 +107,12 @@ class Connection {
       .string(operation)
       .bytes(body);
     this.#tell();
-    return answer.promise;
+    return { id, response: answer.promise };
+  }
+
+  /** Stops waiting for a response, which would otherwise hold the socket open for good. */
+  abandon(id: number): void {
+    this.#waiting.delete(id);
   }
 
   /** Takes no more calls from now on; those under way are seen through. */
@@ -97,14 +122,16 @@ class Connection {
   }
 
   /** Sends what there is to say until the connection is retired. `idle` is called when nobody has used it for a while. */
-  async carry(dial: () => Promise<WebSocket>, idle: () => void): Promise<void> {
-    const stop = this.#watchIdleness(idle);
+  async carry(ends: ChannelEnds, idle: () => void): Promise<void> {
+    const stop = this.#watchIdleness(ends, idle);
+    let failure: unknown;
     try {
-      const socket = await dial();
+      const socket = await ends.dial();
       socket.binaryType = 'arraybuffer';
       socket.addEventListener('message', ({ data }) => this.#answered(new Uint8Array(data as ArrayBuffer)));
       for (const end of ['close', 'error'] as const) socket.addEventListener(end, () => this.#lose());
       socket.accept();
+      this.isOpen = true;
       while (!this.#lost && (!this.#retired || this.#waiting.size > 0)) {
         const news = settledElsewhere();
         this.#news = news.resolve;
@@ -112,12 +139,14 @@ class Connection {
         await news.promise;
       }
       socket.close(1000, 'done');
-    } catch {
-      // Not reached, or closed meanwhile: those who wait are told below.
+    } catch (error) {
+      if (!this.isOpen) failure = error;
+      if (!this.#lost) logPlatformError('connection to a replica', error);
     }
     stop();
     idle();
-    for (const { reject } of this.#waiting.values()) reject(new Error('the connection to the replica is lost'));
+    for (const { reject } of this.#waiting.values())
+      reject(failure ?? flagged('the connection to the replica is lost', RETRYABLE));
   }
 
   #tell(): void {
@@ -140,20 +169,32 @@ class Connection {
       const caller = this.#waiting.get(id);
       this.#waiting.delete(id);
       if (succeeded) caller?.resolve(body);
-      else caller?.reject(new Error('the replica failed'));
+      else caller?.reject(flagged('the replica failed', body[0]));
     }
     if (this.#retired) this.#tell();
   }
 
-  #watchIdleness(idle: () => void): () => void {
-    const end = Date.now() + LIFE_MS;
+  #watchIdleness({ idleMs = IDLE_MS, lifeMs = LIFE_MS }: ChannelEnds, idle: () => void): () => void {
+    const end = Date.now() + lifeMs;
     let seen = 0;
     const timer = setInterval(() => {
       if (Date.now() >= end || (seen === this.#last && this.#waiting.size === 0)) idle();
       seen = this.#last;
-    }, IDLE_MS);
+    }, idleMs);
     return () => clearInterval(timer);
   }
+}
+
+const [RETRYABLE, OVERLOADED] = [1, 2];
+
+const flagsOf = (error: unknown): number =>
+  (isRetryable(error) ? RETRYABLE : 0) | (isOverloaded(error) ? OVERLOADED : 0);
+
+function flagged(message: string, flags = 0): Error {
+  return Object.assign(new Error(message), {
+    retryable: (flags & RETRYABLE) !== 0,
+    overloaded: (flags & OVERLOADED) !== 0,
+  });
 }
 
 /** Most bytes of a call or an answer beside its operation and its body. */
@@ -183,7 +224,10 @@ export function serveChannel(
       const operation = reader.string();
       serve(operation, reader.bytes()).then(
         (body) => answer(id, 1, body),
-        () => answer(id, 0, new Uint8Array()),
+        (error) => {
+          logPlatformError('replica operation', error);
+          answer(id, 0, Uint8Array.of(flagsOf(error)));
+        },
       );
     }
   });

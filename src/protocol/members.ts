@@ -29,4 +29,8 @@ export interface Members {
   highestId: number;
   /** On a leader: what each member still lacks of the log. */
   behind: { id: number; entries: number; state: string }[];
+  /** The Raft term. Like `roundTrips`, absent from the first release's responses. */
+  term?: number;
+  /** Smoothed round trips from the responding replica to its peers, their disk writes included. */
+  roundTrips?: { id: number; ms: number }[];
 }

@@ -37,6 +37,8 @@ export const STATUSES = [
   'tooLarge',
   'notReplica',
   'malformed',
+  // Nothing was done. `revision` is the newest protocol version that the replica reads.
+  'unsupportedVersion',
 ] as const;
 export type Status = (typeof STATUSES)[number];
 

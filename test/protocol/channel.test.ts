@@ -147,3 +147,17 @@ it('tries another socket after a call that was not answered in time', async () =
   expect(await call('get', 'x')).toBe('x');
   expect(sockets).toHaveLength(2);
 });
+
+it('closes a socket whose only call timed out', async () => {
+  served = () => new Promise(() => undefined);
+  await Promise.all([expect(call('get')).rejects.toThrow('timed out'), vi.advanceTimersByTimeAsync(500)]);
+  expect([sockets[0]!.closed, vi.getTimerCount()]).toEqual([true, 0]);
+});
+
+it.each(['overloaded', 'retryable'])('keeps the %s flag of a failed operation and of a failed dial', async (flag) => {
+  const fail = () => Promise.reject(Object.assign(new Error('platform'), { [flag]: true }));
+  served = fail;
+  await expect(call('get')).rejects.toMatchObject({ overloaded: false, retryable: false, [flag]: true });
+  channel = new Channel({ dial: fail, keep: () => undefined });
+  await expect(call('get')).rejects.toMatchObject({ message: 'platform', [flag]: true });
+});
