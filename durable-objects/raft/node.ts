@@ -85,7 +85,7 @@ export class RawNode {
 
   /**
    * Asks for an index that is not older than any commit before this call. `context` is the driver's own number for
-   * the read, unique on this node since its start. A follower passes the question on to the leader.
+   * the read, unique on this node across restarts. A follower passes the question on to the leader.
    */
   readIndex(context: number, now: Time): ReadIndexResult {
     this.#wake(now);

@@ -9,6 +9,7 @@ export interface Core {
   readonly log: RaftLog;
   readonly transfer: StateTransfer;
   now(): number;
+  random(): number;
   /** Made anew when another replica's state takes the place of this one's. */
   state(): StateMachine;
   /** Waits a moment for a leader where none is known, the suspect aside: one that a caller could not reach. */

@@ -282,7 +282,7 @@ export class Driver {
         return { index, term: this.#log.term(index)!, membership, highestId, scalars };
       },
       idle: async () => {
-        while (this.#busy) await this.#running;
+        while (this.#busy && !this.#stopped) await this.#running;
       },
       replace: (head, install) => this.#replace(head, install),
       fail: (error) => this.#host.fail(error),
@@ -295,6 +295,7 @@ export class Driver {
       log: this.#log,
       transfer: this.transfer,
       now: () => this.#host.now(),
+      random: () => this.#host.random(),
       state: () => this.state,
       findLeader: (suspect) => this.#findLeader(suspect),
       propose: (kind, payload, now) => void this.#node.propose(this.#encode(kind, payload), now),

@@ -27,6 +27,8 @@ export class Proposals {
 
   /** Resolves with what becomes of the entry at an index; refused as `notLeader` when another took its place. */
   add(index: number, term: number): Promise<Outcome> {
+    // An index repeats when this replica leads again after its log was truncated. Another replica may hold the old entry.
+    this.#waiting.get(index)?.reject(new Refusal('unknown'));
     return new Promise((resolve, reject) => {
       this.#waiting.set(index, { term, resolve, reject });
     });

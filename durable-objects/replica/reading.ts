@@ -18,7 +18,7 @@ export class Reading {
 
   constructor(core: Core) {
     this.#core = core;
-    this.#reads = new Reads(core.node);
+    this.#reads = new Reads(core.node, core.random());
   }
 
   /** Whether anybody waits for something to be applied. */

@@ -17,11 +17,16 @@ export class Reads {
   #arrived: Waiter[] = [];
   #asked = new Map<number, Waiter[]>();
   #confirmed: { index: number; waiters: Waiter[] }[] = [];
-  #lastContext = 0;
+  #lastContext: number;
   #count = 0;
 
-  constructor(node: RawNode) {
+  /**
+   * `random`, in [0, 1), picks the first context. The leader's response to a read from before a restart may still arrive,
+   * and would confirm a new read with the same context at a stale index.
+   */
+  constructor(node: RawNode, random: number) {
     this.#node = node;
+    this.#lastContext = Math.floor(random * 2 ** 52);
   }
 
   get pending(): boolean {

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { Proposals } from '../../durable-objects/replica/proposals.ts';
 import { Group } from './support/group.ts';
 
 it('a deposed leader does not take what others committed at the same index for its own proposals', async () => {
@@ -19,4 +20,11 @@ it('a deposed leader does not take what others committed at the same index for i
   group.cut.delete(id);
   await group.until(() => group.keys(id).length === 6);
   expect(await outcomes).toEqual(Array(6).fill('notLeader'));
+});
+
+it('reports an unknown outcome for a proposal whose index is used again in a later term', async () => {
+  const proposals = new Proposals();
+  const first = proposals.add(7, 1);
+  void proposals.add(7, 3);
+  await expect(first).rejects.toMatchObject({ status: 'unknown' });
 });

@@ -24,6 +24,8 @@ export class Group {
   readonly members = new Map<number, Member>();
   /** Why replicas stopped, the last time that they did. */
   readonly failures = new Map<number, unknown>();
+  /** Awaited before a frame or its response is delivered: may delay it, or reject to lose it. */
+  transit: ((from: number, to: number, frame: Uint8Array) => Promise<void>) | undefined;
   now = 1_000_000_000;
   #random = 1;
 
@@ -66,9 +68,14 @@ export class Group {
     member.driver = driver;
     member.transport = new Transport({
       post: async (peer, frame) => {
+        if (this.members.get(id) !== member) throw new Error('stopped');
+        await this.transit?.(id, peer, frame);
         const other = this.members.get(peer);
-        if (other === undefined || this.members.get(id) !== member) throw new Error('not reachable');
-        return other.transport.serve(id, frame);
+        if (other === undefined) throw new Error('not reachable');
+        const response = await other.transport.serve(id, frame);
+        await this.transit?.(peer, id, response);
+        if (this.members.get(id) !== member) throw new Error('stopped');
+        return response;
       },
       report: () => driver.report(),
       heard: (peer, report) => driver.heard(peer, report),

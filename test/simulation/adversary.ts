@@ -45,6 +45,18 @@ const FAULTS: Weighted<(field: Field) => unknown> = [
     },
   ],
   [
+    'crash loop behind a slow link',
+    4,
+    ({ world, network, objects }) => {
+      // Messages outlive the instance that they were meant for.
+      const object = world.pick(objects);
+      const lag = world.between(20, 400);
+      network.lag.set(object, lag);
+      for (let n = 0; n < 8; n++) world.after(world.between(0, 8 * lag), undefined, () => object.crash('restarts'));
+      world.after(8 * lag, undefined, () => network.lag.delete(object));
+    },
+  ],
+  [
     'partition of one',
     3,
     ({ world, network, objects, isolates }) => {

@@ -48,7 +48,8 @@ export interface Plan {
 
 /** What a client may do next, with its weight. */
 const ACTIONS: Weighted<(client: SimulatedClient) => Promise<void>> = [
-  ['get', 22, (client) => client.get({ type: 'linearizable' })],
+  ['get at any replica', 10, (client) => client.get({ type: 'linearizable' }, client.isolate.misdirected())],
+  ['get', 14, (client) => client.get({ type: 'linearizable' })],
   ['relaxed get', 4, (client) => client.get({ type: 'any' })],
   ['put', 12, (client) => client.put()],
   ['create', 10, (client) => client.create()],
@@ -133,10 +134,10 @@ export class SimulatedClient {
     return { type: 'put', key, value: encoder.encode(value), meta, ...extra };
   }
 
-  async get(consistency: Consistency): Promise<void> {
+  async get(consistency: Consistency, keyspace = this.keyspace): Promise<void> {
     const key = this.#key();
     const start = this.world.now;
-    const found = await this.#answered(this.keyspace.get([key], consistency));
+    const found = await this.#answered(keyspace.get([key], consistency));
     if (found === undefined) return;
     const record = shown(found.records[0]);
     if (record !== undefined) this.#known.set(key, record.revision);

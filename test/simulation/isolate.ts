@@ -8,6 +8,8 @@ import { Actor, type World } from './world.ts';
 export class Isolate implements Place {
   readonly name: string;
   readonly keyspace: Client;
+  /** Another client that takes a random replica for the leader, as an isolate with a stale hint does. */
+  readonly misdirected: () => Client;
   readonly #actor: Actor;
 
   /** `connected`: they share one connection to each replica as well. */
@@ -15,11 +17,17 @@ export class Isolate implements Place {
     this.name = name;
     this.#actor = new Actor(name);
     const keep = (work: Promise<void>) => void work.catch((error) => world.fail(error));
-    this.keyspace = new Client(routeOf(this, world, network, shard, connected ? keep : undefined), {
+    const dependencies = {
       now: () => world.clock(),
       random: world.random,
-      sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
-    });
+      sleep: (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms)),
+    };
+    this.keyspace = new Client(routeOf(this, world, network, shard, connected ? keep : undefined), dependencies);
+    const stale = routeOf(this, world, network, shard);
+    this.misdirected = () => {
+      stale.memory.leader = world.pick(stale.members);
+      return new Client(stale, dependencies);
+    };
   }
 
   actor(): Actor {

@@ -39,6 +39,8 @@ export class Network {
   readonly weather: Weather = { loss: 0, duplication: 0, delay: 0, interruption: 0, base: 0.2, spread: 0.5 };
   /** Directed links that carry nothing, `from>to`. */
   readonly cut = new Set<string>();
+  /** Extra milliseconds that every message to a place takes. */
+  readonly lag = new Map<Place, number>();
   readonly #world: World;
   #sent = 0;
   /** Number of the newest message that has arrived on each link. */
@@ -60,7 +62,7 @@ export class Network {
       world.count('fault: message lost');
       return undefined;
     }
-    const usual = base - spread * Math.log(1 - world.random());
+    const usual = base - spread * Math.log(1 - world.random()) + (this.lag.get(to) ?? 0);
     if (!world.chance(delay)) return usual;
     world.count('fault: message delayed');
     return usual + world.between(50, 3_000);
