@@ -47,7 +47,7 @@ export class Channel {
   }
 
   /** Starts to connect, unless there is a connection. */
-  open(): void {
+  connect(): void {
     if (this.#connection === undefined) this.#connect();
   }
 
