@@ -1,0 +1,106 @@
+/** Builds what `wrangler deploy` would upload. */
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+
+export interface BundleModule {
+  name: string;
+  type: 'ESModule' | 'Text' | 'Data';
+  contents: string | Uint8Array;
+}
+
+export interface Bundle {
+  /** Name of the entry module. */
+  main: string;
+  modules: BundleModule[];
+  compatibilityDate: string;
+  compatibilityFlags: string[];
+  /** Class name by binding name. */
+  durableObjects: Record<string, string>;
+  vars: Record<string, string>;
+}
+
+interface UploadMetadata {
+  main_module: string;
+  compatibility_date: string;
+  compatibility_flags?: string[];
+  bindings: Record<string, string>[];
+}
+
+export const CHECKOUT = resolve(import.meta.dirname, '../..');
+export const CACHE = join(CHECKOUT, 'node_modules/.cache/gunwale-edge');
+
+const INPUT_FILES = ['wrangler.toml', 'package.json', 'package-lock.json', 'tsconfig.json'];
+const INPUT_FOLDERS = ['src', 'durable-objects', 'migrations'];
+const MODULE_TYPES: Record<string, BundleModule['type']> = {
+  'application/javascript+module': 'ESModule',
+  'text/plain': 'Text',
+  'application/octet-stream': 'Data',
+};
+/** Hiding the banner also skips the update check. */
+const OFFLINE = { WRANGLER_SEND_METRICS: 'false', WRANGLER_SEND_ERROR_REPORTS: 'false', WRANGLER_HIDE_BANNER: 'true' };
+
+/** The bundle of a project folder. The last build of each folder is cached by the contents of its inputs. */
+export async function buildBundle(project = CHECKOUT): Promise<Bundle> {
+  const folder = join(CACHE, 'bundles', digest([resolve(project)]));
+  const upload = join(folder, `${digest(inputsOf(project))}.upload`);
+  if (!existsSync(upload)) {
+    mkdirSync(folder, { recursive: true });
+    for (const name of readdirSync(folder)) if (name.endsWith('.upload')) rmSync(join(folder, name), { force: true });
+    await dryRun(project, upload);
+  }
+  const body = readFileSync(upload);
+  const boundary = body.subarray(2, body.indexOf('\r\n')).toString();
+  const headers = { 'content-type': `multipart/form-data; boundary=${boundary}` };
+  return bundleOfUpload(await new Response(body, { headers }).formData());
+}
+
+/** Reads the form that wrangler sends to Cloudflare's API. */
+export async function bundleOfUpload(form: FormData): Promise<Bundle> {
+  const metadata = JSON.parse(form.get('metadata') as string) as UploadMetadata;
+  const modules: BundleModule[] = [];
+  for (const [name, part] of form)
+    if (typeof part !== 'string' && part.type in MODULE_TYPES)
+      modules.push({ name, type: MODULE_TYPES[part.type]!, contents: await part.bytes() });
+  const bindings = (type: string, field: string): Record<string, string> =>
+    Object.fromEntries(metadata.bindings.filter((each) => each.type === type).map((each) => [each.name, each[field]]));
+  return {
+    main: metadata.main_module,
+    modules,
+    compatibilityDate: metadata.compatibility_date,
+    compatibilityFlags: metadata.compatibility_flags ?? [],
+    durableObjects: bindings('durable_object_namespace', 'class_name'),
+    vars: bindings('plain_text', 'text'),
+  };
+}
+
+async function dryRun(project: string, upload: string): Promise<void> {
+  const work = mkdtempSync(`${upload}-`);
+  const output = join(work, 'upload');
+  const wrangler = join(CHECKOUT, 'node_modules/wrangler/bin/wrangler.js');
+  const options = { cwd: project, env: { ...process.env, ...OFFLINE, WRANGLER_LOG_PATH: work, NODE_ENV: undefined } };
+  try {
+    await promisify(execFile)(process.execPath, [wrangler, 'deploy', '--dry-run', '--outfile', output], options);
+    renameSync(output, upload);
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+function inputsOf(project: string): (string | Uint8Array)[] {
+  const sources = INPUT_FOLDERS.flatMap((name) =>
+    readdirSync(join(project, name), { recursive: true, withFileTypes: true }),
+  )
+    .filter((entry) => entry.isFile())
+    .map((entry) => join(entry.parentPath, entry.name));
+  const files = [...INPUT_FILES.map((name) => join(project, name)).filter(existsSync), ...sources.sort()];
+  return files.flatMap((file) => [file, readFileSync(file)]);
+}
+
+function digest(parts: (string | Uint8Array)[]): string {
+  const hash = createHash('sha256');
+  for (const part of parts) hash.update(part).update('\0');
+  return hash.digest('hex').slice(0, 16);
+}

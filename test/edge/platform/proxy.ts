@@ -1,0 +1,181 @@
+/** Stands for Cloudflare's edge: ends TLS, checks request sizes, sets `request.cf` and picks a Worker isolate. */
+import { once } from 'node:events';
+import {
+  Agent,
+  type ClientRequest,
+  request as httpRequest,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type ServerResponse,
+} from 'node:http';
+import {
+  createSecureServer,
+  type Http2SecureServer,
+  type Http2ServerRequest,
+  type Http2ServerResponse,
+} from 'node:http2';
+import type { AddressInfo, Socket } from 'node:net';
+import { pipeline, type Writable } from 'node:stream';
+import type { KeyPair } from '../../../src/tenants/pki.ts';
+import { LIMITS, type Party } from '../model.ts';
+import { cfOf, forwardedHeaders, ISOLATE_HEADER, Rejection, requireSizeLimits, responseHeaders } from './request.ts';
+
+export interface ProxyOptions {
+  tls: KeyPair;
+  /** Whether to request a client certificate, as for a host with mTLS enabled. */
+  mtls: boolean;
+  workers: Party[];
+  portOf(worker: string): Promise<number>;
+}
+
+/** Above the limit, so that it is the rule that rejects a request and not Node.js. */
+const MAX_HEAD_BYTES = 4 * LIMITS.headerBytes;
+const REMEMBERED_REQUESTS = 100_000;
+
+export class EdgeProxy {
+  readonly #options: ProxyOptions;
+  readonly #server: Http2SecureServer;
+  readonly #sockets = new Set<Socket>();
+  /** Drops idle connections well before workerd does, after 5 s. */
+  readonly #agent = new Agent({ keepAlive: true, timeout: 1000 });
+  readonly #open = new Set<number>();
+  readonly #endedAt = new Map<number, number>();
+  #requests = 0;
+
+  constructor(options: ProxyOptions) {
+    this.#options = options;
+    this.#server = createSecureServer({
+      ...options.tls,
+      allowHTTP1: true,
+      noDelay: true,
+      requestCert: options.mtls,
+      rejectUnauthorized: false,
+      maxSessionMemory: 1000,
+      maxHeaderListPairs: 10_000,
+      settings: { maxHeaderListSize: MAX_HEAD_BYTES },
+    });
+    Object.assign(this.#server, { maxHeaderSize: MAX_HEAD_BYTES });
+    this.#server.on('request', (request, response) => void this.#serve(request, response));
+    this.#server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
+    this.#server.on('connection', (socket: Socket) => {
+      this.#sockets.add(socket);
+      socket.on('close', () => this.#sockets.delete(socket));
+    });
+  }
+
+  async listen(port: number): Promise<number> {
+    await once(this.#server.listen(port, '127.0.0.1'), 'listening');
+    return (this.#server.address() as AddressInfo).port;
+  }
+
+  /** Time since a request's response ended or its client left; 0 before that. */
+  msSinceEnd(request: number): number {
+    return this.#open.has(request) ? 0 : Date.now() - (this.#endedAt.get(request) ?? 0);
+  }
+
+  close(): void {
+    this.#server.close();
+    for (const socket of this.#sockets) socket.destroy();
+    this.#agent.destroy();
+  }
+
+  async #serve(request: Http2ServerRequest, response: Http2ServerResponse): Promise<void> {
+    try {
+      const upstream = await this.#forward(request, response, framingOf(request));
+      request.pipe(upstream);
+      const [reply] = (await once(upstream, 'response')) as [IncomingMessage];
+      response.writeHead(reply.statusCode!, responseHeaders(reply));
+      if (request.httpVersionMajor === 1) (response as unknown as ServerResponse).flushHeaders();
+      reply.on('error', (error) => response.destroy(error));
+      reply.on('end', () => request.unpipe().resume());
+      reply.pipe(response);
+    } catch (error) {
+      response.writeHead(statusOf(error), { 'content-type': 'text/plain' }).end(`edge rig: ${error}\n`);
+      request.unpipe().resume();
+    }
+  }
+
+  async #upgrade(request: Http2ServerRequest, client: Socket, head: Buffer): Promise<void> {
+    const fail = (error: unknown) => client.end(`HTTP/1.1 ${statusOf(error)} Error\r\n\r\nedge rig: ${error}\n`);
+    client.on('error', () => client.destroy());
+    try {
+      const upstream = await this.#forward(request, client, {
+        connection: 'Upgrade',
+        upgrade: request.headers.upgrade!,
+      });
+      upstream.on('error', fail);
+      upstream.on('response', (reply) => {
+        client.write(headOf(reply, { ...responseHeaders(reply), connection: 'close' }));
+        pipeline(reply, client, () => {});
+      });
+      upstream.on('upgrade', (reply, server, rest) => {
+        client.write(headOf(reply, reply.headers));
+        client.write(rest);
+        server.write(head);
+        server.on('error', () => client.destroy());
+        client.on('close', () => server.destroy());
+        client.pipe(server).pipe(client);
+      });
+      upstream.end();
+    } catch (error) {
+      fail(error);
+    }
+  }
+
+  /** Opens the request to an isolate. `client` emits `close` when the exchange is over. */
+  async #forward(request: Http2ServerRequest, client: Writable, extra: OutgoingHttpHeaders): Promise<ClientRequest> {
+    const host = request.headers[':authority'] ?? request.headers.host;
+    const url = `https://${host}${request.url}`;
+    requireSizeLimits(url, request.rawHeaders);
+    const id = this.#requests++;
+    const closed = this.#track(id, client);
+    const worker = this.#workerFor(request, id);
+    const cf = JSON.stringify({ ...cfOf(request, worker), edgeRequest: id });
+    const upstream = httpRequest({
+      host: '127.0.0.1',
+      port: await this.#options.portOf(worker.name),
+      method: request.method,
+      path: url,
+      headers: { ...forwardedHeaders(request.rawHeaders), ...extra, host, 'mf-cf-blob': cf },
+      agent: this.#agent,
+      maxHeaderSize: MAX_HEAD_BYTES,
+    });
+    void closed.then(() => {
+      // On an idle stream workerd notices a reset, but not an orderly close.
+      if (!upstream.destroyed) upstream.socket?.resetAndDestroy();
+      upstream.destroy();
+    });
+    // Errors reach the client through the pending response or its body.
+    return upstream.on('error', () => {});
+  }
+
+  async #track(id: number, client: Writable): Promise<void> {
+    this.#open.add(id);
+    await new Promise((resolve) => client.once('close', resolve));
+    this.#open.delete(id);
+    this.#endedAt.set(id, Date.now());
+    if (this.#endedAt.size > REMEMBERED_REQUESTS) this.#endedAt.delete(this.#endedAt.keys().next().value!);
+  }
+
+  #workerFor(request: Http2ServerRequest, id: number): Party {
+    const { workers } = this.#options;
+    const worker = workers[Number(request.headers[ISOLATE_HEADER] ?? id % workers.length)];
+    if (worker === undefined) throw new Rejection(400, `${ISOLATE_HEADER} must be from 0 to ${workers.length - 1}`);
+    return worker;
+  }
+}
+
+function statusOf(error: unknown): number {
+  return error instanceof Rejection ? error.status : 502;
+}
+
+/** Node.js does not chunk the body of a DELETE or GET unless told to. */
+function framingOf({ headers, httpVersionMajor, stream }: Http2ServerRequest): OutgoingHttpHeaders {
+  const hasBody = httpVersionMajor === 2 ? !stream.endAfterHeaders : 'transfer-encoding' in headers;
+  return hasBody && !('content-length' in headers) ? { 'transfer-encoding': 'chunked' } : {};
+}
+
+function headOf({ statusCode, statusMessage }: IncomingMessage, headers: OutgoingHttpHeaders): string {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  return `HTTP/1.1 ${statusCode} ${statusMessage}\r\n${lines.join('')}\r\n`;
+}

@@ -1,0 +1,176 @@
+/** A cluster deployed on a model of Cloudflare. See docs/edge-rig.md. */
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ClusterKeys, clusterKeys } from '../../src/local/certificates.ts';
+import { openEgress } from '../../src/local/egress.ts';
+import { writePrivately } from '../../src/local/files.ts';
+import { lockFolder } from '../../src/local/folder-lock.ts';
+import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { replicaName } from '../../src/protocol/address.ts';
+import { decodeAnswer } from '../../src/protocol/messages.ts';
+import type { Placement } from '../../src/protocol/placement.ts';
+import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
+import type { ReplicaStatus } from '../support/replica-status.ts';
+import { type Bundle, buildBundle } from './bundle.ts';
+import { DEFAULT_REGIONS, type FetchOptions, Platform, type PlatformOptions } from './platform/index.ts';
+
+export interface RigOptions extends PlatformOptions {
+  /** Default: any free port. */
+  port?: number;
+  /** Default: a temporary folder that `stop` deletes. */
+  data?: string;
+  /** Default: three replicas, spread over the regions. */
+  placement?: Placement;
+  /** Top-level fields of the Worker's configuration. */
+  settings?: object;
+  /** `false` deploys the Worker and sends it no request. */
+  provision?: boolean;
+  /** Passes the settings in GUNWALE_CONFIG and sets no root key. */
+  legacyConfig?: boolean;
+  /** Deploys with exactly these variables and secrets, without an egress service, and sends no request. */
+  bindings?: Record<string, string>;
+  /** Bundles by name. Every party starts on the first. Default: this checkout's. */
+  versions?: Record<string, Bundle>;
+}
+
+const CLUSTER = 'default';
+const ROOT_KEY_FILE = 'edge-root-key';
+const READY_TIMEOUT_MS = 120_000;
+
+export class Rig extends Platform {
+  adminToken = '';
+  operatorToken = '';
+  readonly rootKey = readFileSync(join(this.data, ROOT_KEY_FILE), 'utf8');
+  readonly caFile = join(this.data, 'pki/ca.crt');
+  readonly kubeconfig = join(this.data, 'kubeconfig');
+  readonly operatorKubeconfig = join(this.data, 'operator.kubeconfig');
+  readonly #resources: AsyncDisposableStack;
+
+  constructor(data: string, keys: ClusterKeys, options: RigOptions, resources: AsyncDisposableStack) {
+    super(data, keys, options);
+    this.#resources = resources;
+    resources.defer(() => super.stop());
+  }
+
+  /** Sends a request, by default as the administrator. */
+  override fetch(path: string, { token = this.adminToken, ...options }: FetchOptions = {}): Promise<Response> {
+    return super.fetch(path, { ...options, token });
+  }
+
+  /** Creates or updates the cluster as `gunwale deploy` does, and waits until it is ready. */
+  async provision(settings: object = {}, replace = false): Promise<void> {
+    const body = { settings: { serverCA: this.ca, ...settings }, ...(replace && { replace }) };
+    const path = `/gunwale/v1/clusters/${CLUSTER}`;
+    const text = await this.#retry(path, { method: 'PUT', token: this.operatorToken, body });
+    this.adminToken = (JSON.parse(text) as { adminToken: string }).adminToken;
+    await this.ready();
+  }
+
+  /** Waits for `/readyz`, then writes the kubeconfigs. */
+  async ready(): Promise<void> {
+    await this.#retry('/readyz', {});
+    writePrivately(this.operatorKubeconfig, kubeconfig(this.url, this.ca, { token: this.operatorToken }));
+    writePrivately(this.kubeconfig, kubeconfig(this.url, this.ca, { token: this.adminToken }));
+  }
+
+  /** Loads the replica if it is not in memory. The call is not counted and does not change its depth. */
+  async callReplica(id: number, operation: string, body: Uint8Array = new Uint8Array()): Promise<Uint8Array> {
+    const object = this.directory.named(replicaName(CLUSTER, 'main', id));
+    const isolates = await this.isolates();
+    return Uint8Array.from(await isolates.send(object.isolate, 'call', { object, operation, body: [...body] }));
+  }
+
+  async replicaStatus(id: number): Promise<ReplicaStatus> {
+    const { status, payload } = decodeAnswer(await this.callReplica(id, 'status'));
+    if (status !== 'ok') throw new Error(`Replica ${id} responded with ${status}.`);
+    return JSON.parse(new TextDecoder().decode(payload));
+  }
+
+  override stop(): Promise<void> {
+    return this.#resources.disposeAsync();
+  }
+
+  /** Repeats a request while it fails with 5xx. Uses the first isolate, so that the others stay cold. */
+  async #retry(path: string, options: FetchOptions): Promise<string> {
+    for (const deadline = Date.now() + READY_TIMEOUT_MS; ; await sleep(500)) {
+      const response = await this.fetch(path, { ...options, isolate: 0 });
+      const text = await response.text();
+      if (response.ok) return text;
+      if (response.status >= 500 && Date.now() < deadline) continue;
+      const logs = this.logs.slice(-5).map(({ message }) => message);
+      throw new Error([`${path}: ${response.status} ${text}`, ...logs].join('\n'));
+    }
+  }
+}
+
+/** Resolves when the cluster is ready. If it rejects, nothing is left running. */
+export async function startRig(options: RigOptions = {}): Promise<Rig> {
+  const resources = new AsyncDisposableStack();
+  try {
+    return await start(options, resources);
+  } catch (error) {
+    await resources.disposeAsync();
+    throw error;
+  }
+}
+
+async function start(options: RigOptions, resources: AsyncDisposableStack): Promise<Rig> {
+  const scratch = temporaryFolder(resources);
+  const data = options.data ?? join(scratch, 'data');
+  prepareDataFolder(data);
+  resources.use(await lockFolder(data));
+  const keys = await clusterKeys(join(data, 'pki'), ['localhost', '127.0.0.1']);
+  const rig = new Rig(data, keys, options, resources);
+  rig.operatorToken = await operatorToken(rig.rootKey);
+  await rig.listen(options.port ?? 0);
+  const versions = options.versions ?? { current: await buildBundle() };
+  if (options.bindings) {
+    await rig.deploy({ versions, bindings: options.bindings });
+    return rig;
+  }
+  const [egress, egressKey] = [join(scratch, 'egress.sock'), randomUUID()];
+  resources.adopt(await openEgress(egress, egressKey), (service) => service.close());
+  if (options.legacyConfig) rig.adminToken = randomUUID();
+  await rig.deploy({ versions, egress, bindings: { ...clusterBindings(rig, keys, options), EGRESS_KEY: egressKey } });
+  if (options.provision !== false) await (options.legacyConfig ? rig.ready() : rig.provision(options.settings, true));
+  return rig;
+}
+
+function clusterBindings(rig: Rig, keys: ClusterKeys, options: RigOptions): Record<string, string> {
+  const placement = options.placement ?? { replicas: 3, locations: (options.regions ?? DEFAULT_REGIONS).slice(0, 3) };
+  const placed = { GUNWALE_PLACEMENT: JSON.stringify(placement) };
+  if (!options.legacyConfig) return { ...placed, GUNWALE_ROOT_KEY: rig.rootKey };
+  const { staticTokens = '', ...settings }: { staticTokens?: string } = options.settings ?? {};
+  const config = {
+    tenant: { uid: CLUSTER, name: CLUSTER, replicas: Array.from({ length: placement.replicas }, (_, i) => i + 1) },
+    serverCA: rig.ca,
+    serviceAccountKeys: keys.serviceAccount,
+    staticTokens: `${rig.adminToken},kubernetes-admin,kubernetes-admin,system:masters\n${staticTokens}`,
+    ...settings,
+  };
+  return { ...placed, GUNWALE_CONFIG: JSON.stringify(config) };
+}
+
+/** Also deleted when the process exits first, which Miniflare makes it do on a signal. */
+function temporaryFolder(resources: AsyncDisposableStack): string {
+  const folder = mkdtempSync(join(tmpdir(), 'gunwale-edge-'));
+  const remove = () => {
+    process.off('exit', remove);
+    rmSync(folder, { recursive: true, force: true });
+  };
+  process.on('exit', remove);
+  resources.defer(remove);
+  return folder;
+}
+
+function prepareDataFolder(data: string): void {
+  if (existsSync(join(data, ROOT_KEY_FILE))) return;
+  mkdirSync(data, { recursive: true, mode: 0o700 });
+  if (readdirSync(data).length > 0)
+    throw new Error(`${data} is not empty and is not a data folder of the edge rig: choose another with --data.`);
+  writePrivately(join(data, '.gitignore'), '*\n');
+  writePrivately(join(data, ROOT_KEY_FILE), generateRootKey());
+}

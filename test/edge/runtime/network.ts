@@ -1,0 +1,44 @@
+/** Latency and faults between two parties. */
+import type { Party } from '../model.ts';
+import { tick } from './clock.ts';
+import { isolate } from './isolate.ts';
+
+const FAULT_MESSAGES = {
+  overloaded: 'Durable Object is overloaded. Too many requests queued.',
+  retryable: 'Network connection lost.',
+};
+
+/** https://developers.cloudflare.com/durable-objects/reference/data-location/ */
+export function oneWayMs({ region: a }: Party, { region: b }: Party): number {
+  const { rtt } = isolate.rules;
+  if (a === b) return 0;
+  return (typeof rtt === 'number' ? rtt : (rtt[`${a}-${b}`] ?? rtt[`${b}-${a}`] ?? rtt.default ?? 0)) / 2;
+}
+
+export async function travel(from: Party, to: Party): Promise<void> {
+  const ms = oneWayMs(from, to);
+  if (ms > 0) await scheduler.wait(ms);
+  tick();
+}
+
+export function injectedError(caller: Party, callee: Party): Error | undefined {
+  const fault = isolate.rules.faults.find(
+    ({ from = caller.name, to = callee.name }) => from === caller.name && to === callee.name,
+  );
+  return fault && Object.assign(new Error(FAULT_MESSAGES[fault.kind]), { [fault.kind]: true });
+}
+
+/** One direction of a connection. Keeps its order when the latency changes. */
+export class DelayQueue {
+  readonly #waiting: (() => void)[] = [];
+
+  async push(ms: number, deliver: () => void): Promise<void> {
+    this.#waiting.push(deliver);
+    await scheduler.wait(ms);
+    this.#waiting.shift()!();
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
+}

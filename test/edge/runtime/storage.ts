@@ -1,0 +1,74 @@
+/**
+ * Row size, database size and row counts of a Durable Object's SQLite.
+ * https://developers.cloudflare.com/durable-objects/platform/limits/
+ */
+import { LIMITS } from '../model.ts';
+import { tickWhenSettled } from './clock.ts';
+import { isolate, totalSize } from './isolate.ts';
+
+const GROWS = /^\s*(INSERT|REPLACE|UPDATE)\b/i;
+
+export function limitStorage(storage: DurableObjectStorage): void {
+  limitSql(storage.sql);
+  limitKeyValues(storage);
+  const setAlarm = storage.setAlarm.bind(storage);
+  storage.setAlarm = (...args) => {
+    isolate.usage.rowsWritten++;
+    return setAlarm(...args);
+  };
+  tickWhenSettled(storage, 'sync');
+}
+
+function limitSql(sql: SqlStorage): void {
+  const exec = sql.exec.bind(sql);
+  sql.exec = <T extends Record<string, SqlStorageValue>>(query: string, ...values: unknown[]) => {
+    if (GROWS.test(query)) requireSpace(sql, largestRow(query, values));
+    const cursor = exec<T>(query, ...values);
+    // A cursor's counts are final only after the caller has iterated it.
+    queueMicrotask(() => {
+      isolate.usage.rowsRead += cursor.rowsRead;
+      isolate.usage.rowsWritten += cursor.rowsWritten;
+    });
+    return cursor;
+  };
+}
+
+/** `storage.kv` keeps one row per key. */
+function limitKeyValues({ kv, sql }: DurableObjectStorage): void {
+  const [get, list, put, remove] = [kv.get.bind(kv), kv.list.bind(kv), kv.put.bind(kv), kv.delete.bind(kv)];
+  Object.assign(kv, {
+    get(key: string) {
+      isolate.usage.rowsRead++;
+      return get(key);
+    },
+    *list(options?: SyncKvListOptions) {
+      for (const entry of list(options)) {
+        isolate.usage.rowsRead++;
+        yield entry;
+      }
+    },
+    put(key: string, value: unknown) {
+      requireSpace(sql, totalSize([key, value]));
+      isolate.usage.rowsWritten++;
+      put(key, value);
+    },
+    delete(key: string) {
+      isolate.usage.rowsWritten++;
+      return remove(key);
+    },
+  });
+}
+
+function requireSpace(sql: SqlStorage, rowBytes: number): void {
+  if (rowBytes > LIMITS.rowBytes) throw new Error('string or blob too big: SQLITE_TOOBIG');
+  if (sql.databaseSize >= isolate.rules.databaseBytes) throw new Error('database or disk is full: SQLITE_FULL');
+}
+
+/** A statement may insert several rows: the first group after VALUES gives the number of parameters per row. */
+function largestRow(query: string, values: unknown[]): number {
+  const columns = /VALUES\s*\([^)]*\)/i.exec(query)?.[0].match(/\?/g)?.length ?? values.length;
+  let largest = 0;
+  for (let at = 0; at < values.length; at += columns)
+    largest = Math.max(largest, totalSize(values.slice(at, at + columns)));
+  return largest;
+}
