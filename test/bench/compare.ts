@@ -1,4 +1,4 @@
-// Runs the load of ../shared/bench side by side against this project and against kube-apiserver over three etcd members.
+// Runs the load generator side by side against this project and against kube-apiserver over three etcd members.
 // usage: compare.ts [--seconds N] [--rounds N] [--processes N] [--only WORKLOAD,…] [--json FILE]
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
@@ -18,7 +18,7 @@ const { values } = parseArgs({
   },
 });
 if (!existsSync(loadGenerator)) {
-  console.error('bench: ../shared/bench is not there');
+  console.error(`bench: no load generator in ${loadGenerator}; see docs/contributing.md`);
   process.exit(1);
 }
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-bench-'));
@@ -35,7 +35,6 @@ try {
   cluster.remove();
 }
 rmSync(folder, { recursive: true, force: true });
-console.log(status === 0 ? '1 passed, 0 failed' : '0 passed, 1 failed');
 process.exit(status === 0 ? 0 : 1);
 
 function benchArguments({ kubeconfig, pids }: Reference): string[] {

@@ -2,9 +2,10 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { materialPath } from '../runner/requirements.ts';
 
 /** The folder of the load generator, which has the script that starts kube-apiserver. */
-export const loadGenerator = join(import.meta.dirname, '../../../shared/bench');
+export const loadGenerator = materialPath('bench');
 const script = join(loadGenerator, 'reference.sh');
 const PORT = 26443;
 

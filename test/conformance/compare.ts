@@ -1,17 +1,14 @@
 // Plays the transcripts against a running cluster and compares the failures with the list of steps that are known not
-// to agree yet. usage: compare.ts --kubeconfig FILE [--tally FILE] [--shrink] [AREA|AREA/CASE …]
+// to agree yet. usage: compare.ts --kubeconfig FILE [--shrink] [AREA|AREA/CASE …]
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { finish, requireTests, result } from '../runner/result.ts';
 
 const here = import.meta.dirname;
 const listFile = join(here, 'disagreements.txt');
-/** A step without an answer in this time has failed. */
-const STEP_TIMEOUT_MS = '5000';
-/** Cases that failed unexpectedly and get a second try; more than these are no accident. */
-const MAX_SECOND_TRIES = 8;
 const HEADER =
   '# Steps of the transcripts that do not agree with kube-apiserver yet. This list may only get shorter:\n' +
   '# npm run conformance -- --shrink\n';
@@ -25,7 +22,7 @@ interface Step {
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { kubeconfig: { type: 'string' }, tally: { type: 'string' }, shrink: { type: 'boolean' } },
+  options: { kubeconfig: { type: 'string' }, shrink: { type: 'boolean' } },
 });
 const known = new Set(
   readFileSync(listFile, 'utf8')
@@ -34,7 +31,7 @@ const known = new Set(
 );
 const name = (step: Step) => `${step.case} · ${step.step}`;
 const unexpected = (step: Step) => !step.pass && !known.has(name(step));
-const steps = secondTry(replay(values.kubeconfig ?? '', positionals));
+const steps = replay(values.kubeconfig ?? '', positionals);
 const failing = steps.filter((step) => !step.pass);
 const surprises = steps.filter(unexpected);
 const cured = steps.filter((step) => step.pass && known.has(name(step))).map(name);
@@ -43,41 +40,21 @@ for (const step of surprises) console.log(`FAIL ${name(step)}\n     ${step.diff.
 if (values.shrink) shrink(cured);
 else if (cured.length > 0)
   console.log(`${cured.length} steps of disagreements.txt agree now: npm run conformance -- --shrink`);
-const passed = steps.length - failing.length;
-console.log(
-  `${passed} of ${steps.length} steps agree with kube-apiserver, ${surprises.length} of the others are not on the list`,
-);
-if (values.tally)
-  writeFileSync(values.tally, JSON.stringify({ passed, failed: surprises.length + (steps.length === 0 ? 1 : 0) }));
-process.exitCode = surprises.length > 0 || steps.length === 0 ? 1 : 0;
+const skipped = failing.filter((step) => known.has(name(step))).map((step) => `${name(step)} (known disagreement)`);
+finish(requireTests(result({ passed: steps.length - failing.length, failures: surprises.map(name), skipped })));
 
 function replay(kubeconfig: string, chosen: string[]): Step[] {
   const folder = mkdtempSync(join(tmpdir(), 'gunwale-replay-'));
-  const result = join(folder, 'result.json');
-  const args = [
-    join(here, 'replay.mjs'),
-    '--kubeconfig',
-    kubeconfig,
-    '--json',
-    result,
-    '--timeout',
-    STEP_TIMEOUT_MS,
-    ...chosen,
-  ];
-  const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8', maxBuffer: 256 * 1024 * 1024 });
-  const areas = stdout.split('\n').filter((line) => / of \d+ steps$/.test(line));
-  for (const line of areas) console.log(line);
-  const { steps: all } = JSON.parse(readFileSync(result, 'utf8')) as { steps: Step[] };
-  rmSync(folder, { recursive: true });
-  return all;
-}
-
-/** Many cases wait a bounded time for what the server does by itself: on a busy machine a few may be played once more. */
-function secondTry(first: Step[]): Step[] {
-  const cases = new Set(first.filter(unexpected).map((step) => step.case));
-  if (cases.size === 0 || cases.size > MAX_SECOND_TRIES) return first;
-  console.log(`once more: ${[...cases].join(', ')}`);
-  return [...first.filter((step) => !cases.has(step.case)), ...replay(values.kubeconfig ?? '', [...cases])];
+  const report = join(folder, 'result.json');
+  const args = [join(here, 'replay.mjs'), '--kubeconfig', kubeconfig, '--json', report, ...chosen];
+  try {
+    const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', maxBuffer: 256 * 1024 * 1024 });
+    if (!existsSync(report)) throw new Error(`The transcripts did not run: ${stderr}`);
+    for (const line of stdout.split('\n')) if (/ of \d+ steps$/.test(line)) console.log(line);
+    return (JSON.parse(readFileSync(report, 'utf8')) as { steps: Step[] }).steps;
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 }
 
 function shrink(agreeing: string[]): void {

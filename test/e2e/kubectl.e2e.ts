@@ -4,6 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { materialPath } from '../runner/requirements.ts';
 import { authority } from '../support/authority.ts';
 import { follow, getJson, kubectl, tryKubectl, tryKubectlMeanwhile } from './kubectl.ts';
 
@@ -246,7 +247,7 @@ describe('delete', () => {
   });
 });
 
-const shared = join(import.meta.dirname, '../../../shared/manifests');
+const shared = materialPath('manifests');
 describe.skipIf(!existsSync(shared))('manifests of real projects', () => {
   test.each(['guestbook.yaml', 'microservices-demo.yaml'])('%s', (file) => {
     const name = `${namespace}-${file.replace(/\..*/, '')}`;

@@ -1,15 +1,34 @@
-import { runTool, type Tally } from './tools.ts';
+import { relative } from 'node:path';
+import { markDataFolder } from '../../src/local/files.ts';
+import { findDataFolders } from '../support/data-folders.ts';
+import { CHECKOUT } from './execute.ts';
+import { node, oneTest, type Suite } from './suite.ts';
 
-/** The checks that run nothing of the program: format, lint, types. */
-export async function checks(): Promise<Tally[]> {
-  return [
-    await runTool('format and lint', '@biomejs/biome/bin/biome', ['check', '.']),
-    await runTool('types', 'typescript/bin/tsc', ['-p', '.']),
-    await runTool('layers', '.bin/depcruise', ['src', 'durable-objects']),
-  ];
+const BIOME = 'node_modules/@biomejs/biome/bin/biome';
+
+/**
+ * Data folders hold private keys, which Biome would print in a diff. It skips folders with the `.gitignore` marker, so
+ * this adds the marker where an older version left it out. Returns the folders, relative to `root`.
+ */
+function hideDataFolders(root: string): string[] {
+  const folders = findDataFolders(root);
+  for (const folder of folders) markDataFolder(folder);
+  return folders.map((folder) => relative(root, folder));
 }
 
-/** `npm run check`. */
-export async function check(): Promise<number> {
-  return (await checks()).some(({ failed }) => failed > 0) ? 1 : 0;
+/** The static checks. tsc and vitest read only TypeScript files, of which a data folder has none. */
+export function checks(root: string = CHECKOUT): Suite[] {
+  const patterns = hideDataFolders(root).map((folder) => `^${RegExp.escape(folder)}/`);
+  const exclude = patterns.length > 0 ? ['--exclude', patterns.join('|')] : [];
+  return [
+    { name: 'lint', command: node(BIOME, 'check', '.') },
+    { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.') },
+    { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
+  ].map((suite) => ({ ...suite, cwd: root, parse: oneTest }));
+}
+
+/** `npm run format`. */
+export function formatter(root: string = CHECKOUT, args: readonly string[] = []): Suite {
+  hideDataFolders(root);
+  return { name: 'format', command: node(BIOME, 'format', '--write', '.', ...args), cwd: root, parse: oneTest };
 }

@@ -1,8 +1,28 @@
-import { check } from './check.ts';
-import { conformance, endToEnd, test } from './test.ts';
+// usage: main.ts check|test|ci|full [--list] [SUITE...]
+//        main.ts conformance|e2e|format [ARGUMENT...]
+import { checks, formatter } from './check.ts';
+import { finish } from './result.ts';
+import { runSuites, type Suite, select } from './suite.ts';
+import { ciTier, endToEnd, fullTier, quickTier, transcripts } from './tiers.ts';
 
-const commands: Record<string, (args: string[]) => Promise<number>> = { check, test, conformance, e2e: endToEnd };
+const commands: Record<string, (args: string[]) => Suite[]> = {
+  check: (names) => select(checks(), names),
+  test: (names) => select(quickTier(), names),
+  ci: (names) => select([{ name: 'npm-test', command: ['npm', 'test'] }, ...ciTier()], names),
+  full: (names) => select([...quickTier(), ...ciTier(), ...fullTier()], names),
+  conformance: (args) => [transcripts('transcripts', args)],
+  e2e: (args) => [endToEnd('e2e', args)],
+  format: (args) => [formatter(undefined, args)],
+};
+
 const [name = '', ...args] = process.argv.slice(2);
-const command = commands[name];
-if (command === undefined) throw new Error(`Unknown command ${name}.`);
-process.exitCode = await command(args);
+try {
+  const suites = commands[name]?.(args.filter((arg) => arg !== '--list'));
+  if (suites === undefined)
+    throw new Error(`Unknown command ${name}. Choose from: ${Object.keys(commands).join(', ')}.`);
+  if (args.includes('--list')) console.log(suites.map((suite) => suite.name).join('\n'));
+  else finish(await runSuites(suites, { strict: name === 'ci' }));
+} catch (error) {
+  console.error((error as Error).message);
+  process.exitCode = 2;
+}

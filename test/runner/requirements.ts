@@ -1,0 +1,43 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { CHECKOUT, type Command, succeeds } from './execute.ts';
+
+/** Something that a suite cannot run without. */
+export interface Requirement {
+  name: string;
+  met(): boolean;
+  /** No machine can install it, so its absence is a skip even in a strict run. */
+  external?: boolean;
+}
+
+/** The command, run in a network namespace of its own. */
+export function isolated(command: Command): Command {
+  return ['sh', join(import.meta.dirname, 'network.sh'), ...command];
+}
+
+export const networkNamespace: Requirement = {
+  name: 'a network namespace (see test/runner/network.sh)',
+  met: () => succeeds(isolated(['true'])),
+};
+
+export function program(name: string): Requirement {
+  return { name: `${name} on PATH`, met: () => succeeds(['sh', '-c', 'command -v "$1"', 'sh', name]) };
+}
+
+export const python: Requirement = {
+  name: 'python3 with venv',
+  met: () => succeeds(['python3', '-c', 'import ensurepip, venv']),
+};
+
+/** Path of test material that is not in the repository; docs/contributing.md lists it. */
+export function materialPath(folder: string): string {
+  return join(process.env.GUNWALE_TEST_MATERIAL ?? join(CHECKOUT, '../shared'), folder);
+}
+
+export function material(folder: string): Requirement {
+  return {
+    name: `the folder "${folder}" in GUNWALE_TEST_MATERIAL`,
+    met: () => existsSync(materialPath(folder)),
+    external: true,
+  };
+}

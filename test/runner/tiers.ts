@@ -1,0 +1,80 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { clientSuites } from '../clients/suites.ts';
+import { upstreamSuite } from '../suites/suites.ts';
+import { checks } from './check.ts';
+import { CHECKOUT, type Command } from './execute.ts';
+import { material, networkNamespace, program } from './requirements.ts';
+import { measurement, node, type Suite, select, vitest, withCluster } from './suite.ts';
+
+/** What `npm test` runs of the transcripts and the end-to-end files. The CI tier runs all the others. */
+const QUICK_AREAS = ['authn', 'bootstrap', 'builtin', 'discovery', 'negotiation', 'patch', 'rest'];
+const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
+
+const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
+const excluding = (files: readonly string[]): string[] => files.map((file) => `--exclude=${file}`);
+
+/** For a suite that makes the server dial Service or pod addresses: it must not fall back to the host network. */
+function dialing(base: Suite): Suite {
+  return { ...base, requires: [...(base.requires ?? []), networkNamespace] };
+}
+
+/** The timeout only ends a suite that hangs, so it is far above what any suite takes. */
+function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
+  return suites.map((base) => ({ timeoutSeconds: minutes * 60, ...base }));
+}
+
+export function transcripts(name: string, args: readonly string[]): Suite {
+  return suite(name, withCluster(['--control-loops', 'none'], node('test/conformance/as-admin.ts', ...args)));
+}
+
+export function endToEnd(name: string, args: readonly string[]): Suite {
+  return suite(name, withCluster([], vitest('--config', 'test/e2e/vitest.config.ts', ...args)));
+}
+
+/** `npm test`: needs only Node.js and the checkout. */
+export function quickTier(): Suite[] {
+  return withTimeout(30, [
+    ...checks(),
+    suite('unit', vitest()),
+    transcripts('transcripts', QUICK_AREAS),
+    endToEnd('kubectl', QUICK_E2E),
+  ]);
+}
+
+/** What `.ci/run` adds to `npm test`. */
+export function ciTier(): Suite[] {
+  const areas = readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !QUICK_AREAS.includes(area));
+  return withTimeout(25, [
+    dialing(transcripts('transcripts-slow', areas)),
+    dialing(endToEnd('e2e', excluding(QUICK_E2E))),
+    suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts')),
+    suite('auth', node('test/auth/run.ts')),
+    suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
+    suite('sleep', node('test/robustness/sleep.ts')),
+    suite('replace', node('test/robustness/replace.ts')),
+    suite('simulation', node('test/simulation/main.ts', '--seeds', '40')),
+    suite('simulation-sqlite', node('test/simulation/main.ts', '--sqlite', '--seeds', '4', '--operations', '500')),
+    suite('mutations', node('test/robustness/mutations.ts')),
+    ...select(clientSuites, ['client-node', 'client-go', 'python']),
+    dialing(upstreamSuite('manifests')),
+  ]);
+}
+
+/** What `npm run test:full` adds to the other two tiers. */
+export function fullTier(): Suite[] {
+  return withTimeout(120, [
+    ...select(clientSuites, ['operator']),
+    suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
+    suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
+    suite('simulation-sqlite-long', node('test/simulation/main.ts', '--sqlite', '--operations', '500')),
+    dialing(upstreamSuite('kubectl', 'all')),
+    dialing(upstreamSuite('e2e')),
+    {
+      name: 'bench',
+      command: node('test/bench/compare.ts', '--seconds', '3'),
+      requires: [material('bench'), material('suites'), program('go')],
+      parse: measurement,
+    },
+  ]);
+}

@@ -1,0 +1,102 @@
+// Runs one upstream suite against a new cluster. run.ts builds what it needs and provides the network namespace.
+// usage: driver.ts manifests|kubectl|e2e [CHOICE]
+import { execFileSync } from 'node:child_process';
+import { createPrivateKey, type JsonWebKeyInput } from 'node:crypto';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { CHECKOUT, execute } from '../runner/execute.ts';
+import { findKubectl } from '../runner/kubectl.ts';
+import { materialPath } from '../runner/requirements.ts';
+import { finish, type Result, result } from '../runner/result.ts';
+import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+
+const suites = materialPath('suites');
+const manifests = materialPath('manifests');
+
+/** Functions of the kubectl suite that touch most of the API in little time; `kubectl=all` runs those of the ceiling. */
+const BRIEF = [
+  ...['run_clusterroles_tests', 'run_crd_tests', 'run_kubectl_server_side_apply_tests', 'run_kubectl_get_tests'],
+  ...['run_secrets_test', 'run_service_tests', 'run_job_tests', 'run_rc_tests', 'run_persistent_volumes_tests'],
+  ...['run_pod_tests', 'run_kubectl_events_tests', 'run_template_output_tests', 'run_certificates_tests'],
+  ...['run_retrieve_multiple_tests', 'run_kubectl_explain_tests', 'run_kubectl_debug_tests', 'run_nodes_tests'],
+];
+
+/** Runs a script whose output names what passed. Whatever it does not name has failed. */
+async function run(args: string[], env: NodeJS.ProcessEnv): Promise<string> {
+  return (await execute(['bash', ...args], { env })).stdout;
+}
+
+const count = (output: string, line: RegExp) => output.match(line)?.length ?? 0;
+
+/** Each file must be answered as kube-apiserver answered it, down to the number of its refusals. */
+async function applyManifests(cluster: StartedCluster): Promise<Result> {
+  const kubectl = findKubectl(join(CHECKOUT, 'node_modules'), join(CHECKOUT, 'node_modules/.cache'));
+  const path = `${dirname(kubectl)}${delimiter}${process.env.PATH ?? ''}`;
+  const environment = { ...process.env, PATH: kubectl === 'kubectl' ? process.env.PATH : path };
+  const output = await run([join(manifests, 'apply-all.sh'), cluster.run().kubeconfig], environment);
+  const results = (text: string) => text.split('\n').filter((line) => /^\S+\.yaml: /.test(line));
+  const expected = results(readFileSync(join(manifests, 'ceiling.txt'), 'utf8'));
+  const found = new Set(results(output));
+  const missed = expected.filter((line) => !found.has(line));
+  return result({ passed: expected.length - missed.length, failures: missed.map((line) => `expected ${line}`) });
+}
+
+async function kubectlSuite(cluster: StartedCluster, chosen: string): Promise<Result> {
+  const ceiling = readFileSync(join(suites, 'kubectl-ceiling-rbac.txt'), 'utf8').trim().split('\n');
+  const functions = chosen === 'all' ? ceiling : chosen === '' ? BRIEF : chosen.split(',');
+  const args = [join(suites, 'kubectl-suite.sh'), '--with-controllers', cluster.run().kubeconfig, ...functions];
+  const passed = count(await run(args, process.env), /^pass /gm);
+  return result({ passed, failed: functions.length - passed });
+}
+
+/** kube-controller-manager signs tokens with the cluster's own key. */
+function serviceAccountKey({ folder }: StartedCluster): string {
+  const keys = JSON.parse(readFileSync(join(folder, 'data/pki/service-account.json'), 'utf8')) as {
+    privateJwk: JsonWebKeyInput['key'];
+  }[];
+  const key = createPrivateKey({ key: keys[0]!.privateJwk, format: 'jwk' });
+  const path = join(folder, 'service-account.key');
+  writeFileSync(path, key.export({ type: 'pkcs1', format: 'pem' }), { mode: 0o600 });
+  return path;
+}
+
+async function endToEndSuite(cluster: StartedCluster, focus: string): Promise<Result> {
+  const args = [join(suites, 'e2e-suite.sh'), cluster.run().kubeconfig, ...(focus === '' ? [] : [focus])];
+  const output = await run(args, { ...process.env, SERVICE_ACCOUNT_KEY: serviceAccountKey(cluster) });
+  const [, passed, total] = /^passed (\d+) of (\d+) /m.exec(output) ?? ['', '0', '1'];
+  return result({ passed: Number(passed), failed: Number(total) - Number(passed) });
+}
+
+/** What the suites expect of a server: the real controllers beside it, their token and their authority of clients. */
+function flagsOf(folder: string): string[] {
+  const go = (...args: string[]) => execFileSync('go', args, { cwd: suites, encoding: 'utf8' }).trim();
+  const authority = join(go('list', '-m', '-f', '{{.Dir}}', 'k8s.io/kubernetes'), 'hack/testdata/ca/ca.crt');
+  const tokens = join(folder, 'tokens.csv');
+  writeFileSync(tokens, 'admin-token,admin,,"system:masters"\n', { mode: 0o600 });
+  return ['--control-loops', 'none', '--token-auth-file', tokens, '--client-ca-file', authority];
+}
+
+interface Suite {
+  /** Whether it runs others' programs, which Go builds, against the server. */
+  built: boolean;
+  run(cluster: StartedCluster, choice: string): Promise<Result>;
+}
+
+const known: Readonly<Record<string, Suite>> = {
+  manifests: { built: false, run: applyManifests },
+  kubectl: { built: true, run: kubectlSuite },
+  e2e: { built: true, run: endToEndSuite },
+};
+
+const [name = '', choice = ''] = process.argv.slice(2);
+const suite = known[name];
+if (suite === undefined) throw new Error(`Unknown suite ${name}.`);
+const folder = mkdtempSync(join(tmpdir(), 'gunwale-suite-'));
+const cluster = await startLocalCluster(suite.built ? flagsOf(folder) : [], folder);
+try {
+  finish(await suite.run(cluster, choice));
+} finally {
+  await cluster.stop();
+  cluster.remove();
+}

@@ -1,0 +1,23 @@
+import type { Command } from '../runner/execute.ts';
+import { material, materialPath, program } from '../runner/requirements.ts';
+import { node, type Suite } from '../runner/suite.ts';
+
+/** Programs that each of Kubernetes' own suites needs built from Go source. */
+const PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['kubectl', ['kubectl', 'kubectl-convert', 'tokenproxy', 'kube-controller-manager']],
+  ['e2e', ['e2e.test', 'ginkgo', 'kubectl', 'kube-controller-manager', 'kube-scheduler', 'fakenodes']],
+]);
+
+/** A suite of driver.ts. Throws for an unknown name. */
+export function upstreamSuite(name: string, choice = ''): Suite {
+  const command = node('test/suites/driver.ts', name, choice);
+  if (name === 'manifests') return { name, command, isolate: true, requires: [material('manifests')] };
+  const programs = PROGRAMS.get(name);
+  if (programs === undefined) throw new Error(`Unknown suite ${name}. Choose from: manifests, kubectl, e2e.`);
+  const prepare: Command[] = [
+    ['go', '-C', materialPath('suites'), 'mod', 'download', 'k8s.io/kubernetes'],
+    ['bash', materialPath('suites/build.sh'), ...programs],
+  ];
+  const requires = [material('suites'), ...['go', 'curl', 'jq', 'openssl', 'script'].map(program)];
+  return { name: `upstream-${name}`, command, isolate: true, prepare, requires };
+}

@@ -1,0 +1,158 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { parse, stringify } from 'yaml';
+import { Api, type Tree, until } from '../e2e/api.ts';
+import { configMap, definition, gizmo, gizmosOf } from '../e2e/user-reports.ts';
+import { findDataFolders } from '../support/data-folders.ts';
+import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+import { releaseFolder } from '../support/release.ts';
+import { temporaryFolder } from '../support/temporary.ts';
+
+const CORE = '/api/v1/namespaces/kept';
+const RBAC = '/apis/rbac.authorization.k8s.io/v1/namespaces/kept';
+const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kept/leases';
+/** One collection of each shard, when there are two. */
+const COLLECTIONS = [`${CORE}/configmaps`, LEASES];
+
+async function create(api: Api, path: string, object: Tree): Promise<Tree> {
+  const { code, json, text } = await api.post(path, object);
+  expect(code, text).toBe(201);
+  return json;
+}
+
+/** Writes objects of many kinds, and returns a token that may list ConfigMaps. */
+async function populate(api: Api): Promise<string> {
+  const metadata = { name: 'reader' };
+  await api.namespace('kept');
+  await api.define(definition('Gizmo', { size: { type: 'integer' } }));
+  await create(api, gizmosOf('kept'), gizmo('custom'));
+  await create(api, `${CORE}/configmaps`, configMap('large', { text: 'ü✓'.repeat(150_000) }));
+  await create(api, `${CORE}/configmaps`, configMap('deleted'));
+  expect((await api.delete(`${CORE}/configmaps/deleted`)).code).toBe(200);
+  await create(api, `${CORE}/secrets`, { metadata, data: { binary: 'AP8A/w==' } });
+  await create(api, `${CORE}/services`, { metadata, spec: { clusterIP: '10.0.0.77', ports: [{ port: 80 }] } });
+  await create(api, `${CORE}/events`, { metadata, involvedObject: { namespace: 'kept' } });
+  await create(api, `${CORE}/serviceaccounts`, { metadata });
+  const rules = [{ apiGroups: [''], resources: ['configmaps'], verbs: ['list'] }];
+  await create(api, `${RBAC}/roles`, { metadata, rules });
+  const subjects = [{ kind: 'ServiceAccount', name: 'reader', namespace: 'kept' }];
+  await create(api, `${RBAC}/rolebindings`, { metadata, subjects, roleRef: { kind: 'Role', name: 'reader' } });
+  return (await create(api, `${CORE}/serviceaccounts/reader/token`, { spec: {} })).status.token;
+}
+
+/** Every stored object of every resource that discovery lists, by resource path and uid. */
+async function dump(api: Api): Promise<Record<string, Tree>> {
+  const groups: Tree[] = (await api.get('/apis')).json.groups;
+  const objects: Record<string, Tree> = {};
+  for (const base of ['/api/v1', ...groups.map((group) => `/apis/${group.preferredVersion.groupVersion}`)]) {
+    for (const { name, verbs } of (await api.get(base)).json.resources) {
+      if (!verbs.includes('watch')) continue;
+      for (const item of (await api.get(`${base}/${name}`)).json.items) {
+        objects[`${base}/${name} ${item.metadata.uid}`] = item;
+      }
+    }
+  }
+  return objects;
+}
+
+async function crash(cluster: StartedCluster): Promise<void> {
+  const exited = once(cluster.child, 'exit');
+  const { launcher, processes } = cluster.run();
+  // Stopped first, so that it cannot restart a runtime process.
+  process.kill(launcher, 'SIGSTOP');
+  for (const pid of [...Object.values(processes), launcher]) process.kill(pid, 'SIGKILL');
+  await exited;
+}
+
+describe.each(['1', '2'])('a data folder of the release with %s shard(s), after SIGKILL', (shards) => {
+  let cluster: StartedCluster;
+  let api: Api;
+  let kubeconfig: string;
+  let token: string;
+  let before: Record<string, Tree>;
+  let recognized: string[];
+  /** Writes acknowledged just before the crash, when the Raft log may hold the only copy. */
+  const lastWrites = new Map<string, Tree[]>(COLLECTIONS.map((path) => [path, []]));
+
+  function client(text: string): Api {
+    const file = join(cluster.folder, 'saved.kubeconfig');
+    writeFileSync(file, text, { mode: 0o600 });
+    return new Api(file);
+  }
+
+  beforeAll(async () => {
+    // Without control loops nothing changes an object between the two dumps.
+    const flags = ['--control-loops', 'none'];
+    cluster = await startLocalCluster([...flags, '--shards', shards], undefined, releaseFolder());
+    const { port } = cluster.run();
+    kubeconfig = readFileSync(cluster.run().kubeconfig, 'utf8');
+    const old = client(kubeconfig);
+    token = await populate(old);
+    before = await dump(old);
+    for (let i = 10; i < 40; i++) {
+      const metadata = { name: `last-${i}`, labels: { last: 'yes' } };
+      for (const [path, written] of lastWrites) written.push(await create(old, path, { metadata }));
+    }
+    await crash(cluster);
+    recognized = findDataFolders(cluster.folder);
+    cluster = await startLocalCluster([...flags, '--port', String(port)], cluster.folder);
+    api = client(kubeconfig);
+  });
+
+  afterAll(async () => {
+    await cluster?.stop();
+    cluster?.remove();
+  });
+
+  test('has every object unchanged, read with the old kubeconfig', async () => {
+    const after = Object.entries(await dump(api)).filter(([, object]) => !object.metadata.labels?.last);
+    expect(after.length).toBeGreaterThan(150);
+    expect(Object.fromEntries(after)).toEqual(before);
+  });
+
+  test.each(COLLECTIONS)('has the last writes to %s, and resumes a watch from before the crash', async (path) => {
+    const written = lastWrites.get(path)!;
+    for (const object of written) expect((await api.get(`${path}/${object.metadata.name}`)).json).toEqual(object);
+    const watch = await api.watch(`${path}?resourceVersion=${written[0].metadata.resourceVersion}`);
+    const added = await create(api, path, { metadata: { name: 'new', labels: { last: 'yes' } } });
+    const events = await watch.count(written.length);
+    watch.cut();
+    expect(events.map(({ object }) => object)).toEqual([...written.slice(1), added]);
+    expect(Number(added.metadata.resourceVersion)).toBeGreaterThan(Number(written.at(-1).metadata.resourceVersion));
+  });
+
+  test('accepts an old service account token with its old permissions', async () => {
+    const withoutCertificate = client(stringify({ ...parse(kubeconfig), users: [{ user: {} }] }));
+    const headers = { Authorization: `Bearer ${token}` };
+    expect((await withoutCertificate.get(`${CORE}/configmaps`, { headers })).code).toBe(200);
+    expect((await withoutCertificate.get(`${CORE}/secrets`, { headers })).code).toBe(403);
+  });
+
+  test('keeps allocated Service addresses', async () => {
+    const spec = { clusterIP: '10.0.0.77', ports: [{ port: 80 }] };
+    const { json } = await api.post(`${CORE}/services`, { metadata: { name: 'second' }, spec });
+    expect(json.message).toContain('already allocated');
+  });
+
+  test('is recognized by the static checks', () => {
+    expect(recognized).toEqual([join(cluster.folder, 'data')]);
+  });
+
+  test('lets the control loops delete an old namespace', async () => {
+    await cluster.stop();
+    cluster = await startLocalCluster([], cluster.folder);
+    api = new Api(cluster.run().kubeconfig);
+    await api.delete(CORE);
+    await until(async () => (await api.get(CORE)).code === 404, 'the namespace to be deleted');
+    for (const path of [...COLLECTIONS, gizmosOf('kept')]) expect((await api.get(path)).json.items).toEqual([]);
+  });
+});
+
+test('a clone without the release commit gets an error that says what to do', () => {
+  const cwd = temporaryFolder();
+  execFileSync('git', ['init', '--quiet'], { cwd });
+  expect(() => releaseFolder(cwd)).toThrow('git fetch --unshallow');
+});
