@@ -31,25 +31,27 @@ const products = [
   { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd },
   {
     output: 'local.mjs',
-    entry: 'src/local/main.ts',
+    entry: 'src/cli/main.ts',
     options: {
       ...common,
       platform: 'node',
       target: 'node20',
-      external: ['@peculiar/x509', 'reflect-metadata', 'workerd', 'ws', 'yaml'],
+      external: ['@peculiar/x509', 'commander', 'reflect-metadata', 'workerd', 'ws', 'yaml'],
     },
   },
 ];
 
 /**
- * Bundles the Worker, the replica and the launcher into node_modules/.cache/gunwale and returns their paths.
+ * Bundles the Worker, the replica and the launcher into build/; with `outputs`, only those.
  * A product whose inputs kept size and time since its last build is left alone.
  */
-export async function build(root, say) {
-  const cache = join(root, 'node_modules/.cache/gunwale');
-  mkdirSync(cache, { recursive: true });
+export async function build(root, say, outputs = products.map(({ output }) => output)) {
+  const cache = join(root, 'build');
+  for (const folder of [cache, join(root, 'node_modules/.cache/gunwale')]) mkdirSync(folder, { recursive: true });
   const lockfile = fingerprint(root, ['package-lock.json', 'src/local/build.mjs', 'src/local/descriptions.mjs']);
-  const stale = products.filter((product) => !fresh(root, cache, product, lockfile));
+  const stale = products.filter(
+    (product) => outputs.includes(product.output) && !fresh(root, cache, product, lockfile),
+  );
   if (stale.length > 0) {
     say(`Building ${stale.map(({ output }) => output).join(', ')} …`);
     writeDescriptions(root);
@@ -57,7 +59,6 @@ export async function build(root, say) {
     for (const product of stale) await bundle(esbuild, root, cache, product, lockfile);
     await esbuild.stop();
   }
-  return Object.fromEntries(products.map(({ output }) => [output.replace(/\..*/, ''), join(cache, output)]));
 }
 
 async function bundle(esbuild, root, cache, { output, entry, options }, lockfile) {

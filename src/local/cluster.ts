@@ -5,26 +5,21 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseAuditPolicy, passedOver } from '../config/audit/policy.ts';
-import { parseTokenFile } from '../config/authn/token-file.ts';
-import { SERVICE_ACCOUNT_ISSUER } from '../config/index.ts';
-import { admissionOf } from './admission-flags.ts';
-import { auditWebhookOf } from './audit-flags.ts';
 import { openAuditLog } from './audit-log.ts';
-import { authenticationOf } from './authentication-flags.ts';
-import { authorizationOf } from './authorization-flags.ts';
 import { type ClusterKeys, clusterKeys, serverNames } from './certificates.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
 import { openEgress } from './egress.ts';
-import { readCertificates, readChecked, writePrivately } from './files.ts';
+import { readChecked, writePrivately } from './files.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
 import { type Front, type FrontOptions, startFront } from './front/front.ts';
 import { cfBlob } from './front/request-head.ts';
 import { identityOf } from './identity-flags.ts';
-import { kubeconfig, localHost, localUrl } from './kubeconfig.ts';
+import { kubeconfig, localHost, localUrl, writeKubeconfigs } from './kubeconfig.ts';
 import { planProcesses } from './layout.ts';
 import { type Options, UsageError } from './options.ts';
-import { cacheFolder } from './project.ts';
+import { buildFolder } from './project.ts';
 import { startReaper } from './reaper.ts';
+import { firstAddress, settingsWithDefaults, wantsAuditLog } from './settings.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
 import { type ClusterWiring, workerdConfig } from './workerd-config.ts';
 
@@ -77,9 +72,8 @@ export async function startCluster(
   const egressKey = randomBytes(32).toString('hex');
   const egress = await openEgress(socket('egress'), egressKey);
   const wiring: ClusterWiring = { plans, config, cfBlobHeader, egressKey, socket, audits: auditLog !== undefined };
-  const kubeconfigFile = join(data, 'kubeconfig');
   const url = localUrl(options.bindAddress, front.port);
-  writePrivately(kubeconfigFile, kubeconfig(url, keys.ca.cert, keys.admin));
+  const kubeconfigFile = writeKubeconfigs(data, kubeconfig(url, keys.ca.cert, keys.admin));
 
   const reaper = startReaper();
   const runFile = join(data, 'run.json');
@@ -127,44 +121,22 @@ function prepareFolders(runFolder: string, disks: string[]): string {
 
 /** JSON text of the Worker's configuration, see src/config/index.ts. */
 export function workerConfig(options: Options, tenant: object, keys: ClusterKeys): string {
+  const settings = settingsWithDefaults(options);
   return JSON.stringify({
     tenant,
-    clientCA: keys.ca.cert + (options.clientCAFile ? readCertificates('client CA file', options.clientCAFile) : ''),
+    ...settings,
+    clientCA: keys.ca.cert + (settings.clientCA ?? ''),
     serverCA: keys.ca.cert,
     ...identityOf(options.identity, keys),
-    auditPolicy: readChecked('audit policy', options.auditPolicyFile, parseAuditPolicy),
     auditLog: logsAudits(options),
-    ...auditWebhookOf(options.auditWebhook),
-    staticTokens: readChecked('token file', options.staticTokenFile, parseTokenFile),
     serviceAccountKeys: keys.serviceAccount,
-    authentication: authenticationOf(options.authentication, SERVICE_ACCOUNT_ISSUER),
-    authorization: authorizationOf(options.authorization),
-    serviceClusterIPRange: options.serviceClusterIPRange,
-    advertiseAddress: options.advertiseAddress,
     securePort: options.port,
     flags: options.given,
-    controlLoops: options.controlLoops,
-    maxRequestsInflight: options.maxRequestsInflight,
-    maxMutatingRequestsInflight: options.maxMutatingRequestsInflight,
-    eventTTLSeconds: options.eventTTLSeconds,
-    compactionIntervalSeconds: options.compactionIntervalSeconds,
-    admissionPlugins: options.admissionPlugins,
-    admission: admissionOf(options.admissionConfigFile, options.admissionPlugins.enable),
   });
 }
 
-/** Whether audit events are logged: also where no path is given, unless they go to a webhook. */
-function logsAudits({ auditPolicyFile, auditLogPath, auditWebhook }: Options): boolean {
-  if (auditPolicyFile === undefined) return false;
-  return auditLogPath !== undefined || auditWebhook['audit-webhook-config-file'] === undefined;
-}
-
-/** The first usable address of an IPv4 range, which the `kubernetes` Service gets. */
-function firstAddress(range: string): string {
-  const parts = /^(\d+)\.(\d+)\.(\d+)\.(\d+)\/\d+$/.exec(range)?.slice(1).map(Number);
-  if (!parts || parts.some((part) => part > 255))
-    throw new UsageError(`--service-cluster-ip-range ${range} is not an IPv4 range such as 10.0.0.0/24.`);
-  return [...parts.slice(0, 3), parts[3]! + 1].join('.');
+function logsAudits(options: Options): boolean {
+  return options.auditPolicyFile !== undefined && wantsAuditLog(options);
 }
 
 type FrontWiring = Pick<FrontOptions, 'tls' | 'upstream' | 'cfBlobHeader'>;
@@ -184,11 +156,10 @@ export async function openFront(options: Options, wiring: FrontWiring): Promise<
 
 /** `inspect`: port of the API process's debugger. */
 function processSpecs(wiring: ClusterWiring, runFolder: string, inspect: number | undefined): ProcessSpec[] {
-  const bundles = cacheFolder;
   const binary = createRequire(import.meta.url)('workerd').default as string;
   return wiring.plans.map((plan) => {
     const bundle = plan.api ? 'worker.js' : 'replica.js';
-    if (!existsSync(join(runFolder, bundle))) copyFileSync(join(bundles, bundle), join(runFolder, bundle));
+    if (!existsSync(join(runFolder, bundle))) copyFileSync(join(buildFolder, bundle), join(runFolder, bundle));
     const file = join(runFolder, `${plan.role}.capnp`);
     writeFileSync(file, workerdConfig(plan, wiring, bundle), { mode: 0o600 });
     return {

@@ -1,9 +1,10 @@
 import { randomUUID } from 'node:crypto';
-import { chmodSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { MAIN, shardsFault } from '../keyspace/shards.ts';
 import { IGNORE_FILE, markDataFolder, writePrivately } from './files.ts';
+import { KUBECONFIG, OPERATOR_KUBECONFIG } from './kubeconfig.ts';
 import type { Options } from './options.ts';
 import { UsageError } from './options.ts';
 
@@ -13,6 +14,9 @@ export const FORMAT = 2;
 const PLAIN_FORMAT = 1;
 /** The folder of `npm run dev` in a data folder. */
 export const DEVELOPMENT = 'dev';
+/** The folder of `gunwale deploy` in a data folder. */
+export const DEPLOYMENT = 'cloudflare';
+export const DEPLOYMENT_RECORD = join(DEPLOYMENT, 'deployment.json');
 const DEFAULT_REPLICAS = 3;
 /** The second shard: what changes often and hangs together with nothing else. */
 const SECOND_SHARD = { name: 'volatile', resources: ['events', 'leases'] };
@@ -46,6 +50,17 @@ export function openDataFolder(options: Options, defaultProcesses: number): Clus
   }
 }
 
+/** Throws UsageError for a folder that holds something other than Gunwale's data. */
+export function assertDataFolder(data: string): void {
+  if (!existsSync(data) || ['cluster.json', DEPLOYMENT_RECORD].some((name) => existsSync(join(data, name)))) return;
+  if (!statSync(data).isDirectory())
+    throw new UsageError(`${data} cannot be the data folder (it is a file): choose another with --data.`);
+  const own = [DEVELOPMENT, IGNORE_FILE];
+  if (existsSync(join(data, DEPLOYMENT))) own.push(DEPLOYMENT, KUBECONFIG, OPERATOR_KUBECONFIG);
+  if (readdirSync(data).some((name) => !own.includes(name)))
+    throw new UsageError(`${data} is not empty and is no data folder of Gunwale: choose another with --data.`);
+}
+
 function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
   const { data } = options;
   const path = join(data, 'cluster.json');
@@ -54,9 +69,7 @@ function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
     markDataFolder(data);
     return record;
   }
-  if (existsSync(data) && readdirSync(data).some((name) => name !== DEVELOPMENT && name !== IGNORE_FILE)) {
-    throw new UsageError(`${data} is not empty and is no data folder of Gunwale: choose another with --data.`);
-  }
+  assertDataFolder(data);
   const replicas = options.replicas ?? DEFAULT_REPLICAS;
   const shards = options.shards === 2 ? [SECOND_SHARD] : [];
   const record: ClusterRecord = {

@@ -43,11 +43,7 @@ export const IGNORE_FILE = '.gitignore';
 /** Creates a private folder for keys and data that git, npm and Biome skip, wherever it is. */
 export function markDataFolder(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  if (!isMarked(folder)) appendFileSync(join(folder, IGNORE_FILE), '\n# Gunwale data folder: holds private keys.\n*\n');
-}
-
-/** Whether the folder's ignore file covers all of it. */
-function isMarked(folder: string): boolean {
   const path = join(folder, IGNORE_FILE);
-  return existsSync(path) && /^\*\r?$/m.test(readFileSync(path, 'utf8'));
+  if (!existsSync(path)) writeFileSync(path, '*\n');
+  else if (!/^\*\r?$/m.test(readFileSync(path, 'utf8'))) appendFileSync(path, '\n*\n');
 }

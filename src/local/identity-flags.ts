@@ -1,6 +1,7 @@
 import { createPrivateKey } from 'node:crypto';
 import { resolve } from 'node:path';
 import { durationMilliseconds } from '../config/authz/configuration.ts';
+import type { Config } from '../config/index.ts';
 import type { KeyPair } from '../tenants/pki.ts';
 import type { ClusterKeys } from './certificates.ts';
 import { readCertificates, readGiven } from './files.ts';
@@ -51,13 +52,24 @@ function pairOf(flags: IdentityFlags, prefix: 'proxy-client' | 'cluster-signing'
 
 /** What the Worker is told of them: the cluster's own keys, where the flags say nothing else. Throws UsageError. */
 export function identityOf(flags: IdentityFlags, keys: Pick<ClusterKeys, 'ca' | 'frontProxy' | 'frontProxyCA'>) {
-  const signing = pairOf(flags, 'cluster-signing') ?? keys.ca;
-  const proxy = pairOf(flags, 'proxy-client') ?? keys.frontProxy;
-  const duration = durationMilliseconds(flags['cluster-signing-duration'] ?? '8760h0m0s');
-  if (duration === undefined) throw new UsageError('--cluster-signing-duration must be a duration such as 8760h0m0s.');
   return {
-    clusterSigning: { certificate: signing.cert, key: signing.key, durationSeconds: Math.floor(duration / 1000) },
-    proxyClient: { certificate: proxy.cert, key: proxy.key },
+    ...clusterSigningOf(flags, keys.ca),
+    ...proxyClientOf(flags, keys.frontProxy),
     frontProxyCA: keys.frontProxyCA.cert,
   };
+}
+
+export function clusterSigningOf(flags: IdentityFlags, fallback?: KeyPair): Pick<Config, 'clusterSigning'> {
+  const signing = pairOf(flags, 'cluster-signing') ?? fallback;
+  const duration = durationMilliseconds(flags['cluster-signing-duration'] ?? '8760h0m0s');
+  if (duration === undefined) throw new UsageError('--cluster-signing-duration must be a duration such as 8760h0m0s.');
+  if (signing === undefined) return {};
+  return {
+    clusterSigning: { certificate: signing.cert, key: signing.key, durationSeconds: Math.floor(duration / 1000) },
+  };
+}
+
+export function proxyClientOf(flags: IdentityFlags, fallback?: KeyPair): Pick<Config, 'proxyClient'> {
+  const proxy = pairOf(flags, 'proxy-client') ?? fallback;
+  return proxy === undefined ? {} : { proxyClient: { certificate: proxy.cert, key: proxy.key } };
 }

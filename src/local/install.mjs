@@ -1,19 +1,20 @@
 import { spawn } from 'node:child_process';
-import { statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 const ENDING = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+/** Overrides what an outer `npm install --global` or `npm pack --dry-run` passes down in the environment. */
+const IN_PROJECT = ['--global=false', '--dry-run=false', '--include=dev'];
 
 /**
- * Runs `npm ci` when node_modules is missing or older than package-lock.json.
+ * Runs `npm ci` when node_modules is missing or does not match package-lock.json.
  * Throws when npm cannot be started or fails.
  */
 export async function install(root, say) {
-  const installed = modified(join(root, 'node_modules/.package-lock.json'));
-  if (installed !== undefined && installed >= (modified(join(root, 'package-lock.json')) ?? 0)) return;
+  if (isInstalled(root)) return;
   say('Installing dependencies (npm ci) …');
   // Its warnings are about versions of Node.js that nothing here runs in.
-  const npm = spawn('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'], {
+  const npm = spawn('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error', `--prefix=${root}`, ...IN_PROJECT], {
     cwd: root,
     stdio: ['ignore', 2, 2],
   });
@@ -25,6 +26,18 @@ export async function install(root, say) {
   });
   for (const signal of ENDING) process.off(signal, end);
   if (outcome !== 0) throw new Error(`npm ci failed (${outcome}).`);
+}
+
+function isInstalled(root) {
+  const files = ['package-lock.json', 'node_modules/.package-lock.json'].map((path) => join(root, path));
+  const [lockedAt = 0, installedAt] = files.map(modified);
+  if (installedAt === undefined) return false;
+  if (installedAt >= lockedAt) return true;
+  const [locked, installed] = files.map((file) => JSON.parse(readFileSync(file, 'utf8')).packages);
+  return Object.entries(locked).every(
+    ([path, { version, optional }]) =>
+      path === '' || (path in installed ? installed[path].version === version : optional),
+  );
 }
 
 function modified(path) {

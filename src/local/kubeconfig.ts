@@ -1,11 +1,18 @@
 import { isIPv6 } from 'node:net';
+import { join } from 'node:path';
 import type { KeyPair } from '../tenants/pki.ts';
+import { writePrivately } from './files.ts';
 
 /** The credential of a kubeconfig: a client certificate, or a bearer token. */
 export type Credential = KeyPair | { token: string };
 
 /** A kubeconfig (JSON, which is YAML) with one context; certificate data is embedded. */
-export function kubeconfig(server: string, caPem: string | undefined, credential: Credential): string {
+export function kubeconfig(
+  server: string,
+  caPem: string | undefined,
+  credential: Credential,
+  serverName?: string,
+): string {
   const user =
     'token' in credential
       ? { token: credential.token }
@@ -14,13 +21,30 @@ export function kubeconfig(server: string, caPem: string | undefined, credential
     apiVersion: 'v1',
     kind: 'Config',
     clusters: [
-      { name: 'gunwale', cluster: { server, ...(caPem ? { 'certificate-authority-data': base64(caPem) } : {}) } },
+      {
+        name: 'gunwale',
+        cluster: {
+          server,
+          'tls-server-name': serverName,
+          ...(caPem ? { 'certificate-authority-data': base64(caPem) } : {}),
+        },
+      },
     ],
     users: [{ name: 'kubernetes-admin', user }],
     contexts: [{ name: 'gunwale', context: { cluster: 'gunwale', user: 'kubernetes-admin' } }],
     'current-context': 'gunwale',
   };
   return `${JSON.stringify(config, null, 2)}\n`;
+}
+
+export const KUBECONFIG = 'kubeconfig';
+export const OPERATOR_KUBECONFIG = 'operator.kubeconfig';
+
+/** Writes both kubeconfigs of a data folder and returns the administrator's path. Locally, the administrator is the operator. */
+export function writeKubeconfigs(folder: string, admin: string, operator = admin): string {
+  writePrivately(join(folder, OPERATOR_KUBECONFIG), operator);
+  writePrivately(join(folder, KUBECONFIG), admin);
+  return join(folder, KUBECONFIG);
 }
 
 /** How clients on this machine name a server that listens on `address`, which may stand for every address. */
@@ -36,8 +60,11 @@ export function localUrl(address: string, port: number): string {
 
 /** The commands to go on with, as a shell reads them. */
 export function firstCommands(file: string): string {
-  const word = /^[\w/.,:@%+=-]+$/.test(file) ? file : `'${file.replaceAll("'", `'\\''`)}'`;
-  return `  export KUBECONFIG=${word}\n  kubectl get namespaces\n`;
+  return `  export KUBECONFIG=${shellWord(file)}\n  kubectl get namespaces\n`;
+}
+
+export function shellWord(text: string): string {
+  return /^[\w/.,:@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
 function base64(text: string): string {

@@ -46,7 +46,7 @@ export interface Options {
   inspect: number | undefined;
 }
 
-const flags: Flag<Options>[] = [
+export const flags: Flag<Options>[] = [
   {
     name: 'port',
     value: 'N',
@@ -273,7 +273,8 @@ export function parseOptions(args: string[]): Options {
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
     const [, name, inline] = /^--([^=]+)(?:=(.*))?$/s.exec(arg) ?? [];
     const flag = flags.find((f) => f.name === name);
-    if (!flag) throw new UsageError(`Unknown argument ${arg}: npm start -- --help lists the flags.`);
+    if (!flag)
+      throw new UsageError(`Unknown argument ${arg}: npm start -- --help (or gunwale start --help) lists the flags.`);
     const text = inline ?? rest.shift();
     if (text === undefined) throw new UsageError(`--${flag.name} needs a value.`);
     flag.set(options, text);
@@ -293,7 +294,7 @@ export function usage(): string {
     const flag = `  --${name} ${value}`;
     return flag.length < HELP_COLUMN ? flag.padEnd(HELP_COLUMN) + help : `${flag}\n${' '.repeat(HELP_COLUMN)}${help}`;
   });
-  return ['usage: npm start -- [flags]', ...lines].join('\n');
+  return ['usage: npm start -- [flags]', '       gunwale start [flags]', ...lines].join('\n');
 }
 
 function integer(name: string, text: string, min: number, max: number): number {
@@ -313,7 +314,7 @@ function controlLoop(name: string): LoopName {
 }
 
 /** Seconds of a duration such as `90s` or `1h30m`, as kube-apiserver's flags take it. */
-function duration(name: string, text: string): number {
+export function duration(name: string, text: string): number {
   const parts = /^(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(text)?.slice(1).map(Number) ?? [];
   const [hours = 0, minutes = 0, seconds = 0] = parts.map((part) => part || 0);
   const total = (hours * 60 + minutes) * 60 + seconds;

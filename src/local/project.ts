@@ -5,10 +5,12 @@ import { fileURLToPath } from 'node:url';
 const packageRoot = (folder: string): string =>
   existsSync(join(folder, 'wrangler.toml')) || folder === dirname(folder) ? folder : packageRoot(dirname(folder));
 
-/** Folder of the checkout, whether this module runs bundled or from source. */
+/** Folder of the checkout or installed package, whether this module runs bundled or from source. */
 export const projectFolder = packageRoot(dirname(fileURLToPath(import.meta.url)));
 export const nodeModules = join(projectFolder, 'node_modules');
-/** Folder of the build outputs. */
+/** Folder of the bundles. */
+export const buildFolder = join(projectFolder, 'build');
+/** Scratch folder of the tests. */
 export const cacheFolder = join(nodeModules, '.cache/gunwale');
 
 /** Path of a file below the checkout. */

@@ -1,12 +1,13 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { openEgress } from '../egress.ts';
+import { readGiven } from '../files.ts';
 import { UsageError } from '../options.ts';
 
 const DEFAULT_PORT = '8790';
 /** A key that could be guessed would open the network to everyone. */
 const MIN_KEY_LENGTH = 32;
-const USAGE = 'usage: npm run egress -- --key-file FILE [--host ADDRESS] [--port N]';
+export const USAGE = 'usage: npm run egress -- --key-file FILE [--host ADDRESS] [--port N]';
 
 /**
  * `npm run egress`: the egress service of a Worker in production, to be run where webhooks, Services and kubelets can be
@@ -25,6 +26,13 @@ export async function egress(args: string[]): Promise<number> {
   return 0;
 }
 
+export function readEgressKey(file: string): string {
+  const key = readGiven('egress key file', file).trim();
+  if (key.length < MIN_KEY_LENGTH) throw new UsageError(`${file} must hold at least ${MIN_KEY_LENGTH} characters.`);
+  if (/[\r\n]/.test(key)) throw new UsageError(`${file} must hold one line: the key is sent in an HTTP header.`);
+  return key;
+}
+
 function options(args: string[]): { host: string; port: number; key: string } {
   const { values } = parseArgs({
     args,
@@ -36,8 +44,7 @@ function options(args: string[]): { host: string; port: number; key: string } {
   });
   const file = values['key-file'];
   if (file === undefined || !existsSync(file)) throw new UsageError(USAGE);
-  const key = readFileSync(file, 'utf8').trim();
-  if (key.length < MIN_KEY_LENGTH) throw new UsageError(`${file} must hold at least ${MIN_KEY_LENGTH} characters.`);
+  const key = readEgressKey(file);
   const port = Number(values.port);
   if (!Number.isInteger(port) || port < 1 || port > 65_535) throw new UsageError(`--port ${values.port} is no port.`);
   return { host: values.host, port, key };

@@ -1,0 +1,31 @@
+/** The egress bindings, and those that were added to the Worker outside wrangler.toml. */
+import { UsageError } from '../../local/usage.ts';
+import type { WranglerConfig } from '../../local/wrangler.ts';
+import type { DeployFlags } from './flags.ts';
+import type { Binding } from './wrangler.ts';
+
+/** Service bindings that the Worker reads. Unlike variables and secrets, an upload that omits them deletes them. */
+const SERVICES = ['EGRESS', 'AUDIT_LOG'];
+
+export function withBindings(base: WranglerConfig, flags: DeployFlags, deployed: Binding[]): WranglerConfig {
+  const { egressUrl, egressVpcService, egressKeyFile, dryRun } = flags;
+  const has = (name: string): boolean => deployed.some((binding) => binding.name === name);
+  const config = { ...base };
+  const settled = [...(base.services ?? []), ...(base.vpc_services ?? [])].map(({ binding }) => binding);
+  if (egressUrl || egressVpcService) {
+    if (egressKeyFile === undefined && !has('EGRESS_KEY') && !dryRun)
+      throw new UsageError('The egress service needs its key: pass --egress-key-file.');
+    // The binding takes precedence over the URL, so either flag removes the previous binding.
+    settled.push('EGRESS');
+    config.vpc_services = (base.vpc_services ?? []).filter(({ binding }) => binding !== 'EGRESS');
+    if (egressVpcService) config.vpc_services.push({ binding: 'EGRESS', service_id: egressVpcService });
+    else config.vars = { ...base.vars, EGRESS_URL: egressUrl };
+  }
+  const inherited = SERVICES.filter((name) => has(name) && !settled.includes(name)).map((name) => ({
+    name,
+    type: 'inherit',
+  }));
+  if (inherited.length > 0)
+    config.unsafe = { ...base.unsafe, bindings: [...(base.unsafe?.bindings ?? []), ...inherited] };
+  return config;
+}

@@ -1,0 +1,125 @@
+/** The flags of `gunwale deploy`. */
+import { resolve } from 'node:path';
+import { domainToASCII } from 'node:url';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { duration, type Options, parseOptions, flags as startFlags } from '../../local/options.ts';
+import { isSetting } from '../../local/settings.ts';
+import { UsageError } from '../../local/usage.ts';
+import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/placement.ts';
+
+/** Absent fields keep what the deployment has. */
+export interface DeployFlags extends Partial<Placement> {
+  data: string;
+  timeoutMs: number;
+  dryRun?: true;
+  outdir?: string;
+  name?: string;
+  accountId?: string;
+  domain?: string | false;
+  server?: string;
+  serverCaFile?: string;
+  clientCertificates?: boolean;
+  egressUrl?: string;
+  egressVpcService?: string;
+  egressKeyFile?: string;
+  resetSettings?: true;
+  rotateAdminToken?: true;
+  /** The flags shared with `start`. */
+  cluster: Options;
+}
+
+/** Adds the flags to `command`. The returned function reads them after parsing. */
+export function declareDeployFlags(command: Command): () => DeployFlags {
+  command
+    .option('--dry-run', 'validate the flags and bundle the Worker; needs no login and changes nothing')
+    .option('--outdir <dir>', 'also write the bundle to this folder')
+    .option('--data <dir>', 'folder for the root key and the kubeconfigs', '.gunwale')
+    .option('--name <name>', 'name of the Worker (gunwale)', workerName)
+    .option('--account-id <id>', 'Cloudflare account, if the login has several')
+    .option('--domain <host>', 'serve on this custom domain as well as on workers.dev', hostName)
+    .option('--no-domain', 'use workers.dev in the kubeconfigs again')
+    .addOption(
+      new Option('--server <url>', 'URL of a route to the Worker that you manage yourself')
+        .argParser(httpsUrl)
+        .conflicts('domain'),
+    )
+    .option('--timeout <duration>', 'how long to wait for the cluster', '6m')
+    .optionsGroup('Placement (fixed by the first deploy):')
+    .option('--replicas <1|3|5>', 'Raft replicas (3)', replicaCount)
+    .option(
+      '--locations <list>',
+      `location hints, the leader's first (wnam,enam,weur): ${LOCATIONS.join(', ')}`,
+      locationList,
+    )
+    .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS))
+    .optionsGroup('Egress service:')
+    .addOption(new Option('--egress-url <url>', 'its public URL').argParser(httpsUrl).conflicts('egressVpcService'))
+    .option('--egress-vpc-service <id>', 'its Workers VPC service')
+    .option('--egress-key-file <file>', 'its key')
+    .optionsGroup('Cluster settings (kept until given again):')
+    .option('--reset-settings', 'return all settings that this run does not give to their defaults')
+    .option('--rotate-admin-token', "replace the administrator's token")
+    .option('--client-certificates', 'accept client certificates; needs mTLS on the custom domain')
+    .option('--no-client-certificates', 'stop accepting them')
+    .option('--server-ca-file <file>', "roots to publish as kube-root-ca.crt (those of Cloudflare's CAs)");
+  const shared = declareStartFlags(command);
+  return () => {
+    const given = command.opts<DeployFlags & { timeout: string }>();
+    const timeoutMs = duration('timeout', given.timeout) * 1000;
+    return { ...given, data: resolve(given.data), timeoutMs, cluster: parseOptions(shared) };
+  };
+}
+
+/** Returns the list that collects their arguments in order, for the parser of `start`. */
+function declareStartFlags(command: Command): string[] {
+  const args: string[] = [];
+  for (const { name, value, help } of startFlags) {
+    if (command.options.some((option) => option.name() === name)) continue;
+    const description = name === 'audit-log-path' ? 'only -: write to Workers Logs as well as to the webhook' : help;
+    command.addOption(new Option(`--${name} <${value}>`, description).hideHelp(!isSetting(name)));
+    command.on(`option:${name}`, (text: string) => {
+      rejectLocalFlag(name, text);
+      args.push(`--${name}=${text}`);
+    });
+  }
+  return args;
+}
+
+function rejectLocalFlag(name: string, text: string): void {
+  if (name.startsWith('audit-log-') && text !== '-')
+    throw new UsageError(
+      `--${name} does not apply on Cloudflare, where a Worker has no disk: omit it to send audit events to Workers Logs, or use --audit-webhook-config-file.`,
+    );
+  if (!isSetting(name)) throw new UsageError(`--${name} applies only to gunwale start: omit it.`);
+}
+
+function workerName(text: string): string {
+  if (/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(text)) return text;
+  throw new InvalidArgumentError('Use up to 63 lowercase letters, digits and inner hyphens.');
+}
+
+function hostName(text: string): string {
+  const host = /[/?#\\]/.test(text) ? '' : domainToASCII(text.trim()).replace(/\.$/, '');
+  if (host.endsWith('.workers.dev')) throw new InvalidArgumentError('workers.dev is the default: omit --domain.');
+  if (/^([a-z0-9-]{1,63}\.)+[a-z][a-z0-9-]+$/.test(host)) return host;
+  throw new InvalidArgumentError('Give a host name such as k8s.example.com, without scheme, port or path.');
+}
+
+function httpsUrl(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url?.protocol === 'https:' && url.href === url.origin + url.pathname) return url.href;
+  throw new InvalidArgumentError('Requests to it carry secrets: give an https:// URL without user or query.');
+}
+
+function replicaCount(text: string): number {
+  if (/^[135]$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('Allowed choices are 1, 3, 5.');
+}
+
+function locationList(text: string): Location[] {
+  return text.split(',').map((part) => {
+    const location = LOCATIONS.find((known) => known === part.trim().toLowerCase());
+    if (location === undefined) throw new InvalidArgumentError(`"${part}" is not one of ${LOCATIONS.join(', ')}.`);
+    return location;
+  });
+}

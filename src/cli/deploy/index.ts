@@ -1,0 +1,131 @@
+/** `gunwale deploy`. Every check precedes the upload, and every step can be repeated. */
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { readEgressKey } from '../../local/commands/egress.ts';
+import { DEPLOYMENT } from '../../local/data-folder.ts';
+import { markDataFolder } from '../../local/files.ts';
+import { lockFolder } from '../../local/folder-lock.ts';
+import { firstCommands, kubeconfig, shellWord, writeKubeconfigs } from '../../local/kubeconfig.ts';
+import type { Settings } from '../../local/settings.ts';
+import { UsageError } from '../../local/usage.ts';
+import { portableConfig, type WranglerConfig } from '../../local/wrangler.ts';
+import { operatorToken } from '../../tenants/root-key.ts';
+import { Client } from '../client.ts';
+import type { DeployFlags } from './flags.ts';
+import { type Inputs, type Plan, planDeploy } from './plan.ts';
+import { awaitReady, provision } from './provision.ts';
+import { deploySettings, warningsOf } from './settings.ts';
+import { type DeploymentRecord, readRecord, readRootKey, rootKeyFile, saveRootKey, writeRecord } from './state.ts';
+import { bundleOnly, deployedBindings, upload } from './wrangler.ts';
+
+const say = (line: string): boolean => process.stderr.write(`${line}\n`);
+const outdirArgs = ({ outdir }: DeployFlags): string[] => (outdir ? [`--outdir=${resolve(outdir)}`] : []);
+
+export async function deploy(flags: DeployFlags): Promise<void> {
+  // A regular exit stops wrangler and removes its secrets file.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
+  const record = readRecord(flags.data);
+  const settings = deploySettings(flags, flags.resetSettings ? {} : record.flags);
+  const rootKey = readRootKey(flags.data, process.env.GUNWALE_ROOT_KEY);
+  const egressKey = flags.egressKeyFile === undefined ? undefined : readEgressKey(flags.egressKeyFile);
+  const config = workerConfig(flags, record);
+  if (!flags.dryRun) say(`Looking up the Worker ${config.name} …`);
+  const deployed = flags.dryRun ? undefined : await deployedBindings(config);
+  const inputs: Inputs = { flags, config, record, rootKey, egressKey, deployed };
+  const plan = await planDeploy(inputs);
+  const hasEgress = egressKey !== undefined || (deployed ?? []).some(({ name }) => name.startsWith('EGRESS'));
+  for (const warning of warningsOf(settings, hasEgress)) say(`Warning: ${warning}`);
+  if (flags.dryRun) return dryRun(flags, plan, settings);
+
+  markDataFolder(flags.data);
+  markDataFolder(join(flags.data, DEPLOYMENT));
+  const lock = await lockFolder(join(flags.data, DEPLOYMENT));
+  try {
+    const url = await uploadWorker(inputs, plan);
+    say(`Waiting for ${url} …`);
+    if (plan.cluster === undefined) await finishCodeUpgrade(flags, url);
+    else await finishCluster(flags, url, plan.cluster.rootKey, settings);
+  } finally {
+    lock.close();
+  }
+}
+
+function workerConfig(flags: DeployFlags, record: DeploymentRecord): WranglerConfig {
+  for (const field of ['name', 'accountId'] as const) {
+    if (record.url && record[field] && flags[field] && flags[field] !== record[field])
+      throw new UsageError(
+        `${flags.data} belongs to the deployment at ${record.url}: choose another --data for a second one.`,
+      );
+  }
+  const config = portableConfig();
+  return {
+    ...config,
+    name: flags.name ?? record.name ?? config.name,
+    account_id: flags.accountId ?? record.accountId ?? config.account_id,
+  };
+}
+
+async function dryRun(flags: DeployFlags, { config, url, cluster }: Plan, settings: Settings): Promise<void> {
+  await bundleOnly(config, outdirArgs(flags));
+  const lines = [
+    `Worker:    ${config.name}`,
+    `Address:   ${url ?? 'unchanged, or workers.dev'}`,
+    `Placement: ${JSON.stringify(cluster?.placement) ?? 'unchanged'}`,
+    `Settings:  ${
+      Object.keys(settings)
+        .filter((name) => name !== 'flags')
+        .join(', ') || 'none given'
+    }`,
+    'Dry run: nothing was uploaded or saved.',
+  ];
+  process.stdout.write(`${lines.join('\n')}\n`);
+}
+
+/** Returns the cluster's URL. */
+async function uploadWorker({ flags, record, rootKey }: Inputs, plan: Plan): Promise<string> {
+  const { config, cluster } = plan;
+  const named = { ...record, name: config.name, accountId: config.account_id };
+  writeRecord(flags.data, named);
+  if (cluster !== undefined && rootKey === undefined) {
+    saveRootKey(flags.data, cluster.rootKey);
+    say(`Saved a new root key to ${rootKeyFile(flags.data)}.`);
+  }
+  const targets = await upload(config, plan.secrets, outdirArgs(flags));
+  const host = targets
+    .map((target) => /^(?:https:\/\/)?([\w.-]+)(?: \(custom domain.*)?$/.exec(target)?.[1])
+    .find(Boolean);
+  const url = plan.url ?? (host && `https://${host}`);
+  if (!url)
+    throw new UsageError(
+      'The code was uploaded, but the Worker has no address: deploy again with --domain or --server.',
+    );
+  writeRecord(flags.data, { ...named, url, placement: JSON.stringify(cluster?.placement) });
+  return url;
+}
+
+async function finishCodeUpgrade(flags: DeployFlags, url: string): Promise<void> {
+  await awaitReady(new Client({ server: url }), flags);
+  process.stdout.write(
+    `Upgraded ${url}. It is configured by GUNWALE_CONFIG, so its settings and your kubeconfig are unchanged.\n`,
+  );
+}
+
+async function finishCluster(flags: DeployFlags, url: string, rootKey: string, settings: Settings): Promise<void> {
+  const { data } = flags;
+  const token = await operatorToken(rootKey);
+  const operator = new Client({ server: url, authorization: `Bearer ${token}` });
+  const { adminToken } = await provision(operator, flags, settings);
+  const record = readRecord(data);
+  writeRecord(data, { ...record, flags: { ...(!flags.resetSettings && record.flags), ...flags.cluster.given } });
+  // Written before the wait, because a rotated token is already in force.
+  const configs = [kubeconfig(url, undefined, { token: adminToken }), kubeconfig(url, undefined, { token })] as const;
+  const copy = writeKubeconfigs(join(data, DEPLOYMENT), ...configs);
+  const file = writeKubeconfigs(data, ...configs);
+  await awaitReady(operator, flags);
+  if (existsSync(join(data, 'cluster.json')))
+    say(`${file} now points to Cloudflare. The next gunwale start rewrites it, but not ${copy}.`);
+  if (existsSync(rootKeyFile(data)))
+    say(`Back up ${rootKeyFile(data)}: Cloudflare cannot return it, and later deploys need it.`);
+  const doctor = data === resolve('.gunwale') ? '' : ` --data ${shellWord(data)}`;
+  process.stdout.write(`Ready on ${url}.\n\n${firstCommands(file)}  gunwale doctor${doctor}\n\n`);
+}

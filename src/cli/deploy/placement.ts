@@ -1,0 +1,38 @@
+/** Chooses the placement of a new deployment and protects that of an existing one. */
+import { UsageError } from '../../local/usage.ts';
+import type { Location, Placement } from '../../protocol/placement.ts';
+
+export const PLACEMENT_FLAGS = ['replicas', 'locations', 'jurisdiction'] as const;
+
+const DEFAULT_LOCATIONS: Location[] = ['wnam', 'enam', 'weur'];
+const WITHIN: Record<NonNullable<Placement['jurisdiction']>, Location[]> = {
+  eu: ['weur', 'eeur'],
+  us: ['wnam', 'enam'],
+  fedramp: ['wnam', 'enam'],
+  'fedramp-high': ['wnam', 'enam'],
+};
+
+export function choosePlacement(given: Partial<Placement>, existing: Placement | undefined): Placement {
+  if (existing === undefined) return newPlacement(given);
+  const changed = PLACEMENT_FLAGS.find(
+    (name) => given[name] !== undefined && String(given[name]) !== String(existing[name]),
+  );
+  if (changed === undefined) return existing;
+  const was = existing[changed] === undefined ? `no --${changed}` : `--${changed} ${existing[changed]}`;
+  throw new UsageError(
+    `This deployment was created with ${was}, and Durable Objects cannot be moved: omit --${changed}, or deploy a new cluster with another --name and --data.`,
+  );
+}
+
+function newPlacement({ replicas = 3, locations: given, jurisdiction }: Partial<Placement>): Placement {
+  const allowed = jurisdiction && WITHIN[jurisdiction];
+  const locations = given ?? (allowed ?? DEFAULT_LOCATIONS).slice(0, replicas);
+  if (locations.length > replicas)
+    throw new UsageError(
+      `--locations has ${locations.length} entries but --replicas is ${replicas}: give at most one per replica.`,
+    );
+  const outside = allowed && locations.find((location) => !allowed.includes(location));
+  if (outside)
+    throw new UsageError(`${outside} is outside --jurisdiction ${jurisdiction}: use --locations ${allowed}.`);
+  return { replicas, locations, ...(jurisdiction && { jurisdiction }) };
+}

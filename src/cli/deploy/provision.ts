@@ -1,0 +1,48 @@
+/** The steps after the upload: create or update the cluster, and wait until it is ready. */
+import type { Settings } from '../../local/settings.ts';
+import { UsageError } from '../../local/usage.ts';
+import { type Client, hasStatus, RequestError } from '../client.ts';
+import { type ClusterInfo, getCluster, putCluster } from '../cluster-api.ts';
+import { retry } from '../retry.ts';
+import type { DeployFlags } from './flags.ts';
+import { keyAdvice } from './plan.ts';
+import { edgeDefaults } from './settings.ts';
+
+export function provision(operator: Client, flags: DeployFlags, settings: Settings): Promise<ClusterInfo> {
+  const { resetSettings: replace, rotateAdminToken } = flags;
+  return untilLive(operator, flags, async () => {
+    const existing = await getCluster(operator);
+    const defaults = existing === undefined || replace ? edgeDefaults() : {};
+    return putCluster(operator, { settings: { ...defaults, ...settings }, replace, rotateAdminToken });
+  });
+}
+
+/** Without credentials a rejection counts too, since anonymous access may be off. */
+export function awaitReady(client: Client, flags: DeployFlags): Promise<unknown> {
+  return untilLive(client, flags, () =>
+    client.text('GET', '/readyz').catch((error: unknown) => {
+      if (client.target.authorization || !hasStatus(error, 401, 403)) throw error;
+    }),
+  );
+}
+
+/** DNS, the certificate and the new version each take a while to reach every data center. */
+async function untilLive<T>(client: Client, flags: DeployFlags, attempt: () => Promise<T>): Promise<T> {
+  let shown = '';
+  try {
+    return await retry(flags.timeoutMs, attempt, (error) => {
+      if (!(error instanceof RequestError) || hasStatus(error, 400, 401, 403, 409, 413)) return false;
+      if (error.message !== shown) process.stderr.write(`Still waiting (${error.message})\n`);
+      shown = error.message;
+      return true;
+    });
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    const { server } = client.target;
+    if (error.status === 401)
+      throw new UsageError(`The code was uploaded, but ${server} has a different root key: ${keyAdvice(flags.data)}`);
+    throw new UsageError(
+      `The code was uploaded, but ${server} is not ready (${error.message}). It is safe to deploy again.`,
+    );
+  }
+}

@@ -1,0 +1,72 @@
+/** The settings that a deploy sends to the cluster. */
+import { X509Certificate } from 'node:crypto';
+import { rootCertificates } from 'node:tls';
+import { passedOver } from '../../config/audit/policy.ts';
+import { parseConfig } from '../../config/index.ts';
+import { readCertificates } from '../../local/files.ts';
+import { type Settings, sameGroup, settingsOf } from '../../local/settings.ts';
+import { UsageError } from '../../local/usage.ts';
+import type { DeployFlags } from './flags.ts';
+
+const MAX_BYTES = 1024 * 1024;
+/** The CAs of Cloudflare's edge certificates. The full root store would add over 200 KB to every namespace. */
+const EDGE_ROOTS = /^CN=(ISRG Root|GTS Root|SSL\.com TLS|USERTrust|Sectigo Public Server)/m;
+
+/** What a cluster on Cloudflare starts with. */
+export function edgeDefaults(): Settings {
+  const roots = rootCertificates.filter((pem) => EDGE_ROOTS.test(new X509Certificate(pem).subject));
+  return { serverCA: `${roots.join('\n')}\n`, securePort: 443 };
+}
+
+/** The fields that this run's flags set, validated as the Worker will validate them. `previous`: flags of earlier runs. */
+export function deploySettings(flags: DeployFlags, previous: Record<string, string>): Settings {
+  const { cluster, clientCertificates, serverCaFile } = flags;
+  rejectDroppedFlags(Object.keys(cluster.given), Object.keys(previous));
+  if (cluster.identity['cluster-signing-duration'] && !cluster.identity['cluster-signing-cert-file'])
+    throw new UsageError('On Cloudflare, --cluster-signing-duration needs --cluster-signing-cert-file.');
+  const settings = {
+    ...settingsOf(cluster),
+    ...(Object.keys(cluster.given).length > 0 && { flags: { ...previous, ...cluster.given } }),
+    ...(clientCertificates !== undefined && { edgeClientCertificates: clientCertificates }),
+    ...(serverCaFile !== undefined && { serverCA: readCertificates('server CA file', serverCaFile) }),
+  };
+  validate(settings);
+  return settings;
+}
+
+/** Otherwise adding an OIDC issuer would silently undo an earlier `--anonymous-auth=false`. */
+function rejectDroppedFlags(given: string[], previous: string[]): void {
+  const dropped = previous.filter((old) => !given.includes(old) && given.some((name) => sameGroup(name, old)));
+  if (dropped.length === 0) return;
+  throw new UsageError(
+    `These flags would undo --${dropped.join(', --')} of an earlier deploy: repeat that too, or pass --reset-settings with every setting you want to keep.`,
+  );
+}
+
+function validate(settings: Settings): void {
+  const text = JSON.stringify({
+    ...edgeDefaults(),
+    ...settings,
+    tenant: { uid: 'default', name: 'default', replicas: [1] },
+  });
+  if (Buffer.byteLength(text) > MAX_BYTES)
+    throw new UsageError('The settings and the files they name exceed 1 MiB: shorten the largest file.');
+  try {
+    parseConfig(text);
+  } catch (error) {
+    throw new UsageError(`Invalid ${(error as Error).message}`);
+  }
+}
+
+/** Valid settings that may not do what the user expects. */
+export function warningsOf(settings: Settings, hasEgress: boolean): string[] {
+  const warnings = passedOver(String(settings.auditPolicy ?? '')).map(
+    (fault) => `ignored in the audit policy: ${fault}.`,
+  );
+  if (
+    !hasEgress &&
+    /"(authority|certificateAuthority|serverName)":"[^"]|"identity":\{|"insecure":true/.test(JSON.stringify(settings))
+  )
+    warnings.push('a webhook or issuer with its own TLS settings needs the egress service: see --egress-url.');
+  return warnings;
+}

@@ -1,0 +1,147 @@
+/** Runs wrangler, which does all the talking to Cloudflare's API. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { writePrivately } from '../../local/files.ts';
+import { UsageError } from '../../local/usage.ts';
+import { type WranglerConfig, wranglerScript } from '../../local/wrangler.ts';
+
+/** Error codes of Cloudflare's API. */
+const WORKER_NOT_FOUND = 10007;
+const FREE_PLAN = 100328;
+const BAD_CREDENTIALS = [6003, 6111, 9103, 9106, 9109, 10000];
+
+/** A binding of a deployed Worker. Secrets have no `text`. */
+export interface Binding {
+  name: string;
+  type: string;
+  text?: string;
+}
+
+/** A line of wrangler's structured output file. */
+interface OutputEntry {
+  type: string;
+  code?: number;
+  message?: string;
+  version_id?: string | null;
+  targets?: string[];
+}
+
+interface Outcome {
+  stdout: string;
+  last: OutputEntry | undefined;
+}
+
+class WranglerError extends UsageError {
+  readonly code: number | undefined;
+
+  constructor(code: number | undefined, message: string) {
+    super(advice(code, message));
+    this.code = code;
+  }
+}
+
+function advice(code: number | undefined, message: string): string {
+  if (code === FREE_PLAN)
+    return 'Gunwale needs the Workers Paid plan and this account is on the Free plan: upgrade it under Workers plans in the Cloudflare dashboard, then deploy again.';
+  if (/Not logged in|necessary to set a CLOUDFLARE_API_TOKEN/.test(message))
+    return 'You are not logged in to Cloudflare: run `gunwale login` (in a checkout, `npx wrangler login`) or set CLOUDFLARE_API_TOKEN, then deploy again.';
+  if (code !== undefined && BAD_CREDENTIALS.includes(code))
+    return 'Cloudflare rejected your credentials: run `gunwale login`, or set CLOUDFLARE_API_TOKEN to a token that may edit Workers in this account.';
+  if (message.includes('More than one account'))
+    return `Your login has several Cloudflare accounts: choose one with --account-id.\n${message}`;
+  return `wrangler failed: ${message}`;
+}
+
+/** The bindings of the Worker's newest version, which the next upload inherits from. Undefined if there is no Worker. */
+export async function deployedBindings(config: WranglerConfig): Promise<Binding[] | undefined> {
+  const versions = await query<{ id: string }[]>(config, ['versions', 'list']).catch((error: unknown) => {
+    if (error instanceof WranglerError && error.code === WORKER_NOT_FOUND) return [];
+    throw error;
+  });
+  const newest = versions.at(-1);
+  if (newest === undefined) return undefined;
+  const version = await query<{ resources: { bindings?: Binding[] } }>(config, ['versions', 'view', newest.id]);
+  return version.resources.bindings ?? [];
+}
+
+/** Uploads code, variables and secrets as one version. Returns the addresses that wrangler reports. */
+export async function upload(
+  config: WranglerConfig,
+  secrets: Record<string, string>,
+  args: string[],
+): Promise<string[]> {
+  const { last } = await run(config, ['deploy', ...args], secrets);
+  if (!last?.version_id) throw new UsageError('The upload was cancelled. Nothing was changed.');
+  return last.targets ?? [];
+}
+
+export async function bundleOnly(config: WranglerConfig, args: string[]): Promise<void> {
+  await run(config, ['deploy', '--dry-run', ...args]);
+}
+
+/** An installed package does not put wrangler on PATH, and `npx wrangler` does not run on Node.js 20. */
+export async function login(args: string[]): Promise<number> {
+  const [status] = await once(
+    spawn(process.execPath, [wranglerScript(), 'login', ...args], { stdio: 'inherit' }),
+    'exit',
+  );
+  return status ?? 1;
+}
+
+async function query<T>(config: WranglerConfig, args: string[]): Promise<T> {
+  const { stdout } = await run(config, [...args, '--json']);
+  // Notices may precede the document.
+  return JSON.parse(stdout.slice(stdout.search(/^[[{]/m))) as T;
+}
+
+/** wrangler writes beside its configuration and the package may be read-only, so each run gets a private folder. */
+async function run(config: WranglerConfig, args: string[], secrets: Record<string, string> = {}): Promise<Outcome> {
+  const folder = mkdtempSync(join(tmpdir(), 'gunwale-deploy-'));
+  const remove = (): void => rmSync(folder, { recursive: true, force: true });
+  const file = (flag: string, content: object): string => {
+    writePrivately(join(folder, `${flag}.json`), JSON.stringify(content));
+    return `--${flag}=${join(folder, `${flag}.json`)}`;
+  };
+  process.once('exit', remove);
+  try {
+    const secretsFlag = Object.keys(secrets).length > 0 ? [file('secrets-file', secrets)] : [];
+    return await runIn(folder, [...args, file('config', config), ...secretsFlag]);
+  } finally {
+    process.off('exit', remove);
+    remove();
+  }
+}
+
+async function runIn(folder: string, args: string[]): Promise<Outcome> {
+  const output = join(folder, 'output.ndjson');
+  writeFileSync(output, '');
+  const child = spawn(process.execPath, [wranglerScript(), ...args], {
+    // A deploy keeps the terminal: wrangler asks before it takes over a DNS record.
+    stdio: args.includes('--json') ? ['ignore', 'pipe', 'pipe'] : ['inherit', 2, 2],
+    env: {
+      ...process.env,
+      GUNWALE_ROOT_KEY: undefined,
+      // It would redirect the upload to a Worker whose key was not checked.
+      WRANGLER_CI_OVERRIDE_NAME: undefined,
+      WRANGLER_OUTPUT_FILE_PATH: output,
+      WRANGLER_CACHE_DIR: folder,
+      ...(args.includes('--json') && { WRANGLER_LOG: 'log' }),
+    },
+  });
+  const stop = (): boolean => child.kill();
+  process.prependOnceListener('exit', stop);
+  const [stdout, stderr] = [child.stdout, child.stderr].map((stream) => (stream === null ? '' : text(stream)));
+  const [status] = await once(child, 'close');
+  process.off('exit', stop);
+  const entries = readFileSync(output, 'utf8')
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line) as OutputEntry);
+  const last = entries.findLast(({ type }) => type === 'deploy' || type === 'command-failed');
+  if (status === 0) return { stdout: await stdout!, last };
+  throw new WranglerError(last?.code, (await stderr!).trim() || (last?.message ?? `exit status ${status}`));
+}

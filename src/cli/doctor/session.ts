@@ -1,0 +1,58 @@
+/** What the checks share, and the record of the objects they create. */
+import { randomBytes } from 'node:crypto';
+import { type Client, hasStatus } from '../client.ts';
+import { type ClusterInfo, getCluster } from '../cluster-api.ts';
+
+export const LABEL = 'gunwale.dev/doctor';
+
+export interface Created {
+  metadata: { name: string; uid: string; resourceVersion: string };
+}
+
+/** Returns what it observed or why it does not apply, and throws to fail. */
+export type Check = (session: Session) => Promise<string | { skipped: string }>;
+
+export class Session {
+  readonly id = randomBytes(6).toString('hex');
+  readonly client: Client;
+  readonly timeoutMs: number;
+  readonly #paths = new Set<string>();
+
+  constructor(client: Client, timeoutMs: number) {
+    this.client = client;
+    this.timeoutMs = timeoutMs;
+  }
+
+  async create(collection: string, suffix: string, fields: object = {}, metadata: object = {}): Promise<Created> {
+    const name = `gunwale-doctor-${this.id}-${suffix}`;
+    const path = `${collection}/${name}`;
+    // Recorded first: a request whose response is lost may still have created the object.
+    this.#paths.add(path);
+    try {
+      return await this.client.json('POST', collection, {
+        ...fields,
+        metadata: { ...metadata, name, labels: { [LABEL]: this.id } },
+      });
+    } catch (error) {
+      if (hasStatus(error, 401, 403)) this.#paths.delete(path);
+      throw error;
+    }
+  }
+
+  /** Undefined for a local cluster, one configured by GUNWALE_CONFIG, or credentials other than the operator's. */
+  deployment(): Promise<ClusterInfo | undefined> {
+    return getCluster(this.client).catch((error: unknown) => {
+      if (hasStatus(error, 401, 403, 409)) return undefined;
+      throw error;
+    });
+  }
+
+  async cleanUp(): Promise<string> {
+    const results = await Promise.allSettled([...this.#paths].map((path) => this.client.text('DELETE', path)));
+    const left = results.filter((result) => result.status === 'rejected' && !hasStatus(result.reason, 404));
+    if (left.length === 0) return 'no test object is left';
+    throw new Error(
+      `${left.length} test objects may be left: kubectl delete configmaps,csr -n default -l ${LABEL}=${this.id}`,
+    );
+  }
+}

@@ -1,0 +1,87 @@
+/** The commands of `gunwale`. Each is loaded when it runs. */
+import { Command, Option } from 'commander';
+import manifest from '../../package.json' with { type: 'json' };
+import { USAGE as EGRESS_USAGE } from '../local/commands/egress.ts';
+import { usage } from '../local/options.ts';
+import { declareDeployFlags } from './deploy/flags.ts';
+
+type Run = (args: string[]) => Promise<number>;
+
+const DEV_USAGE =
+  'usage: gunwale dev [flags of start]\nwrangler listens on --port (8787), TLS on the next port and egress on the one after.';
+
+export function createProgram(): Command {
+  const program = new Command('gunwale')
+    .description('A Kubernetes control plane on Cloudflare Workers.')
+    .version(manifest.version)
+    .enablePositionalOptions()
+    .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'gunwale: ')) });
+  addLocalCommands(program);
+  addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
+  addDoctor(program.command('doctor').description('check a running cluster from outside'));
+  addReplicas(program.command('replicas').description('list or replace Raft replicas, or transfer leadership'));
+  return program;
+}
+
+/** These commands parse their own arguments. Those without help are internal. */
+function addLocalCommands(program: Command): void {
+  const add = (name: string, run: Run, summary = '', help?: string): void => {
+    const command = program.command(name, { hidden: help === undefined }).description(summary);
+    if (help === undefined) command.helpOption(false).passThroughOptions();
+    else command.configureHelp({ formatHelp: () => `${help}\n` });
+    command
+      .allowUnknownOption()
+      .allowExcessArguments()
+      .action(async () => {
+        process.exitCode = await run(command.args);
+      });
+  };
+  const start: Run = async (args) => (await import('../local/commands/start.ts')).start(args);
+  const dev: Run = async (args) => (await import('../local/commands/dev.ts')).dev(args);
+  const egress: Run = async (args) => (await import('../local/commands/egress.ts')).egress(args);
+  const login: Run = async (args) => (await import('./deploy/wrangler.ts')).login(args);
+  add('start', start, 'run a cluster on this machine', usage());
+  add('dev', dev, 'run a cluster under wrangler dev', DEV_USAGE);
+  add('egress', egress, 'call webhooks and kubelets on behalf of a deployment', EGRESS_USAGE);
+  add(
+    'login',
+    login,
+    'log in to Cloudflare with the bundled wrangler',
+    'usage: gunwale login [flags of wrangler login]',
+  );
+  add('script', async (args) => (await import('../local/commands/script.ts')).script(args));
+  add('configure-wrangler-dev', async () =>
+    (await import('../local/commands/configure-wrangler-dev.ts')).configureWranglerDev(),
+  );
+}
+
+function addDeploy(command: Command): void {
+  const flags = declareDeployFlags(command);
+  command.action(async () => (await import('./deploy/index.ts')).deploy(flags()));
+}
+
+function addDoctor(command: Command): void {
+  withTargetFlags(command)
+    .option('--timeout <duration>', 'how long each check may wait', '20s')
+    .option('--client-certificates', 'test client certificates even if the cluster does not report them as enabled')
+    .action(async () => {
+      process.exitCode = await (await import('./doctor/index.ts')).doctor(command.opts());
+    });
+}
+
+function addReplicas(command: Command): void {
+  withTargetFlags(command)
+    .argument('[action]', 'list (default), replace or transfer')
+    .argument('[id]', 'the replica to replace, or the new leader')
+    .option('--shard <name>', 'the Raft group (main)')
+    .action(async () => {
+      process.exitCode = await (await import('./replicas.ts')).replicas(command.args, command.opts());
+    });
+}
+
+function withTargetFlags(command: Command): Command {
+  return command
+    .option('--kubeconfig <file>', 'kubeconfig ($GUNWALE_KUBECONFIG, else .gunwale/operator.kubeconfig)')
+    .option('--data <dir>', 'use the operator.kubeconfig of this data folder')
+    .addOption(new Option('-o, --output <format>', 'output format').choices(['json']));
+}

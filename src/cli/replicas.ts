@@ -1,0 +1,65 @@
+import { MAIN } from '../keyspace/shards.ts';
+import { noteMembers } from '../local/data-folder.ts';
+import { UsageError } from '../local/usage.ts';
+import { Client } from './client.ts';
+import { type Members, membersPath } from './cluster-api.ts';
+import { findTarget, type TargetFlags } from './target.ts';
+
+const USAGE = 'Usage: npm run replicas -- [--data DIR] [--shard NAME] [list | replace ID | transfer ID]';
+
+export interface ReplicasFlags extends TargetFlags {
+  shard?: string;
+  output?: 'json';
+}
+
+interface Answer {
+  done?: boolean;
+  id?: number;
+  phase?: string;
+  members?: Members;
+}
+
+/** `npm run replicas`: shows the members of a running cluster, replaces one, or hands leadership over. */
+export async function replicas(args: string[], flags: ReplicasFlags): Promise<number> {
+  const { action, id } = parse(args);
+  const { shard = MAIN } = flags;
+  const { connection, localData } = findTarget(flags);
+  if (localData === undefined) process.stderr.write(`Using ${connection.server}\n`);
+  const send = (method: string, body?: object) => new Client(connection).json<Answer>(method, membersPath(shard), body);
+  const print = flags.output === 'json' ? printJson : printTable;
+  if (action === 'list') {
+    print((await send('GET')).members!);
+    return 0;
+  }
+  for (let last = ''; ; ) {
+    const answer = await send('POST', { [action]: id });
+    if (answer.done) {
+      if (action === 'replace' && flags.output !== 'json')
+        process.stdout.write(`Replica ${answer.id} has taken the place of ${id}.\n`);
+      print(answer.members!);
+      if (localData !== undefined) noteMembers(localData, shard, answer.members!.voters);
+      return 0;
+    }
+    const line = `replica ${answer.id}: ${answer.phase}`;
+    if (line !== last) process.stderr.write(`${line}\n`);
+    last = line;
+  }
+}
+
+function parse([action = 'list', id]: string[]): { action: string; id: number } {
+  const takesId = action === 'replace' || action === 'transfer';
+  if ((action !== 'list' && !takesId) || (takesId && !/^[1-9]\d*$/.test(id ?? ''))) throw new UsageError(USAGE);
+  return { action, id: Number(id) };
+}
+
+function printJson(members: Members): void {
+  process.stdout.write(`${JSON.stringify(members, null, 2)}\n`);
+}
+
+function printTable({ leader, voters, learners }: Members): void {
+  const lines = [...voters, ...learners].map((id) => {
+    const role = id === leader ? 'leader' : voters.includes(id) ? 'follower' : 'without a vote yet';
+    return `${id}\t${role}\n`;
+  });
+  process.stdout.write(lines.join(''));
+}

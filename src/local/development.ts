@@ -1,0 +1,41 @@
+/** The keys and configuration that `npm run dev` and plain `wrangler dev` share. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type ClusterKeys, clusterKeys, serverNames } from './certificates.ts';
+import { workerConfig } from './cluster.ts';
+import { type ClusterRecord, tenantOf } from './data-folder.ts';
+import { writePrivately } from './files.ts';
+import { localHost } from './kubeconfig.ts';
+import type { Options } from './options.ts';
+import type { Settings } from './settings.ts';
+
+export interface DevelopmentCluster {
+  keys: ClusterKeys;
+  /** The administrator's token. */
+  token: string;
+  /** The dotenv line that sets GUNWALE_CONFIG. */
+  variable: string;
+}
+
+export async function developmentCluster(
+  options: Options,
+  record: ClusterRecord,
+  overrides: Settings = {},
+): Promise<DevelopmentCluster> {
+  const keys = await clusterKeys(join(options.data, 'pki'), serverNames('10.0.0.1', [localHost(options.bindAddress)]));
+  const tokenFile = join(options.data, 'token');
+  if (!existsSync(tokenFile)) writePrivately(tokenFile, randomBytes(24).toString('hex'));
+  const token = readFileSync(tokenFile, 'utf8');
+  const config = JSON.parse(workerConfig(options, tenantOf(record), keys)) as Settings;
+  const json = JSON.stringify({
+    ...config,
+    explicitIdentity: true,
+    // wrangler dev requests no client certificate, so one in `request.cf` proves nothing.
+    edgeClientCertificates: false,
+    staticTokens: `${token},kubernetes-admin,kubernetes-admin,"system:masters"\n${config.staticTokens}`,
+    ...overrides,
+  });
+  // dotenv would end the value at a quote and expand a dollar sign.
+  return { keys, token, variable: `GUNWALE_CONFIG='${json.replaceAll("'", '\\u0027').replaceAll('$', '\\u0024')}'` };
+}

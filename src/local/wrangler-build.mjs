@@ -1,0 +1,9 @@
+// The build command of wrangler.toml. wrangler reads .dev.vars after it, so a first `wrangler dev` is configured in time.
+import { writeDescriptions } from './descriptions.mjs';
+import { continueIn, PROGRAM, root, update } from './launch.mjs';
+
+writeDescriptions(root);
+if (process.env.WRANGLER_COMMAND === 'dev') {
+  await update(['local.mjs']);
+  await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);
+}
