@@ -1,18 +1,16 @@
 // Runs one upstream suite against a new cluster. run.ts builds what it needs and provides the network namespace.
-// usage: driver.ts manifests|kubectl|e2e [CHOICE]
+// usage: driver.ts kubectl|e2e [CHOICE]
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, type JsonWebKeyInput } from 'node:crypto';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
-import { CHECKOUT, execute } from '../runner/execute.ts';
-import { findKubectl } from '../runner/kubectl.ts';
+import { join } from 'node:path';
+import { execute } from '../runner/execute.ts';
 import { materialPath } from '../runner/requirements.ts';
 import { finish, type Result, result } from '../runner/result.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 
 const suites = materialPath('suites');
-const manifests = materialPath('manifests');
 
 /** Functions of the kubectl suite that touch most of the API in little time; `kubectl=all` runs those of the ceiling. */
 const BRIEF = [
@@ -28,19 +26,6 @@ async function run(args: string[], env: NodeJS.ProcessEnv): Promise<string> {
 }
 
 const count = (output: string, line: RegExp) => output.match(line)?.length ?? 0;
-
-/** Each file must be answered as kube-apiserver answered it, down to the number of its refusals. */
-async function applyManifests(cluster: StartedCluster): Promise<Result> {
-  const kubectl = findKubectl(join(CHECKOUT, 'node_modules'), join(CHECKOUT, 'node_modules/.cache'));
-  const path = `${dirname(kubectl)}${delimiter}${process.env.PATH ?? ''}`;
-  const environment = { ...process.env, PATH: kubectl === 'kubectl' ? process.env.PATH : path };
-  const output = await run([join(manifests, 'apply-all.sh'), cluster.run().kubeconfig], environment);
-  const results = (text: string) => text.split('\n').filter((line) => /^\S+\.yaml: /.test(line));
-  const expected = results(readFileSync(join(manifests, 'ceiling.txt'), 'utf8'));
-  const found = new Set(results(output));
-  const missed = expected.filter((line) => !found.has(line));
-  return result({ passed: expected.length - missed.length, failures: missed.map((line) => `expected ${line}`) });
-}
 
 async function kubectlSuite(cluster: StartedCluster, chosen: string): Promise<Result> {
   const ceiling = readFileSync(join(suites, 'kubectl-ceiling-rbac.txt'), 'utf8').trim().split('\n');
@@ -77,25 +62,15 @@ function flagsOf(folder: string): string[] {
   return ['--control-loops', 'none', '--token-auth-file', tokens, '--client-ca-file', authority];
 }
 
-interface Suite {
-  /** Whether it runs others' programs, which Go builds, against the server. */
-  built: boolean;
-  run(cluster: StartedCluster, choice: string): Promise<Result>;
-}
-
-const known: Readonly<Record<string, Suite>> = {
-  manifests: { built: false, run: applyManifests },
-  kubectl: { built: true, run: kubectlSuite },
-  e2e: { built: true, run: endToEndSuite },
-};
+const known: Readonly<Record<string, typeof kubectlSuite>> = { kubectl: kubectlSuite, e2e: endToEndSuite };
 
 const [name = '', choice = ''] = process.argv.slice(2);
 const suite = known[name];
 if (suite === undefined) throw new Error(`Unknown suite ${name}.`);
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-suite-'));
-const cluster = await startLocalCluster(suite.built ? flagsOf(folder) : [], folder);
+const cluster = await startLocalCluster(flagsOf(folder), folder);
 try {
-  finish(await suite.run(cluster, choice));
+  finish(await suite(cluster, choice));
 } finally {
   await cluster.stop();
   cluster.remove();

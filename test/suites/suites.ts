@@ -1,6 +1,6 @@
 import type { Command } from '../runner/execute.ts';
 import { material, materialPath, program } from '../runner/requirements.ts';
-import { node, type Suite } from '../runner/suite.ts';
+import { node, type Suite, withCluster } from '../runner/suite.ts';
 
 /** Programs that each of Kubernetes' own suites needs built from Go source. */
 const PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -8,10 +8,13 @@ const PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map([
   ['e2e', ['e2e.test', 'ginkgo', 'kubectl', 'kube-controller-manager', 'kube-scheduler', 'fakenodes']],
 ]);
 
-/** A suite of driver.ts. Throws for an unknown name. */
+/** The suite `manifests`, `kubectl` or `e2e`. Throws for an unknown name. */
 export function upstreamSuite(name: string, choice = ''): Suite {
+  if (name === 'manifests') {
+    const command = withCluster([], node('test/suites/manifests.ts'));
+    return { name, command, isolate: true, requires: [material('manifests')] };
+  }
   const command = node('test/suites/driver.ts', name, choice);
-  if (name === 'manifests') return { name, command, isolate: true, requires: [material('manifests')] };
   const programs = PROGRAMS.get(name);
   if (programs === undefined) throw new Error(`Unknown suite ${name}. Choose from: manifests, kubectl, e2e.`);
   const prepare: Command[] = [
