@@ -1,10 +1,12 @@
 import type { Bindings } from './bindings.ts';
 import { Channel, type Keep } from './channel.ts';
+import { decodeAnswer } from './messages.ts';
 import { placedObject, placementOf } from './placement.ts';
+import { CALL_HEADER, encodeCallHeader, PROTOCOL_VERSION } from './version.ts';
 import { within } from './within.ts';
 
 /** How long a replica may take to open a connection. */
-const DIAL_MS = 2_000;
+export const DIAL_MS = 2_000;
 
 /** Name of a replica's Durable Object: a permanent id. */
 export function replicaName(tenant: string, shard: string, id: number): string {
@@ -50,14 +52,17 @@ export interface ReplicaLink {
 
 /** What a replica's Durable Object offers within its process. */
 export interface ReplicaCalls {
-  call(operation: string, body: Uint8Array): Promise<Uint8Array>;
+  call(operation: string, body: Uint8Array, header?: string): Promise<Uint8Array>;
 }
 
 /**
  * The link to a replica: straight to its Durable Object where it lives in this process, else through the service that
- * leads to the gateway of the process that owns it. Throws TypeError when the configuration names neither.
+ * leads to the gateway of the process that owns it. Throws TypeError when the configuration names neither. A replica
+ * passes the callee's `depth` in the chain of invocations.
  */
-export function linkTo(env: Bindings, tenant: string, shard: string, id: number): ReplicaLink {
+export function linkTo(env: Bindings, tenant: string, shard: string, id: number, depth?: number): ReplicaLink {
+  const header = encodeCallHeader(depth);
+  const headers = { [CALL_HEADER]: header };
   const url = (operation: string) => `http://replica/${replicaName(tenant, shard, id)}/${operation}`;
   const own = ownsReplica(env, id)
     ? placedObject(env.REPLICA!, replicaName(tenant, shard, id), placementOf(env), id)
@@ -65,14 +70,15 @@ export function linkTo(env: Bindings, tenant: string, shard: string, id: number)
   const fetcher: Pick<Fetcher, 'fetch'> | undefined = own ?? env[`REPLICA_PROCESS_${slotOf(env, id)}`];
   if (fetcher === undefined) throw new TypeError(`no route to replica ${id}`);
   return {
-    upgrade: (operation, signal) => fetcher.fetch(url(operation), { headers: { Upgrade: 'websocket' }, signal }),
+    upgrade: (operation, signal) =>
+      fetcher.fetch(url(operation), { headers: { ...headers, Upgrade: 'websocket' }, signal }),
     async call(operation, body, timeoutMs) {
-      if (own !== undefined) return within(timeoutMs, (own as unknown as ReplicaCalls).call(operation, body));
+      if (own !== undefined) return within(timeoutMs, (own as unknown as ReplicaCalls).call(operation, body, header));
       // Not AbortSignal.timeout: its timer runs on after the answer, and keeps the caller's object in memory.
       const abort = new AbortController();
       const timer = setTimeout(() => abort.abort(), timeoutMs);
       try {
-        const response = await fetcher.fetch(url(operation), { method: 'POST', body, signal: abort.signal });
+        const response = await fetcher.fetch(url(operation), { method: 'POST', headers, body, signal: abort.signal });
         const answer = new Uint8Array(await response.arrayBuffer());
         if (response.status !== 200) throw new Error(`replica ${id} answered with ${response.status}`);
         return answer;
@@ -85,12 +91,28 @@ export function linkTo(env: Bindings, tenant: string, shard: string, id: number)
 
 /** Calls to a replica over one connection. `link` is asked for whenever one is to be opened. */
 export function channelTo(link: () => ReplicaLink, keep: Keep): Channel {
-  const dial = async () => {
-    const { webSocket } = await within(DIAL_MS, link().upgrade('calls', new AbortController().signal));
-    if (webSocket === null) throw new Error('the replica takes no calls');
-    return webSocket;
-  };
-  return new Channel({ dial, keep });
+  return new Channel({ dial: () => dialCalls(link()), keep });
+}
+
+/** Opens the socket of a {@link Channel}. */
+export async function dialCalls(link: ReplicaLink): Promise<WebSocket> {
+  const upgrade = link.upgrade('calls', new AbortController().signal);
+  const response = await within(DIAL_MS, upgrade).catch((error) => {
+    // A socket that opens after the timeout would keep the replica in memory.
+    upgrade.then(closeUnused).catch(() => undefined);
+    throw error;
+  });
+  if (response.webSocket !== null) return response.webSocket;
+  const body = new Uint8Array(await response.arrayBuffer());
+  const rejection = response.status === 200 ? decodeAnswer(body) : undefined;
+  if (rejection?.status === 'unsupportedVersion')
+    throw new Error(`the replica reads protocol versions up to ${rejection.revision}, not ${PROTOCOL_VERSION}`);
+  throw new Error(`the replica takes no calls: ${rejection?.status ?? response.status}`);
+}
+
+function closeUnused({ webSocket }: Response): void {
+  webSocket?.accept();
+  webSocket?.close(1000, 'too late');
 }
 
 /** Takes a replica's URL apart; the operation keeps its query. Undefined for any other URL. */

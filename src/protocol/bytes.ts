@@ -158,7 +158,7 @@ export class Reader {
       value += (byte & 0x7f) * scale;
       scale *= 0x80;
     } while (byte >= 0x80);
-    if (value > Number.MAX_SAFE_INTEGER) throw new RangeError('integer is too large');
+    if (!Number.isSafeInteger(value)) throw new RangeError('integer is too large');
     return value;
   }
 

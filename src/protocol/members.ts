@@ -31,6 +31,6 @@ export interface Members {
   behind: { id: number; entries: number; state: string }[];
   /** The Raft term. Like `roundTrips`, absent from the first release's responses. */
   term?: number;
-  /** Smoothed round trips from the responding replica to its peers, their disk writes included. */
+  /** Smoothed round trips from this replica to the peers that respond, their disk writes included. */
   roundTrips?: { id: number; ms: number }[];
 }

@@ -53,6 +53,11 @@ export function locationOf({ replicas, locations }: Placement, id: number): Loca
   return locations[((id - 1) % replicas) % locations.length]!;
 }
 
+/** Whether a replica is where the leader should be. */
+export function isInFirstLocation(placement: Placement, id: number): boolean {
+  return locationOf(placement, id) === placement.locations[0];
+}
+
 /** The stub of a named object, created beside replica `id` if it does not exist yet. */
 export function placedObject(
   namespace: DurableObjectNamespace,

@@ -2,9 +2,11 @@
  * The stored form of a record, which is its wire form too, so that replicas copy bytes and never re-encode:
  *
  *     createRevision f64 | modRevision f64 | key string | meta bytes | value (the rest)
- *     meta = storageVersion string, schema, typeMetaEnd, resourceVersionAt varints, terms, labels, fields
+ *     meta = storageVersion string, schema, typeMetaEnd, resourceVersionAt varints, terms, labels, fields, version varint
  *
- * What follows the two revisions is the *body*, made by the Worker; the revisions are stamped at apply.
+ * What follows the two revisions is the *body*, made by the Worker; the revisions are stamped at apply. The version says
+ * how the value is encoded; the layout before it is fixed, so replicas store and filter records of any version. The first
+ * release writes no version, which means 1, and ignores it.
  */
 
 import { Reader, Writer } from './bytes.ts';
@@ -12,12 +14,14 @@ import type { RecordMeta, Revision, StoredRecord, ValueTag } from './keyspace.ts
 
 /** Bytes before the body: the two revisions. */
 export const HEADER = 16;
+const RECORD_VERSION = 1;
 
 /** Encodes key, meta and value of a put. */
 export function encodeBody(key: string, meta: RecordMeta, value: Uint8Array): Uint8Array {
   const { tag } = meta;
   const inner = new Writer(256).string(tag.storageVersion).varint(tag.schema).varint(tag.typeMetaEnd);
   inner.varint(tag.resourceVersionAt).strings(meta.terms).stringMap(meta.labels).stringMap(meta.fields);
+  inner.varint(RECORD_VERSION);
   return new Writer(key.length + inner.length + value.length + 16)
     .string(key)
     .bytes(inner.finish())
@@ -71,17 +75,21 @@ export function bareRecord(key: string, modRevision: Revision): Uint8Array {
   return stampRecord(encodeBody(key, NO_META, new Uint8Array(0)), 0, modRevision);
 }
 
-/** Decodes a stored record. Value and meta are views of the input; the parts of meta are decoded when first asked for. */
+/**
+ * Decodes a stored record. Value and meta are views of the input; the parts of meta are decoded when first asked for.
+ * Throws RangeError for a record of a newer version.
+ */
 export function decodeRecord(record: Uint8Array): StoredRecord {
   const view = new DataView(record.buffer, record.byteOffset, HEADER);
   const reader = new Reader(record, HEADER);
-  return {
-    createRevision: view.getFloat64(0),
-    modRevision: view.getFloat64(8),
-    key: reader.string(),
-    meta: new MetaView(reader.bytes()),
-    value: reader.rest(),
-  };
+  const key = reader.string();
+  const meta = new MetaView(reader.bytes());
+  const version = meta.version();
+  if (version > RECORD_VERSION)
+    throw new RangeError(
+      `${key} has record version ${version}, this release reads up to ${RECORD_VERSION}: deploy a newer one`,
+    );
+  return { createRevision: view.getFloat64(0), modRevision: view.getFloat64(8), key, meta, value: reader.rest() };
 }
 
 /** Record metadata over its encoded bytes: most readers want only the tag. */
@@ -102,6 +110,13 @@ class MetaView implements RecordMeta {
     };
     this.#bytes = bytes;
     this.#termsAt = reader.at;
+  }
+
+  version(): number {
+    const reader = new Reader(this.#bytes, this.#termsAt);
+    for (let terms = reader.varint(); terms > 0; terms--) reader.skip();
+    for (let maps = 2; maps > 0; maps--) for (let strings = 2 * reader.varint(); strings > 0; strings--) reader.skip();
+    return reader.done ? 1 : reader.varint();
   }
 
   /** Apart from the terms, which every write asks for alone. */

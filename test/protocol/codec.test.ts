@@ -191,3 +191,8 @@ describe('binary codec', () => {
     }
   });
 });
+
+it('rejects an integer so long that its scale overflows', () => {
+  const bytes = new Uint8Array(200).fill(0x80, 0, 199);
+  expect(() => new Reader(bytes).varint()).toThrow('integer is too large');
+});
