@@ -8,6 +8,7 @@ export function resolveConfig(config: Config): Settings {
   const settings: Settings = {
     applied: config.storage.firstIndex() - 1,
     electionTimeoutMs: 1000,
+    yieldsTo: () => false,
     heartbeatIntervalMs: 150,
     maxAppendBytes: 1 << 20,
     maxInflightAppends: 64,

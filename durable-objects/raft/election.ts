@@ -1,7 +1,7 @@
 import { startLeading } from './leader.ts';
 import type { VoteResult } from './quorum.ts';
 import type { RaftState } from './state.ts';
-import { type MessageOf, NONE, type PreVote, type Vote } from './types.ts';
+import { type MessageOf, NONE, type NodeId, type PreVote, type Vote } from './types.ts';
 
 /** Bytes of entries looked at in one go when searching for a membership change. */
 const SCAN_BYTES = 1 << 20;
@@ -56,6 +56,7 @@ export function answerVote(raft: RaftState, message: Vote | PreVote): void {
   if (type === 'pre-vote') {
     // A grant speaks about the asked term, a refusal tells ours.
     raft.send({ type: 'pre-vote-response', to, granted, term: granted ? term : raft.term });
+    if (granted) makeWay(raft, to);
     return;
   }
   raft.send({ type: 'vote-response', to, granted });
@@ -63,6 +64,14 @@ export function answerVote(raft: RaftState, message: Vote | PreVote): void {
     raft.vote = to;
     raft.restartElectionTimer();
   }
+}
+
+/** Lets a peer's election run. Once per peer, so that one which can send but not receive blocks nobody. */
+function makeWay(raft: RaftState, peer: NodeId): void {
+  if (raft.preVotesGranted.has(peer)) return;
+  raft.preVotesGranted.add(peer);
+  raft.electionSeenAt = raft.now;
+  if (raft.role === 'pre-candidate' && raft.settings.yieldsTo(peer)) raft.becomeFollower(raft.term, NONE);
 }
 
 /** Counts an answer to a pre-vote. */

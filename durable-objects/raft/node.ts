@@ -104,6 +104,28 @@ export class RawNode {
     campaign(this.#raft, false);
   }
 
+  /** Until when an election that is under way may still succeed. A `campaign` before then would disrupt it. */
+  get electionBusyUntil(): Time {
+    return this.#raft.electionSeenAt + this.#raft.settings.electionTimeoutMs;
+  }
+
+  /** Applies to timers started from now on. Safety does not depend on it. */
+  setElectionTimeout(ms: number): void {
+    const { settings } = this.#raft;
+    invariant(
+      ms > settings.heartbeatIntervalMs,
+      () => `an election timeout of ${ms} ms is within a heartbeat interval`,
+    );
+    settings.electionTimeoutMs = ms;
+  }
+
+  /** This node did not run for `ms`. A leader sent no heartbeats then, so that time does not count against its quorum. */
+  reportStall(ms: number, now: Time): void {
+    const raft = this.#raft;
+    if (this.isLeader)
+      raft.electionDeadline = Math.min(raft.electionDeadline + ms, now + raft.settings.electionTimeoutMs);
+  }
+
   /** The last message to `id` was not delivered, or may not have been: appends go one at a time until it answers. */
   reportUnreachable(id: NodeId): void {
     const progress = this.#raft.tracker.get(id);

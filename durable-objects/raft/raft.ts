@@ -49,8 +49,8 @@ function stepHigherTerm(raft: RaftState, message: Message): boolean {
   const { type, term, from } = message;
   const asksVote = type === 'vote' || type === 'pre-vote';
   // Who hears a leader does not help to replace it, or a partitioned replica could depose one that works
-  // (Ongaro's thesis §4.2.3), unless that leader has asked for it.
-  if (asksVote && raft.inLease && !(type === 'vote' && message.transfer)) return false;
+  // (Ongaro's thesis §4.2.3), unless that leader has asked for it or is itself the candidate, after a restart.
+  if (asksVote && raft.inLease && from !== raft.leader && !(type === 'vote' && message.transfer)) return false;
   const keepsTerm = type === 'pre-vote' || (type === 'pre-vote-response' && message.granted);
   if (!keepsTerm) raft.becomeFollower(term, FROM_LEADER.has(type) ? from : NONE);
   return true;

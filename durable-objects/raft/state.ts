@@ -68,6 +68,10 @@ export class RaftState {
   /** When a leader was last known to be in charge; peers that ask for a vote soon after are refused. */
   leaderHeardAt: Time = NEVER;
   quiescent = false;
+  /** When an election last made progress here: a new term, or the first pre-vote granted to a peer. */
+  electionSeenAt: Time = NEVER;
+  /** Peers whose pre-vote was granted since the last leader or term. */
+  readonly preVotesGranted = new Set<NodeId>();
 
   /** Leader: target of a transfer under way, given up at the deadline. */
   transferee: NodeId = NONE;
@@ -158,6 +162,8 @@ export class RaftState {
   /** The leader spoke: restarts the timer and the period in which other candidates are refused. */
   heardLeader(): void {
     this.leaderHeardAt = this.now;
+    this.electionSeenAt = NEVER;
+    if (this.preVotesGranted.size > 0) this.preVotesGranted.clear();
     this.restartElectionTimer();
   }
 
@@ -202,6 +208,8 @@ export class RaftState {
     if (term > this.term) {
       this.term = term;
       this.vote = NONE;
+      this.electionSeenAt = this.now;
+      this.preVotesGranted.clear();
       this.held.clear();
     }
     this.#dropOwnReads();

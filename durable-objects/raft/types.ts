@@ -261,6 +261,8 @@ export interface Config {
   now: Time;
   /** A follower campaigns after this plus up to as much again of silence. Default 1000. */
   electionTimeoutMs?: number;
+  /** Whether this replica abandons its pre-vote when it grants that of `id`, to avoid a split vote. By default never. */
+  yieldsTo?: (id: NodeId) => boolean;
   /** Default 150. */
   heartbeatIntervalMs?: number;
   /** Bytes of entry data in one append (one entry may be larger). Default 1 MiB. */
