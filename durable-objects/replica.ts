@@ -1,27 +1,25 @@
 import { DurableObject } from 'cloudflare:workers';
-import {
-  channelTo,
-  linkTo,
-  ownsReplica,
-  parseReplicaUrl,
-  type ReplicaCalls,
-  type ReplicaLink,
-  replicaName,
-} from '../src/protocol/address.ts';
+import { parseReplicaUrl, type ReplicaCalls, replicaName } from '../src/protocol/address.ts';
 import type { Bindings } from '../src/protocol/bindings.ts';
-import { type Channel, serveChannel } from '../src/protocol/channel.ts';
+import { serveChannel } from '../src/protocol/channel.ts';
 import type { Identity, JoinRequest } from '../src/protocol/join.ts';
 import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';
-import { placedObject, placementOf } from '../src/protocol/placement.ts';
+import { isInFirstLocation, placementOf } from '../src/protocol/placement.ts';
+import { logPlatformError } from '../src/protocol/platform-errors.ts';
 import { replicaSettings } from '../src/protocol/replica-settings.ts';
+import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
 import { RETENTION } from './keyspace/retention.ts';
+import { Alarm } from './replica/alarm.ts';
+import { CallDepth } from './replica/call-depth.ts';
 import { DamagedError, damage, noteDamage } from './replica/damage.ts';
 import { Driver } from './replica/driver.ts';
 import type { Host } from './replica/host.ts';
 import { IdentityStore } from './replica/identity.ts';
+import { LoopNotifier } from './replica/loop-notifier.ts';
 import { MIGRATIONS } from './replica/migrations.ts';
 import { OPERATIONS } from './replica/operations.ts';
 import { PatientTimer } from './replica/patient-timer.ts';
+import { Peers } from './replica/peers.ts';
 import { RaftLog, storedMembers } from './replica/raft-log.ts';
 import { Refusal } from './replica/refusal.ts';
 import { type AskPeers, encodeRowRequest, repair } from './replica/repair.ts';
@@ -35,13 +33,11 @@ import { Transport } from './replica/transport.ts';
 const REPAIR_MS = 2_000;
 /** How long a peer may take for one chunk of its state. */
 const STATE_TIMEOUT_MS = 5_000;
-/** How long a leader that a Worker could not reach may take to answer what is forwarded to it. */
-const FORWARD_TIMEOUT_MS = 500;
 /** How long a replica whose disk failed rests before it tries again. */
 const RETRY_MS = 3_000;
 
 interface Running {
-  identity: Identity;
+  peers: Peers;
   driver: Driver;
   transport: Transport;
   life: Life;
@@ -62,14 +58,17 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   readonly #identity: IdentityStore;
   #running: Running | undefined;
   readonly #timer = new PatientTimer(
-    () => this.#tick(),
+    (stalledMs) => this.#tick(stalledMs),
     () => this.#running?.driver.isLeader === true,
+    () => this.ctx.storage.sync().catch((error) => logPlatformError("syncing a replica's storage", error)),
   );
-  #alarmAt: number | undefined;
-  #poking = false;
-  /** Open connections for calls, and those to peers. */
+  readonly #alarm = new Alarm(this.ctx);
+  readonly #depth = new CallDepth(() => this.#alarm.immediately());
+  readonly #notifier = new LoopNotifier(this.env, () => this.#alarm.immediately());
+  /** Set until the first input that needs the group: no timer runs, so loading the object starts no election. */
+  #dormant: { timerAt: number | undefined } | undefined = { timerAt: undefined };
+  /** Open connections for calls. */
   #callers = 0;
-  readonly #channels = new Map<number, Channel>();
   /** Something on disk is corrupt: nothing is answered and no message taken in until it is repaired. */
   #damaged = false;
   /** Not to be started before: its disk has just failed. */
@@ -84,12 +83,26 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   /** What comes from other processes: `http://replica/TENANT/SHARD/ID/OPERATION`. */
   override async fetch(request: Request): Promise<Response> {
+    const rejection = this.#admit(request.headers.get(CALL_HEADER));
+    if (rejection !== undefined) return new Response(rejection);
     const address = parseReplicaUrl(request.url);
     if (address === undefined || address.name !== this.ctx.id.name)
       return new Response('wrong address', { status: 421 });
     if (address.operation === 'watch' && this.#running !== undefined) return this.#sockets.accept();
     if (address.operation === 'calls') return this.#serveCalls();
-    return new Response(await this.call(address.operation, new Uint8Array(await request.arrayBuffer())));
+    return new Response(await this.#serve(address.operation, new Uint8Array(await request.arrayBuffer())));
+  }
+
+  /** The RPC entry point. */
+  async call(operation: string, body: Uint8Array, header?: string): Promise<Uint8Array> {
+    return this.#admit(header) ?? this.#serve(operation, body);
+  }
+
+  /** Notes an incoming request's depth. Returns the rejection if its version is unknown. */
+  #admit(header: string | null | undefined): Uint8Array | undefined {
+    const { supported, depth } = decodeCallHeader(header);
+    this.#depth.entered(depth);
+    return supported ? undefined : encodeFailure('unsupportedVersion', 0, PROTOCOL_VERSION);
   }
 
   /** Opens a connection for many calls. Who dialled it closes it when idle, since it keeps this object in memory. */
@@ -98,7 +111,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#callers++;
     serveChannel(
       server,
-      (operation, body) => this.call(operation, body),
+      (operation, body) => this.#serve(operation, body),
       () => this.#callers--,
     );
     return new Response(null, { status: 101, webSocket: client });
@@ -108,8 +121,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
    * Serves an operation; the answer is encoded, refusals included. `?suspect=ID` names a leader that the caller could not
    * reach, `raft?from=ID` the peer that the frame comes from.
    */
-  async call(operation: string, body: Uint8Array): Promise<Uint8Array> {
+  async #serve(operation: string, body: Uint8Array): Promise<Uint8Array> {
     const [name, query] = operation.split('?');
+    if (!operation.startsWith('peek')) this.#activate();
     if (this.#damaged) return encodeFailure('unavailable', 0);
     if (name === 'join') return this.#join(JSON.parse(new TextDecoder().decode(body)) as JoinRequest);
     if (this.#running === undefined) return encodeFailure(this.#restAt > Date.now() ? 'unavailable' : 'notReplica', 0);
@@ -133,6 +147,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   override async webSocketMessage(socket: WebSocket, data: ArrayBuffer | string): Promise<void> {
+    this.#activate();
     await this.#sockets.message(socket, data).catch((error) => this.#fail(error));
   }
 
@@ -144,9 +159,22 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#sockets.gone(socket);
   }
 
+  /** Returns without awaiting its work, which may itself need the next alarm. */
   override async alarm(): Promise<void> {
-    this.#alarmAt = undefined;
-    await this.#running?.driver.wake().catch((error) => error instanceof DamagedError && this.#fail(error));
+    const kind = this.#alarm.fired();
+    this.#depth.entered();
+    this.#activate();
+    this.ctx.waitUntil(this.#notifier.onAlarm());
+    const driver = this.#running?.driver;
+    if (driver === undefined) return;
+    // A quiescent driver schedules its housekeeping again at the end of a turn.
+    if (kind === 'immediate') driver.turn();
+    else this.ctx.waitUntil(driver.wake().catch((error) => this.#alarmFailed(error)));
+  }
+
+  #alarmFailed(error: unknown): void {
+    if (error instanceof DamagedError) this.#fail(error);
+    else logPlatformError(`alarm of ${this.ctx.id.name}`, error);
   }
 
   /** JSON: the driver's status, since when this object is in memory, and what keeps it there: all 0 when quiet. */
@@ -154,9 +182,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const armed = this.#timer.isArmed ? 1 : 0;
     const pending = {
       timers: armed + this.#sockets.timers,
-      calls: transport.calls + this.#callers + (this.#poking ? 1 : 0),
+      calls: transport.calls + this.#callers + (this.#notifier.busy ? 1 : 0),
     };
-    const status = { ...driver.status(), startedAt: this.#startedAt, pending };
+    const status = { ...driver.status(), roundTrips: driver.roundTrips.list(), startedAt: this.#startedAt, pending };
     return answerWriter(driver.leader)
       .raw(new TextEncoder().encode(JSON.stringify(status)))
       .finish();
@@ -191,6 +219,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#running = undefined;
     running.life.over = true;
     running.driver.stop();
+    running.peers.disconnect();
     this.#sockets.dismiss();
     this.#timer.set(undefined);
   }
@@ -242,17 +271,23 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const life: Life = { over: false };
     const { compactionIntervalSeconds, together } = replicaSettings(this.env.GUNWALE_CONFIG);
     const limits = { ...RETENTION, ms: compactionIntervalSeconds * 1000 };
+    const peers = this.#peersOf(identity);
     const driver = new Driver(
-      this.#host(identity, life),
+      this.#host(identity, life, peers),
       log,
       new SqlStorage(sql),
       this.#sockets,
       limits,
       new SqlStaging(sql),
     );
-    const operation = `raft?from=${identity.id}`;
     const transport = new Transport({
-      post: (peer, frame, timeoutMs) => this.#callerOf(identity, peer).call(operation, frame, timeoutMs),
+      post: (peer, frame, timeoutMs) => {
+        const response = peers.post(peer, frame, timeoutMs);
+        if (life.over || driver.asleep) peers.disconnect();
+        return response;
+      },
+      isConnected: (peer) => peers.isConnected(peer),
+      roundTrips: driver.roundTrips,
       report: () => driver.report(),
       heard: (peer, report) => driver.heard(peer, report),
       step: (messages) => driver.step(messages),
@@ -261,49 +296,48 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       schedule: (ms, run) => void setTimeout(run, ms),
       enough: () => (together ? driver.majorityOfOthers : undefined),
     });
-    this.#running = { identity, driver, transport, life };
+    this.#running = { peers, driver, transport, life };
     this.#sockets.start(driver);
   }
 
-  /**
-   * How to call a peer again and again: over a connection where it lives in another process, which costs most, and else
-   * without a timer, since a call within the process always ends.
-   */
-  #callerOf({ tenant, shard }: Identity, peer: number): Pick<ReplicaLink, 'call'> {
-    const link = () => linkTo(this.env, tenant, shard, peer);
-    if (ownsReplica(this.env, peer))
-      return { call: (operation, body) => link().call(operation, body, Number.POSITIVE_INFINITY) };
-    const known = this.#channels.get(peer) ?? channelTo(link, (work) => this.ctx.waitUntil(work));
-    this.#channels.set(peer, known);
-    return known;
+  #peersOf(identity: Identity): Peers {
+    return new Peers(this.env, identity, this.#depth, (work) => this.ctx.waitUntil(work));
   }
 
-  #host({ tenant, shard, id }: Identity, life: Life): Host {
+  #host({ tenant, id }: Identity, life: Life, peers: Peers): Host {
     const { storage } = this.ctx;
+    const placement = placementOf(this.env);
     return {
       id,
+      prefers: (member) => placement !== undefined && isInFirstLocation(placement, member),
       now: () => Date.now(),
       random: () => Math.random(),
-      send: (messages: Parameters<Transport['send']>[0]) => this.#running?.transport.send(messages),
+      send: (messages: Parameters<Transport['send']>[0]) => {
+        if (!life.over) this.#running?.transport.send(messages);
+      },
       yieldTask: () => scheduler.wait(0),
       transaction: (write: () => void) => {
         if (life.over) throw new Error('the replica was stopped');
         storage.transactionSync(write);
       },
       setTimer: (at: number | undefined) => {
-        if (!life.over) this.#timer.set(at);
+        if (life.over) return;
+        if (this.#dormant === undefined) this.#timer.set(at);
+        else this.#dormant.timerAt = at;
       },
-      sleep: (alarm: number | undefined) => this.#sleep(alarm),
+      sleep: (alarm: number | undefined) => {
+        if (!life.over) this.#sleep(peers, alarm);
+      },
       fetchState: async (peer: number, request: Uint8Array) => {
-        const link = linkTo(this.env, tenant, shard, peer);
-        const answer = decodeAnswer(await link.call(`state?from=${id}`, request, STATE_TIMEOUT_MS));
+        const answer = decodeAnswer(await peers.call(peer, `state?from=${id}`, request, STATE_TIMEOUT_MS));
         if (answer.status !== 'ok') throw new Error(`replica ${peer} gives no state: ${answer.status}`);
         return answer.payload;
       },
-      forward: (leader: number, proposal: Uint8Array) =>
-        linkTo(this.env, tenant, shard, leader).call('propose', proposal, FORWARD_TIMEOUT_MS),
-      orphaned: () => this.#sockets.dismiss(),
-      pokeLoops: () => this.#pokeLoops(),
+      forward: (leader, proposal, timeoutMs) => peers.call(leader, 'propose', proposal, timeoutMs),
+      orphaned: () => {
+        if (!life.over) this.#sockets.dismiss();
+      },
+      pokeLoops: () => this.#notifier.request(tenant),
       fail: (error: unknown) => this.#fail(error, life),
     };
   }
@@ -320,12 +354,13 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#start(identity);
   }
 
-  #askPeers({ tenant, shard, id }: Identity): AskPeers {
+  #askPeers(identity: Identity): AskPeers {
+    const peers = this.#peersOf(identity);
     return async (request, accept) => {
       for (const peer of storedMembers(this.ctx.storage.sql)) {
-        if (peer === id) continue;
+        if (peer === identity.id) continue;
         try {
-          const answer = await linkTo(this.env, tenant, shard, peer).call('row', encodeRowRequest(request), REPAIR_MS);
+          const answer = await peers.call(peer, 'row', encodeRowRequest(request), REPAIR_MS);
           const { status, payload } = decodeAnswer(answer);
           if (status === 'ok' && accept(payload)) return true;
         } catch {
@@ -336,37 +371,23 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     };
   }
 
-  #tick(): void {
+  #activate(): void {
+    if (this.#dormant === undefined) return;
+    this.#timer.set(this.#dormant.timerAt);
+    this.#dormant = undefined;
+  }
+
+  #tick(stalledMs: number): void {
     try {
-      this.#running?.driver.tick();
+      this.#running?.driver.tick(stalledMs);
     } catch (error) {
       this.#fail(error);
     }
   }
 
-  #sleep(alarm: number | undefined): void {
+  #sleep(peers: Peers, alarm: number | undefined): void {
     this.#sockets.save();
-    for (const channel of this.#channels.values()) channel.rest();
-    if (alarm === undefined || alarm === this.#alarmAt) return;
-    this.#alarmAt = alarm;
-    this.ctx.waitUntil(this.ctx.storage.setAlarm(alarm));
-  }
-
-  /** Tells the control loops that there is work; they look by themselves too, so a lost call costs only time. */
-  #pokeLoops(): void {
-    const tenant = this.#running?.identity.tenant;
-    if (tenant === undefined || this.#poking) return;
-    this.#poking = true;
-    const { LOOPS, LOOPS_GATEWAY } = this.env;
-    const poke = LOOPS
-      ? placedObject(LOOPS, tenant, placementOf(this.env)).fetch('http://loops/poke', { method: 'POST' })
-      : LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/poke`, { method: 'POST' });
-    const done = Promise.resolve(poke)
-      .then((response) => response?.arrayBuffer())
-      .catch(() => undefined)
-      .finally(() => {
-        this.#poking = false;
-      });
-    this.ctx.waitUntil(done);
+    peers.disconnect();
+    if (alarm !== undefined) this.#alarm.schedule(alarm);
   }
 }

@@ -1,6 +1,7 @@
 import type { LoopName } from '../../src/config/control-loops.ts';
 import type { Config } from '../../src/config/index.ts';
 import type { Operation, WorkItem } from '../../src/protocol/keyspace.ts';
+import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { ApiServices } from './api-services.ts';
 import { cleanBootstrapToken } from './bootstrap-tokens.ts';
 import { CertificateRequests } from './certificates.ts';
@@ -128,7 +129,7 @@ export class ControlLoopsObject {
       }
     } catch (error) {
       failed = true;
-      console.error('control loops:', error instanceof Error ? error.message : error);
+      logPlatformError('control loops', error);
     } finally {
       this.#running = false;
       await this.#rearm(failed);

@@ -19,13 +19,15 @@ import type { Core } from './core.ts';
 import { DamagedError } from './damage.ts';
 import type { Host } from './host.ts';
 import { Housekeeping } from './housekeeping.ts';
-import { LeaderSearch } from './leader-search.ts';
+import { LeaderSearch, outranks } from './leader-search.ts';
 import { Membership } from './members.ts';
+import { PreferredLeader } from './preferred-leader.ts';
 import { conditionKeys, Proposals } from './proposals.ts';
 import type { RaftLog } from './raft-log.ts';
 import { Reading } from './reading.ts';
 import { Refusal } from './refusal.ts';
 import { type Report, Reports } from './reports.ts';
+import { RoundTrips } from './round-trips.ts';
 import { SeatLedger } from './seat-ledger.ts';
 import type { Staging } from './state-sink.ts';
 import { StateTransfer, type TransferOwner } from './transfer.ts';
@@ -46,6 +48,8 @@ export class Driver {
   readonly membership: Membership;
   readonly transfer: StateTransfer;
   readonly seats = new SeatLedger(() => this.#host.now());
+  readonly roundTrips = new RoundTrips(() => this.#log.members);
+  readonly #preferred: PreferredLeader;
   readonly #sink: HubSink;
   #storage: Storage;
   readonly #search: LeaderSearch;
@@ -76,9 +80,12 @@ export class Driver {
     this.state = this.#stateOf(storage);
     this.hub = new Hub(this.state, sink);
     const { applied } = this.state.scalars;
-    this.#node = new RawNode({ id: host.id, storage: log, applied, random: () => host.random(), now });
+    const { prefers = () => false } = host;
+    const yieldsTo = (id: number) => outranks(prefers, id, host.id);
+    this.#node = new RawNode({ id: host.id, storage: log, applied, random: () => host.random(), now, yieldsTo });
+    this.#preferred = new PreferredLeader(this.#node, prefers);
     this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
-    this.#search = new LeaderSearch(this.#node, () => this.#turnSoon());
+    this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
     const core = this.#core();
     this.reading = new Reading(core);
     this.membership = new Membership(core);
@@ -126,6 +133,8 @@ export class Driver {
 
   /** Takes in a peer's report. A replica whose state is not that of the others stops. */
   heard(peer: number, report: Report): void {
+    this.#node.setElectionTimeout(this.roundTrips.timeouts.election);
+    if (this.#preferred.heard(peer, this.#host.now())) this.#turnSoon();
     const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
     if (verdict?.type === 'outvoted')
       this.#host.fail(new DamagedError('state', verdict.index, 'diverged from the majority'));
@@ -142,7 +151,10 @@ export class Driver {
   /** Takes in messages of a peer; resolves when what they caused is written and its answers are with the host. */
   async step(messages: readonly Message[]): Promise<void> {
     const now = this.#host.now();
-    for (const message of messages) this.#node.step(message, now);
+    for (const message of messages) {
+      this.#search.contest(message, now);
+      this.#node.step(message, now);
+    }
     this.turn();
     await this.#running;
   }
@@ -150,12 +162,14 @@ export class Driver {
   /** The last messages to a peer may have been lost. */
   unreachable(peer: number): void {
     this.#node.reportUnreachable(peer);
+    this.#preferred.unreachable(peer);
     if (peer === this.#node.leader) this.reading.refuseQuestions();
   }
 
-  /** Lets time pass. */
-  tick(): void {
+  /** Lets time pass. For `stalledMs` of it this replica did not run. */
+  tick(stalledMs = 0): void {
     const now = this.#host.now();
+    if (stalledMs > 0) this.#node.reportStall(stalledMs, now);
     this.#node.tick(now);
     this.reading.tick(now);
     if (this.#writeBack.isDue) this.#writeBack.flush();
@@ -191,7 +205,8 @@ export class Driver {
    * taken the proposal, whose id keeps it from committing twice.
    */
   forward(suspect: number, payload: Uint8Array): Promise<Uint8Array> | undefined {
-    return this.#search.follows(suspect) ? this.#host.forward(suspect, payload).catch(refuseUnknown) : undefined;
+    if (!this.#search.follows(suspect)) return undefined;
+    return this.#host.forward(suspect, payload, this.roundTrips.timeouts.forward).catch(refuseUnknown);
   }
 
   #keepHouse(now: number): void {
@@ -215,6 +230,7 @@ export class Driver {
 
   async #run(): Promise<void> {
     this.#busy = true;
+    this.#asleep = false;
     this.reading.ask(this.#host.now());
     while (this.#node.hasReady()) {
       // Messages that rest on nothing unwritten go first. A leader's entries leave before it writes them itself: it counts
@@ -262,6 +278,8 @@ export class Driver {
     this.#host.send(ready.messagesAfterPersist);
     this.reading.settle(ready);
     if (this.#node.leader !== 0) this.#search.end();
+    // The last leader may have stopped between a commit and its notification.
+    if (ready.softState?.role === 'leader' && this.state.work(1).length > 0) this.#host.pokeLoops();
     if (ready.wantedSnapshot !== undefined) this.transfer.receive(ready.wantedSnapshot.from);
   }
 

@@ -18,8 +18,10 @@ export interface Host {
   sleep(alarm: number | undefined): void;
   /** No leader has been known for a while: watchers would hear nothing here, so they should go on elsewhere. */
   orphaned(): void;
-  /** The leader wrote outbox rows. */
+  /** The leader wrote outbox rows, or found some when it took over. */
   pokeLoops(): void;
+  /** Whether a replica is in the location where the leader should be. Absent: any will do. */
+  prefers?: (id: number) => boolean;
   /** The format of entries that this code knows, where it is not the present one. */
   format?: Format;
   /** Bytes of one chunk of state that goes to a peer, more or less, where not the usual number. */
@@ -30,7 +32,7 @@ export interface Host {
    * Passes a proposal on to the leader, for a Worker that cannot reach it; resolves with the leader's answer, rejects when
    * there is none in time.
    */
-  forward(leader: number, proposal: Uint8Array): Promise<Uint8Array>;
+  forward(leader: number, proposal: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** The core's assumptions are broken: build everything anew from disk. */
   fail(error: unknown): void;
 }

@@ -9,6 +9,8 @@ export interface Report {
   checkpoint: Checkpoint | undefined;
   /** The newest digest that it knows a majority to have. Only the leader hears of all. */
   confirmed: Checkpoint | undefined;
+  /** The sender's measure of the round trip to the receiver. Followers make too few calls to measure it themselves. */
+  roundTripMs?: number | undefined;
 }
 
 const NONE: Checkpoint = { index: 0, digest: 0 };
@@ -17,10 +19,10 @@ const NONE: Checkpoint = { index: 0, digest: 0 };
 const KEPT = 64;
 
 /** Encodes a report. Later versions may only add to its end. */
-export function encodeReport({ level, checkpoint, confirmed }: Report): Uint8Array {
+export function encodeReport({ level, checkpoint, confirmed, roundTripMs }: Report): Uint8Array {
   const writer = new Writer(48).varint(level);
   for (const { index, digest } of [checkpoint ?? NONE, confirmed ?? NONE]) writer.varint(index).varint(digest);
-  return writer.finish();
+  return writer.varint(roundTripMs === undefined ? 0 : roundTripMs + 1).finish();
 }
 
 /** Decodes a report of this or any later version. Throws RangeError. */
@@ -31,7 +33,9 @@ export function decodeReport(bytes: Uint8Array): Report {
     const [index, digest] = [reader.varint(), reader.varint()];
     return index === 0 ? undefined : { index, digest };
   };
-  return { level, checkpoint: read(), confirmed: read() };
+  const [checkpoint, confirmed] = [read(), read()];
+  const roundTrip = reader.done ? 0 : reader.varint();
+  return { level, checkpoint, confirmed, roundTripMs: roundTrip === 0 ? undefined : roundTrip - 1 };
 }
 
 interface Peer {

@@ -16,10 +16,20 @@ export function serveMembers(driver: Driver, request: MembersRequest): Members {
 }
 
 function membersOf(driver: Driver): Members {
-  const { leader, applied, lastIndex, membership, highestId, peers } = driver.status();
+  const { leader, term, applied, lastIndex, membership, highestId, peers } = driver.status();
   const { voters, learners, votersOutgoing } = membership;
   const behind = peers.map(({ id, state, match }) => ({ id, state, entries: lastIndex - match }));
-  return { leader, applied, voters, learners, votersOutgoing, highestId, behind };
+  return {
+    leader,
+    applied,
+    voters,
+    learners,
+    votersOutgoing,
+    highestId,
+    behind,
+    term,
+    roundTrips: driver.roundTrips.list(),
+  };
 }
 
 function add(driver: Driver, id: number): void {

@@ -1,4 +1,5 @@
 import { STATUSES } from '../../src/protocol/messages.ts';
+import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import {
   decodeControl,
   decodeSpec,
@@ -160,6 +161,7 @@ export class WatchSockets implements HubSink {
       socket.send(encodeFrame('started', cursor.revision));
       driver.hub.open(id, spec.prefix, spec.selector, cursor);
     } catch (error) {
+      if (!(error instanceof Refusal)) logPlatformError('starting a watch', error);
       const refusal = error instanceof Refusal ? error : new Refusal('unavailable');
       this.#close(id, WATCH_CLOSE + STATUSES.indexOf(refusal.status), String(refusal.revision));
     }
@@ -204,7 +206,8 @@ export class WatchSockets implements HubSink {
     if (spec !== undefined && spec.length <= MAX_ATTACHED_SPEC) return;
     try {
       this.#sql.exec('DELETE FROM watches WHERE id = ?', id);
-    } catch {
+    } catch (error) {
+      logPlatformError('deleting a stored watch', error);
       // A failing disk, often the very reason why all watches end: the others must end all the same.
     }
   }

@@ -1,12 +1,15 @@
 import { Reader, Writer } from '../../src/protocol/bytes.ts';
+import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { decodeFrame, encodeFrame } from '../raft/codec.ts';
 import type { Message } from '../raft/types.ts';
 import { decodeReport, encodeReport, type Report } from './reports.ts';
+import type { RoundTrips } from './round-trips.ts';
 
-/** A peer that has not answered by then is taken for unreachable. */
-const TIMEOUT_MS = 2_000;
 /** Calls to one peer that may be under way; what comes meanwhile goes with the next. */
 const MAX_CALLS = 3;
+/** Over a connection, one more call per this much round trip, so that a write does not queue behind distant responses. */
+const CALL_SPACING_MS = 10;
 /** Messages that may wait for a peer; more are dropped, as a network would. */
 const MAX_WAITING = 512;
 /** Bytes of entries in one call. */
@@ -26,21 +29,22 @@ interface Peer {
   latency: number;
   askedAt: number | undefined;
   /** Calls under way. */
-  calls: Set<Call>;
+  calls: number;
   /** Calls of the peer's that are being served: they carry what is sent to it meanwhile. */
   serving: number;
-}
-
-interface Call {
-  startedAt: number;
+  /** What the last frame began with: it rarely changes from one frame to the next. */
+  envelope?: { report: Report; bytes: Uint8Array };
 }
 
 export interface TransportHost {
   /**
-   * Posts a frame to a peer's `raft` operation and resolves with the frame that answers it. After `timeoutMs` nobody waits for
-   * that any more.
+   * Posts a frame to a peer's `raft` operation and resolves with the frame that answers it. Rejects after
+   * `timeoutMs`.
    */
   post(peer: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  /** Whether frames to a peer travel over an open connection. */
+  isConnected(peer: number): boolean;
+  roundTrips: RoundTrips;
   /** What this replica tells about itself with every frame. */
   report(): Report;
   heard(peer: number, report: Report): void;
@@ -57,13 +61,11 @@ export interface TransportHost {
   enough(): number | undefined;
 }
 
-/** Raft messages between replicas: frames over `fetch`, whose answers carry messages back. */
+/** Raft messages between replicas: frames in calls, whose answers carry messages back. */
 export class Transport {
   readonly #host: TransportHost;
   readonly #peers = new Map<number, Peer>();
   #later = false;
-  /** What the last frame began with: it rarely changes from one frame to the next. */
-  #envelope: { report: Report; bytes: Uint8Array } | undefined;
 
   constructor(host: TransportHost) {
     this.#host = host;
@@ -72,14 +74,13 @@ export class Transport {
   /** Calls under way, of this replica's and of its peers'. */
   get calls(): number {
     let calls = 0;
-    for (const peer of this.#peers.values()) calls += peer.calls.size + peer.serving;
+    for (const peer of this.#peers.values()) calls += peer.calls + peer.serving;
     return calls + (this.#later ? 1 : 0);
   }
 
   /** Sends messages, each to its receiver; lost ones are reported, never repeated. */
   send(messages: readonly Message[]): void {
     if (messages.length === 0) return;
-    this.#giveUpLate();
     const enough = this.#host.enough();
     const asked = new Set<number>();
     for (const message of messages) {
@@ -133,28 +134,26 @@ export class Transport {
     } finally {
       peer.serving--;
     }
-    return this.#close(take(peer));
+    return this.#close(peer, undefined);
   }
 
   /** A frame: version, report with its length, messages. */
-  #close(messages: readonly Message[]): Uint8Array {
-    const report = this.#host.report();
-    const { level, checkpoint, confirmed } = this.#envelope?.report ?? report;
-    const same = level === report.level && checkpoint === report.checkpoint && confirmed === report.confirmed;
-    if (this.#envelope === undefined || !same) {
-      const bytes = new Writer(48).u8(FRAME_VERSION).bytes(encodeReport(report)).finish();
-      this.#envelope = { report, bytes };
-    }
-    return encodeFrame(messages, this.#envelope.bytes);
+  #close(peer: Peer, roundTripMs: number | undefined): Uint8Array {
+    const report = { ...this.#host.report(), roundTripMs };
+    if (peer.envelope === undefined || !isSameReport(peer.envelope.report, report))
+      peer.envelope = { report, bytes: new Writer(48).u8(FRAME_VERSION).bytes(encodeReport(report)).finish() };
+    return encodeFrame(take(peer), peer.envelope.bytes);
   }
 
   /** Throws RangeError or CodecError on a frame that this code does not know. */
   #open(from: number, frame: Uint8Array): Message[] {
     const reader = new Reader(frame);
     const version = reader.u8();
-    if (version !== FRAME_VERSION) throw new RangeError(`frame has version ${version}`);
+    if (version !== FRAME_VERSION)
+      throw new RangeError(`frame has version ${version}, this release reads ${FRAME_VERSION}`);
     const report = decodeReport(reader.bytes());
     const messages = decodeFrame(reader.rest()).filter((message) => message.from === from);
+    if (report.roundTripMs !== undefined) this.#host.roundTrips.add(from, report.roundTripMs);
     this.#host.heard(from, report);
     return messages;
   }
@@ -162,7 +161,7 @@ export class Transport {
   #peer(id: number): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
-      peer = { waiting: [], hurried: false, latency: 0, askedAt: undefined, calls: new Set(), serving: 0 };
+      peer = { waiting: [], hurried: false, latency: 0, askedAt: undefined, calls: 0, serving: 0 };
       this.#peers.set(id, peer);
     }
     return peer;
@@ -170,49 +169,45 @@ export class Transport {
 
   #pump(id: number): void {
     const peer = this.#peer(id);
-    while (peer.hurried && peer.calls.size < MAX_CALLS) {
-      const call = { startedAt: this.#host.now() };
-      peer.calls.add(call);
-      peer.askedAt ??= call.startedAt;
-      this.#call(id, peer, call, this.#close(take(peer))).catch(() => undefined);
+    const roundTripMs = this.#host.roundTrips.to(id);
+    const extra = this.#host.isConnected(id) ? Math.floor((roundTripMs ?? 0) / CALL_SPACING_MS) : 0;
+    while (peer.hurried && peer.calls < MAX_CALLS + extra) {
+      this.#call(id, peer, this.#close(peer, roundTripMs)).catch((error) => logPlatformError('Raft transport', error));
     }
   }
 
-  async #call(id: number, peer: Peer, call: Call, frame: Uint8Array): Promise<void> {
+  async #call(id: number, peer: Peer, frame: Uint8Array): Promise<void> {
+    const { roundTrips } = this.#host;
+    const startedAt = this.#host.now();
+    peer.askedAt ??= startedAt;
+    peer.calls++;
+    let response: Uint8Array | undefined;
     try {
-      const answer = await this.#host.post(id, frame, TIMEOUT_MS);
-      if (!peer.calls.delete(call)) return;
+      response = await this.#host.post(id, frame, roundTrips.timeouts.call).finally(() => peer.calls--);
+      const ms = this.#host.now() - startedAt;
       peer.askedAt = undefined;
-      peer.latency += (this.#host.now() - call.startedAt - peer.latency) / 8;
-      const messages = this.#open(id, answer);
+      peer.latency += (ms - peer.latency) / 8;
+      roundTrips.add(id, ms);
+      // A rejection names leader 0 where a frame has the length of its report.
+      if (response[1] === 0) throw new Error(`rejected as ${decodeAnswer(response).status}`);
+      const messages = this.#open(id, response);
       if (messages.length > 0) await this.#host.step(messages);
-    } catch {
-      peer.calls.delete(call);
-      this.#unreachable(id, peer);
+    } catch (error) {
+      // The host logs the failures of `post`.
+      if (response !== undefined) logPlatformError(`Raft exchange with replica ${id}`, error);
+      peer.latency = roundTrips.timeouts.call;
+      roundTrips.unreachable(id);
+      this.#host.unreachable(id);
     }
     this.#pump(id);
   }
-
-  /**
-   * Takes peers for unreachable that have not answered for long. Whoever leads or wants to lead sends often enough to look at
-   * it then; a timer for each call would cost the runtime a good part of the call.
-   */
-  #giveUpLate(): void {
-    const now = this.#host.now();
-    for (const [id, peer] of this.#peers) {
-      for (const call of peer.calls) {
-        if (now - call.startedAt < TIMEOUT_MS) break;
-        peer.calls.delete(call);
-        this.#unreachable(id, peer);
-      }
-    }
-  }
-
-  #unreachable(id: number, peer: Peer): void {
-    peer.latency = TIMEOUT_MS;
-    this.#host.unreachable(id);
-  }
 }
+
+const isSameReport = (a: Report, b: Report): boolean =>
+  a.level === b.level &&
+  a.checkpoint === b.checkpoint &&
+  a.confirmed === b.confirmed &&
+  a.roundTripMs === b.roundTripMs;
 
 /** Whether a leader says the same to all, and needs a majority to answer. */
 const isForMany = (message: Message): boolean =>

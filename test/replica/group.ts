@@ -26,6 +26,7 @@ export class Group {
   readonly failures = new Map<number, unknown>();
   /** Awaited before a frame or its response is delivered: may delay it, or reject to lose it. */
   transit: ((from: number, to: number, frame: Uint8Array) => Promise<void>) | undefined;
+  prefers: (id: number) => boolean = () => false;
   now = 1_000_000_000;
   #random = 1;
 
@@ -42,6 +43,7 @@ export class Group {
     const host: Host = {
       id,
       now: () => this.now,
+      prefers: (other) => this.prefers(other),
       random: () => this.#next(),
       send: (messages) => member.transport?.send(messages),
       yieldTask: turn as () => Promise<void>,
@@ -77,6 +79,8 @@ export class Group {
         if (this.members.get(id) !== member) throw new Error('stopped');
         return response;
       },
+      isConnected: () => true,
+      roundTrips: driver.roundTrips,
       report: () => driver.report(),
       heard: (peer, report) => driver.heard(peer, report),
       step: (messages) => driver.step(messages),

@@ -2,17 +2,28 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { PatientTimer } from '../../durable-objects/replica/patient-timer.ts';
 
 const START = 1_000_000;
+/** Time that has passed but that the clock shows only after the next I/O, as on Cloudflare. */
+let hidden: number;
 let leads: boolean;
+let stalled: number;
 let fired: number[];
 let timer: PatientTimer;
 
 beforeEach(() => {
   vi.useFakeTimers({ now: START });
+  hidden = 0;
   leads = false;
   fired = [];
   timer = new PatientTimer(
-    () => fired.push(Date.now() - START),
+    (ms) => {
+      stalled = ms;
+      fired.push(Date.now() - START);
+    },
     () => leads,
+    async () => {
+      vi.setSystemTime(Date.now() + hidden);
+      hidden = 0;
+    },
   );
 });
 
@@ -20,50 +31,52 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** The clock goes on while nothing runs. */
-const standStill = (ms: number) => vi.setSystemTime(Date.now() + ms);
+function standStill(ms: number): void {
+  hidden += ms;
+}
 
-it('fires at the earliest time that it was set to, once', () => {
+it('fires at the earliest time that it was set to, once', async () => {
   for (const at of [300, 100, 200]) timer.set(START + at);
   expect(timer.isArmed).toBe(true);
-  vi.advanceTimersByTime(1000);
+  await vi.advanceTimersByTimeAsync(1000);
   expect(fired).toEqual([100]);
   expect(timer.isArmed).toBe(false);
 });
 
-it('does not fire when it was stopped', () => {
+it('does not fire when it was stopped', async () => {
   timer.set(START + 100);
   timer.set(undefined);
-  vi.advanceTimersByTime(1000);
+  await vi.advanceTimersByTimeAsync(1000);
   expect(fired).toEqual([]);
 });
 
-it('lets a follower listen first when the process stood still', () => {
+it('lets a follower listen first when the process stood still', async () => {
   timer.set(START + 100);
   standStill(5000);
-  vi.advanceTimersByTime(100);
+  await vi.advanceTimersByTimeAsync(100);
   expect(fired).toEqual([]);
   // What it hears does not shorten that.
   timer.set(START + 100);
-  vi.advanceTimersByTime(200);
+  await vi.advanceTimersByTimeAsync(200);
   expect(fired).toEqual([]);
-  vi.advanceTimersByTime(50);
+  await vi.advanceTimersByTimeAsync(50);
   expect(fired).toEqual([5350]);
 });
 
-it('fires all the same where the process stands still again and again', () => {
+it('fires all the same where the process stands still again and again', async () => {
   timer.set(START + 100);
   for (let i = 0; i < 10 && fired.length === 0; i++) {
     standStill(1000);
-    vi.advanceTimersByTime(250);
+    await vi.advanceTimersByTimeAsync(250);
   }
   expect(fired).toHaveLength(1);
 });
 
-it('lets a leader go on at once', () => {
+it('lets a leader go on at once', async () => {
   leads = true;
   timer.set(START + 100);
   standStill(5000);
-  vi.advanceTimersByTime(101);
+  await vi.advanceTimersByTimeAsync(101);
+  expect(stalled).toBe(5000);
   expect(fired).toHaveLength(1);
 });

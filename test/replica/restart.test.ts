@@ -2,6 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { IdentityStore } from '../../durable-objects/replica/identity.ts';
 import { migrate } from '../../durable-objects/replica/sql.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { CALL_HEADER } from '../../src/protocol/version.ts';
 import { emptySql, migrations } from '../support/sqlite.ts';
 
 vi.mock('cloudflare:workers', () => import('../simulation/cloudflare-workers.ts'));
@@ -37,6 +38,7 @@ it('a replica whose disk is full when it starts tries again until it can', async
   const storage = {
     sql: { exec },
     transactionSync: (write: () => unknown) => write(),
+    sync: async () => undefined,
     setAlarm: async () => undefined,
   };
   const platform = { id: { name: 't/main/1' }, storage, getWebSockets: () => [] };
@@ -50,4 +52,14 @@ it('a replica whose disk is full when it starts tries again until it can', async
   full = false;
   await vi.advanceTimersByTimeAsync(10_000);
   expect(await status()).toBe('ok');
+});
+
+it('a replica rejects calls and connections of a newer protocol version, and names its own', async () => {
+  const replica = new Replica({ id: { name: 't/main/1' }, storage: { sql: emptySql() } } as never, {} as never);
+  const responses = [await replica.call('join', new Uint8Array(0), '2')];
+  for (const operation of ['watch', 'calls']) {
+    const request = new Request(`http://replica/t/main/1/${operation}`, { headers: { [CALL_HEADER]: '2' } });
+    responses.push(await (await replica.fetch(request)).bytes());
+  }
+  expect(responses.map(decodeAnswer)).toMatchObject(Array(3).fill({ status: 'unsupportedVersion', revision: 1 }));
 });

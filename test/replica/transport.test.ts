@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Entry, Message } from '../../durable-objects/raft/types.ts';
 import type { Report } from '../../durable-objects/replica/reports.ts';
+import { RoundTrips } from '../../durable-objects/replica/round-trips.ts';
 import { Transport } from '../../durable-objects/replica/transport.ts';
 
 const REPORT: Report = { level: 1, checkpoint: undefined, confirmed: undefined };
@@ -32,6 +33,8 @@ let transport: Transport;
 const transportOf = (post: (peer: number, frame: Uint8Array) => Promise<Uint8Array>, step: (m: Message) => void) =>
   new Transport({
     post,
+    isConnected: () => true,
+    roundTrips: new RoundTrips(() => [2, 3]),
     report: () => REPORT,
     heard: () => undefined,
     step: async (messages) => messages.forEach(step),

@@ -51,9 +51,9 @@ const FAULTS: Weighted<(field: Field) => unknown> = [
       // Messages outlive the instance that they were meant for.
       const object = world.pick(objects);
       const lag = world.between(20, 400);
-      network.lag.set(object, lag);
+      network.lag.set(object.name, lag);
       for (let n = 0; n < 8; n++) world.after(world.between(0, 8 * lag), undefined, () => object.crash('restarts'));
-      world.after(8 * lag, undefined, () => network.lag.delete(object));
+      world.after(8 * lag, undefined, () => network.lag.delete(object.name));
     },
   ],
   [

@@ -23,7 +23,7 @@ export class Isolate implements Place {
       sleep: (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms)),
     };
     this.keyspace = new Client(routeOf(this, world, network, shard, connected ? keep : undefined), dependencies);
-    const stale = routeOf(this, world, network, shard);
+    const stale = routeOf(this, world, network, shard, connected ? keep : undefined);
     this.misdirected = () => {
       stale.memory.leader = world.pick(stale.members);
       return new Client(stale, dependencies);

@@ -17,6 +17,8 @@ export interface Weather {
 /** An end of the network: a client, or a replica's object through all its lives. */
 export interface Place {
   readonly name: string;
+  /** Position of its newest request in a chain of invocations; 1 if absent. */
+  depth?(): number;
   /** Whose code runs there now. */
   actor(): Actor | undefined;
   /** Runs once what the present code there wrote is durable. */
@@ -26,7 +28,13 @@ export interface Place {
 /** A place that answers. */
 export interface Server extends Place {
   /** Serves a call; `reply` may be called later, or never if the code there dies. */
-  serve(operation: string, body: Uint8Array, reply: Reply): void;
+  serve(operation: string, body: Uint8Array, reply: Reply, chain: Chain): void;
+}
+
+/** The header that the caller sent, and the callee's true position in the chain of invocations. */
+export interface Chain {
+  header: string | undefined;
+  depth: number;
 }
 
 export interface Reply {
@@ -40,7 +48,7 @@ export class Network {
   /** Directed links that carry nothing, `from>to`. */
   readonly cut = new Set<string>();
   /** Extra milliseconds that every message to a place takes. */
-  readonly lag = new Map<Place, number>();
+  readonly lag = new Map<string, number>();
   readonly #world: World;
   #sent = 0;
   /** Number of the newest message that has arrived on each link. */
@@ -62,14 +70,15 @@ export class Network {
       world.count('fault: message lost');
       return undefined;
     }
-    const usual = base - spread * Math.log(1 - world.random()) + (this.lag.get(to) ?? 0);
+    const usual = base - spread * Math.log(1 - world.random()) + (this.lag.get(to.name) ?? 0);
     if (!world.chance(delay)) return usual;
     world.count('fault: message delayed');
     return usual + world.between(50, 3_000);
   }
 
   /** Calls an operation of a server; rejects when the connection breaks. An answer may never come. */
-  call(from: Place, to: Server, operation: string, body: Uint8Array): Promise<Uint8Array> {
+  call(from: Place, to: Server, operation: string, body: Uint8Array, header?: string): Promise<Uint8Array> {
+    const chain = chainFrom(from, header);
     const caller = from.actor();
     return new Promise((resolve, reject) => {
       let settled = false;
@@ -97,11 +106,12 @@ export class Network {
             () => undefined,
           ),
       };
-      from.gate(() => this.#there(from, to, operation, body, reply, () => settle(() => reject(LOST()))));
+      const serve = () => to.serve(operation, body, reply, chain);
+      from.gate(() => this.#there(from, to, body, serve, () => settle(() => reject(LOST()))));
     });
   }
 
-  #there(from: Place, to: Server, operation: string, body: Uint8Array, reply: Reply, lost: () => void): void {
+  #there(from: Place, to: Server, body: Uint8Array, serve: () => void, lost: () => void): void {
     const world = this.#world;
     world.note(crc32(body));
     const copies = world.chance(this.weather.duplication) ? 2 : 1;
@@ -112,7 +122,7 @@ export class Network {
       if (ms !== undefined) {
         world.after(ms, undefined, () => {
           this.#noteOrder(from, to, number);
-          to.serve(operation, body, reply);
+          serve();
         });
       } else if (copies === 1) this.#maybeNotice(lost);
     }
@@ -136,5 +146,10 @@ export class Network {
     this.#newest.set(from, newest);
   }
 }
+
+export const chainFrom = (from: Place, header: string | undefined): Chain => ({
+  header,
+  depth: (from.depth?.() ?? 1) + 1,
+});
 
 const LOST = () => new Error('connection lost');

@@ -17,6 +17,8 @@ export interface Witness {
   created(driver: RealDriver): void;
   opened(log: RealRaftLog): void;
   stepped(messages: Parameters<RealDriver['step']>[0]): void;
+  /** A linearizable read has arrived. The result is called with the applied index at which it is served. */
+  reading(): (applied: number) => void;
   appended(entries: Parameters<RealRaftLog['append']>[0]): void;
   entered(membership: Parameters<RealRaftLog['setMembership']>[0]): void;
   installed(head: Parameters<RealRaftLog['install']>[0]): void;
@@ -40,6 +42,12 @@ export class Driver extends RealDriver {
     super({ ...host, ...witness.special() }, ...others);
     this.#witness = witness;
     witness.created(this);
+    const confirm = this.reading.linearizable.bind(this.reading);
+    this.reading.linearizable = async () => {
+      const served = witness.reading();
+      await confirm();
+      served(this.state.scalars.applied);
+    };
   }
 
   override step(messages: Parameters<RealDriver['step']>[0]): Promise<void> {

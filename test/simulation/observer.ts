@@ -76,6 +76,8 @@ export class Observer {
   readonly #applied: (Applying & { committedIn: number })[] = [];
   /** Of every version of a record: all that must be the same everywhere. */
   readonly #versions = new Map<number, Facts>();
+  /** Entries that a leader committed while a change of membership was waiting to be applied, with the members until then. */
+  readonly #committedBy = new Map<number, Membership>();
   #level = BASE_LEVEL;
 
   /** `knewNext`: whether the code of a replica has ever known the next feature level. */
@@ -122,6 +124,7 @@ export class Observer {
     const { object } = seen;
     /** First revision of the batch that made a version, from its being applied until it is published. */
     const batches = new Map<number, number>();
+    let before: Membership | undefined;
     return {
       special: () => ({ format: object.format, chunkBytes: CHUNK_BYTES }),
       created: (driver) => {
@@ -134,8 +137,10 @@ export class Observer {
       stepped: (messages) => {
         for (const { type } of messages) this.#world.count(countOf(type));
       },
+      reading: () => this.#readCheck(object),
       appended: (entries) => this.#appended(seen, entries),
       entered: ({ votersOutgoing, learners }) => {
+        if (before !== undefined && seen.driver?.isLeader) this.#noteCommitted(seen.driver, before);
         const kind = votersOutgoing.length > 0 ? 'joint' : learners.length > 0 ? 'with a learner' : 'voters only';
         this.#world.count(`membership: ${kind}`);
       },
@@ -151,6 +156,7 @@ export class Observer {
         const { revision, level } = state.scalars;
         for (let made = first; made <= revision; made++) batches.set(made, first);
         const { membership } = seen.log!;
+        before = membership;
         if (level > this.#level) this.#levelRaised(level, membership);
         const scalars = Object.values(state.scalars);
         const applying = { term: seen.log!.term(index) ?? -1, digest: crc32(data), scalars, membership };
@@ -163,6 +169,20 @@ export class Observer {
           for (const [at, change] of changes.entries()) this.#checkChange(object, facts[at]!, change);
         });
       },
+    };
+  }
+
+  #noteCommitted(leader: Driver, membership: Membership): void {
+    const { commit, scalars } = leader.status();
+    for (let index = scalars.applied + 1; index <= commit; index++) this.#committedBy.set(index, membership);
+  }
+
+  /** A linearizable read sees every entry that any replica had applied when it arrived, whichever key it asks for. */
+  #readCheck({ name }: ReplicaObject): (applied: number) => void {
+    const committed = this.#applied.length - 1;
+    return (applied) => {
+      if (applied < committed)
+        this.#world.fail(this.#violated('stale read', `${name} reads at ${applied}, after ${committed} was applied`));
     };
   }
 
@@ -219,7 +239,7 @@ export class Observer {
     const ids: number[] = [];
     for (const { object, durable, installed } of this.#seen.values())
       if (durable[index] === term || installed >= index) ids.push(object.id);
-    if (now === undefined || isQuorum(membership, ids) || isQuorum(now, ids)) return;
+    if (now === undefined || isQuorum(this.#committedBy.get(index) ?? membership, ids) || isQuorum(now, ids)) return;
     const text = `${name} applied ${term}/${index}, which only ${ids.join(', ') || 'nobody'} has on disk`;
     this.#world.fail(this.#violated('durability', text));
   }

@@ -3,15 +3,17 @@ import { Replica } from '../../durable-objects/replica.ts';
 import type { Format } from '../../src/protocol/commands.ts';
 import { PING, PONG } from '../../src/protocol/watch.ts';
 import { Death, Disk, DiskError, type DiskMood } from './disk.ts';
-import type { Network, Place, Reply, Server } from './network.ts';
+import type { Chain, Network, Place, Reply, Server } from './network.ts';
 import type { Observer } from './observer.ts';
 import { breakSocket, type SocketEnd } from './sockets.ts';
+import { type Stub, stubOf } from './stub.ts';
 import { NEXT, PRESENT } from './versions.ts';
-import { Actor, type World } from './world.ts';
+import { Actor, Violation, type World } from './world.ts';
 
 /** An object without timers, calls and writes for so long is put to sleep, if the adversary wants it. */
 const SLEEPY_MS = 10_000;
 const MAX_ALARM_TRIES = 6;
+const MAX_DEPTH = 8;
 
 /** One life of the object's code. */
 export class Life extends Actor {
@@ -19,6 +21,8 @@ export class Life extends Actor {
   replica: Replica | undefined;
   /** Calls that are being served or waited for. */
   calls = 0;
+  /** Position of its newest request in a chain of invocations. */
+  depth = 1;
   /** Callers that wait for an answer. */
   readonly waiting = new Set<Reply>();
   /** Connections for many calls, which end with it. */
@@ -38,6 +42,10 @@ export interface Surroundings {
   observer: Observer;
   /** The `GUNWALE_CONFIG` binding. */
   config: string;
+  /** The `GUNWALE_PLACEMENT` binding. */
+  placement: string | undefined;
+  /** Whether replicas can open sockets to each other. Otherwise each frame is a call, which may be duplicated or overtaken. */
+  peerSockets: boolean;
   /** An object by its name, made when it is first called. */
   at(name: string): ReplicaObject;
   /** Whether a sleepy object is put to sleep. */
@@ -133,7 +141,7 @@ export class ReplicaObject implements Server {
     });
   }
 
-  serve(operation: string, body: Uint8Array, reply: Reply): void {
+  serve(operation: string, body: Uint8Array, reply: Reply, chain: Chain): void {
     const life = this.#wake();
     if (!operation.startsWith('raft'))
       this.#around.world.tell(() => `${this.name}: is asked ${operation}${life ? '' : ', in vain'}`);
@@ -144,8 +152,9 @@ export class ReplicaObject implements Server {
     if (operation.startsWith('state')) this.#noteTransfer(operation, body);
     life.waiting.add(reply);
     this.#run(life, async () => {
+      this.#enter(life, chain.depth);
       try {
-        const answer = await life.replica!.call(operation, body);
+        const answer = await life.replica!.call(operation, body, chain.header);
         life.waiting.delete(reply);
         this.disk.gate(life, () => reply.answer(answer));
       } catch (error) {
@@ -154,6 +163,12 @@ export class ReplicaObject implements Server {
         this.disk.gate(life, () => reply.refuse(error as Error));
       }
     });
+  }
+
+  #enter(life: Life, depth: number): void {
+    life.depth = depth;
+    if (depth === MAX_DEPTH) this.#around.world.count('call depth: at the limit');
+    if (depth > MAX_DEPTH) throw new Violation(`call depth: ${this.name} is invocation ${depth} of a chain`);
   }
 
   /** A peer asks for a chunk of the state; now and then one of the two dies over it. */
@@ -171,15 +186,16 @@ export class ReplicaObject implements Server {
   }
 
   /** Opens a socket for a client, for a watch or for calls; the answer has its end, unless the object refuses. */
-  upgrade(client: Place, url: string, receive: (response: Response | undefined) => void): void {
+  upgrade(client: Place, url: string, chain: Chain, receive: (response: Response | undefined) => void): void {
     const life = this.#wake();
     if (life === undefined) {
       receive(undefined);
       return;
     }
     this.#run(life, async () => {
-      const request = { url, arrayBuffer: async () => new ArrayBuffer(0) };
-      const response = await life.replica!.fetch(request as Request);
+      this.#enter(life, chain.depth);
+      const request = { url, headers: { get: () => chain.header }, arrayBuffer: async () => new ArrayBuffer(0) };
+      const response = await life.replica!.fetch(request as unknown as Request);
       const end = response.webSocket as unknown as SocketEnd | null;
       if (end !== null) this.#connect(client, end, life, url.endsWith('/calls'));
       this.disk.gate(life, () => receive(response));
@@ -325,26 +341,31 @@ export class ReplicaObject implements Server {
   }
 
   #environment(life: Life) {
-    const { network, at, world } = this.#around;
-    const from: Place = { name: this.name, actor: () => life, gate: (run) => this.disk.gate(life, run) };
-    const stub = (name: string) => ({
-      call: async (operation: string, body: Uint8Array) => {
-        if (!life.alive) throw new Death();
-        life.calls++;
-        try {
-          return await network.call(from, at(name), operation, body);
-        } finally {
-          life.calls--;
-        }
-      },
-    });
+    const { network, at, world, config, placement, peerSockets } = this.#around;
+    const from: Place = {
+      name: this.name,
+      actor: () => life,
+      gate: (run) => this.disk.gate(life, run),
+      depth: () => life.depth,
+    };
+    const stub = (name: string): Stub => {
+      if (!life.alive) throw new Death();
+      const reached = stubOf(from, at(name), world, network);
+      return peerSockets ? reached : { ...reached, fetch: () => Promise.reject(new Error('no socket')) };
+    };
     const loops = {
       fetch: async () => {
+        if (life.depth > 1) world.fail(new Violation('call depth: the control loops are called outside an alarm'));
         world.count('pokes of the control loops');
         return new Response('');
       },
     };
-    return { GUNWALE_CONFIG: this.#around.config, REPLICA: { getByName: stub }, LOOPS: { getByName: () => loops } };
+    return {
+      GUNWALE_CONFIG: config,
+      GUNWALE_PLACEMENT: placement,
+      REPLICA: { getByName: stub },
+      LOOPS: { getByName: () => loops },
+    };
   }
 
   /** `lasting`: its events go to the code that opened it, which stays in memory for as long. */
@@ -353,11 +374,13 @@ export class ReplicaObject implements Server {
     end.wire = {
       world,
       actor: () => client.actor(),
-      gate: (run) => run(),
+      gate: (run) => client.gate(run),
       transit: () => network.transit(client, this),
       receive: (data) => end.dispatch('message', { data }),
       closed: (code, reason) => end.dispatch('close', { code, reason }),
     };
+    const dialler = client.actor();
+    if (dialler instanceof Life) dialler.connections.add(end);
     const server = end.other;
     const wire = {
       world,
@@ -416,6 +439,9 @@ export class ReplicaObject implements Server {
     world.count('alarms');
     this.disk.alarm = undefined;
     world.tell(() => `${this.name}: alarm`);
-    this.#run(life, () => life.replica!.alarm());
+    this.#run(life, () => {
+      this.#enter(life, 1);
+      return life.replica!.alarm();
+    });
   }
 }

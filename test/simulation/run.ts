@@ -146,7 +146,11 @@ class Simulation {
   #newShard(seed: number, files: boolean): Shard {
     const world = this.#world;
     const sleepy = world.chance(0.7);
+    const founders = seed % 8 === 0 ? [1, 2, 3, 4, 5] : [1, 2, 3];
+    const placement = JSON.stringify({ replicas: founders.length, locations: ['wnam', 'enam', 'weur'] });
     const around = {
+      placement: world.chance(0.5) ? placement : undefined,
+      peerSockets: world.chance(0.6),
       world,
       network: this.#network,
       observer: this.#observer,
@@ -156,7 +160,6 @@ class Simulation {
       alarms: () => (world.chance(0.3) ? [world.between(0, 500), world.between(0, 5_000)] : [world.between(0, 500)]),
     };
     const fsync = world.pick([0.2, 1, 5, 20]);
-    const founders = seed % 8 === 0 ? [1, 2, 3, 4, 5] : [1, 2, 3];
     const shard = new Shard(`t${seed}/main`, founders, (name, id) => {
       const mood = { syncMs: () => world.between(fsync / 2, fsync * 2), room: Number.POSITIVE_INFINITY };
       const path = files ? join(tmpdir(), `gunwale-simulation-${process.pid}-${seed}-${id}.sqlite`) : undefined;

@@ -1,0 +1,93 @@
+import { DIAL_MS, dialCalls, linkTo, type ReplicaLink, replicaName } from '../../src/protocol/address.ts';
+import type { Bindings } from '../../src/protocol/bindings.ts';
+import { Channel, type Keep } from '../../src/protocol/channel.ts';
+import type { Identity } from '../../src/protocol/join.ts';
+import { isOverloaded, logPlatformError } from '../../src/protocol/platform-errors.ts';
+import type { CallDepth } from './call-depth.ts';
+
+/** An unused connection is closed after this long, or as soon as the replica quiesces. */
+const IDLE_MS = 5_000;
+/** Time without calls to an overloaded peer. Raft cannot give up on a member, so calls resume afterwards. */
+const OVERLOAD_PAUSE_MS = 1_000;
+
+interface Peer {
+  channel: Channel;
+  /** The last call failed: no connection is dialled until one succeeds. */
+  failing: boolean;
+  overload: { error: unknown; until: number } | undefined;
+}
+
+/** All calls from one replica to the others of its group: bounded in depth, logged on failure, paused on overload. */
+export class Peers {
+  readonly #env: Bindings;
+  readonly #identity: Identity;
+  readonly #depth: CallDepth;
+  readonly #waitUntil: Keep;
+  readonly #peers = new Map<number, Peer>();
+
+  constructor(env: Bindings, identity: Identity, depth: CallDepth, waitUntil: Keep) {
+    this.#env = env;
+    this.#identity = identity;
+    this.#depth = depth;
+    this.#waitUntil = waitUntil;
+  }
+
+  isConnected(id: number): boolean {
+    return this.#peer(id).channel.isOpen;
+  }
+
+  /** A request of its own, for rare or bulky calls. */
+  call(id: number, operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return this.#guarded(id, () => this.#request(id, timeoutMs, (link) => link.call(operation, body, timeoutMs)));
+  }
+
+  /**
+   * Sends a Raft frame over a WebSocket, whose messages add no call depth and are billed at a twentieth of a request. Until
+   * the socket is open frames go as requests, so that none waits for the handshake.
+   */
+  post(id: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const operation = `raft?from=${this.#identity.id}`;
+    const { channel, failing } = this.#peer(id);
+    if (channel.isOpen) return this.#guarded(id, () => channel.call(operation, frame, timeoutMs));
+    if (!failing) channel.connect();
+    return this.call(id, operation, frame, timeoutMs);
+  }
+
+  /** Closes every connection once its calls have ended: an open one prevents hibernation at both ends. */
+  disconnect(): void {
+    for (const { channel } of this.#peers.values()) channel.rest();
+  }
+
+  async #guarded(id: number, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const peer = this.#peer(id);
+    if (peer.overload !== undefined && Date.now() < peer.overload.until) throw peer.overload.error;
+    try {
+      const response = await send();
+      peer.failing = false;
+      return response;
+    } catch (error) {
+      peer.failing = true;
+      if (isOverloaded(error)) peer.overload = { error, until: Date.now() + OVERLOAD_PAUSE_MS };
+      const { tenant, shard, id: self } = this.#identity;
+      logPlatformError(`call from ${replicaName(tenant, shard, self)} to replica ${id}`, error);
+      throw error;
+    }
+  }
+
+  /** Uses a new stub each time, since one that has thrown may stay broken. */
+  #request<T>(id: number, timeoutMs: number, send: (link: ReplicaLink) => Promise<T>): Promise<T> {
+    const { tenant, shard } = this.#identity;
+    return this.#depth.call(timeoutMs, (depth) => send(linkTo(this.#env, tenant, shard, id, depth)));
+  }
+
+  #peer(id: number): Peer {
+    let peer = this.#peers.get(id);
+    if (peer === undefined) {
+      const dial = () => this.#request(id, DIAL_MS, dialCalls);
+      const channel = new Channel({ dial, keep: this.#waitUntil, idleMs: IDLE_MS, lifeMs: Number.POSITIVE_INFINITY });
+      peer = { channel, failing: false, overload: undefined };
+      this.#peers.set(id, peer);
+    }
+    return peer;
+  }
+}
