@@ -7,6 +7,7 @@ import { cp, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { isDataFolder } from '../support/data-folders.ts';
 
 /** What the simulation needs of the tree. */
 const PARTS = ['durable-objects', 'src', 'test', 'migrations', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
@@ -125,7 +126,8 @@ function play(folder: string, seed: number): Promise<Played> {
 
 async function copyOfTree(): Promise<string> {
   const copy = await mkdtemp(join(tmpdir(), 'gunwale-mutation-'));
-  for (const part of PARTS) await cp(join(root, part), join(copy, part), { recursive: true });
+  for (const part of PARTS)
+    await cp(join(root, part), join(copy, part), { recursive: true, filter: (path) => !isDataFolder(path) });
   await symlink(join(root, 'node_modules'), join(copy, 'node_modules'));
   return copy;
 }

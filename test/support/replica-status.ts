@@ -16,6 +16,7 @@ export interface ReplicaStatus {
   quiescent: boolean;
   scalars: { revision: number; compacted: number; logFloor: number };
   watchers: number;
+  roundTrips: { id: number; ms: number }[];
   /** Time in ms since when its object is in memory. */
   startedAt: number;
   /** What keeps it in memory. */
