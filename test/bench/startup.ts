@@ -1,0 +1,64 @@
+// CPU time of a new isolate: the deploy bundle beside the release's, on bare workerd, less an empty Worker's. Linux only.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { type Bundle, buildBundle } from '../edge/bundle.ts';
+import { releaseFolder } from '../support/release.ts';
+
+const ROUNDS = 9;
+const WORKERD = createRequire(import.meta.url)('workerd').default;
+
+function writeConfig(folder: string, { modules, main, compatibilityDate, compatibilityFlags }: Bundle) {
+  const entries = modules
+    .toSorted((a, b) => Number(b.name === main) - Number(a.name === main))
+    .map(({ name, type, contents }) => {
+      const file = basename(name);
+      writeFileSync(join(folder, file), contents);
+      return `(name = "${file}", ${type === 'ESModule' ? 'esModule' : type.toLowerCase()} = embed "${file}")`;
+    });
+  const file = join(folder, 'config.capnp');
+  writeFileSync(
+    file,
+    `using Workerd = import "/workerd/workerd.capnp";
+    const config :Workerd.Config = (
+      services = [(name = "main", worker = (modules = [${entries}], compatibilityDate = "${compatibilityDate}",
+        compatibilityFlags = ${JSON.stringify(compatibilityFlags)}))],
+      sockets = [(name = "http", address = "127.0.0.1:0", http = (), service = "main")]);`,
+  );
+  return file;
+}
+
+/** Milliseconds on the main thread until workerd listens, and until it has rejected a request for lack of bindings. */
+async function measure(bundle: Bundle) {
+  const folder = mkdtempSync(join(tmpdir(), 'gunwale-startup-'));
+  const args = ['serve', writeConfig(folder, bundle), '--control-fd=3'];
+  const child = spawn(WORKERD, args, { stdio: ['ignore', 'ignore', 'ignore', 'pipe'] });
+  const cpu = () => Number(readFileSync(`/proc/${child.pid}/schedstat`, 'utf8').split(' ')[0]) / 1e6;
+  try {
+    const [event] = await once(child.stdio[3]!, 'data');
+    const startup = cpu();
+    await (await fetch(`http://127.0.0.1:${JSON.parse(event).port}/`)).text();
+    return { startup, firstRequest: cpu() };
+  } finally {
+    child.kill('SIGKILL');
+    rmSync(folder, { recursive: true });
+  }
+}
+
+const current = await buildBundle();
+const contents = 'export default { fetch: () => new Response() }';
+const empty: Bundle = { ...current, modules: [{ name: current.main, type: 'ESModule', contents }] };
+const release = await buildBundle(releaseFolder());
+const rounds: Record<string, Awaited<ReturnType<typeof measure>>>[] = [];
+for (let round = 0; round < ROUNDS; round++)
+  rounds.push({ empty: await measure(empty), release: await measure(release), current: await measure(current) });
+
+for (const phase of ['startup', 'firstRequest'] as const) {
+  const median = (name: string) =>
+    rounds.map((round) => round[name]![phase] - round.empty![phase]).sort((a, b) => a - b)[ROUNDS >> 1]!;
+  const [ours, theirs] = [median('current'), median('release')];
+  console.log(`${phase}: ${ours.toFixed(0)} ms, release ${theirs.toFixed(0)} ms, ratio ${(ours / theirs).toFixed(2)}`);
+}
