@@ -6,7 +6,6 @@ export const LIMITS = {
   variableBytes: 5 * 1024,
   urlBytes: 16 * 1024,
   headerBytes: 128 * 1024,
-  isolateBytes: 128 * 1024 * 1024,
   // https://developers.cloudflare.com/durable-objects/platform/limits/
   rowBytes: 2_000_000,
   messageBytes: 32 * 1024 * 1024,

@@ -141,11 +141,13 @@ const actionsOf = (request: Request, env: Env) => ({
   async clock() {
     const read = () => [Date.now(), Date.parse(new Date().toISOString()), performance.now()];
     const before = read();
+    const lateTimer = new Promise<number>((resolve) => setTimeout(() => resolve(Date.now()), 1));
     let sum = 0;
     for (let i = 0; i < 1e7; i++) sum += Math.sin(i);
     const afterComputing = read();
+    const inLateTimer = await lateTimer;
     await stubOf(env, { name: 'clock' }).bounce!('', 0);
-    return { before, afterComputing, afterIO: read(), sum };
+    return { before, afterComputing, inLateTimer, afterIO: read(), sum };
   },
   hold: (bytes: number) => held.push(new Uint8Array(bytes)),
 });
@@ -156,6 +158,7 @@ export default {
   async fetch(request, env) {
     requests++;
     if (request.headers.has('upgrade')) return stubOf(env, { name: 'client' }).fetch(request);
+    if (request.method === 'PUT') return new Response('unread', { status: 413, headers: { warning: 'é' } });
     const action = actionsOf(request, env)[new URL(request.url).pathname.slice(1) as keyof Actions];
     try {
       const result = await Reflect.apply(action, undefined, request.body ? await request.json<unknown[]>() : []);

@@ -64,6 +64,22 @@ describe('requests', () => {
     expect(headers).toMatchObject({ 'impersonate-group': 'a, b, c', authorization: 'x, y' });
   });
 
+  test('get an early response intact while their body is still being sent', async () => {
+    for (let i = 0; i < 20; i++) {
+      const response = await rig.fetch('/', { method: 'PUT', body: new Uint8Array(4e6) });
+      const warning = Buffer.from(response.headers.get('warning') ?? '', 'latin1').toString();
+      expect([response.status, warning, await response.text()]).toEqual([413, 'é', 'unread']);
+    }
+  });
+
+  test('with an unknown method are rejected by workerd before the Worker runs', async () => {
+    const session = connect(rig.url, { ca: rig.ca });
+    const [headers] = await once(session.request({ ':method': 'FROB' }, { endStream: true }), 'response');
+    session.destroy();
+    expect(headers[':status']).toBe(501);
+    expect(await rig.usage()).toMatchObject({ workerRequests: 0 });
+  });
+
   test('can upgrade to a WebSocket', async () => {
     const socket = new WebSocket(rig.url, { ca: rig.ca });
     await once(socket, 'open');
@@ -205,8 +221,9 @@ describe('time', () => {
   });
 
   test('the clock advances only at I/O', async () => {
-    const { before, afterComputing, afterIO } = await probe('clock');
+    const { before, afterComputing, inLateTimer, afterIO } = await probe('clock');
     expect(afterComputing).toEqual(before);
+    expect(inLateTimer).toBe(before[0]! + 1);
     expect(Math.min(...afterIO)).toBeGreaterThan(Math.max(...before));
   });
 });

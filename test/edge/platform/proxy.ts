@@ -1,13 +1,6 @@
 /** Stands for Cloudflare's edge: ends TLS, checks request sizes, sets `request.cf` and picks a Worker isolate. */
 import { once } from 'node:events';
-import {
-  Agent,
-  type ClientRequest,
-  request as httpRequest,
-  type IncomingMessage,
-  type OutgoingHttpHeaders,
-  type ServerResponse,
-} from 'node:http';
+import { type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import {
   createSecureServer,
   type Http2SecureServer,
@@ -19,6 +12,7 @@ import { pipeline, type Writable } from 'node:stream';
 import type { KeyPair } from '../../../src/tenants/pki.ts';
 import { LIMITS, type Party } from '../model.ts';
 import { cfOf, forwardedHeaders, ISOLATE_HEADER, Rejection, requireSizeLimits, responseHeaders } from './request.ts';
+import { UpstreamAgent } from './upstream-agent.ts';
 
 export interface ProxyOptions {
   tls: KeyPair;
@@ -30,14 +24,15 @@ export interface ProxyOptions {
 
 /** Above the limit, so that it is the rule that rejects a request and not Node.js. */
 const MAX_HEAD_BYTES = 4 * LIMITS.headerBytes;
+/** If a Worker leaves a longer body unread, workerd may close the connection, so it is not reused. */
+const MAX_DRAINED_BYTES = 32 * 1024;
 const REMEMBERED_REQUESTS = 100_000;
 
 export class EdgeProxy {
   readonly #options: ProxyOptions;
   readonly #server: Http2SecureServer;
   readonly #sockets = new Set<Socket>();
-  /** Drops idle connections well before workerd does, after 5 s. */
-  readonly #agent = new Agent({ keepAlive: true, timeout: 1000 });
+  readonly #agent = new UpstreamAgent();
   readonly #open = new Set<number>();
   readonly #endedAt = new Map<number, number>();
   #requests = 0;
@@ -85,7 +80,8 @@ export class EdgeProxy {
       request.pipe(upstream);
       const [reply] = (await once(upstream, 'response')) as [IncomingMessage];
       response.writeHead(reply.statusCode!, responseHeaders(reply));
-      if (request.httpVersionMajor === 1) (response as unknown as ServerResponse).flushHeaders();
+      // Sends the headers now. `flushHeaders` would encode their bytes as UTF-8 again.
+      if (request.httpVersionMajor === 1) response.write('', 'latin1');
       reply.on('error', (error) => response.destroy(error));
       reply.on('end', () => request.unpipe().resume());
       reply.pipe(response);
@@ -172,7 +168,8 @@ function statusOf(error: unknown): number {
 /** Node.js does not chunk the body of a DELETE or GET unless told to. */
 function framingOf({ headers, httpVersionMajor, stream }: Http2ServerRequest): OutgoingHttpHeaders {
   const hasBody = httpVersionMajor === 2 ? !stream.endAfterHeaders : 'transfer-encoding' in headers;
-  return hasBody && !('content-length' in headers) ? { 'transfer-encoding': 'chunked' } : {};
+  if (hasBody && !('content-length' in headers)) return { 'transfer-encoding': 'chunked', connection: 'close' };
+  return Number(headers['content-length']) > MAX_DRAINED_BYTES ? { connection: 'close' } : {};
 }
 
 function headOf({ statusCode, statusMessage }: IncomingMessage, headers: OutgoingHttpHeaders): string {

@@ -9,7 +9,11 @@ let now = 0;
 
 /** Called whenever I/O completes. */
 export function tick(): void {
-  now = Math.max(now, realNow());
+  advanceTo(realNow());
+}
+
+function advanceTo(time: number): void {
+  if (time > now) now = Math.floor(time);
 }
 
 export function freezeClock(): void {
@@ -18,10 +22,13 @@ export function freezeClock(): void {
   globalThis.Date = new Proxy(Date, {
     construct: (target, args, subclass) => Reflect.construct(target, args.length === 0 ? [now] : args, subclass),
   });
-  tickBeforeCallback('setTimeout');
-  tickBeforeCallback('setInterval');
+  hideLateness('setTimeout');
+  hideLateness('setInterval');
+  intercept(scheduler, 'wait', (wait, args) => {
+    const due = now + Number(args[0]);
+    return (wait(...args) as Promise<void>).then(() => advanceTo(due));
+  });
   tickWhenSettled(globalThis, 'fetch');
-  tickWhenSettled(scheduler, 'wait');
   tickWhenSettled(ReadableStreamDefaultReader.prototype, 'read');
   tickWhenSettled(ReadableStream.prototype, 'pipeTo');
   tickWhenSettled(WritableStreamDefaultWriter.prototype, 'write');
@@ -38,13 +45,16 @@ export function tickWhenSettled(owner: object, method: string): void {
   intercept(owner, method, (original, args) => (original(...args) as Promise<unknown>).finally(tick));
 }
 
-function tickBeforeCallback(timer: string): void {
-  intercept(globalThis, timer, (original, [callback, ...rest]) => {
+/** A timer advances the clock to the time it was scheduled for, however late it fires. */
+function hideLateness(timer: string): void {
+  intercept(globalThis, timer, (original, [callback, ms = 0, ...rest]) => {
+    let due = now + Number(ms);
     const ticking: AnyFunction = (...args) => {
-      tick();
+      advanceTo(due);
+      due = now + Number(ms);
       return (callback as AnyFunction)(...args);
     };
-    return original(ticking, ...rest);
+    return original(ticking, ms, ...rest);
   });
 }
 

@@ -35,6 +35,7 @@ export class DelayQueue {
   async push(ms: number, deliver: () => void): Promise<void> {
     this.#waiting.push(deliver);
     await scheduler.wait(ms);
+    tick();
     this.#waiting.shift()!();
   }
 
