@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { CHECKOUT } from '../runner/execute.ts';
 
 export interface BundleModule {
   name: string;
@@ -29,7 +30,6 @@ interface UploadMetadata {
   bindings: Record<string, string>[];
 }
 
-export const CHECKOUT = resolve(import.meta.dirname, '../..');
 export const CACHE = join(CHECKOUT, 'node_modules/.cache/gunwale-edge');
 
 const INPUT_FILES = ['wrangler.toml', 'package.json', 'package-lock.json', 'tsconfig.json'];

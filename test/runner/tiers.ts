@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientSuites } from '../clients/suites.ts';
+import { edgeFull, edgeShort } from '../edge/suites.ts';
 import { upstreamSuite } from '../suites/suites.ts';
 import { checks } from './check.ts';
 import { CHECKOUT, type Command } from './execute.ts';
@@ -49,6 +50,7 @@ export function ciTier(): Suite[] {
     dialing(transcripts('transcripts-slow', areas)),
     dialing(endToEnd('e2e', excluding(QUICK_E2E))),
     suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts')),
+    ...edgeShort(),
     suite('auth', node('test/auth/run.ts')),
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
     suite('sleep', node('test/robustness/sleep.ts')),
@@ -65,6 +67,7 @@ export function ciTier(): Suite[] {
 export function fullTier(): Suite[] {
   return withTimeout(120, [
     ...select(clientSuites, ['operator']),
+    ...edgeFull(),
     suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
     suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
     suite('simulation-sqlite-long', node('test/simulation/main.ts', '--sqlite', '--operations', '500')),

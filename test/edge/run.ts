@@ -1,0 +1,6 @@
+// `npm run test:edge [-- FILTER...]`: runs the `*.edge.ts` files. Arguments go to vitest.
+import { finish } from '../runner/result.ts';
+import { runSuites } from '../runner/suite.ts';
+import { edgeTests } from './suites.ts';
+
+finish(await runSuites([edgeTests(process.argv.slice(2))]));

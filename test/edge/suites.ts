@@ -1,0 +1,43 @@
+/** The suites that run on the edge rig. */
+import type { Command } from '../runner/execute.ts';
+import { material, networkNamespace, type Requirement } from '../runner/requirements.ts';
+import { node, type Suite, vitest } from '../runner/suite.ts';
+import { helmSource } from './acceptance/helm.ts';
+
+const SHORT_RTT = ['--rtt', '20'];
+const FULL_RTT = ['--rtt', '100'];
+const SHORT_TRANSCRIPTS = ['audit', 'authn', 'discovery', 'patch', 'watch'];
+
+export function edgeTests(filters: readonly string[] = []): Suite {
+  return { name: 'edge', command: vitest('--config', 'test/edge/vitest.config.ts', ...filters), isolate: true };
+}
+
+export function edgeShort(): Suite[] {
+  return [
+    edgeTests(),
+    clients('edge-clients', SHORT_RTT),
+    transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS),
+  ];
+}
+
+export function edgeFull(): Suite[] {
+  return [
+    clients('edge-clients-far', FULL_RTT),
+    transcripts('edge-transcripts-all', FULL_RTT, []),
+    onRig('edge-manifests', FULL_RTT, node('test/suites/manifests.ts'), material('manifests')),
+  ];
+}
+
+function clients(name: string, flags: string[]): Suite {
+  const suite = onRig(name, flags, vitest('--config', 'test/edge/acceptance/vitest.config.ts'), helmSource);
+  return { ...suite, prepare: [node('test/edge/acceptance/install-helm.ts')] };
+}
+
+function transcripts(name: string, flags: string[], areas: string[]): Suite {
+  return onRig(name, [...flags, '--control-loops', 'none'], node('test/edge/acceptance/transcripts.ts', ...areas));
+}
+
+function onRig(name: string, flags: string[], inner: Command, ...requires: Requirement[]): Suite {
+  const command = node('test/edge/acceptance/with-rig.ts', ...flags, '--', ...inner);
+  return { name, command, isolate: true, requires: [networkNamespace, ...requires] };
+}
