@@ -86,9 +86,10 @@ export class WatchSockets implements HubSink {
     if (moved !== undefined && driver.asleep) this.#save(moved);
   }
 
-  /** Forgets a socket that is gone. */
+  /** Forgets a socket that is gone, and completes the closing handshake, which the Worker's request waits for. */
   gone(socket: WebSocket): void {
     const id = this.#ids.get(socket) ?? (socket.deserializeAttachment() as Attachment | null)?.id;
+    closeQuietly(socket, 1000, '');
     if (id === undefined) return;
     this.#driver?.hub.close(id);
     this.#drop(id, socket);
@@ -191,11 +192,7 @@ export class WatchSockets implements HubSink {
     const socket = this.#sockets.get(id);
     if (socket === undefined) return;
     this.#drop(id, socket);
-    try {
-      socket.close(code, reason);
-    } catch {
-      // Closed by the other side already.
-    }
+    closeQuietly(socket, code, reason);
   }
 
   #drop(id: string, socket: WebSocket): void {
@@ -210,6 +207,14 @@ export class WatchSockets implements HubSink {
       logPlatformError('deleting a stored watch', error);
       // A failing disk, often the very reason why all watches end: the others must end all the same.
     }
+  }
+}
+
+function closeQuietly(socket: WebSocket, code: number, reason: string): void {
+  try {
+    socket.close(code, reason);
+  } catch {
+    // Closed already.
   }
 }
 
