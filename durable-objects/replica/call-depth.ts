@@ -4,9 +4,9 @@ import { within } from '../../src/protocol/within.ts';
 const MAX_DEPTH = 8;
 /**
  * Bound for a request that states no depth. A Worker's has 2. One from the control loops has 3 at most, because only alarm
- * handlers call them (see `LoopNotifier`).
+ * handlers call them (see `LoopNotifier`), and one from the telemetry object, which the loops call, has 4.
  */
-const CLIENT_DEPTH = 3;
+const CLIENT_DEPTH = 4;
 
 /**
  * An upper bound on this object's position in a chain of invocations. The runtime attributes outgoing calls to the newest

@@ -25,7 +25,7 @@ it('restarts the chain by alarm when two objects keep calling each other', async
     depths.push(await objects[n % 2]!.call(1_000, async (depth) => depth));
     objects[(n + 1) % 2]!.entered(depths.at(-1));
   }
-  expect(depths).toEqual([4, 5, 6, 7, 8, 4, 5, 6, 7, 8, 4, 5]);
+  expect(depths).toEqual([5, 6, 7, 8, 5, 6, 7, 8, 5, 6, 7, 8]);
 });
 
 it('keeps an immediate alarm until it has fired, then takes the scheduled one again', () => {
