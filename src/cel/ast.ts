@@ -76,10 +76,10 @@ export const isBinding = (e: Comprehension): boolean =>
 
 /** `a.b.c` of nested selections of an identifier. */
 export function qualifiedName(e: Expr): string | undefined {
-  if (e.kind === 'ident') return e.name;
-  if (e.kind !== 'select' || e.test) return undefined;
-  const prefix = qualifiedName(e.operand);
-  return prefix === undefined ? undefined : `${prefix}.${e.field}`;
+  let fields = '';
+  let root = e;
+  for (; root.kind === 'select' && !root.test; root = root.operand) fields = `.${root.field}${fields}`;
+  return root.kind === 'ident' ? root.name + fields : undefined;
 }
 
 /** Direct parts of an expression. */

@@ -1,4 +1,4 @@
-import { type Expr, qualifiedName } from './ast.ts';
+import { type Expr, partsOf, qualifiedName } from './ast.ts';
 import { SyntaxIssue, syntaxIssue } from './issues.ts';
 import { type Token, tokenize } from './lexer.ts';
 import { expandMacro } from './macros.ts';
@@ -13,6 +13,10 @@ const LEVELS: readonly ReadonlySet<string>[] = [RELATIONS, new Set(['+', '-']), 
 const MAX_INT = 2n ** 63n - 1n;
 /** Deeper nesting is refused, as upstream's recursion limit does. */
 const MAX_DEPTH = 250;
+/** Height of the tree. Chains such as `a + b + c` and `a.b.c` are parsed in a loop, but later passes recurse. */
+const MAX_HEIGHT = 1000;
+/** Nodes after macro expansion. `optMap` repeats its target, so a chain of them doubles the tree with each call. */
+const MAX_NODES = 200_000;
 /** Longest source, in code points. */
 const MAX_SOURCE = 100_000;
 
@@ -47,6 +51,7 @@ class Parser {
   parse(): Expr {
     const expr = this.#expr();
     this.#in.end();
+    requireBoundedTree(expr);
     return expr;
   }
 
@@ -292,6 +297,16 @@ class Parser {
     });
     this.#in.expect('}', out.length > 0 && !this.#in.follows(',') ? [','] : []);
     return out;
+  }
+}
+
+function requireBoundedTree(root: Expr): void {
+  const pending: [expr: Expr, height: number][] = [[root, 1]];
+  for (let nodes = 1; pending.length > 0; nodes++) {
+    const [expr, height] = pending.pop()!;
+    if (height > MAX_HEIGHT) throw syntaxIssue(expr.at, `expression recursion limit exceeded: ${MAX_HEIGHT}`);
+    if (nodes > MAX_NODES) throw syntaxIssue(root.at, `expression expands to more than ${MAX_NODES} nodes`);
+    for (const part of partsOf(expr)) pending.push([part, height + 1]);
   }
 }
 

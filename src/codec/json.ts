@@ -27,21 +27,33 @@ export function plainValue(value: JsonValue): ParsedValue {
 /** Malformed JSON; the message is Go's (`unexpected end of JSON input`). */
 export class JsonSyntaxError extends Error {}
 
+/** Deepest nesting of a request. Go allows 10,000, but later stages recurse over the tree and have a 1 MB stack. */
+export const MAX_JSON_DEPTH = 1000;
+
+interface Limits {
+  depth: number;
+  /** Total length of the paths in `duplicates` and `literals`, which can be thousands of times that of the text. */
+  pathCharacters: number;
+}
+export const REQUEST_LIMITS: Limits = { depth: MAX_JSON_DEPTH, pathCharacters: 16 << 20 };
+/** Whatever an earlier version accepted must stay readable. */
+const STORED_LIMITS: Limits = { depth: 10_000, pathCharacters: Infinity };
+
 /**
  * Parses strict JSON, as text or as its bytes (what is no UTF-8 becomes U+FFFD). Whole numbers beyond 2^53 become bigint.
  * Throws {@link JsonSyntaxError}.
  */
-export function parseJson(source: string | Uint8Array): ParsedValue {
+export function parseJson(source: string | Uint8Array, limits: Limits = REQUEST_LIMITS): ParsedValue {
   const text = typeof source === 'string' ? source : utf8.decode(source);
   const plain = SURROGATE.test(text) ? undefined : parsePlainJson(text);
   if (plain !== undefined) return plainValue(plain);
   try {
-    return new Parser(text).parse();
+    return new Parser(text, limits).parse();
   } catch (error) {
     if (!(error instanceof JsonSyntaxError) || (typeof source === 'string' && ASCII.test(source))) throw error;
     // Go looks at bytes: outside ASCII it names the first one of a character.
     const bytes = typeof source === 'string' ? new TextEncoder().encode(source) : source;
-    return new Parser(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')).parse();
+    return new Parser(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''), limits).parse();
   }
 }
 
@@ -62,7 +74,7 @@ export function parseTree(text: string): JsonValue {
     const value = tryNative(text);
     if (value !== undefined) return value;
   }
-  return parseJson(text).value;
+  return parseJson(text, STORED_LIMITS).value;
 }
 
 const LONG_DIGITS = /\d{16}/;
@@ -70,8 +82,8 @@ const LONG_DIGITS = /\d{16}/;
 const SURROGATE = /\\u[dD]/;
 
 /** The tree of JSON text whose numbers are to be given back as they were written. Throws {@link JsonSyntaxError}. */
-export function parseRawJson(text: string): JsonValue {
-  const { value, literals } = parseJson(text);
+export function parseRawJson(text: string, limits: Limits = STORED_LIMITS): JsonValue {
+  const { value, literals } = parseJson(text, limits);
   return asWritten(value, literals, '');
 }
 
@@ -127,7 +139,6 @@ function tryNative(text: string): JsonValue | undefined {
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COLON = 0x3a;
-const MAX_NATIVE_DEPTH = 1000;
 
 /**
  * How many keys a JSON text writes out, or -1 when the native parser would lose something: a fraction, an exponent,
@@ -149,7 +160,7 @@ function plainKeyCount(text: string): number {
     else {
       digits = 0;
       if (c === 0x7b || c === 0x5b) {
-        if (++depth > MAX_NATIVE_DEPTH) return -1;
+        if (++depth > MAX_JSON_DEPTH) return -1;
       } else if (c === 0x7d || c === 0x5d) depth--;
     }
   }
@@ -184,7 +195,6 @@ function countKeys(value: JsonValue): number {
   return total;
 }
 
-const MAX_DEPTH = 10_000;
 const tooDeep = (character: string) => new JsonSyntaxError(`invalid character '${character}' exceeded max depth`);
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][-+]?\d+)?/y;
 const INTEGER = /^-?\d+$/;
@@ -193,6 +203,8 @@ const ESCAPES: ReadonlySet<string> = new Set('"\\/bfnrt');
 /** The slow way: keeps repeated keys and literals, and words errors as Go does. */
 class Parser {
   readonly #text: string;
+  readonly #limits: Limits;
+  #pathCharacters = 0;
   #at = 0;
   #depth = 0;
   readonly #path: string[] = [];
@@ -200,8 +212,9 @@ class Parser {
   readonly #literals = new Map<string, string>();
   readonly #entries = new Map<JsonObject, Entry[]>();
 
-  constructor(text: string) {
+  constructor(text: string, limits: Limits) {
     this.#text = text;
+    this.#limits = limits;
   }
 
   parse(): ParsedValue {
@@ -240,7 +253,7 @@ class Parser {
   }
 
   #nested<T>(read: () => T): T {
-    if (++this.#depth > MAX_DEPTH) throw tooDeep(this.#text[this.#at]!);
+    if (++this.#depth > this.#limits.depth) throw tooDeep(this.#text[this.#at]!);
     const value = read();
     this.#depth--;
     return value;
@@ -263,7 +276,7 @@ class Parser {
       this.#path.push(this.#path.length === 0 ? key : `.${key}`);
       if (Object.hasOwn(out, key)) {
         repeated = true;
-        this.#duplicates.push(this.#path.join(''));
+        this.#duplicates.push(this.#recordedPath());
       }
       this.#space();
       if (this.#text[this.#at] !== ':') this.#fail('after object key');
@@ -368,8 +381,17 @@ class Parser {
   }
 
   #keep(literal: string, value: number): number {
-    if (String(value) !== literal) this.#literals.set(this.#path.join(''), literal);
+    if (String(value) !== literal) this.#literals.set(this.#recordedPath(), literal);
     return value;
+  }
+
+  #recordedPath(): string {
+    const path = this.#path.join('');
+    this.#pathCharacters += path.length;
+    if (this.#pathCharacters > this.#limits.pathCharacters) {
+      throw new JsonSyntaxError('too many duplicate keys or non-canonical numbers (such as 1.0) under long paths');
+    }
+    return path;
   }
 
   #space(): void {

@@ -41,7 +41,8 @@ export function timeWire(micros: boolean): CustomWire {
         },
       });
       if (seconds === undefined) return null;
-      if (!(Math.abs(seconds) < 8.64e12)) throw new WireError('proto: time out of range');
+      const validFraction = !micros || (nanos >= 0 && nanos < 1e9);
+      if (!(Math.abs(seconds) < 8.64e12 && validFraction)) throw new WireError('proto: time out of range');
       return micros ? microTimeFromUnix(seconds, Math.trunc(nanos / 1000)) : formatTime(new Date(seconds * 1000));
     },
   };

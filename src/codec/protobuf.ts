@@ -2,7 +2,7 @@ import { type JsonObject, type JsonValue, type KubeObject, sortedMap } from '../
 import { canonicalResource, QuantityError } from '../api/quantity.ts';
 import { fromBase64, toBase64 } from '../util/base64.ts';
 import { RAW_EXTENSION } from './custom.ts';
-import { parseRawJson, parseTree, stringifyJson } from './json.ts';
+import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from './json.ts';
 import type { Field, Message } from './plan.ts';
 import { assemble, message, messageName, zeroElement } from './plan.ts';
 import { type CustomWire, fieldsOf, intOrStringWire, quantityWire, timeWire } from './protobuf-scalars.ts';
@@ -67,9 +67,13 @@ export function encodeProtobuf(
 
 /**
  * Opens the envelope and decodes the message; what the envelope leaves out of its type is as in `expected`. Throws
- * {@link ProtobufError}.
+ * {@link ProtobufError}. `depth`: how many messages enclose an embedded envelope.
  */
-export function decodeProtobuf(bytes: Uint8Array, expected: TypeName = { groupVersion: '', kind: '' }): ProtobufObject {
+export function decodeProtobuf(
+  bytes: Uint8Array,
+  expected: TypeName = { groupVersion: '', kind: '' },
+  depth = 0,
+): ProtobufObject {
   if (bytes.length === 0) throw new ProtobufError('empty data');
   if (MAGIC.some((b, i) => bytes[i] !== b)) {
     throw new ProtobufError(
@@ -77,7 +81,7 @@ export function decodeProtobuf(bytes: Uint8Array, expected: TypeName = { groupVe
     );
   }
   if (bytes.length === MAGIC.length) throw new ProtobufError('empty body');
-  const envelope = refusing(undefined, () => open(new Reader(bytes, MAGIC.length)));
+  const envelope = refusing(undefined, () => open(new Reader(bytes, MAGIC.length, bytes.length, depth)));
   const { groupVersion, kind } = typeWithin(envelope, expected);
   const name = messageName(groupVersion, kind);
   if (name === undefined) {
@@ -98,7 +102,7 @@ function refusing<T>(of: TypeName | undefined, read: () => T): T {
   try {
     return read();
   } catch (error) {
-    if (error instanceof WireError || error instanceof QuantityError || error instanceof SyntaxError) {
+    if (error instanceof WireError || error instanceof QuantityError || error instanceof JsonSyntaxError) {
       throw new ProtobufError(error.message, of);
     }
     throw error;
@@ -333,13 +337,15 @@ const rawJsonWire = (parse: (text: string) => JsonValue): CustomWire => ({
     fieldsOf(reader, {
       1: () => {
         const bytes = reader.bytes();
-        if (MAGIC.every((b, i) => bytes[i] === b)) value = decodeProtobuf(bytes).object;
+        if (MAGIC.every((b, i) => bytes[i] === b)) value = decodeProtobuf(bytes, undefined, reader.depth + 1).object;
         else if (bytes.length > 0) value = parse(decoder.decode(bytes));
       },
     });
     return value;
   },
 });
+
+const jsonWire = rawJsonWire((text) => parseJson(text).value);
 
 /** `schema` in field 1, the alternative in field 2 (`allows` of the boolean form is field 1, its schema field 2). */
 function schemaUnionWire(boolean: boolean): CustomWire {
@@ -375,11 +381,11 @@ const EXTENSIONS = 'k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.';
 const customs: ReadonlyMap<string, CustomWire> = new Map<string, CustomWire>([
   [`${META}Time`, timeWire(false)],
   [`${META}MicroTime`, timeWire(true)],
-  [`${META}FieldsV1`, rawJsonWire(parseTree)],
+  [`${META}FieldsV1`, jsonWire],
   ['k8s.io.apimachinery.pkg.api.resource.Quantity', quantityWire],
   ['k8s.io.apimachinery.pkg.util.intstr.IntOrString', intOrStringWire],
-  [RAW_EXTENSION, rawJsonWire(parseRawJson)],
-  [`${EXTENSIONS}JSON`, rawJsonWire(parseTree)],
+  [RAW_EXTENSION, rawJsonWire((text) => parseRawJson(text, REQUEST_LIMITS))],
+  [`${EXTENSIONS}JSON`, jsonWire],
   [`${EXTENSIONS}JSONSchemaPropsOrBool`, schemaUnionWire(true)],
   [`${EXTENSIONS}JSONSchemaPropsOrArray`, schemaUnionWire(false)],
   [`${EXTENSIONS}JSONSchemaPropsOrStringArray`, schemaUnionWire(false)],

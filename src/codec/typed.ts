@@ -21,6 +21,8 @@ export class DecodeError extends Error {}
 const OBJECT_META = 'k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta';
 /** Findings that upstream keeps at most. */
 const MAX_FINDINGS = 100;
+/** Only the schemas of CRDs nest this far. Each level takes six stack frames here. */
+const MAX_TYPED_DEPTH = 500;
 
 /**
  * Decodes a tree as the built-in kind, as Go's decoder leaves it: zero and unknown fields dropped, quantities and times
@@ -92,6 +94,8 @@ class Decoder {
 
   /** Whether as {@link restoreTyped} does. */
   readonly #restoring: boolean;
+  /** Depth of the value at which `#path` starts. */
+  #outerDepth = 0;
 
   constructor(parsed: ParsedValue, path: string[] = [], restoring = false) {
     this.#parsed = parsed;
@@ -101,6 +105,8 @@ class Decoder {
 
   /** A JSON value as a message that is an object in JSON. Null gives the zero struct. */
   struct(plan: Message, value: JsonValue): JsonObject {
+    if (this.#outerDepth + this.#path.length > MAX_TYPED_DEPTH)
+      throw new DecodeError(`exceeded max depth of ${MAX_TYPED_DEPTH}`);
     if (value === null) return assemble(plan, []);
     if (typeof value !== 'object' || Array.isArray(value)) return this.#wrongType(value, plan.goType);
     const values: (JsonValue | undefined)[] = new Array(plan.fields.length);
@@ -283,6 +289,7 @@ class Decoder {
     if (union === undefined || form === undefined) throw new DecodeError(union?.refusal ?? `no form for ${f.type}`);
     if (form === 'keep') return value;
     const inner = new Decoder(plainValue(null));
+    inner.#outerDepth = this.#outerDepth + this.#path.length;
     const plan = message(union.schema);
     return form === 'schema'
       ? inner.struct(plan, value)

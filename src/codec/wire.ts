@@ -12,6 +12,9 @@ const GROUP_START = 3;
 export const GROUP_END = 4;
 const FIXED32 = 5;
 
+/** Deepest nesting of messages. Each becomes at most two levels of JSON. */
+export const MAX_MESSAGE_DEPTH = 500;
+
 /** Bytes that are no message. */
 export class WireError extends Error {}
 
@@ -131,8 +134,12 @@ export class Reader {
   readonly #bytes: Uint8Array;
   #at: number;
   readonly end: number;
+  /** How many messages enclose this one. */
+  readonly depth: number;
 
-  constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
+  constructor(bytes: Uint8Array, start = 0, end = bytes.length, depth = 0) {
+    if (depth > MAX_MESSAGE_DEPTH) throw new WireError(`proto: exceeded max depth of ${MAX_MESSAGE_DEPTH}`);
+    this.depth = depth;
     this.#bytes = bytes;
     this.#at = start;
     this.end = end;
@@ -183,7 +190,7 @@ export class Reader {
   message(): Reader {
     const length = this.varint();
     const at = this.#take(length);
-    return new Reader(this.#bytes, at, at + length);
+    return new Reader(this.#bytes, at, at + length, this.depth + 1);
   }
 
   string(): string {

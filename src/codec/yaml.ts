@@ -13,7 +13,7 @@ import {
 } from 'yaml';
 import { isObject, type JsonObject, type JsonValue, sortedMap } from '../api/object.ts';
 import type { ParsedValue } from './json.ts';
-import { parsePlainJson, plainValue } from './json.ts';
+import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from './json.ts';
 import { faultText, goSyntax, readerFault } from './yaml-faults.ts';
 import { resolvePlain, type Scalar } from './yaml-scalars.ts';
 import { tabFault } from './yaml-tabs.ts';
@@ -160,6 +160,7 @@ class Reader {
   }
 
   #within<T>(node: YamlNode, read: () => T): T {
+    if (this.#open.size >= MAX_JSON_DEPTH) throw new YamlSyntaxError('yaml: exceeded max depth');
     this.#open.add(node);
     const value = read();
     this.#open.delete(node);

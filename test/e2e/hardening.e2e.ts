@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import type { Tree } from './api.ts';
-import { bareCluster, configMap, definition } from './user-reports.ts';
+import { bareCluster, configMap, definition, gizmo, gizmosOf } from './user-reports.ts';
 
 const bare = bareCluster();
 const maps = '/api/v1/namespaces/default/configmaps';
@@ -144,6 +144,17 @@ describe('bodies that grow', () => {
     const { code, json } = await bare.api.post(maps, body, { type });
     expect([code, json.kind]).toEqual([400, 'Status']);
     expect(json.message).toContain(message);
+  });
+
+  test('input just within the nesting limits fits the stack of workerd', async () => {
+    let schema: object = { type: 'string' };
+    for (let i = 0; i < 485; i++) schema = { type: 'object', additionalProperties: schema };
+    const chain = { type: 'integer', 'x-kubernetes-validations': [{ rule: `self${'+1'.repeat(995)} > 0` }] };
+    const free = { 'x-kubernetes-preserve-unknown-fields': true };
+    await bare.api.define(definition('Gizmo', { schema, chain, free }));
+    const spec = { chain: 1, free: JSON.parse(`${'{"a":'.repeat(995)}1.5${'}'.repeat(995)}`) };
+    const { code, json } = await bare.api.post(gizmosOf('default'), gizmo('deep', spec));
+    expect([code, json.message]).toEqual([201, undefined]);
   });
 
   test('nor is a bomb applied', async () => {
