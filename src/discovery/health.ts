@@ -6,7 +6,7 @@ export interface HealthProbes {
   storage(): Promise<void>;
   /** The objects that a fresh server makes by itself exist. */
   bootstrap(): Promise<void>;
-  /** The policy that requests are decided by is loaded. */
+  /** The current policy can be loaded from the store. */
   policy(): Promise<void>;
 }
 
@@ -22,7 +22,7 @@ export interface Check {
 
 const hook = (name: string, probe: Probe): Check => ({ name: `poststarthook/${name}`, probe });
 
-/** Upstream's checks in its order, each tied to what it means here. */
+/** Upstream's checks in its order, each an alias of one probe. `alive`: Gunwale has no such component. */
 const checks: readonly Check[] = [
   { name: 'ping', probe: 'alive' },
   { name: 'log', probe: 'alive' },
@@ -33,15 +33,15 @@ const checks: readonly Check[] = [
   hook('start-apiserver-admission-initializer', 'policy'),
   hook('generic-apiserver-start-informers', 'policy'),
   hook('priority-and-fairness-config-consumer', 'policy'),
-  hook('priority-and-fairness-filter', 'alive'),
-  hook('storage-object-count-tracker-hook', 'alive'),
+  hook('priority-and-fairness-filter', 'policy'),
+  hook('storage-object-count-tracker-hook', 'storage'),
   hook('start-apiextensions-informers', 'policy'),
   hook('start-apiextensions-controllers', 'policy'),
   hook('crd-informer-synced', 'policy'),
   hook('start-system-namespaces-controller', 'bootstrap'),
   hook('peer-endpoint-reconciler-controller', 'alive'),
   hook('start-cluster-authentication-info-controller', 'bootstrap'),
-  hook('start-kube-apiserver-identity-lease-controller', 'alive'),
+  hook('start-kube-apiserver-identity-lease-controller', 'bootstrap'),
   hook('start-kube-apiserver-identity-lease-garbage-collector', 'alive'),
   hook('storage-readiness', 'storage'),
   hook('start-legacy-token-tracking-controller', 'bootstrap'),
@@ -58,8 +58,8 @@ const checks: readonly Check[] = [
   hook('apiservice-discovery-controller', 'policy'),
   hook('kube-apiserver-autoregistration', 'policy'),
   { name: 'autoregister-completion', probe: 'policy' },
-  hook('apiservice-openapi-controller', 'alive'),
-  hook('apiservice-openapiv3-controller', 'alive'),
+  hook('apiservice-openapi-controller', 'policy'),
+  hook('apiservice-openapiv3-controller', 'policy'),
   { name: 'shutdown', probe: 'alive', only: ['readyz'] },
 ];
 

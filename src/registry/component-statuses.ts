@@ -17,14 +17,10 @@ const probeOf =
   (port: number): Probe =>
   async ({ outbound = unreachable }) => {
     const url = `https://127.0.0.1:${port}/healthz`;
-    try {
-      const response = await outbound({ method: 'GET', url, insecure: true, timeoutMilliseconds: TIMEOUT_MS });
-      const body = await response.text();
-      if (response.ok) return { healthy: true, message: body.slice(0, MAX_MESSAGE) };
-      return { healthy: false, message: `HTTP probe failed with statuscode: ${response.status}` };
-    } catch (error) {
-      return { healthy: false, message: error instanceof Error ? error.message : String(error) };
-    }
+    const response = await outbound({ method: 'GET', url, insecure: true, timeoutMilliseconds: TIMEOUT_MS });
+    const body = await response.text();
+    if (response.ok) return { healthy: true, message: body.slice(0, MAX_MESSAGE) };
+    return { healthy: false, message: `HTTP probe failed with statuscode: ${response.status}` };
   };
 
 /** The store is well when it answers. */
@@ -40,7 +36,10 @@ const probes: ReadonlyMap<string, Probe> = new Map([
 ]);
 
 async function statusOf(ctx: RequestContext, name: string, probe: Probe): Promise<KubeObject> {
-  const { healthy, message } = await probe(ctx);
+  const { healthy, message } = await probe(ctx).catch((error: unknown) => ({
+    healthy: false,
+    message: error instanceof Error ? error.message : String(error),
+  }));
   const condition: JsonObject = { type: 'Healthy', status: healthy ? 'True' : 'False', message };
   return { kind: 'ComponentStatus', apiVersion: 'v1', metadata: { name }, conditions: [condition] };
 }

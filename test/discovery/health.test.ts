@@ -57,7 +57,7 @@ describe('health', () => {
     expect(body.endsWith('healthz check failed\n')).toBe(true);
     expect(await text('/healthz/etcd', broken)).toBe('internal server error: no quorum\n');
     const excluding =
-      'exclude=etcd&exclude=poststarthook/storage-readiness&exclude=poststarthook/start-service-ip-repair-controllers';
+      'exclude=etcd&exclude=poststarthook/storage-readiness&exclude=poststarthook/start-service-ip-repair-controllers&exclude=poststarthook/storage-object-count-tracker-hook';
     expect(await text(`/livez?${excluding}`, broken)).toBe('ok');
   });
 });

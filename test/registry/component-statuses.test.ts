@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { type Outbound, OutboundError } from '../../src/outbound/index.ts';
 import { testApp } from '../support/app.ts';
 
@@ -26,6 +26,16 @@ test('components are asked how they are', async () => {
     'Get "https://127.0.0.1:10259/healthz": dial tcp 127.0.0.1:10259: connect: connection refused',
   );
   expect((await call('GET', `${path}/etcd-1`)).status).toBe(404);
+});
+
+test('a store without quorum is reported as unhealthy', async () => {
+  const { call, keyspace } = await testApp(['default'], outbound);
+  for (const read of ['get', 'list', 'policyRevision', 'policyChanges'] as const) {
+    vi.spyOn(keyspace, read).mockRejectedValue(new Error('no quorum'));
+  }
+  const { status, body } = await call('GET', path);
+  expect(status).toBe(200);
+  expect(body.items[2].conditions).toEqual([{ type: 'Healthy', status: 'False', message: 'no quorum' }]);
 });
 
 test.each([
