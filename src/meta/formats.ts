@@ -92,7 +92,7 @@ const LONG_UNITS = ['nano', 'micro', 'milli', 'sec', 'min', 'hour', 'day', 'week
 /** A duration as Go writes them, or any text with a number of units in it. */
 function isDuration(text: string): boolean {
   if (/^[-+]?(0|((\d+(\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h))+)$/.test(text)) return true;
-  return [...text.matchAll(/\d+\s*([A-Za-zµ]+)/g)].some(([, word = '']) => {
+  return [...text.matchAll(/\d+\s*([A-Za-z\u00b5]+)/g)].some(([, word = '']) => {
     const unit = word.toLowerCase();
     return SHORT_UNITS.has(unit) || LONG_UNITS.some((long) => unit.startsWith(long));
   });
