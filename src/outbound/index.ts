@@ -1,4 +1,5 @@
 import { withDeadline } from './deadline.ts';
+import { edgeFetch } from './edge-limits.ts';
 import { egressOutbound } from './egress.ts';
 import { type Outbound, OutboundError } from './types.ts';
 
@@ -19,7 +20,7 @@ export function outboundOf({ EGRESS, EGRESS_URL, EGRESS_KEY }: Ways): Outbound {
   const key = EGRESS_KEY === undefined ? {} : { key: EGRESS_KEY };
   if (EGRESS !== undefined) return egressOutbound(EGRESS, { url: 'http://egress/', ...key });
   if (EGRESS_URL === undefined) return fetchOutbound;
-  return egressOutbound({ fetch: (input, init) => fetch(input, init) }, { url: EGRESS_URL, ...key });
+  return egressOutbound({ fetch: (input, init) => edgeFetch(String(input), init) }, { url: EGRESS_URL, ...key });
 }
 
 const fetchOutbound: Outbound = (request) =>
@@ -30,5 +31,5 @@ const fetchOutbound: Outbound = (request) =>
     const headers = new Headers(request.headers);
     for (const [name, values] of Object.entries(request.repeated ?? {}))
       for (const value of values) headers.append(name, value);
-    return fetch(url, { method, signal, redirect: 'manual', headers, ...(body && { body }) });
+    return edgeFetch(url, { method, signal, redirect: 'manual', headers, ...(body && { body }) });
   });
