@@ -1,3 +1,4 @@
+import { mapOf, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
@@ -13,6 +14,43 @@ export function builtinRow(groupVersion: string, resource: string): Resource {
 }
 
 const namespaces = builtinRow('v1', 'namespaces');
+const accounts = builtinRow('v1', 'serviceaccounts');
+const priorityClasses = builtinRow('scheduling.k8s.io/v1', 'priorityclasses');
+
+type Read = Promise<{ records: (StoredRecord | undefined)[] }>;
+
+/** Reads started ahead of the plugins, by key or prefix. Each is used once. */
+const prefetched = new WeakMap<RequestContext, Map<string, Read>>();
+
+/** Reads a key, or everything under a prefix that ends in a slash. */
+function readAtLeader(ctx: RequestContext, key: string): Read {
+  const started = prefetched.get(ctx)?.get(key);
+  prefetched.get(ctx)?.delete(key);
+  const consistency = { type: 'leader' } as const;
+  return (
+    started ??
+    (key.endsWith('/')
+      ? ctx.keyspace.list({ prefix: key, limit: 0, consistency })
+      : ctx.keyspace.get([key], consistency))
+  );
+}
+
+const isKeyName = (name: string): boolean => name !== '' && !name.includes('/') && name !== '.' && name !== '..';
+
+/** Starts at once the three reads that the plugins make for a new pod, each of which is a round trip to the leader. */
+export function prefetchForPod(ctx: RequestContext, namespace: string, pod: KubeObject): void {
+  const account = text(mapOf(pod.spec).serviceAccountName) || 'default';
+  const priority = text(mapOf(pod.spec).priorityClassName);
+  if (![namespace, account, priority || 'default'].every(isKeyName)) return;
+  const keys = [
+    `${namespaces.storage!.prefix}/${namespace}`,
+    `${accounts.storage!.prefix}/${namespace}/${account}`,
+    `${priorityClasses.storage!.prefix}/${priority}`,
+  ];
+  const reads = new Map(keys.map((key) => [key, readAtLeader(ctx, key)]));
+  for (const read of reads.values()) read.catch(() => undefined);
+  prefetched.set(ctx, reads);
+}
 
 /**
  * An object that a plugin's decision rests on: what the leader has, as upstream's plugins go by what their informers
@@ -39,18 +77,16 @@ async function recordOf(
   namespace: string,
   name: string,
 ): Promise<StoredRecord | undefined> {
-  if (name === '' || name.includes('/') || name === '.' || name === '..') return undefined;
+  if (!isKeyName(name)) return undefined;
   const key = keyOf(resource, namespace, name);
-  for (const type of ['leader', 'linearizable'] as const) {
-    const record = (await ctx.keyspace.get([key], { type })).records[0];
-    if (record !== undefined) return record;
-  }
-  return undefined;
+  return (
+    (await readAtLeader(ctx, key)).records[0] ?? (await ctx.keyspace.get([key], { type: 'linearizable' })).records[0]
+  );
 }
 
 /** Every object of a resource that a plugin's decision rests on, in one namespace or at the cluster scope. */
 export async function lookUpAll(ctx: RequestContext, resource: Resource, namespace = ''): Promise<KubeObject[]> {
   const prefix = `${resource.storage!.prefix}/${namespace === '' ? '' : `${namespace}/`}`;
-  const { records } = await ctx.keyspace.list({ prefix, limit: 0, consistency: { type: 'leader' } });
-  return records.map((record) => decodeStored(record));
+  const { records } = await readAtLeader(ctx, prefix);
+  return records.map((record) => decodeStored(record!));
 }

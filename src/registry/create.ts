@@ -1,5 +1,6 @@
 import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
+import { prefetchForPod } from '../admission/lookup.ts';
 import { namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
@@ -64,6 +65,7 @@ export async function createObject(scope: Scope, object: KubeObject, steps: Crea
   const warned = ctx.warnings.length;
   try {
     const asked = steps.manage(object);
+    if (scope.resource.group === '' && scope.resource.resource === 'pods') prefetchForPod(ctx, scope.namespace, asked);
     return await byPolicy(ctx, async () => {
       const managed = deepCopy(asked); // whoever does this anew begins with what the client sent
       await admit(pluginsOf(ctx), attributesOf(scope, 'CREATE', managed, undefined));
