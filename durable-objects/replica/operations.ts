@@ -1,4 +1,5 @@
 import { Reader } from '../../src/protocol/bytes.ts';
+import type { Consistency } from '../../src/protocol/keyspace.ts';
 import type { MembersRequest } from '../../src/protocol/members.ts';
 import {
   answerWriter,
@@ -24,6 +25,30 @@ type Operation = (driver: Driver, body: Uint8Array, suspect: number) => Promise<
 
 const recordOf = (version: Version | undefined) => version?.record;
 
+function get({ state, leader }: Driver, keys: string[]): Uint8Array {
+  const records = keys.map((key) => recordOf(state.get(key)));
+  return encodeGetAnswer(leader, state.scalars.revision, state.scalars.policy, records);
+}
+
+function list({ state, leader }: Driver, { consistency, known, ...query }: ReturnType<typeof decodeList>): Uint8Array {
+  const revision = consistency.type === 'exact' ? consistency.revision : undefined;
+  const same = known !== undefined && state.isUnchanged(known, rangeOf(query.prefix));
+  const page = same ? undefined : listPage(state, { ...query, revision });
+  return encodeListAnswer(leader, revision ?? state.scalars.revision, state.scalars.policy, page);
+}
+
+const policy = ({ state, leader }: Driver, body: Uint8Array): Uint8Array =>
+  encodePolicyAnswer(leader, policyPage(state, new Reader(body).f64()));
+
+/** Returns the request if the applied state can serve it without waiting. */
+function applied<T extends { consistency: Consistency }>({ state }: Driver, request: T): T {
+  const { consistency } = request;
+  const { revision, compacted } = state.scalars;
+  if ('revision' in consistency && consistency.revision > revision) throw new Refusal('future', revision);
+  if (consistency.type === 'exact' && consistency.revision < compacted) throw new Refusal('compacted', compacted);
+  return request;
+}
+
 /** What a replica does for the Worker and, `state`, for a peer. `suspect` is a leader that the Worker could not reach, or 0. */
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   [
@@ -33,30 +58,28 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
       await driver.reading.readable(consistency, suspect);
       if (consistency.type === 'turn') await driver.reading.turnOn(keys[0] ?? '');
       else if (consistency.type === 'linearizable') for (const key of keys) driver.reading.turnDone(key);
-      const { revision, policy } = driver.state.scalars;
-      const records = keys.map((key) => recordOf(driver.state.get(key)));
-      return encodeGetAnswer(driver.leader, revision, policy, records);
+      return get(driver, keys);
     },
   ],
   [
     'list',
     async (driver, body, suspect) => {
-      const { consistency, known, ...query } = decodeList(body);
-      await driver.reading.readable(consistency, suspect);
-      const { revision: now, policy } = driver.state.scalars;
-      const revision = consistency.type === 'exact' ? consistency.revision : undefined;
-      const same = known !== undefined && driver.state.isUnchanged(known, rangeOf(query.prefix));
-      const page = same ? undefined : listPage(driver.state, { ...query, revision });
-      return encodeListAnswer(driver.leader, revision ?? now, policy, page);
+      const request = decodeList(body);
+      await driver.reading.readable(request.consistency, suspect);
+      return list(driver, request);
     },
   ],
   [
     'policy',
     async (driver, body, suspect) => {
       await driver.reading.readable({ type: 'linearizable' }, suspect);
-      return encodePolicyAnswer(driver.leader, policyPage(driver.state, new Reader(body).f64()));
+      return policy(driver, body);
     },
   ],
+  // Passive reads leave Raft alone, so that an idle group stays idle.
+  ['peekget', async (driver, body) => get(driver, applied(driver, decodeGet(body)).keys)],
+  ['peeklist', async (driver, body) => list(driver, applied(driver, decodeList(body)))],
+  ['peekpolicy', async (driver, body) => policy(driver, body)],
   [
     'propose',
     async (driver, body, suspect) => {

@@ -34,10 +34,13 @@ import {
   encodeList,
   type Status,
 } from '../protocol/messages.ts';
+import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
 import { InTurn, type Platform } from './in-turn.ts';
 import { realTime } from './line.ts';
 import { ShardMembers } from './members.ts';
+import { locateReplicas } from './nearest.ts';
+import { majorityPolicyRevision, readPassively } from './passive.ts';
 import { Remembering } from './recent-records.ts';
 import { type Route, routeTo } from './route.ts';
 import { claimSeats } from './seats.ts';
@@ -46,6 +49,7 @@ import { MAIN, type ShardSpec } from './shards.ts';
 import { SharedLists } from './shared-lists.ts';
 import { SharedWatches } from './shared-watches.ts';
 import type { Surroundings } from './surroundings.ts';
+import type { KeyspaceView } from './view.ts';
 import { openWatch } from './watch.ts';
 
 /** Largest value of a record in bytes. */
@@ -54,6 +58,10 @@ const DEADLINE_MS = 6_000;
 /** One attempt; longer for reads that wait at the replica. */
 const ATTEMPT_MS = 2_000;
 const WAITING_ATTEMPT_MS = 4_000;
+/** A shorter attempt would time out on a healthy distant replica and mark it as unreachable. */
+const MIN_ATTEMPT_MS = 750;
+/** Made even past the deadline: the platform's clock stands still during CPU work and then jumps. */
+const MIN_ATTEMPTS = 3;
 const BACKOFF_MS = 15;
 const MAX_BACKOFF_MS = 250;
 
@@ -85,10 +93,10 @@ function routeOf(
 }
 
 /** Makes a request's view of the keyspace of a tenant. `keep` is the runtime's `waitUntil`. */
-export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platform['keep']): () => Keyspace {
-  const platform = { keep, ...realTime };
+export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platform['keep']): () => KeyspaceView {
   const connect = (name: string) => {
     const route = routeOf(env, tenant, name, keep)!;
+    const platform: Platform = { keep, timeout: (ms, callback) => realTime.timeout(ms * route.timeoutScale, callback) };
     const { lines, floor, lists: memory, feeds, recent } = route.memory;
     const client = new Remembering(new Client(route, WORKER), recent, WORKER.now);
     const lists = new SharedLists(client, memory, platform);
@@ -101,7 +109,13 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
   };
   const shards = new Map([MAIN, ...tenant.shards.map((spec) => spec.name)].map((name) => [name, connect(name)]));
   const open = (name: string) => shards.get(name)!();
-  return () => (tenant.shards.length === 0 ? open(MAIN).keyspace : new ShardedKeyspace(tenant.shards, open));
+  const combine = (shard: ConstructorParameters<typeof ShardedKeyspace>[1]): KeyspaceView =>
+    tenant.shards.length === 0 ? shard(MAIN).keyspace : new ShardedKeyspace(tenant.shards, shard);
+  const passive = combine((name) => {
+    const route = routeOf(env, tenant, name, keep)!;
+    return { keyspace: new Client(route, WORKER, 'passive'), floor: route.memory.floor };
+  });
+  return () => Object.assign(combine(open), { passive });
 }
 
 /** The members of a tenant's shard, to be changed; undefined where there is no such shard. */
@@ -123,6 +137,8 @@ interface Call {
   attemptMs: number;
   /** Whether an attempt without an answer may have had an effect. */
   writes: boolean;
+  /** Whether any replica can serve it without the leader. */
+  relaxed?: boolean;
 }
 
 /** Where one call stands between its attempts. */
@@ -131,14 +147,20 @@ interface Progress {
   suspect: number;
   mayBeDone: boolean;
   failures: number;
+  /** Replicas that reported an overload; they are not called again. */
+  overloaded: number[];
+  /** Whether the last attempt is repeated on the same replica. */
+  repeat?: boolean;
 }
 
 /** The keyspace behind a route. */
 export class Client implements Keyspace {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
+  readonly #passive: boolean;
 
-  constructor(route: Route, surroundings: Surroundings) {
+  constructor(route: Route, surroundings: Surroundings, reads?: 'passive') {
+    this.#passive = reads === 'passive';
     this.#route = route;
     this.#surroundings = surroundings;
   }
@@ -151,6 +173,7 @@ export class Client implements Keyspace {
   async list(request: ListRequest): Promise<ListPage> {
     const encode = (consistency: Consistency) => encodeList({ ...request, consistency });
     const page = decodeListAnswer(await this.#read('list', encode, request.consistency));
+    if (request.consistency.type === 'any' && page.more) this.#route.memory.listedNearby = page.revision;
     return request.consistency.type === 'exact' ? page : this.#seen(page);
   }
 
@@ -182,7 +205,8 @@ export class Client implements Keyspace {
   }
 
   async policyRevision(): Promise<Revision> {
-    return (await this.get([], { type: 'linearizable' })).policyRevision;
+    if (!this.#passive) return (await this.get([], { type: 'linearizable' })).policyRevision;
+    return (await majorityPolicyRevision(this.#route)) ?? new Client(this.#route, this.#surroundings).policyRevision();
   }
 
   async policyChanges(after: Revision): Promise<PolicyChanges> {
@@ -204,13 +228,15 @@ export class Client implements Keyspace {
     consistency: Consistency,
   ): Promise<Uint8Array> {
     const relaxed = consistency.type === 'any';
-    const { seen } = this.#route.memory;
+    if (relaxed) await locateReplicas(this.#route, this.#surroundings.now);
+    const { seen, listedNearby } = this.#route.memory;
     const body = encode(relaxed && seen > 0 ? { type: 'notOlderThan', revision: seen } : consistency);
-    const first = relaxed ? this.#nearest() : this.#leader();
+    const nextPage = this.#route.multiRegion && consistency.type === 'exact' && consistency.revision === listedNearby;
+    const first = relaxed || nextPage ? this.#nearest() : this.#leader();
     const waits = consistency.type === 'notOlderThan' || consistency.type === 'exact' || relaxed;
     const attemptMs = waits ? WAITING_ATTEMPT_MS : ATTEMPT_MS;
     try {
-      return (await this.#call({ operation, body, first, attemptMs, writes: false })).payload;
+      return (await this.#call({ operation, body, first, attemptMs, writes: false, relaxed })).payload;
     } catch (error) {
       if (!(error instanceof FutureRevisionError) || !('revision' in consistency)) throw error;
       throw new FutureRevisionError(consistency.revision, error.current);
@@ -218,7 +244,10 @@ export class Client implements Keyspace {
   }
 
   #leader(): number {
-    return this.#route.memory.leader || Math.min(...this.#route.members);
+    const { memory, members } = this.#route;
+    if (memory.leader !== 0) return memory.leader;
+    const reachable = members.filter((id) => (memory.avoid.get(id) ?? 0) <= this.#surroundings.now());
+    return Math.min(...(reachable.length > 0 ? reachable : members));
   }
 
   #nearest(): number {
@@ -235,19 +264,24 @@ export class Client implements Keyspace {
   /** The payload of the answer, and whether an earlier attempt may have had an effect. */
   async #call(call: Call): Promise<{ payload: Uint8Array; mayBeDone: boolean }> {
     const { now } = this.#surroundings;
-    let deadline = now() + DEADLINE_MS;
-    const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0 };
+    const payload =
+      this.#passive && !call.writes && (await readPassively(this.#route, call.operation, call.body, now()));
+    if (payload) return { payload, mayBeDone: false };
+    const { timeoutScale } = this.#route;
+    let deadline = now() + DEADLINE_MS * timeoutScale;
+    const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0, overloaded: [] };
     for (;;) {
-      const timeout = Math.max(1, Math.min(call.attemptMs, deadline - now()));
+      if (progress.overloaded.includes(progress.target)) throw overloadError(progress);
+      const timeout = Math.max(MIN_ATTEMPT_MS, Math.min(call.attemptMs * timeoutScale, deadline - now()));
       const over = now() + timeout;
       const answer = await this.#attempt(call, progress, timeout);
       // While this process stood still nobody could have answered: that time does not count.
       deadline += Math.max(0, now() - over);
       if (answer?.status === 'ok') return { payload: answer.payload, mayBeDone: progress.mayBeDone };
       if (answer !== undefined) throwFinal(answer, progress);
-      if (now() >= deadline) break;
+      if (now() >= deadline && progress.failures + 1 >= MIN_ATTEMPTS) break;
       const before = progress.target;
-      await this.#next(progress, answer);
+      if (!progress.repeat) await this.#next(progress, answer);
       const redirected =
         answer?.status === 'notLeader' && progress.target === answer.leader && progress.target !== before;
       if (!redirected || progress.failures > 3) await this.#backOff(progress.failures);
@@ -261,18 +295,39 @@ export class Client implements Keyspace {
   /** One attempt; undefined when there was no answer of a replica. */
   async #attempt(call: Call, progress: Progress, timeout: number): Promise<Answer | undefined> {
     const operation = progress.suspect === 0 ? call.operation : `${call.operation}?suspect=${progress.suspect}`;
+    progress.repeat = false;
     try {
       const answer = decodeAnswer(await this.#route.link(progress.target).call(operation, call.body, timeout));
       if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
       if (answer.status === 'unknown') progress.mayBeDone ||= call.writes;
+      if (answer.status === 'unsupportedVersion')
+        this.#log(progress, new Error(`the replica reads protocol versions up to ${answer.revision}`));
       return answer;
-    } catch {
-      // Not reached, timed out, or its process died meanwhile: all of them leave the outcome open.
+    } catch (error) {
+      this.#failed(call, progress, error);
+      return undefined;
     }
+  }
+
+  /** Any error leaves the outcome open, an overload too: the platform also reports one when it resets a running object. */
+  #failed(call: Call, progress: Progress, error: unknown): void {
+    this.#log(progress, error);
     progress.mayBeDone ||= call.writes;
-    progress.suspect = progress.target;
+    // After a restart the same object serves again, so suspecting it would only move the leader away.
+    progress.repeat = progress.failures === 0 && isRetryable(error);
+    if (progress.repeat) return;
+    if (!isOverloaded(error)) progress.suspect = progress.target;
+    else if (call.relaxed) progress.overloaded.push(progress.target);
+    else {
+      // The next request asks another replica who leads, in case this one has lost the leadership.
+      this.#route.failed(progress.target, this.#surroundings.now());
+      throw overloadError(progress);
+    }
     this.#route.failed(progress.target, this.#surroundings.now());
-    return undefined;
+  }
+
+  #log({ target }: Progress, error: unknown): void {
+    logPlatformError(`call to replica ${this.#route.shard}/${target}`, error);
   }
 
   /** Chooses the next replica to ask: the leader that the answer names, else the one after the last. */
@@ -311,6 +366,12 @@ const FINAL: Partial<Record<Status, (answer: Answer, progress: Progress) => Erro
   future: ({ revision }) => new FutureRevisionError(revision, revision),
   tooLarge: () => new TooLargeError('the request is too large'),
   malformed: () => new TypeError('the replica could not read the request'),
-  overloaded: (_, { mayBeDone }) =>
-    mayBeDone ? new OutcomeUnknownError('the write may have happened') : new OverloadedError('the shard is overloaded'),
+  overloaded: (_, progress) => overloadError(progress),
 };
+
+/** Clients repeat what gets 429, so that is only for a request that certainly had no effect. */
+function overloadError({ mayBeDone }: Progress): Error {
+  return mayBeDone
+    ? new OutcomeUnknownError('the write may have happened')
+    : new OverloadedError('the shard is overloaded');
+}

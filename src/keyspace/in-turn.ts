@@ -2,10 +2,10 @@ import {
   type Batch,
   type Consistency,
   type GetResult,
+  isPolicyKey,
   type Keyspace,
   type ListPage,
   type ListRequest,
-  type Operation,
   OutcomeUnknownError,
   type PolicyChanges,
   type ProposeResult,
@@ -14,7 +14,7 @@ import {
   type WatchRequest,
   type WatchStream,
 } from '../protocol/keyspace.ts';
-import { type Basis, type Clock, type Group, Line, NOT_COMMITTED, revisionOf } from './line.ts';
+import { type Basis, type Clock, type Group, Line, NOT_COMMITTED, revisionOf, type Send } from './line.ts';
 
 const DEADLINE_MS = 8_000;
 
@@ -50,7 +50,7 @@ export class InTurn implements Keyspace {
 
   async get(keys: string[], consistency: Consistency): Promise<GetResult> {
     if (consistency.type === 'turn') return this.#turn(keys[0] ?? '', consistency);
-    if (this.#held !== undefined && keys.includes(this.#held.key)) this.#leave();
+    if (this.#held !== undefined && keys.includes(this.#held.key)) this.endTurn();
     return this.#inner.get(keys, consistency);
   }
 
@@ -59,7 +59,7 @@ export class InTurn implements Keyspace {
     const put = held && this.#read && soleChange(batch, this.#read.record);
     if (held !== undefined && put !== undefined) {
       const record = await this.#current();
-      const joined = record && held.line.join(this, record, put, policyRevision);
+      const joined = record && held.line.join(this, record, put, policyRevision, batch.conditions.slice(1));
       if (joined !== undefined) {
         this.#held = undefined;
         return this.#deliver(held.line, joined.group, joined.outcome);
@@ -69,7 +69,7 @@ export class InTurn implements Keyspace {
       const rebased = await this.#rebase(batch);
       return rebased === undefined ? NOT_COMMITTED : await this.#inner.propose(rebased, policyRevision);
     } finally {
-      this.#leave();
+      this.endTurn();
     }
   }
 
@@ -94,7 +94,7 @@ export class InTurn implements Keyspace {
   }
 
   async #turn(key: string, consistency: Consistency): Promise<GetResult> {
-    this.#leave();
+    this.endTurn();
     const line = this.#lineOf(key);
     const { record, basis } = await line.enter(this);
     this.#held = { key, line };
@@ -108,7 +108,7 @@ export class InTurn implements Keyspace {
       this.#read = found && { record: found, basis: undefined };
       return result;
     } catch (error) {
-      this.#leave();
+      this.endTurn();
       throw error;
     }
   }
@@ -158,8 +158,11 @@ export class InTurn implements Keyspace {
       await Promise.race([Promise.all([group.base, group.ripe]), outcome]);
       if (line.take(group)) {
         const { key } = group.changes[0]!.put;
-        const send = (base: Revision, operations: Operation[], policyRevision: Revision | undefined) =>
-          this.#inner.propose({ conditions: [{ type: 'revision', key, revision: base }], operations }, policyRevision);
+        const send: Send = (base, operations, policyRevision, others) =>
+          this.#inner.propose(
+            { conditions: [{ type: 'revision', key, revision: base }, ...others], operations },
+            policyRevision,
+          );
         this.#platform.keep(group.commit(send));
       }
       return await outcome;
@@ -168,16 +171,17 @@ export class InTurn implements Keyspace {
     }
   }
 
-  #leave(): void {
+  endTurn(): void {
     this.#held?.line.leave(this);
     this.#held = undefined;
   }
 }
 
-/** The only put of a batch that changes one record and rests on nothing else. */
+/** The only put of a batch that changes one record. Policy writes are grouped by `policy/group-commit.ts` instead. */
 function soleChange({ conditions, operations }: Batch, { key, modRevision }: StoredRecord) {
   const [condition, operation] = [conditions[0], operations[0]];
-  if (conditions.length !== 1 || operations.length !== 1) return undefined;
+  if (operations.length !== 1 || isPolicyKey(key)) return undefined;
+  if (conditions.some((other, i) => i > 0 && other.key === key)) return undefined;
   if (condition?.type !== 'revision' || condition.key !== key || condition.revision !== modRevision) return undefined;
   return operation?.type === 'put' && operation.key === key ? operation : undefined;
 }

@@ -1,13 +1,19 @@
 import type { ReplicaLink } from '../protocol/address.ts';
 import type { JoinAnswer, JoinRequest } from '../protocol/join.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
 
-const JOIN_MS = 2_000;
+/** Includes creating the object, possibly on another continent. */
+const JOIN_MS = 4_000;
 
 /** Asks an object for one step of a join. Rejects when it cannot be reached in time or finds the request wrong. */
 export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise<JoinAnswer> {
   const body = new TextEncoder().encode(JSON.stringify(request));
-  const answer = decodeAnswer(await link.call('join', body, JOIN_MS));
+  const response = await link.call('join', body, JOIN_MS).catch((error: unknown) => {
+    logPlatformError(`join call to replica ${request.shard}/${request.id}`, error);
+    throw error;
+  });
+  const answer = decodeAnswer(response);
   if (answer.status !== 'ok') throw new Error(`replica ${request.id} refuses to ${request.step}: ${answer.status}`);
   return JSON.parse(new TextDecoder().decode(answer.payload)) as JoinAnswer;
 }

@@ -1,4 +1,4 @@
-import type { Operation, ProposeResult, Revision, StoredRecord } from '../protocol/keyspace.ts';
+import type { Condition, Operation, ProposeResult, Revision, StoredRecord } from '../protocol/keyspace.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
 
 type Put = Extract<Operation, { type: 'put' }>;
@@ -32,13 +32,20 @@ export const realTime: Clock = {
 /** A change that waits to be committed with its group. */
 interface Change {
   put: Put;
+  /** Conditions on other records. */
+  others: Condition[];
   policyRevision: Revision | undefined;
   resolve: (result: ProposeResult) => void;
   reject: (error: unknown) => void;
 }
 
-/** Sends a batch of puts on condition that the first replaces revision `base`. */
-export type Send = (base: Revision, puts: Put[], policyRevision: Revision | undefined) => Promise<ProposeResult>;
+/** Sends a batch of puts on condition that the first replaces revision `base` and that `others` hold. */
+export type Send = (
+  base: Revision,
+  puts: Put[],
+  policyRevision: Revision | undefined,
+  others: Condition[],
+) => Promise<ProposeResult>;
 
 /** Successive changes of one record that commit as one batch, each on what the one before made. */
 export class Group {
@@ -76,10 +83,10 @@ export class Group {
   }
 
   /** Adds a change; resolves with its own part of the group's result. */
-  add(put: Put, policyRevision: Revision | undefined): Promise<ProposeResult> {
+  add(put: Put, policyRevision: Revision | undefined, others: Condition[]): Promise<ProposeResult> {
     this.bytes += put.value.length;
     const { promise, resolve, reject } = settledElsewhere<ProposeResult>();
-    this.changes.push({ put, policyRevision, resolve, reject });
+    this.changes.push({ put, others, policyRevision, resolve, reject });
     return promise;
   }
 
@@ -92,8 +99,9 @@ export class Group {
     }
     const policies = this.changes.flatMap(({ policyRevision }) => (policyRevision === undefined ? [] : policyRevision));
     const puts = this.changes.map(({ put }) => put);
+    const others = this.changes.flatMap((change) => change.others);
     try {
-      this.finish(await send(base, puts, policies.length === 0 ? undefined : Math.min(...policies)));
+      this.finish(await send(base, puts, policies.length === 0 ? undefined : Math.min(...policies), others));
     } catch (error) {
       this.fail(error);
     }
@@ -104,8 +112,11 @@ export class Group {
     if (this.result !== undefined) return;
     this.result = result.ok ? result.revisions : 'failed';
     this.#settled.resolve();
-    for (const [i, { resolve }] of this.changes.entries()) {
-      if (!result.ok) resolve(result);
+    const unmet = 'failed' in result ? this.changes.flatMap(({ others }) => others)[result.failed - 1] : undefined;
+    for (const [i, { resolve, others }] of this.changes.entries()) {
+      if (unmet !== undefined && 'failed' in result)
+        resolve(others.includes(unmet) ? { ...result, failed: others.indexOf(unmet) + 1 } : NOT_COMMITTED);
+      else if (!result.ok) resolve(result);
       else resolve({ ...result, revisions: [result.revisions[i]!], previous: [result.previous[i]] });
     }
   }
@@ -191,6 +202,7 @@ export class Line {
     record: StoredRecord,
     put: Put,
     policyRevision: Revision | undefined,
+    others: Condition[] = [],
   ): { group: Group; outcome: Promise<ProposeResult> } | undefined {
     const tip = this.#tip;
     const current = tip === undefined ? record.modRevision < FIRST_PLACEHOLDER : record === tip.record;
@@ -198,7 +210,7 @@ export class Line {
     const group =
       this.#open ?? this.#begin(tip === undefined ? Promise.resolve(record.modRevision) : revisionOf(tip.basis));
     const basis = { group, index: group.changes.length };
-    const outcome = group.add(put, policyRevision);
+    const outcome = group.add(put, policyRevision, others);
     const { key, value, meta } = put;
     const { createRevision } = record;
     this.#tip = { basis, record: { key, value, meta, createRevision, modRevision: ++this.#placeholder } };

@@ -1,7 +1,9 @@
 import type { JoinAnswer } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
+import { type Location, locationOf } from '../protocol/placement.ts';
 import { joinStep } from './join.ts';
+import { measureRoundTrip } from './nearest.ts';
 import type { Route } from './route.ts';
 import { askMembers } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -21,6 +23,14 @@ export interface Replacement {
   members: Members;
 }
 
+/** Where the replicas are, seen from this isolate. */
+export interface ReplicaLocations {
+  /** `roundTripMs` is null for an unreachable replica. */
+  replicas: { id: number; location?: Location; roundTripMs: number | null }[];
+  nearest: number | null;
+  jurisdiction?: string;
+}
+
 /** Changes of the members of one shard, while it serves. Every step may be repeated, by anyone. */
 export class ShardMembers {
   readonly #route: Route;
@@ -34,6 +44,21 @@ export class ShardMembers {
   /** The members by the leader's word. Throws UnavailableError when there is none. */
   show(deadline: number): Promise<Members> {
     return this.#leader({ action: 'show' }, deadline);
+  }
+
+  /** Measures the round trip to each member. */
+  async locate({ voters, votersOutgoing, learners }: Members): Promise<ReplicaLocations> {
+    const { placement } = this.#route;
+    const replicas = await Promise.all(
+      [...new Set([...voters, ...votersOutgoing, ...learners])].map(async (id) => ({
+        id,
+        location: placement && locationOf(placement, id),
+        roundTripMs: (await measureRoundTrip(this.#route, id, this.#surroundings.now)) ?? null,
+      })),
+    );
+    const serving = replicas.filter(({ id, roundTripMs }) => roundTripMs !== null && !learners.includes(id));
+    const [nearest] = serving.sort((a, b) => a.roundTripMs! - b.roundTripMs!);
+    return { replicas, nearest: nearest?.id ?? null, jurisdiction: placement?.jurisdiction };
   }
 
   /** Hands leadership to a voter. Throws MembershipError or UnavailableError. */

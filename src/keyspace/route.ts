@@ -1,14 +1,18 @@
-import { channelTo, linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../protocol/address.ts';
+import { linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../protocol/address.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import type { Channel, Keep } from '../protocol/channel.ts';
+import type { Keep } from '../protocol/channel.ts';
 import type { Revision } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
+import { type Placement, placementOf } from '../protocol/placement.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
+import type { Settlement } from '../util/settled-elsewhere.ts';
 import { Feeds } from './feeds.ts';
 import { found } from './founding.ts';
 import type { Lines } from './in-turn.ts';
 import { joinStep } from './join.ts';
 import { RecentRecords } from './recent-records.ts';
+import { SharedLink } from './shared-link.ts';
 import { ListMemory } from './shared-lists.ts';
 import { type Floor, unknownFloor } from './side-shard.ts';
 
@@ -36,13 +40,23 @@ export interface ShardMemory {
   /** What is known of the shard's policy floor, where it is not `main`. */
   floor: Floor;
   /** Connections to replicas, by id. */
-  channels: Map<number, Channel>;
+  channels: Map<number, SharedLink>;
+  /** Measured round trips to replicas in ms, and when to measure again; see `nearest.ts`. */
+  roundTrips: Map<number, number>;
+  measureAt: number;
+  firstMeasurement?: Settlement;
+  /** Revision of the last list from the nearest replica, which therefore has its further pages. */
+  listedNearby?: Revision;
 }
 
 const AVOID_MS = 10_000;
 /** How often the members are asked for at most, and how long each may take to answer. */
 const LEARN_MS = 2_000;
-const LEARN_CALL_MS = 300;
+const LEARN_CALL_MS = 1_000;
+/** Replicas whose round trips differ by less share the relaxed reads. */
+const JITTER_MS = 5;
+/** Counts as the round trip of a replica that was not measured. */
+const UNMEASURED_MS = 10_000;
 
 /**
  * The isolate's only memory of shards, by tenant and shard. It is a hint about where to ask first and a floor for relaxed
@@ -57,13 +71,19 @@ export interface Route {
   /** Who votes, as far as known. */
   readonly members: readonly number[];
   readonly memory: ShardMemory;
+  readonly placement?: Placement;
+  /** Whether the replicas are in more than one location. */
+  readonly multiRegion: boolean;
+  /** Factor for timeouts: elections and quorum rounds take longer between regions. */
+  readonly timeoutScale: number;
+  readonly keep?: Keep;
   /** How to reach a member. Throws TypeError when the configuration does not say. */
   link(id: number): ReplicaLink;
   /** Makes the first members of a new shard out of empty objects, if it is new; false if that cannot be, or not yet. */
   join(): Promise<boolean>;
   /**
    * Members in the order in which to ask for a relaxed read: those of this process first, and of them the leader where all
-   * run together; lately unreachable ones last.
+   * run together, else the nearest; lately unreachable ones last.
    */
   spread(now: number, random: () => number): number[];
   /** Notes that a replica could not be reached. */
@@ -101,20 +121,13 @@ export function routeTo(
   { memory = remembered(`${tenant}/${shard}`), keep, together = false, create }: RouteOptions = {},
 ): Route {
   const direct = (id: number) => linkTo(env, tenant, shard, id);
-  const shared = (id: number, keep: Keep) => {
-    const known = memory.channels.get(id);
-    if (known !== undefined) return known;
-    const channel = channelTo(() => direct(id), keep);
-    memory.channels.set(id, channel);
-    return channel;
+  const link = (id: number): ReplicaLink => {
+    if (keep === undefined) return direct(id);
+    if (!memory.channels.has(id)) memory.channels.set(id, new SharedLink(() => direct(id), keep));
+    return memory.channels.get(id)!;
   };
-  const link = (id: number): ReplicaLink =>
-    keep === undefined
-      ? direct(id)
-      : {
-          upgrade: (operation, signal) => direct(id).upgrade(operation, signal),
-          call: (operation, body, timeoutMs) => shared(id, keep).call(operation, body, timeoutMs),
-        };
+  const placement = placementOf(env);
+  const multiRegion = new Set(placement?.locations.slice(0, placement.replicas)).size > 1;
   const route: Route = {
     tenant,
     shard,
@@ -122,6 +135,10 @@ export function routeTo(
       return memory.members?.ids ?? members;
     },
     memory,
+    placement,
+    multiRegion,
+    timeoutScale: multiRegion ? 2 : 1,
+    keep,
     link,
     know({ voters, votersOutgoing, applied }) {
       const ids = [...new Set([...voters, ...votersOutgoing])];
@@ -149,8 +166,9 @@ export function routeTo(
     spread(now, random) {
       const rank = (id: number) =>
         (memory.avoid.get(id) ?? 0) > now ? 3 : !ownsReplica(env, id) ? 2 : together && id !== memory.leader ? 1 : 0;
-      const order = route.members.map((id) => ({ id, rank: rank(id) + random() * 0.5 }));
-      return order.sort((a, b) => a.rank - b.rank).map(({ id }) => id);
+      const distance = (id: number) => (memory.roundTrips.get(id) ?? UNMEASURED_MS) + random() * JITTER_MS;
+      const order = route.members.map((id) => ({ id, rank: rank(id), distance: distance(id) }));
+      return order.sort((a, b) => a.rank - b.rank || a.distance - b.distance).map(({ id }) => id);
     },
     failed(id, now) {
       memory.avoid.set(id, now + AVOID_MS);
@@ -182,6 +200,8 @@ export function newMemory(): ShardMemory {
     feeds: new Feeds(),
     floor: unknownFloor(),
     channels: new Map(),
+    roundTrips: new Map(),
+    measureAt: 0,
   };
 }
 
@@ -192,14 +212,15 @@ export async function askMembers(
   route: Route,
   id: number,
   request: MembersRequest,
-  timeoutMs = CALL_MS,
+  timeoutMs = CALL_MS * route.timeoutScale,
 ): Promise<{ status: string; leader: number; members?: Members } | undefined> {
   try {
     const body = new TextEncoder().encode(JSON.stringify(request));
     const { status, leader, payload } = decodeAnswer(await route.link(id).call('members', body, timeoutMs));
     if (status !== 'ok') return { status, leader };
     return { status, leader, members: JSON.parse(new TextDecoder().decode(payload)) as Members };
-  } catch {
+  } catch (error) {
+    logPlatformError(`members call to replica ${route.shard}/${id}`, error);
     return undefined;
   }
 }

@@ -1,8 +1,9 @@
 import { decodeAnswer } from '../protocol/messages.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeSeatRequest, readGrants, type SeatClaim } from '../protocol/seats.ts';
 import type { Route } from './route.ts';
 
-const CALL_MS = 500;
+const CALL_MS = 1_000;
 
 /** Asks the leader of a shard for seats under an isolate's name; undefined where it cannot say. */
 export async function claimSeats(
@@ -15,7 +16,8 @@ export async function claimSeats(
     const body = encodeSeatRequest({ isolate, claims });
     const { status, payload } = decodeAnswer(await link(memory.leader).call('seats', body, CALL_MS));
     return status === 'ok' ? readGrants(payload) : undefined;
-  } catch {
+  } catch (error) {
+    logPlatformError('seat claim', error);
     return undefined;
   }
 }

@@ -8,6 +8,7 @@ import {
   type ListPage,
   type ListRequest,
   type Operation,
+  OutcomeUnknownError,
   OverloadedError,
   type PolicyChanges,
   type ProposeResult,
@@ -19,6 +20,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { MAIN, Placement, prefixesOf, type ShardSpec } from './shards.ts';
 import { type Floor, openNamespace, SideShard } from './side-shard.ts';
+import type { KeyspaceView } from './view.ts';
 
 const NAMESPACES = '/registry/namespaces/';
 /** Index of `main` among a tenant's shards. */
@@ -48,7 +50,7 @@ interface Part {
  *   many, until the next recount.
  */
 export class ShardedKeyspace implements Keyspace {
-  readonly #main: Keyspace;
+  readonly #main: KeyspaceView;
   readonly #sides: readonly SideShard[];
   readonly #placement: Placement;
   readonly #count: number;
@@ -113,6 +115,10 @@ export class ShardedKeyspace implements Keyspace {
     return (shard === HOME ? this.#main : this.#side(shard!).bare).watch(request, signal);
   }
 
+  endTurn(): void {
+    this.#main.endTurn?.();
+  }
+
   policyRevision(): Promise<Revision> {
     return this.#main.policyRevision();
   }
@@ -131,7 +137,10 @@ export class ShardedKeyspace implements Keyspace {
     const parts = await this.#split(batch);
     const result = await this.#proposeParts(batch, parts, policyRevision);
     const policy = result.ok && batch.operations.some((operation) => 'key' in operation && isPolicyKey(operation.key));
-    if (policy) await Promise.all(this.#sides.map((side) => side.raise(result.policyRevision)));
+    if (!policy) return result;
+    await Promise.all(this.#sides.map((side) => side.raise(result.policyRevision))).catch((cause: unknown) => {
+      throw new OutcomeUnknownError('the write is committed, but not yet in force in every shard', { cause });
+    });
     return result;
   }
 
@@ -269,7 +278,7 @@ export class ShardedKeyspace implements Keyspace {
 }
 
 /** Whether a condition holds for the record at its key. */
-function holds(condition: Condition, current: StoredRecord | undefined): boolean {
+export function holds(condition: Condition, current: StoredRecord | undefined): boolean {
   if (condition.type === 'absent') return current === undefined;
   if (current === undefined) return false;
   if (condition.type === 'revision') return current.modRevision === condition.revision;

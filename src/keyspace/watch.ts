@@ -1,11 +1,13 @@
 import {
   FutureRevisionError,
+  OverloadedError,
   UnavailableError,
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
 } from '../protocol/keyspace.ts';
 import { decodeAnswer, STATUSES } from '../protocol/messages.ts';
+import { isOverloaded, logPlatformError } from '../protocol/platform-errors.ts';
 import {
   decodeFrame,
   encodeControl,
@@ -17,6 +19,7 @@ import {
   type WatchStart,
 } from '../protocol/watch.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
+import { locateReplicas } from './nearest.ts';
 import type { Route } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
 
@@ -45,7 +48,7 @@ export async function openWatch(
   const watch = new ReplicaWatch(route, surroundings, request);
   signal.addEventListener('abort', () => watch.close(), { once: true });
   if (signal.aborted) watch.close();
-  else await watch.connect(surroundings.now() + OPEN_MS);
+  else await watch.connect(surroundings.now() + OPEN_MS * route.timeoutScale);
   return watch;
 }
 
@@ -111,12 +114,18 @@ class ReplicaWatch implements WatchStream {
   /** Dials replicas until one serves the watch. */
   async connect(deadline: number): Promise<void> {
     const { now, random, sleep } = this.#surroundings;
+    if (this.#route.multiRegion) await locateReplicas(this.#route, now);
     let order = this.#route.spread(now(), random);
     for (let failures = 0; !this.#ended; failures++) {
       try {
         await this.#dial(order[failures % order.length]!);
         return;
       } catch (error) {
+        if (isOverloaded(error)) {
+          order.splice(failures-- % order.length, 1);
+          if (order.length === 0) throw new OverloadedError('the shard is overloaded', { cause: error });
+          continue;
+        }
         const { status, revision } = error instanceof DialError ? error : new DialError('unavailable');
         if (status === 'notReplica' && !(await this.#route.join())) {
           this.#route.failed(order[failures % order.length]!, now());
@@ -124,7 +133,7 @@ class ReplicaWatch implements WatchStream {
           await this.#route.learn(now());
           if (this.#route.members !== members) order = this.#route.spread(now(), random);
         }
-        const exhausted = now() >= deadline;
+        const exhausted = now() >= deadline && failures > 0;
         // Who asks for a state is told after one replica has waited for it, as with a list; who goes on may find it elsewhere.
         const asked = this.#start.type === 'initial' ? 1 : order.length;
         if (status === 'future' && (exhausted || failures + 1 >= asked)) {
@@ -141,7 +150,7 @@ class ReplicaWatch implements WatchStream {
 
   async #dial(id: number): Promise<void> {
     const abort = new AbortController();
-    let timer = setTimeout(() => abort.abort(), ACCEPT_MS);
+    let timer = setTimeout(() => abort.abort(), ACCEPT_MS * this.#route.timeoutScale);
     try {
       const response = await this.#route.link(id).upgrade('watch', abort.signal);
       clearTimeout(timer);
@@ -150,10 +159,13 @@ class ReplicaWatch implements WatchStream {
         const bytes = new Uint8Array(await response.arrayBuffer());
         throw new DialError(response.status === 200 ? decodeAnswer(bytes).status : 'unavailable');
       }
-      timer = setTimeout(() => abort.abort(), START_MS);
+      timer = setTimeout(() => abort.abort(), START_MS * this.#route.timeoutScale);
       await this.#establish(socket, abort.signal);
     } catch (error) {
-      if (abort.signal.aborted || !(error instanceof DialError)) this.#route.failed(id, this.#surroundings.now());
+      if (abort.signal.aborted || !(error instanceof DialError)) {
+        logPlatformError(`watch on replica ${this.#route.shard}/${id}`, error);
+        this.#route.failed(id, this.#surroundings.now());
+      }
       throw error;
     } finally {
       clearTimeout(timer);

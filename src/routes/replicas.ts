@@ -17,7 +17,8 @@ const id = v.pipe(v.number(), v.integer(), v.minValue(1));
 const schema = v.union([v.strictObject({ replace: id }), v.strictObject({ transfer: id })]);
 
 /**
- * GET: the members by the leader's word. POST `{"replace": ID}` puts a new replica in a member's place, POST
+ * GET: the members by the leader's word, with their locations and round trips.
+ * POST `{"replace": ID}` puts a new replica in a member's place, POST
  * `{"transfer": ID}` hands leadership over; both may be repeated. Undefined for any other path.
  */
 export async function serveReplicas(ctx: RequestContext, deps: AppDeps): Promise<Response | undefined> {
@@ -28,7 +29,10 @@ export async function serveReplicas(ctx: RequestContext, deps: AppDeps): Promise
   if (members === undefined) return undefined;
   const deadline = Date.now() + WORK_MS;
   const { method } = ctx.request;
-  if (method === 'GET') return Response.json({ members: await members.show(deadline) });
+  if (method === 'GET') {
+    const shown = await members.show(deadline);
+    return Response.json({ members: shown, ...(await members.locate(shown)), colo: ctx.request.cf?.colo });
+  }
   if (method !== 'POST') throw methodNotAllowed();
   const wanted = v.safeParse(schema, await new Response(ctx.request.body).json().catch(() => undefined));
   if (!wanted.success) throw badRequest('expected {"replace": ID} or {"transfer": ID}');

@@ -1,10 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Client } from '../../src/keyspace/client.ts';
-import { Feeds } from '../../src/keyspace/feeds.ts';
-import { RecentRecords } from '../../src/keyspace/recent-records.ts';
-import type { Route } from '../../src/keyspace/route.ts';
-import { ListMemory } from '../../src/keyspace/shared-lists.ts';
-import { unknownFloor } from '../../src/keyspace/side-shard.ts';
+import { newMemory, type Route } from '../../src/keyspace/route.ts';
 import { PROPOSAL_ID_LENGTH, stampOf } from '../../src/protocol/commands.ts';
 import {
   CompactedError,
@@ -23,25 +19,14 @@ function clientOf(replicas: Record<number, Reply>) {
   const calls: string[] = [];
   const bodies: Uint8Array[] = [];
   let now = 0;
-  const memory = {
-    leader: 0,
-    seen: 0,
-    ahead: 0,
-    avoid: new Map<number, number>(),
-    lines: new Map(),
-    members: undefined,
-    learnAt: 0,
-    lists: new ListMemory(),
-    recent: new RecentRecords(),
-    feeds: new Feeds(),
-    floor: unknownFloor(),
-    channels: new Map(),
-  };
+  const memory = newMemory();
   const route: Route = {
     tenant: 't',
     shard: 'main',
     members: [1, 2, 3],
     memory,
+    multiRegion: false,
+    timeoutScale: 1,
     know: () => undefined,
     learn: async () => undefined,
     slotOf: (id) => id,
@@ -66,7 +51,14 @@ function clientOf(replicas: Record<number, Reply>) {
   const sleep = async (ms: number) => {
     now += ms;
   };
-  return { client: new Client(route, { now: () => now, random: () => 0.5, sleep }), calls, bodies, memory, sleep };
+  return {
+    client: new Client(route, { now: () => now, random: () => 0.5, sleep }),
+    route,
+    calls,
+    bodies,
+    memory,
+    sleep,
+  };
 }
 
 const down: Reply = () => Promise.reject(new Error('connection refused'));
@@ -98,6 +90,21 @@ describe('keyspace client', () => {
     };
     const { client, sleep } = clientOf({ 1: late, 2: late, 3: late });
     expect(await client.get([], { type: 'linearizable' })).toMatchObject({ revision: 7 });
+  });
+
+  it('tries every replica when a stopped clock jumps past the deadline', async () => {
+    const { client, route, sleep, calls } = clientOf({ 1: down, 2: down, 3: found });
+    route.learn = () => sleep(60_000);
+    expect(await client.get([], { type: 'linearizable' })).toMatchObject({ revision: 7 });
+    expect(calls).toHaveLength(3);
+  });
+
+  it('repeats a retryable error on the same replica without suspecting it', async () => {
+    const restarting: Reply = (...args) =>
+      calls.length === 1 ? Promise.reject(Object.assign(new Error('reset'), { retryable: true })) : done(...args);
+    const { client, calls } = clientOf({ 1: restarting, 2: down, 3: down });
+    await client.propose(batch);
+    expect(calls).toEqual(['1 propose', '1 propose']);
   });
 
   it('asks the others when a replica is gone and says whom it suspects', async () => {

@@ -41,6 +41,7 @@ it('does not listen to a replica that it has given up, also when that answers la
     link: () => ({ upgrade, call: () => Promise.reject(new Error('no calls here')) }),
     spread: () => [1, 2],
     failed: () => undefined,
+    timeoutScale: 1,
   } as unknown as Route;
   const sleep = async () => undefined;
   const request = { prefix: '/registry/pods/', start: { type: 'after' as const, revision: 5 } };

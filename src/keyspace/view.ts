@@ -1,0 +1,18 @@
+import type { Keyspace } from '../protocol/keyspace.ts';
+import { TokenBucket } from '../util/token-bucket.ts';
+
+/** One request's access to a replicated keyspace. */
+export interface KeyspaceView extends Keyspace {
+  /** Reads that do not wake the replicas and that no quorum confirms; see `passive.ts`. */
+  readonly passive?: Keyspace;
+  /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
+  endTurn?(): void;
+}
+
+export const passiveOf = (keyspace: KeyspaceView): Keyspace => ('passive' in keyspace && keyspace.passive) || keyspace;
+
+/** How old the state behind a response to an unauthenticated request can be. */
+export const UNAUTHENTICATED_STALE_MS = 10_000;
+
+/** Limits the billed reads that unauthenticated requests cause in an isolate. */
+export const unauthenticatedBudget = (burst = 5): TokenBucket => new TokenBucket(burst, UNAUTHENTICATED_STALE_MS);

@@ -1,0 +1,18 @@
+/** Allows `burst` operations at once and one more per interval. */
+export class TokenBucket {
+  readonly #burst: number;
+  readonly #intervalMs: number;
+  #emptyAt = Number.NEGATIVE_INFINITY;
+
+  constructor(burst: number, intervalMs: number) {
+    this.#burst = burst;
+    this.#intervalMs = intervalMs;
+  }
+
+  take(now: number): boolean {
+    const next = Math.max(this.#emptyAt, now - this.#burst * this.#intervalMs) + this.#intervalMs;
+    if (next > now) return false;
+    this.#emptyAt = next;
+    return true;
+  }
+}
