@@ -1,5 +1,7 @@
 import { stringifyJson } from '../codec/json.ts';
-import { settledElsewhere } from '../util/settled-elsewhere.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
+import { within } from '../protocol/within.ts';
+import { Settlement } from '../util/settled-elsewhere.ts';
 import type { AuditEvent } from './event.ts';
 
 /** Where finished events go, as their JSON texts. Rejects when they were not taken. */
@@ -29,8 +31,14 @@ export const LOG_BATCHING: Batching = {
   initialBackoffMilliseconds: 50,
 };
 
-/** A sending that has not ended by so long after what it may take was cut off with its request. */
-const STUCK_MS = 15_000;
+/** `waitUntil` lasts 30 s: a third each for gathering, delivery and the hand-over to the durable queue. */
+const PHASE_MS = 10_000;
+/** Time for delivery where there is no queue to fall back on. */
+const UNQUEUED_DELIVERY_MS = 600_000;
+/** After a failed delivery, batches go straight to the queue for this long. */
+const BYPASS_MS = 60_000;
+const MAX_BATCH_BYTES = 1 << 20;
+const MAX_BUFFER_BYTES = 16 << 20;
 /** Tries for one batch. */
 const TRIES = 3;
 
@@ -40,6 +48,8 @@ export interface SinkRuntime {
   sleep(ms: number): Promise<void>;
   /** Keeps work going when the request that does it is over. */
   keep(work: Promise<void>): void;
+  /** Stores events durably for later delivery; absent where there is no such queue. */
+  enqueue?: ((events: readonly string[]) => Promise<void>) | undefined;
 }
 
 /** Told how many events were lost, and by what: upstream's name of a backend, or `buffered` where the buffer was full. */
@@ -47,18 +57,32 @@ export interface SinkCounts {
   auditErrors(plugin: string, count: number): void;
 }
 
+interface Batch {
+  events: string[];
+  bytes: number;
+  /** A batch still unfinished by then was cancelled with its request. */
+  overdueAt: number;
+  /** Direct delivery has been given up. */
+  abandoned: boolean;
+  full: Settlement;
+  done: Settlement;
+}
+
 /**
- * Gathers the events of an isolate for one backend and sends them in batches, one after another. A request never waits for
- * it, and no event is lost without being counted.
+ * Sends an isolate's events to one backend in batches, in order. Each batch runs under the `waitUntil` of the request that
+ * opened it, and goes to the durable queue if it is not delivered in time. Requests never wait; losses are counted.
  */
 export class AuditSink {
   readonly #backend: AuditBackend;
   readonly #batching: Batching;
   readonly #runtime: SinkRuntime;
   readonly #counts: SinkCounts;
-  #waiting: string[] = [];
-  #sendingSince: number | undefined;
-  #full: (() => void) | undefined;
+  /** Unfinished batches, oldest first. */
+  readonly #batches: Batch[] = [];
+  #open: Batch | undefined;
+  #size = 0;
+  #bytes = 0;
+  #bypassUntil = 0;
 
   constructor(backend: AuditBackend, batching: Batching, runtime: SinkRuntime, counts: SinkCounts) {
     this.#backend = backend;
@@ -68,48 +92,102 @@ export class AuditSink {
   }
 
   write(event: AuditEvent): void {
-    const { bufferSize, maxSize, maxWaitMilliseconds } = this.#batching;
-    if (this.#waiting.length >= bufferSize) {
+    this.#recoverOverdue();
+    if (this.#size >= this.#batching.bufferSize || this.#bytes >= MAX_BUFFER_BYTES) {
       this.#counts.auditErrors('buffered', 1);
       return;
     }
-    this.#waiting.push(stringifyJson(event));
-    if (this.#waiting.length >= maxSize) this.#full?.();
-    const now = this.#runtime.now();
-    if (this.#sendingSince !== undefined && now - this.#sendingSince < STUCK_MS + maxWaitMilliseconds) return;
-    this.#sendingSince = now;
-    this.#runtime.keep(this.#send());
+    const text = stringifyJson(event);
+    this.#open ??= this.#begin();
+    const batch = this.#open;
+    batch.events.push(text);
+    batch.bytes += text.length;
+    this.#size++;
+    this.#bytes += text.length;
+    if (batch.events.length >= this.#batching.maxSize || batch.bytes >= MAX_BATCH_BYTES) this.#close(batch);
   }
 
-  async #send(): Promise<void> {
-    while (this.#waiting.length > 0) {
-      await this.#gathered();
-      const batch = this.#waiting.splice(0, this.#batching.maxSize);
-      this.#sendingSince = this.#runtime.now();
-      if (!(await this.#try(batch))) this.#counts.auditErrors(this.#backend.name, batch.length);
+  #begin(): Batch {
+    const { now, keep, enqueue } = this.#runtime;
+    const { maxWaitMilliseconds: wait } = this.#batching;
+    const [gatherMs, deliveryMs] = enqueue ? [Math.min(wait, PHASE_MS), PHASE_MS] : [wait, UNQUEUED_DELIVERY_MS];
+    const overdueAt = now() + gatherMs + deliveryMs + PHASE_MS;
+    const batch: Batch = {
+      events: [],
+      bytes: 0,
+      overdueAt,
+      abandoned: false,
+      full: new Settlement(),
+      done: new Settlement(),
+    };
+    this.#batches.push(batch);
+    keep(this.#run(batch, gatherMs, deliveryMs));
+    return batch;
+  }
+
+  #close(batch: Batch): void {
+    if (this.#open === batch) this.#open = undefined;
+    batch.full.resolve();
+  }
+
+  async #run(batch: Batch, gatherMs: number, deliveryMs: number): Promise<void> {
+    const { now, sleep, enqueue } = this.#runtime;
+    await Promise.race([batch.full.wait(), sleep(gatherMs)]);
+    this.#close(batch);
+    if (now() < this.#bypassUntil) return this.#handOver(batch);
+    try {
+      await within(deliveryMs, this.#deliver(batch));
+      if (!batch.abandoned) this.#finish(batch);
+    } catch (error) {
+      logPlatformError(`audit ${this.#backend.name}`, error);
+      if (enqueue) this.#bypassUntil = now() + BYPASS_MS;
+      await this.#handOver(batch);
     }
-    this.#sendingSince = undefined;
   }
 
-  /** Resolves when a batch is full, or has waited long enough. */
-  async #gathered(): Promise<void> {
-    const { maxSize, maxWaitMilliseconds } = this.#batching;
-    if (this.#waiting.length >= maxSize) return;
-    const full = settledElsewhere();
-    this.#full = full.resolve;
-    await Promise.race([full.promise, this.#runtime.sleep(maxWaitMilliseconds)]);
-    this.#full = undefined;
-  }
-
-  async #try(batch: readonly string[]): Promise<boolean> {
-    for (let i = 0; i < TRIES; i++) {
+  async #deliver(batch: Batch): Promise<void> {
+    await this.#batches[this.#batches.indexOf(batch) - 1]?.done.wait();
+    for (let attempt = 0; !batch.abandoned; attempt++) {
       try {
-        await this.#backend.send(batch);
-        return true;
-      } catch {
-        if (i + 1 < TRIES) await this.#runtime.sleep(this.#batching.initialBackoffMilliseconds * 4 ** i);
+        return await this.#backend.send(batch.events);
+      } catch (error) {
+        if (attempt + 1 === TRIES) throw error;
+        await this.#runtime.sleep(this.#batching.initialBackoffMilliseconds * 4 ** attempt);
       }
     }
-    return false;
+  }
+
+  /** Queues a batch, or counts it as lost. */
+  async #handOver(batch: Batch): Promise<void> {
+    batch.abandoned = true;
+    const queued = await this.#runtime.enqueue?.(batch.events).then(
+      () => true,
+      (error: unknown) => logPlatformError('audit queue', error),
+    );
+    if (!this.#finish(batch) || queued) return;
+    this.#bypassUntil = 0;
+    console.error(`${batch.events.length} audit events were lost (${this.#backend.name})`);
+    this.#counts.auditErrors(this.#backend.name, batch.events.length);
+  }
+
+  /** False if the batch was finished already. */
+  #finish(batch: Batch): boolean {
+    const at = this.#batches.indexOf(batch);
+    if (at < 0) return false;
+    this.#batches.splice(at, 1);
+    this.#size -= batch.events.length;
+    this.#bytes -= batch.bytes;
+    batch.done.resolve();
+    return true;
+  }
+
+  #recoverOverdue(): void {
+    const now = this.#runtime.now();
+    for (const batch of this.#batches) {
+      if (now < batch.overdueAt) return;
+      batch.overdueAt = now + PHASE_MS;
+      this.#close(batch);
+      this.#runtime.keep(this.#handOver(batch));
+    }
   }
 }

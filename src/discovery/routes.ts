@@ -25,7 +25,7 @@ import type { DiscoveryDeps, DiscoveryRequest } from './types.ts';
 
 type Answer = Promise<Response> | undefined;
 
-const metricsHeaders = ({ startedAt }: Metrics) => ({
+const metricsHeaders = ({ startedAt }: Pick<Metrics, 'startedAt'>) => ({
   'Content-Type': 'text/plain; version=0.0.4; charset=utf-8; escaping=underscores',
   'Process-Start-Time-Unix': String(Math.floor(startedAt.getTime() / 1000)),
 });
@@ -214,7 +214,9 @@ async function rawJson(value: object): Promise<Response> {
 }
 
 async function renderMetrics(deps: DiscoveryDeps): Promise<Response> {
-  return new Response(deps.metrics.render(await deps.objectCounts()), { headers: metricsHeaders(deps.metrics) });
+  const [counts, totals] = await Promise.all([deps.objectCounts(), deps.totals?.()]);
+  const startedAt = new Date(totals?.startedAt ?? deps.metrics.startedAt);
+  return new Response(deps.metrics.render(counts, totals), { headers: metricsHeaders({ startedAt }) });
 }
 
 async function renderSlis(deps: DiscoveryDeps): Promise<Response> {

@@ -16,7 +16,8 @@ const seats = [1, 2, 4, 8, 16, 32, 64, 100];
 const lengths = [0, 10, 25, 50, 100, 250, 500, 1000];
 const flow = ['flow_schema', 'priority_level'];
 const name = (rest: string) => `apiserver_flowcontrol_${rest}`;
-const gauge = (rest: string, help: string, labels = flow) => new Series('gauge', name(rest), help, labels);
+const gauge = (rest: string, help: string) => new Series('gauge', name(rest), help, flow);
+const limit = (rest: string, help: string) => new Series('limit', name(rest), help, ['priority_level']);
 
 /** Metrics of priority and fairness, under upstream's names and labels. */
 export class FlowMetrics {
@@ -47,10 +48,10 @@ export class FlowMetrics {
   );
   readonly #estimates = new Histogram(name('work_estimated_seats'), 'Seats that requests were given.', flow, seats);
   readonly #limits: Readonly<Record<keyof LevelSeats, Series>> = {
-    current: gauge('current_limit_seats', 'Seats of a level now, in this isolate.', ['priority_level']),
-    lower: gauge('lower_limit_seats', 'Seats that a level never lends.', ['priority_level']),
-    nominal: gauge('nominal_limit_seats', 'Seats of a level by its shares.', ['priority_level']),
-    upper: gauge('upper_limit_seats', 'Most seats of a level, borrowed ones included.', ['priority_level']),
+    current: limit('current_limit_seats', 'Seats of a level now, in this isolate.'),
+    lower: limit('lower_limit_seats', 'Seats that a level never lends.'),
+    nominal: limit('nominal_limit_seats', 'Seats of a level by its shares.'),
+    upper: limit('upper_limit_seats', 'Most seats of a level, borrowed ones included.'),
   };
 
   /** The counts of a flow schema at its level; the same object each time. */

@@ -2,9 +2,10 @@ import type { RequestInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
 import { versionInfo } from '../api/version.ts';
 import type { AuditLevel } from '../config/audit/policy.ts';
+import { AUDIT_ERRORS, type MetricsTotals, type Sample } from '../protocol/telemetry.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
-import { Histogram, renderFamilies, Series } from './prometheus.ts';
+import { type Family, Histogram, type Kind, renderFamilies, Series } from './prometheus.ts';
 
 /** What is known of a request once it is over. */
 export interface RequestOutcome {
@@ -118,7 +119,7 @@ export class Metrics {
   readonly #attempts = new Series('counter', 'authentication_attempts', 'Attempts to authenticate, by result.', [
     'result',
   ]);
-  readonly #auditErrors = new Series('counter', 'apiserver_audit_error_total', 'Audit events lost.', ['plugin']);
+  readonly #auditErrors = new Series('counter', AUDIT_ERRORS, 'Audit events lost.', ['plugin']);
   readonly #auditLevels = new Series(
     'counter',
     'apiserver_audit_level_total',
@@ -173,10 +174,14 @@ export class Metrics {
     this.#watchEvents.add([group, resource, version], count);
   }
 
-  /** Counts who a request came from; undefined: credentials that were refused. */
-  authenticated(username: string | undefined): void {
-    this.#attempts.add([username === undefined ? 'failure' : 'success']);
-    if (username !== undefined) this.#users.add([username]);
+  authenticated(username: string): void {
+    this.#attempts.add(['success']);
+    this.#users.add([username]);
+  }
+
+  /** As in kube-apiserver, `error` is an invalid credential and `failure` a missing one. */
+  authenticationFailed(result: 'error' | 'failure'): void {
+    this.#attempts.add([result]);
   }
 
   auditEvents(count: number): void {
@@ -192,9 +197,19 @@ export class Metrics {
     this.#auditErrors.add([plugin], count);
   }
 
-  /** Everything as text. `objectCounts`: stored objects by `resource.group`. */
-  render(objectCounts: ReadonlyMap<string, number>): string {
-    return renderFamilies([
+  samples(kind: Kind): Sample[] {
+    return this.#families().flatMap((family) => (family.kind === kind ? family.samples() : []));
+  }
+
+  /** Everything as text. `objectCounts`: stored objects by `resource.group`; `totals`: the values of all isolates. */
+  render(objectCounts: ReadonlyMap<string, number>, totals?: MetricsTotals): string {
+    const started = startTime(new Date(totals?.startedAt ?? this.#startedAt));
+    const state = renderFamilies([storedObjects(objectCounts), buildInfo(), memory(), started]);
+    return renderFamilies(this.#families(), totals?.samples) + state;
+  }
+
+  #families(): Family[] {
+    return [
       ...this.admission.families(),
       this.#auditErrors,
       this.#auditLevels,
@@ -205,14 +220,10 @@ export class Metrics {
       this.#durations,
       this.#requests,
       this.#sizes,
-      storedObjects(objectCounts),
       this.#watchEvents,
       this.#users,
       this.#attempts,
-      buildInfo(),
-      memory(),
-      startTime(this.#startedAt),
-    ]);
+    ];
   }
 }
 

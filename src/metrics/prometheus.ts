@@ -1,7 +1,16 @@
 /** A small Prometheus registry: counters, gauges and histograms, rendered in text format 0.0.4. */
 
-interface Family {
-  render(out: string[]): void;
+import { addSamples, MAX_SERIES, type Sample } from '../protocol/telemetry.ts';
+
+/** How isolates' values combine: counters are summed over all isolates ever, gauges over live ones, limits not at all. */
+export type Kind = 'counter' | 'gauge' | 'limit';
+
+export interface Family {
+  readonly name: string;
+  readonly kind: Kind;
+  /** This isolate's values. */
+  samples(): Sample[];
+  render(out: string[], samples: readonly Sample[]): void;
 }
 
 const escapeValue = (value: string) => value.replace(/[\\"\n]/g, (c) => (c === '\n' ? '\\n' : `\\${c}`));
@@ -16,23 +25,26 @@ function number(value: number): string {
 /** One number per set of label values. */
 export class Series implements Family {
   readonly #head: string;
-  readonly #name: string;
+  readonly name: string;
+  readonly kind: Kind;
   readonly #labels: readonly string[];
   readonly #values = new Map<string, number>();
   readonly #isConstant: boolean;
 
   /** `isConstant`: shown also while it has no values, as kube-apiserver's always has some. */
-  constructor(type: 'counter' | 'gauge', name: string, help: string, labels: readonly string[], isConstant = false) {
-    this.#head = `# HELP ${name} ${help}\n# TYPE ${name} ${type}`;
-    this.#name = name;
+  constructor(kind: Kind, name: string, help: string, labels: readonly string[], isConstant = false) {
+    this.#head = `# HELP ${name} ${help}\n# TYPE ${name} ${kind === 'limit' ? 'gauge' : kind}`;
+    this.kind = kind;
+    this.name = name;
     this.#labels = labels;
     this.#isConstant = isConstant;
-    if (labels.length === 0 && type === 'counter') this.#values.set('', 0);
+    if (labels.length === 0 && kind === 'counter') this.#values.set('', 0);
   }
 
   /** Adds to the number under these label values, given in the order of the labels. */
   add(values: readonly string[], amount = 1): void {
     const key = keyOf(values);
+    if (this.#values.size >= MAX_SERIES && !this.#values.has(key)) return;
     this.#values.set(key, (this.#values.get(key) ?? 0) + amount);
   }
 
@@ -50,11 +62,15 @@ export class Series implements Family {
     return this.#values.get(keyOf(values)) ?? 0;
   }
 
-  render(out: string[]): void {
-    if (this.#values.size === 0 && !this.#isConstant) return;
+  samples(): Sample[] {
+    return [...this.#values].map(([key, value]) => [this.name, key, [value]]);
+  }
+
+  render(out: string[], samples: readonly Sample[]): void {
+    if (samples.length === 0 && !this.#isConstant) return;
     out.push(this.#head);
-    for (const [key, value] of this.#values)
-      out.push(`${this.#name}${braces(labelText(this.#labels, key))} ${number(value)}`);
+    for (const [, key, [value = 0]] of samples)
+      out.push(`${this.name}${braces(labelText(this.#labels, key))} ${number(value)}`);
   }
 }
 
@@ -67,14 +83,15 @@ interface Buckets {
 /** Observations per set of label values, counted in buckets. */
 export class Histogram implements Family {
   readonly #head: string;
-  readonly #name: string;
+  readonly name: string;
+  readonly kind = 'counter';
   readonly #labels: readonly string[];
   readonly #bounds: readonly number[];
   readonly #values = new Map<string, Buckets>();
 
   constructor(name: string, help: string, labels: readonly string[], bounds: readonly number[]) {
     this.#head = `# HELP ${name} ${help}\n# TYPE ${name} histogram`;
-    this.#name = name;
+    this.name = name;
     this.#labels = labels;
     this.#bounds = bounds;
   }
@@ -96,7 +113,7 @@ export class Histogram implements Family {
     const known = this.#values.get(key);
     if (known !== undefined) return known;
     const made = { counts: this.#bounds.map(() => 0), sum: 0, count: 0 };
-    this.#values.set(key, made);
+    if (this.#values.size < MAX_SERIES) this.#values.set(key, made);
     return made;
   }
 
@@ -108,20 +125,24 @@ export class Histogram implements Family {
     buckets.count++;
   }
 
-  render(out: string[]): void {
-    if (this.#values.size === 0) return;
+  samples(): Sample[] {
+    return [...this.#values].map(([key, { sum, count, counts }]) => [this.name, key, [sum, count, ...counts]]);
+  }
+
+  render(out: string[], samples: readonly Sample[]): void {
+    if (samples.length === 0) return;
     out.push(this.#head);
-    for (const [key, { counts, sum, count }] of this.#values) {
+    for (const [, key, [sum = 0, count, ...counts]] of samples) {
       const labels = labelText(this.#labels, key);
       const prefix = labels === '' ? '' : `${labels},`;
       let below = 0;
       counts.forEach((n, i) => {
         below += n;
-        out.push(`${this.#name}_bucket{${prefix}le="${number(this.#bounds[i]!)}"} ${below}`);
+        out.push(`${this.name}_bucket{${prefix}le="${number(this.#bounds[i]!)}"} ${below}`);
       });
-      out.push(`${this.#name}_bucket{${prefix}le="+Inf"} ${count}`);
-      out.push(`${this.#name}_sum${braces(labels)} ${number(sum)}`);
-      out.push(`${this.#name}_count${braces(labels)} ${count}`);
+      out.push(`${this.name}_bucket{${prefix}le="+Inf"} ${count}`);
+      out.push(`${this.name}_sum${braces(labels)} ${number(sum)}`);
+      out.push(`${this.name}_count${braces(labels)} ${count}`);
     }
   }
 }
@@ -138,14 +159,15 @@ interface Recent {
 /** Observations per set of label values, with quantiles of the latest. */
 export class Summary implements Family {
   readonly #head: string;
-  readonly #name: string;
+  readonly name: string;
+  readonly kind = 'counter';
   readonly #labels: readonly string[];
   readonly #quantiles: readonly number[];
   readonly #values = new Map<string, Recent>();
 
   constructor(name: string, help: string, labels: readonly string[], quantiles: readonly number[]) {
     this.#head = `# HELP ${name} ${help}\n# TYPE ${name} summary`;
-    this.#name = name;
+    this.name = name;
     this.#labels = labels;
     this.#quantiles = quantiles;
   }
@@ -162,19 +184,24 @@ export class Summary implements Family {
     recent.count++;
   }
 
-  render(out: string[]): void {
-    if (this.#values.size === 0) return;
+  samples(): Sample[] {
+    return [...this.#values].map(([key, { sum, count }]) => [this.name, key, [sum, count]]);
+  }
+
+  /** Quantiles cannot be summed: they are this isolate's. */
+  render(out: string[], samples: readonly Sample[]): void {
+    if (samples.length === 0) return;
     out.push(this.#head);
-    for (const [key, { values, sum, count }] of this.#values) {
+    for (const [, key, [sum = 0, count]] of samples) {
       const labels = labelText(this.#labels, key);
       const prefix = labels === '' ? '' : `${labels},`;
-      const sorted = values.toSorted((a, b) => a - b);
+      const sorted = this.#values.get(key)?.values.toSorted((a, b) => a - b) ?? [];
       for (const quantile of this.#quantiles) {
-        const value = sorted[Math.ceil(quantile * sorted.length) - 1]!;
-        out.push(`${this.#name}{${prefix}quantile="${number(quantile)}"} ${number(value)}`);
+        const value = sorted[Math.ceil(quantile * sorted.length) - 1] ?? Number.NaN;
+        out.push(`${this.name}{${prefix}quantile="${number(quantile)}"} ${number(value)}`);
       }
-      out.push(`${this.#name}_sum${braces(labels)} ${number(sum)}`);
-      out.push(`${this.#name}_count${braces(labels)} ${count}`);
+      out.push(`${this.name}_sum${braces(labels)} ${number(sum)}`);
+      out.push(`${this.name}_count${braces(labels)} ${count}`);
     }
   }
 }
@@ -189,9 +216,14 @@ function labelText(names: readonly string[], key: string): string {
   return names.map((name, i) => `${name}="${escapeValue(values[i] ?? '')}"`).join(',');
 }
 
-/** Families as one text, in the order given. */
-export function renderFamilies(families: readonly Family[]): string {
+/** Families as one text, in the order given. `totals` replace this isolate's values. */
+export function renderFamilies(families: readonly Family[], totals?: readonly Sample[]): string {
   const out: string[] = [];
-  for (const family of families) family.render(out);
+  const byName = Map.groupBy(totals ?? [], ([name]) => name);
+  for (const family of families) {
+    const own = family.samples();
+    const summed = totals !== undefined && family.kind !== 'limit';
+    family.render(out, summed ? addSamples(byName.get(family.name) ?? [], own, 0) : own);
+  }
   return `${out.join('\n')}\n`;
 }

@@ -21,6 +21,8 @@ export interface Bindings {
   REPLICA?: DurableObjectNamespace;
   /** Durable Object namespace of the control loops, in the API process. */
   LOOPS?: DurableObjectNamespace;
+  /** Sums the metrics of all isolates and queues audit events; absent where there is one isolate. */
+  TELEMETRY?: DurableObjectNamespace;
   /** In a replica process: the service that leads to the API process's control loops. */
   LOOPS_GATEWAY?: Fetcher;
   /** Services that lead to the gateway of the process owning place N: `REPLICA_PROCESS_1` … */

@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { RequestInfo, UserInfo } from '../../src/api/identity.ts';
 import { AuditRecord } from '../../src/audit/event.ts';
 import { goDuration } from '../../src/audit/latency.ts';
+import { consoleSink } from '../../src/audit/log.ts';
 import { AuditSink, LOG_BATCHING } from '../../src/audit/sink.ts';
 import { webhookBackend } from '../../src/audit/webhook.ts';
 import { auditConfig, parseAuditPolicy, passedOver } from '../../src/config/audit/policy.ts';
@@ -277,6 +278,28 @@ describe('audit sink', () => {
     second.sink.write({ a: 3 });
     await second.settled();
     expect(second.lost).toEqual({ webhook: 2 });
+  });
+
+  it('queues a batch whose request was cancelled, and counts one that the queue rejects', async () => {
+    let now = 0;
+    const enqueue = vi.fn().mockResolvedValueOnce(undefined).mockRejectedValue(new Error('down'));
+    const auditErrors = vi.fn();
+    const runtime = { now: () => now, sleep: () => new Promise<void>(() => undefined), keep: () => undefined, enqueue };
+    const sink = new AuditSink({ name: 'webhook', send: failsWith('unused') }, LOG_BATCHING, runtime, { auditErrors });
+    for (let i = 0; i < 3; i++, now += 31_000) {
+      sink.write({ i });
+      await new Promise(setImmediate);
+    }
+    expect(enqueue.mock.calls).toEqual([[['{"i":0}']], [['{"i":1}']]]);
+    expect(auditErrors.mock.calls).toEqual([['webhook', 1]]);
+  });
+
+  it('logs an oversized event without its bodies and counts it', () => {
+    using log = vi.spyOn(console, 'log').mockReturnValue();
+    const auditErrors = vi.fn();
+    consoleSink({ auditErrors }).write({ verb: 'create', requestObject: { data: 'x'.repeat(300_000) } });
+    expect(log.mock.calls).toEqual([['{"verb":"create","annotations":{"audit.k8s.io/truncated":"true"}}']]);
+    expect(auditErrors.mock.calls).toEqual([['truncate', 1]]);
   });
 
   it('drops and counts what no longer fits', () => {

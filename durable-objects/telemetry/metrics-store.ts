@@ -1,0 +1,63 @@
+import {
+  addSamples,
+  MAX_SERIES,
+  type MetricsReport,
+  type MetricsTotals,
+  type Sample,
+} from '../../src/protocol/telemetry.ts';
+import type { Documents } from './documents.ts';
+
+/** The platform does not announce the end of an isolate, so its gauges expire. */
+const GAUGE_TTL_MS = 300_000;
+const MAX_ISOLATES = 2_000;
+
+interface State {
+  startedAt: number;
+  counters: Sample[];
+  /** The last report of each isolate, oldest first. */
+  isolates: { isolate: string; sequence: number; at: number; gauges: Sample[] }[];
+}
+
+/** The sum of all isolates' metrics. One document, so that a report usually writes one billed row. */
+export class MetricsStore {
+  readonly #documents: Documents;
+
+  constructor(documents: Documents) {
+    this.#documents = documents;
+  }
+
+  report({ isolate, sequence, increments, gauges }: MetricsReport, now: number): void {
+    const state = this.#load(now);
+    if (state.isolates.some((last) => last.isolate === isolate && last.sequence >= sequence)) return;
+    const others = state.isolates.filter((last) => last.isolate !== isolate);
+    state.isolates = [...others, { isolate, sequence, at: now, gauges }].slice(-MAX_ISOLATES);
+    this.#save(state, increments);
+  }
+
+  increment(sample: Sample, now: number): void {
+    this.#save(this.#load(now), [sample]);
+  }
+
+  totals(now: number): MetricsTotals {
+    const { startedAt, counters, isolates } = this.#load(now);
+    return {
+      startedAt,
+      samples: addSamples(
+        counters,
+        isolates.flatMap(({ gauges }) => gauges),
+      ),
+    };
+  }
+
+  #load(now: number): State {
+    const state = this.#documents.get<State>('metrics') ?? { startedAt: now, counters: [], isolates: [] };
+    for (const last of state.isolates) if (now - last.at > GAUGE_TTL_MS) last.gauges = [];
+    return state;
+  }
+
+  #save(state: State, increments: Sample[]): void {
+    const byMetric = Map.groupBy(addSamples(state.counters, increments), ([metric]) => metric);
+    const counters = [...byMetric.values()].flatMap((series) => series.slice(0, MAX_SERIES));
+    this.#documents.put('metrics', { ...state, counters });
+  }
+}

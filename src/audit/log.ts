@@ -1,0 +1,28 @@
+import { stringifyJson } from '../codec/json.ts';
+import type { AuditBackend, AuditSink, SinkCounts } from './sink.ts';
+
+/** Cloudflare truncates the log of a request at 256 KB. */
+const MAX_LOG_BYTES = 256_000;
+
+/** Posts events, one per line, to the service that writes the audit log file. */
+export function logBackend(service: Pick<Fetcher, 'fetch'>): AuditBackend {
+  const send = async (events: readonly string[]): Promise<void> => {
+    const { ok, status } = await service.fetch('http://audit/', { method: 'POST', body: `${events.join('\n')}\n` });
+    if (!ok) throw new Error(`the audit log responded with ${status}`);
+  };
+  return { name: 'log', send };
+}
+
+/** Writes each event to the Worker's log within its own request. One that is too large loses its bodies and is counted. */
+export function consoleSink(counts: SinkCounts): Pick<AuditSink, 'write'> {
+  return {
+    write(event) {
+      const line = stringifyJson(event);
+      if (new TextEncoder().encode(line).length <= MAX_LOG_BYTES) return console.log(line);
+      const { requestObject: _request, responseObject: _response, ...metadata } = event;
+      const annotations = { ...(event.annotations as object | undefined), 'audit.k8s.io/truncated': 'true' };
+      console.log(stringifyJson({ ...metadata, annotations }));
+      counts.auditErrors('truncate', 1);
+    },
+  };
+}

@@ -1,0 +1,94 @@
+import { logPlatformError } from '../protocol/platform-errors.ts';
+import {
+  addSamples,
+  type MetricsReport,
+  type MetricsTotals,
+  type Sample,
+  type TelemetryClient,
+} from '../protocol/telemetry.ts';
+import { serviceUnavailable } from '../status/status.ts';
+import type { Metrics } from './metrics.ts';
+
+/** Must end well within the 30 s of `waitUntil`. */
+const REPORT_MS = 10_000;
+const RARE_REPORT_MS = 300_000;
+/** Less than half the time for which the Telemetry object keeps an isolate's gauges. */
+const HEARTBEAT_MS = 120_000;
+
+export interface ReporterRuntime {
+  now(): number;
+  sleep(ms: number): Promise<void>;
+  keep(work: Promise<void>): void;
+}
+
+const nonZero = (samples: Sample[]): Sample[] => samples.filter(([, , values]) => values.some((value) => value !== 0));
+
+/** Sends an isolate's metrics to the Telemetry object, where those of all isolates are summed. */
+export class MetricsReporter {
+  readonly #metrics: Metrics;
+  readonly #client: Pick<TelemetryClient, 'report' | 'scrape'>;
+  readonly #runtime: ReporterRuntime;
+  readonly #isolate = crypto.randomUUID();
+  #sequence = 0;
+  #reported: Sample[] = [];
+  /** Sent again unchanged until it is acknowledged. */
+  #pending: MetricsReport | undefined;
+  /** Time of the next report or the last. A time, not a flag: the request that holds the timer can be cancelled. */
+  #dueAt: number;
+
+  constructor(metrics: Metrics, client: Pick<TelemetryClient, 'report' | 'scrape'>, runtime: ReporterRuntime) {
+    this.#metrics = metrics;
+    this.#client = client;
+    this.#runtime = runtime;
+    this.#dueAt = runtime.now();
+  }
+
+  /** Schedules a report. Reports are billed: without `soon`, only if there has been none for minutes. */
+  changed(soon = true): void {
+    this.#scheduleAfter(soon ? 0 : RARE_REPORT_MS);
+  }
+
+  /** Keeps this isolate's gauges from expiring during a long-running request, until the result is called. */
+  heartbeat(): () => void {
+    const timer = setInterval(() => this.#scheduleAfter(HEARTBEAT_MS / 2), HEARTBEAT_MS);
+    return () => clearInterval(timer);
+  }
+
+  /** Throws 503 instead of falling back to local values, which would look like a counter reset. */
+  async totals(): Promise<MetricsTotals> {
+    try {
+      return await this.#flush(this.#client.scrape);
+    } catch (error) {
+      logPlatformError('metrics scrape', error);
+      throw serviceUnavailable('the Telemetry object, which holds the metrics, could not be reached');
+    }
+  }
+
+  #scheduleAfter(quietMs: number): void {
+    const { now, sleep, keep } = this.#runtime;
+    if (now() < this.#dueAt + quietMs) return;
+    this.#dueAt = now() + REPORT_MS;
+    const sent = sleep(REPORT_MS).then(() => this.#flush(this.#client.report));
+    keep(sent.catch((error: unknown) => logPlatformError('metrics report', error)));
+  }
+
+  async #flush<T>(send: (report: MetricsReport) => Promise<T>): Promise<T> {
+    if (this.#pending !== undefined) await this.#send(this.#client.report);
+    return this.#send(send);
+  }
+
+  async #send<T>(send: (report: MetricsReport) => Promise<T>): Promise<T> {
+    this.#pending ??= this.#nextReport();
+    const report = this.#pending;
+    const result = await send(report);
+    if (this.#pending === report) this.#pending = undefined;
+    return result;
+  }
+
+  #nextReport(): MetricsReport {
+    const counters = this.#metrics.samples('counter');
+    const increments = nonZero(addSamples(counters, this.#reported, -1));
+    this.#reported = counters;
+    return { isolate: this.#isolate, sequence: ++this.#sequence, increments, gauges: this.#metrics.samples('gauge') };
+  }
+}

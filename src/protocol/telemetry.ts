@@ -1,0 +1,70 @@
+/** Messages between Worker isolates and a cluster's Telemetry object, as JSON over `fetch`. */
+import type { Bindings } from './bindings.ts';
+import { placedObject, placementOf } from './placement.ts';
+import { isRetryable } from './platform-errors.ts';
+import { within } from './within.ts';
+
+/** Two attempts must fit into the last third of `waitUntil`. */
+const TIMEOUT_MS = 4_000;
+/** Label sets per metric; further ones are not recorded. */
+export const MAX_SERIES = 2_000;
+export const AUDIT_ERRORS = 'apiserver_audit_error_total';
+
+/** One series. Counters and gauges have one value; histograms have sum, count and buckets. */
+export type Sample = [metric: string, labels: string, values: number[]];
+
+export interface MetricsReport {
+  isolate: string;
+  /** A repeated report has the same sequence number and counts once. */
+  sequence: number;
+  /** Growth of the counters since the previous report. */
+  increments: Sample[];
+  gauges: Sample[];
+}
+
+export interface MetricsTotals {
+  /** When counting began, in ms since 1970. */
+  startedAt: number;
+  samples: Sample[];
+}
+
+export interface TelemetryClient {
+  report(report: MetricsReport): Promise<void>;
+  /** Adds the report and returns the totals of all isolates. */
+  scrape(report: MetricsReport): Promise<MetricsTotals>;
+  /** Stores events for delivery to the audit webhook. */
+  enqueueAudit(events: readonly string[]): Promise<void>;
+}
+
+/** `base + factor × other`, series by series. */
+export function addSamples(base: readonly Sample[], other: readonly Sample[], factor = 1): Sample[] {
+  const sums = new Map(base.map((sample) => [`${sample[0]} ${sample[1]}`, sample]));
+  for (const [metric, labels, values] of other) {
+    const key = `${metric} ${labels}`;
+    const before = sums.get(key)?.[2];
+    sums.set(key, [metric, labels, values.map((value, i) => (before?.[i] ?? 0) + factor * value)]);
+  }
+  return [...sums.values()];
+}
+
+/** Undefined without the `TELEMETRY` binding, which a server with one isolate does not need. */
+export function telemetryClient(env: Bindings, tenant: string): TelemetryClient | undefined {
+  const namespace = env.TELEMETRY;
+  if (namespace === undefined) return undefined;
+  const attempt = async (operation: string, body: string): Promise<string> => {
+    const stub = placedObject(namespace, `${tenant}/telemetry`, placementOf(env));
+    const response = await stub.fetch(`http://telemetry/v1/${operation}`, { method: 'POST', body });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`the Telemetry object responded with ${response.status}: ${text}`);
+    return text;
+  };
+  const post = (operation: string, message: unknown): Promise<string> => {
+    const send = () => within(TIMEOUT_MS, attempt(operation, JSON.stringify(message)));
+    return send().catch((error: unknown) => (isRetryable(error) ? send() : Promise.reject(error)));
+  };
+  return {
+    report: async (report) => void (await post('report', report)),
+    scrape: async (report) => JSON.parse(await post('scrape', report)) as MetricsTotals,
+    enqueueAudit: async (events) => void (await post('audit', events)),
+  };
+}
