@@ -1,18 +1,22 @@
 import { type Context, Hono, type MiddlewareHandler } from 'hono';
 import { enabledPlugins } from './admission/plugins.ts';
-import type { RequestInfo, TenantUid, UserInfo } from './api/identity.ts';
+import { ANONYMOUS, type RequestInfo, type TenantUid, type UserInfo } from './api/identity.ts';
+import { builtins } from './api/resource.ts';
 import type { AuditRecord } from './audit/index.ts';
 import type { Layer } from './audit/latency.ts';
 import { constraintOf, impersonate } from './authn/impersonation.ts';
 import { authenticate } from './authn/index.ts';
+import type { AuthenticationDeps } from './authn/types.ts';
 import { authorizerChain } from './authz/chain.ts';
 import { AuthorizerError, authorizeRequest, isSuperuser } from './authz/index.ts';
 import type { Plugin, RequestContext } from './context/context.ts';
 import { isLasting, isLongRunning, tooManyFlows } from './flowcontrol/answer.ts';
+import { unauthenticatedBudget } from './keyspace/view.ts';
 import { unreachable } from './outbound/index.ts';
 import type { Verdict } from './policy/authorizer.ts';
+import { isSingleOperation, type UnverifiedCredential } from './policy/credential.ts';
 import { RequestPolicy } from './policy/guard.ts';
-import type { Keyspace } from './protocol/keyspace.ts';
+import { type Keyspace, OutcomeUnknownError, OverloadedError } from './protocol/keyspace.ts';
 import { createNamespace } from './registry/create-namespace.ts';
 import { deadlineOf, endsWithin, tooLate } from './request/deadline.ts';
 import { endsOnce } from './request/ends-once.ts';
@@ -21,9 +25,9 @@ import { requestInfo, UnreadablePathError } from './request/info.ts';
 import { decodedPath, requestUrl, writtenPath } from './request/url.ts';
 import { warningHeaders } from './request/warnings.ts';
 import type { AppDeps } from './routes/deps.ts';
-import { serveResource } from './routes/dispatch.ts';
+import { confirmedBy, serveResource } from './routes/dispatch.ts';
 import { serveNonResource } from './routes/non-resource.ts';
-import { ofFilter } from './status/status.ts';
+import { ofFilter, StatusError } from './status/status.ts';
 import { tenantOf } from './tenants/resolve.ts';
 
 /** What the stages of one request hand to each other. */
@@ -39,6 +43,7 @@ interface Variables {
   info: RequestInfo;
   keyspace: Keyspace;
   user: UserInfo;
+  credential?: UnverifiedCredential;
   audit: AuditRecord | undefined;
   policy: RequestPolicy;
   /** Bytes of the body of the answer; absent where it is a stream or an error. */
@@ -91,22 +96,34 @@ const deadline: Stage =
     if (work === undefined || !(await endsWithin(milliseconds, work))) c.res = tooLate();
   };
 
+/** Anyone can invent a path, so only resources that are served become metric labels. */
+function measuredInfo(info: RequestInfo, policy: RequestPolicy | undefined): RequestInfo {
+  const groupVersion = info.group === '' ? info.version : `${info.group}/${info.version}`;
+  const row = (builtins.get(groupVersion) ?? policy?.bundle.resources.get(groupVersion))?.get(info.resource);
+  if (row !== undefined && (info.subresource === '' || row.subresources.has(info.subresource))) return info;
+  return { ...info, group: '', version: '', resource: '', subresource: '' };
+}
+
 const observation: Stage = (deps) => async (c, next) => {
   const started = Date.now();
   const { method, signal } = c.req.raw;
   const landed = endsOnce(signal, deps.metrics.inFlight(!['GET', 'HEAD'].includes(method)));
   await next();
   landed();
-  const [info, bytes] = [c.get('info'), c.get('bytes')];
+  const info = c.res.status < 400 ? c.get('info') : measuredInfo(c.get('info'), c.get('policy'));
+  const bytes = c.get('bytes');
   const seconds = (Date.now() - started) / 1000;
   const dryRun = c.get('url').searchParams.getAll('dryRun');
   deps.metrics.observe({ info, method, code: c.res.status, seconds, dryRun, ...(bytes !== undefined && { bytes }) });
+  // The timer of a report would keep the control loops' object billed, so they report as rarely as anonymous traffic.
+  deps.reporter?.changed(deps.loopback === undefined && (c.get('user')?.name ?? ANONYMOUS) !== ANONYMOUS);
 };
 
 const authentication: Stage = (deps) => async (c, next) => {
   const { config, now, loopback, outbound = unreachable, sleep = pause } = deps;
   const own = loopback === undefined ? {} : { loopback };
-  const asked = {
+  let invalid = false;
+  const asked: AuthenticationDeps = {
     config,
     now,
     tenant: c.get('tenant'),
@@ -114,22 +131,36 @@ const authentication: Stage = (deps) => async (c, next) => {
     outbound,
     sleep,
     path: c.get('path'),
+    untrusted: true,
+    defer: isSingleOperation(c.get('info')) ? (credential) => c.set('credential', credential) : undefined,
+    onInvalid: () => {
+      invalid = true;
+    },
     ...own,
   };
   const known = await authenticate(c.req.raw, asked).catch((error: unknown) => {
+    deps.metrics.authenticationFailed(invalid || !(error instanceof StatusError) ? 'error' : 'failure');
     deps.auditor?.refused({ ...c.var, request: c.req.raw }, now());
     throw error;
   });
-  deps.metrics.authenticated(known.user.name);
+  const deferred = c.get('credential') !== undefined;
+  if (!deferred) deps.metrics.authenticated(known.user.name);
   c.get('warnings').push(...(known.warnings ?? []));
   c.set('user', known.user);
   await next();
+  if (!deferred) return;
+  if (c.res.status !== 401) return deps.metrics.authenticated(known.user.name);
+  deps.metrics.authenticationFailed('error');
+  c.set('warnings', []);
 };
 
-const policy: Stage = ({ config, settingsRevision, now, outbound = unreachable, sleep = pause }) => {
+const policy: Stage = ({ config, settingsRevision, keep, now, outbound = unreachable, sleep = pause }) => {
   const chain = authorizerChain(config.authorization, { outbound, sleep }, now);
+  const anonymousBudget = unauthenticatedBudget();
   return async (c, next) => {
-    c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain));
+    const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;
+    const options = { budget, credential: c.get('credential'), keep };
+    c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();
   };
@@ -194,7 +225,8 @@ const dispatch: Stage = (deps) => {
   const plugins = enabledPlugins(deps.config);
   return async (c) => {
     const ctx = contextOf(c, deps, plugins);
-    return ctx.info.isResourceRequest ? serveResource(ctx, deps.config) : serveNonResource(ctx, deps);
+    if (!ctx.info.isResourceRequest) return serveNonResource(ctx, deps);
+    return confirmedBy(() => c.get('policy').confirmResponse(), serveResource(ctx, deps.config));
   };
 };
 
@@ -226,7 +258,18 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
   const [tenant, info, policy, record] = [c.get('tenant'), c.get('info'), c.get('policy'), c.get('audit')];
   const request = c.req.raw;
   const { now, metrics, config, outbound = unreachable, sleep = pause } = deps;
-  const longRunning = () => metrics.longRunning(info, request.method);
+  const longRunning = () => {
+    const [ended, stopHeartbeat] = [metrics.longRunning(info, request.method), deps.reporter?.heartbeat()];
+    return () => {
+      ended();
+      stopHeartbeat?.();
+      deps.reporter?.changed();
+    };
+  };
+  const watchEvents = (count: number) => {
+    metrics.watchEvents(info.group, info.version, info.resource, count);
+    deps.reporter?.changed();
+  };
   const listed: RequestContext['listed'] = (page, more) => deps.flowControl.listed(tenant, info, page, more);
   const keyspace = record === undefined ? policy.keyspace : timedKeyspace(policy.keyspace, record);
   const answered = (body: Uint8Array, contentType: string) => {
@@ -251,6 +294,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     admissionMetrics: metrics.admission,
     sleep,
     longRunning,
+    watchEvents,
     listed,
     answered,
     ...(deps.fanOut && { fanOut: deps.fanOut }),
@@ -267,7 +311,10 @@ export function createApp(deps: AppDeps): Hono<Env> {
       return plainInternalError(c.get('path'), `failed to create RequestInfo: ${error.message}`);
     const { url } = c.var;
     if (error instanceof AuthorizerError) return plainInternalError(`${c.get('path')}${url.search}`, error.message);
-    return answerError(error, c.req.raw, url.searchParams);
+    // Clients repeat a request that gets Retry-After, which is wrong once part of it has committed.
+    const reported =
+      error instanceof OverloadedError && c.get('policy')?.committed ? new OutcomeUnknownError(error.message) : error;
+    return answerError(reported, c.req.raw, url.searchParams);
   });
   return app;
 }

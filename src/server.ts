@@ -3,20 +3,29 @@ import { documentCache } from './aggregation/documents.ts';
 import type { TenantUid, UserInfo } from './api/identity.ts';
 import { createApp } from './app.ts';
 import { Auditor } from './audit/index.ts';
-import { type AuditBackend, AuditSink, LOG_BATCHING } from './audit/sink.ts';
+import { consoleSink, logBackend } from './audit/log.ts';
+import { AuditSink, LOG_BATCHING } from './audit/sink.ts';
 import { webhookBackend } from './audit/webhook.ts';
 import { parseAuditPolicy } from './config/audit/policy.ts';
 import type { Config } from './config/index.ts';
 import { FlowControl } from './flowcontrol/index.ts';
 import { membersClient, seatClaimer } from './keyspace/client.ts';
 import { Metrics } from './metrics/metrics.ts';
+import { MetricsReporter } from './metrics/reporter.ts';
 import { type Outbound, outboundOf } from './outbound/index.ts';
 import type { Bindings } from './protocol/bindings.ts';
+import { telemetryClient } from './protocol/telemetry.ts';
 import type { ClientRequest } from './request/client-request.ts';
 import type { AppDeps } from './routes/deps.ts';
 
 /** Who the server is to itself. */
 const SERVER: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
+
+const runtime = {
+  now: () => Date.now(),
+  sleep: (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms)),
+  keep: waitUntil,
+};
 
 type Fetch = (request: ClientRequest) => Promise<Response>;
 
@@ -33,6 +42,7 @@ export type ServerOptions = Pick<AppDeps, 'config' | 'keyspace' | 'settingsRevis
 
 export function createServer(env: Bindings, { config, keyspace, settingsRevision, fanOut }: ServerOptions): Server {
   const metrics = new Metrics(new Date());
+  const telemetry = telemetryClient(env, config.tenant.uid);
   const seats = config.maxRequestsInflight + config.maxMutatingRequestsInflight;
   const flowControl = new FlowControl(seats, {
     now: () => Date.now(),
@@ -50,6 +60,7 @@ export function createServer(env: Bindings, { config, keyspace, settingsRevision
     keyspace,
     members,
     metrics,
+    reporter: telemetry && new MetricsReporter(metrics, telemetry, runtime),
     flowControl,
     now,
     outbound,
@@ -70,21 +81,14 @@ export function createServer(env: Bindings, { config, keyspace, settingsRevision
 function auditorOf(env: Bindings, config: Config, metrics: Metrics, outbound: Outbound): Auditor | undefined {
   const { auditPolicy, auditLog, auditWebhook } = config;
   if (auditPolicy === '') return undefined;
-  const sleep = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
-  const runtime = { now: () => Date.now(), sleep, keep: waitUntil };
-  const sinks = [
-    ...(auditLog ? [new AuditSink(logBackend(env), LOG_BATCHING, runtime, metrics)] : []),
-    ...(auditWebhook ? [new AuditSink(webhookBackend(auditWebhook, outbound), auditWebhook, runtime, metrics)] : []),
-  ];
+  const sinks: Pick<AuditSink, 'write'>[] = [];
+  if (auditLog)
+    sinks.push(
+      env.AUDIT_LOG ? new AuditSink(logBackend(env.AUDIT_LOG), LOG_BATCHING, runtime, metrics) : consoleSink(metrics),
+    );
+  if (auditWebhook) {
+    const enqueue = telemetryClient(env, config.tenant.uid)?.enqueueAudit;
+    sinks.push(new AuditSink(webhookBackend(auditWebhook, outbound), auditWebhook, { ...runtime, enqueue }, metrics));
+  }
   return new Auditor(parseAuditPolicy(auditPolicy), sinks, metrics);
-}
-
-/** The log of audit events: the one beside this server, or else the Worker's. */
-function logBackend({ AUDIT_LOG }: Bindings): AuditBackend {
-  const send = async (events: readonly string[]) => {
-    const body = `${events.join('\n')}\n`;
-    if (AUDIT_LOG === undefined) console.log(body);
-    else if (!(await AUDIT_LOG.fetch('http://audit/', { method: 'POST', body })).ok) throw new Error('not taken');
-  };
-  return { name: 'log', send };
 }

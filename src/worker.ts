@@ -3,6 +3,7 @@
  * on first use; an isolate that holds only replicas never loads it.
  */
 import { controlLoopsClass } from '../durable-objects/control-loops/entry.ts';
+import { TelemetryObject } from '../durable-objects/telemetry/index.ts';
 import type { Bindings } from './protocol/bindings.ts';
 
 export { LoopsGateway } from '../durable-objects/control-loops/entry.ts';
@@ -10,6 +11,12 @@ export { ReplicaGateway } from '../durable-objects/gateway.ts';
 export { Replica } from '../durable-objects/replica.ts';
 
 export const ControlLoops = controlLoopsClass(async (env) => (await import('./deployment/index.ts')).connectLoops(env));
+
+export class Telemetry extends TelemetryObject {
+  constructor(ctx: DurableObjectState, env: Bindings) {
+    super(ctx, async () => (await import('./deployment/index.ts')).connectAuditWebhook(env));
+  }
+}
 
 export default {
   async fetch(request, env): Promise<Response> {

@@ -1,8 +1,13 @@
-import { isObject, type JsonObject } from '../api/object.ts';
-import { keys, readStored } from './stored.ts';
+import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import type { Config } from '../config/index.ts';
+import { passiveOf, unauthenticatedBudget } from '../keyspace/view.ts';
+import type { ListPage, Selector } from '../protocol/keyspace.ts';
+import type { TokenBucket } from '../util/token-bucket.ts';
+import { keys, parseRecord, readStored } from './stored.ts';
 import type { TokenIdentity } from './token.ts';
 import type { TokenDeps } from './types.ts';
 
+const SECRET_TYPE = 'bootstrap.kubernetes.io/token';
 const GROUP = 'system:bootstrappers';
 const groupPattern = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/;
 
@@ -22,6 +27,24 @@ function equalText(a: string, b: string): boolean {
   return difference === 0;
 }
 
+const caches = new WeakMap<Config, { budget: TokenBucket; page?: ListPage; accepted?: boolean }>();
+
+/** A token's Secret from a rate-limited passive list, so that guessing tokens does not wake the replicas. */
+async function cachedSecret(key: string, deps: TokenDeps): Promise<KubeObject | undefined> {
+  const cache = caches.get(deps.config) ?? { budget: unauthenticatedBudget() };
+  caches.set(deps.config, cache);
+  const keyspace = passiveOf(deps.keyspace);
+  const consistency = { type: 'linearizable' } as const;
+  // Only failures use up the budget.
+  if (cache.accepted || cache.budget.take(deps.now().getTime()) || cache.page === undefined) {
+    cache.accepted = false;
+    const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'type', values: [SECRET_TYPE] }] };
+    cache.page = await keyspace.list({ prefix: keys.secret('kube-system', ''), selector, limit: 500, consistency });
+  }
+  const { records } = cache.page.more ? await keyspace.get([key], consistency) : cache.page;
+  return parseRecord(records.find((record) => record?.key === key));
+}
+
 /**
  * Bootstrap tokens `ID.SECRET`: of the secret `bootstrap-token-ID` in kube-system, of type
  * `bootstrap.kubernetes.io/token`, not expired and marked for authentication. The user is `system:bootstrap:ID`.
@@ -34,9 +57,22 @@ export async function bootstrapToken(
   const match = /^([a-z0-9]{6})\.([a-z0-9]{16})$/.exec(token);
   if (match === null) return undefined;
   const [, id, secretPart] = match as unknown as [string, string, string];
-  const [secret] = await readStored(deps.keyspace, [keys.secret('kube-system', `bootstrap-token-${id}`)]);
+  const key = keys.secret('kube-system', `bootstrap-token-${id}`);
+  const identityBy = (secret: KubeObject | undefined) => identityOf(id, secretPart, secret, deps);
+  if (deps.untrusted && !identityBy(await cachedSecret(key, deps))) return undefined;
+  const identity = identityBy((await readStored(deps.keyspace, [key]))[0]);
+  if (deps.untrusted && identity !== undefined) caches.get(deps.config)!.accepted = true;
+  return identity;
+}
+
+function identityOf(
+  id: string,
+  secretPart: string,
+  secret: KubeObject | undefined,
+  deps: TokenDeps,
+): TokenIdentity | undefined {
   if (secret === undefined || secret.metadata.deletionTimestamp !== undefined) return undefined;
-  if (secret.type !== 'bootstrap.kubernetes.io/token' || !isObject(secret.data)) return undefined;
+  if (secret.type !== SECRET_TYPE || !isObject(secret.data)) return undefined;
   const data = secret.data;
   if (!equalText(secretPart, field(data, 'token-secret')) || field(data, 'token-id') !== id) return undefined;
   const expiration = field(data, 'expiration');

@@ -36,6 +36,7 @@ export async function authenticate(request: ClientRequest, deps: AuthenticationD
       refused = true;
     }
   }
-  if (refused) throw unauthorized();
-  return { ...anonymous(deps), ...warned() };
+  if (!refused) return { ...anonymous(deps), ...warned() };
+  deps.onInvalid?.();
+  throw unauthorized();
 }

@@ -1,8 +1,11 @@
 import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import type { Consistency, StoredRecord } from '../protocol/keyspace.ts';
+import { unauthorized } from '../status/status.ts';
+import { ExpiringCache } from '../util/cache.ts';
 import { type ServiceAccountKey, serviceAccountKeys } from './service-account-keys.ts';
-import { keys, readStored } from './stored.ts';
+import { keys, parseRecord } from './stored.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
 import type { TokenDeps } from './types.ts';
 
@@ -107,28 +110,50 @@ function boundTo(claims: Claims): { kind: string; ref: Ref; key: string } | unde
   return undefined;
 }
 
-async function checkObjects(claims: Claims, deps: TokenDeps, now: number): Promise<void> {
+/** Why the token's account and bound object do not back it; undefined if they do. */
+function faultOf(claims: Claims, records: (StoredRecord | undefined)[], now: number): string | undefined {
   const { namespace, serviceAccount } = claims;
   const bound = boundTo(claims);
-  const accountKey = keys.serviceAccount(namespace, serviceAccount.name);
-  const [account, object] = await readStored(
-    deps.keyspace,
-    bound === undefined ? [accountKey] : [accountKey, bound.key],
-  );
-  if (account === undefined) throw new TokenFault(`serviceaccounts ${JSON.stringify(serviceAccount.name)} not found`);
-  if (account.metadata.uid !== serviceAccount.uid) {
-    throw new TokenFault(`service account UID (${account.metadata.uid}) does not match claim (${serviceAccount.uid})`);
+  const [account, object] = records.map(parseRecord);
+  if (account === undefined) return `serviceaccounts ${JSON.stringify(serviceAccount.name)} not found`;
+  if (account.metadata.uid !== serviceAccount.uid)
+    return `service account UID (${account.metadata.uid}) does not match claim (${serviceAccount.uid})`;
+  if (isDeleted(account, now)) return `service account ${namespace}/${serviceAccount.name} has been deleted`;
+  if (bound === undefined) return undefined;
+  if (object === undefined || isDeleted(object, now)) return 'service account token has been invalidated';
+  if (object.metadata.uid === bound.ref.uid) return undefined;
+  return `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`;
+}
+
+/** Faults of revoked tokens. Uids are never reused, so revocation is final, and a client that retries wakes no replica. */
+const revoked = new ExpiringCache<string>(1_000, 3_600_000);
+
+async function checkObjects(claims: Claims, deps: TokenDeps, now: number): Promise<void> {
+  const bound = boundTo(claims);
+  const wanted = [keys.serviceAccount(claims.namespace, claims.serviceAccount.name), ...(bound ? [bound.key] : [])];
+  const id = JSON.stringify([deps.tenant, wanted, claims.serviceAccount.uid, bound?.ref.uid]);
+  // One key per read, since only those pass through the isolate's record cache.
+  const read = (consistency: Consistency) =>
+    Promise.all(wanted.map(async (key) => (await deps.keyspace.get([key], consistency)).records[0]));
+  const knownFault = (): string | undefined => deps.untrusted && revoked.get(id, now * 1000);
+  const confirmedFault = async (): Promise<string | undefined> => {
+    const fault = knownFault() ?? faultOf(claims, await read({ type: 'linearizable' }), now);
+    if (fault !== undefined) revoked.set(id, fault, now * 1000);
+    return fault;
+  };
+  const cached = deps.defer && !knownFault() ? await read({ type: 'leader', remembered: true }) : undefined;
+  if (cached === undefined || faultOf(claims, cached, now) !== undefined) {
+    const fault = await confirmedFault();
+    if (fault !== undefined) throw new TokenFault(fault);
+    return;
   }
-  if (isDeleted(account, now))
-    throw new TokenFault(`service account ${namespace}/${serviceAccount.name} has been deleted`);
-  if (bound === undefined) return;
-  if (object === undefined || isDeleted(object, now))
-    throw new TokenFault('service account token has been invalidated');
-  if (object.metadata.uid !== bound.ref.uid) {
-    throw new TokenFault(
-      `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`,
-    );
-  }
+  deps.defer?.({
+    conditions: cached.map((record) => ({ type: 'revision', key: record!.key, revision: record!.modRevision })),
+    async verify(type) {
+      if (type === 'any' && faultOf(claims, await read({ type }), now) === undefined) return;
+      if ((await confirmedFault()) !== undefined) throw unauthorized();
+    },
+  });
 }
 
 function userOf(claims: Claims): UserInfo {

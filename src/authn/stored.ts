@@ -1,12 +1,15 @@
 import type { KubeObject } from '../api/object.ts';
-import type { Keyspace } from '../protocol/keyspace.ts';
+import type { Keyspace, StoredRecord } from '../protocol/keyspace.ts';
 
 const decoder = new TextDecoder();
+
+export const parseRecord = (record: StoredRecord | undefined): KubeObject | undefined =>
+  record && (JSON.parse(decoder.decode(record.value)) as KubeObject);
 
 /** Reads objects by key, confirmed by a quorum; undefined where there is none. */
 export async function readStored(keyspace: Keyspace, keys: string[]): Promise<(KubeObject | undefined)[]> {
   const { records } = await keyspace.get(keys, { type: 'linearizable' });
-  return records.map((r) => (r === undefined ? undefined : (JSON.parse(decoder.decode(r.value)) as KubeObject)));
+  return records.map(parseRecord);
 }
 
 /** Storage keys of the objects that tokens are bound to. */

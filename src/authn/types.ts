@@ -1,6 +1,7 @@
 import type { TenantUid, UserInfo } from '../api/identity.ts';
 import type { Config } from '../config/index.ts';
 import type { Outbound } from '../outbound/index.ts';
+import type { UnverifiedCredential } from '../policy/credential.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 
@@ -15,6 +16,10 @@ export interface TokenDeps {
   outbound: Outbound;
   /** Waits so many milliseconds. */
   sleep: (milliseconds: number) => Promise<void>;
+  /** Set where the token authenticates a request, as opposed to a TokenReview: anyone can cause that, so it must be cheap. */
+  untrusted?: true;
+  /** Takes over the check of a token's stored objects; absent where that has to be made at once. */
+  defer?: (credential: UnverifiedCredential) => void;
 }
 
 /** What authenticators may look at besides the request. */
@@ -23,6 +28,8 @@ export interface AuthenticationDeps extends TokenDeps {
   path: string;
   /** Identity of a call that the process makes to itself (control loops); nothing from outside can set it. */
   loopback?: UserInfo;
+  /** Told when the request is rejected for an invalid credential, as opposed to a missing one. */
+  onInvalid?: () => void;
 }
 
 export interface Authenticated {

@@ -96,6 +96,13 @@ function markerOperation(): Operation {
   return { type: 'put', key: MARKER, value, meta: PLAIN_META };
 }
 
+const isCurrent = (marker: { value: Uint8Array } | undefined): boolean =>
+  marker !== undefined && (JSON.parse(decoder.decode(marker.value)) as { version: number }).version >= VERSION;
+
+export async function isBootstrapped(keyspace: Keyspace): Promise<boolean> {
+  return isCurrent((await keyspace.get([MARKER], { type: 'linearizable' })).records[0]);
+}
+
 /**
  * Gives a tenant what a fresh cluster has by itself: namespaces, RBAC, flow control, priority classes, the `kubernetes`
  * service and what belongs to it. Writes what is missing in one batch and marks it done, so that later calls are one
@@ -104,8 +111,7 @@ function markerOperation(): Operation {
 export async function bootstrap(config: Config, tenant: TenantUid, keyspace: Keyspace, now: Date): Promise<void> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const [marker] = (await keyspace.get([MARKER], { type: 'linearizable' })).records;
-    const done = marker === undefined ? 0 : (JSON.parse(decoder.decode(marker.value)) as { version: number }).version;
-    if (done >= VERSION) return;
+    if (isCurrent(marker)) return;
     const entries = bootstrapObjects({ config, now, identity: await identityOf(tenant) });
     const rows = entries.map(rowOf);
     const keys = entries.map(({ object }, i) =>

@@ -16,8 +16,17 @@ export const BODY_LIMIT = 3 * 1024 * 1024;
 
 const tooLarge = () => requestEntityTooLarge(`Request entity too large: limit is ${BODY_LIMIT}`);
 
+/** Kept for requests that are served again under a newer resource definition. */
+const bodies = new WeakMap<ClientRequest, Promise<Uint8Array>>();
+
 /** Reads a whole request body. Throws 413 as soon as it is known to exceed {@link BODY_LIMIT} bytes. */
-export async function readBody(request: ClientRequest): Promise<Uint8Array> {
+export function readBody(request: ClientRequest): Promise<Uint8Array> {
+  const body = bodies.get(request) ?? consumeBody(request);
+  bodies.set(request, body);
+  return body;
+}
+
+async function consumeBody(request: ClientRequest): Promise<Uint8Array> {
   const declared = Number(request.headers.get('content-length') ?? Number.NaN);
   if (declared > BODY_LIMIT) throw tooLarge();
   if (declared >= 0) {

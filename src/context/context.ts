@@ -53,6 +53,8 @@ export interface RequestContext {
   readonly fanOut?: FanOut;
   /** Counts a long-running request (watch, log, exec) in the metrics until the returned function is called. */
   readonly longRunning: (resource: Resource) => () => void;
+  /** Counts events sent to a watcher. */
+  readonly watchEvents?: (count: number) => void;
 }
 
 /** What a plugin decides about (upstream's admission attributes). */

@@ -9,6 +9,8 @@ export interface Cluster {
   keyspace(): Keyspace;
   /** The server for the settings now in force. */
   currentServer(): Promise<Server>;
+  /** The same by a passive read, which leaves an idle cluster idle. */
+  passiveServer(): Promise<Server>;
   /** Serves the Kubernetes API. */
   fetch(request: ClientRequest): Promise<Response>;
   /** Serves the operator's route. */

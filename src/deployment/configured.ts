@@ -1,10 +1,11 @@
 /** A cluster whose settings and keys are the `GUNWALE_CONFIG` binding. Its first request creates it. */
 import { waitUntil } from 'cloudflare:workers';
 import type { TenantUid } from '../api/identity.ts';
-import { bootstrap } from '../bootstrap/index.ts';
+import { bootstrap, isBootstrapped } from '../bootstrap/index.ts';
 import { type Config, parseConfig } from '../config/index.ts';
 import type { FanOut } from '../context/fan-out.ts';
 import { keyspaceClient } from '../keyspace/client.ts';
+import { passiveOf } from '../keyspace/view.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { createServer } from '../server.ts';
 import { conflict, serviceUnavailable } from '../status/status.ts';
@@ -32,8 +33,10 @@ export function configuredCluster(env: Bindings, text: string, fanOut: FanOut | 
     tenant,
     keyspace,
     currentServer: async () => server,
+    passiveServer: async () => server,
     async fetch(request) {
       try {
+        bootstrapped ||= await isBootstrapped(passiveOf(keyspace()));
         if (!bootstrapped) await bootstrap(config, tenant, keyspace(), new Date());
         bootstrapped = true;
       } catch (error) {

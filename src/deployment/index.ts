@@ -1,5 +1,7 @@
 /** From the Worker's bindings to the cluster that serves a request. */
 import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
+import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
+import { webhookBackend } from '../audit/webhook.ts';
 import type { FanOut } from '../context/fan-out.ts';
 import { outboundOf } from '../outbound/index.ts';
 import { currentPolicy } from '../policy/bundle.ts';
@@ -61,4 +63,11 @@ export function connectLoops(env: Bindings): LoopConnection {
     now: () => new Date(),
     outbound: outboundOf(env),
   };
+}
+
+/** The audit webhook of the current settings, for the Telemetry object's queue. */
+export async function connectAuditWebhook(env: Bindings): Promise<AuditTarget> {
+  const { auditWebhook } = (await clusterOf(env).passiveServer()).config;
+  if (!auditWebhook) throw new Error('the cluster no longer has an audit webhook');
+  return { maxSize: auditWebhook.maxSize, send: webhookBackend(auditWebhook, outboundOf(env)).send };
 }

@@ -2,13 +2,19 @@ import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { passiveOf } from '../keyspace/view.ts';
 import {
+  isPolicyKey,
   type Keyspace,
+  type Operation,
   POLICY_PREFIXES,
+  type ProposeResult,
   type Revision,
   SETTINGS_KEY,
   type StoredRecord,
 } from '../protocol/keyspace.ts';
+import { within } from '../protocol/within.ts';
+import { Settlement } from '../util/settled-elsewhere.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
 import { customResources } from './custom-resources.ts';
 import { FlowIndex, flowEntry } from './flow-schemas.ts';
@@ -95,6 +101,10 @@ const cache = new Map<TenantUid, Cached>();
 /** Tenants whose bundles an isolate keeps; the least recently added goes first. */
 const CACHED_TENANTS = 200;
 
+/** Loads in flight, which other requests wait for before they start their own. */
+const loading = new Map<TenantUid, Settlement>();
+const SHARED_LOAD_MS = 3_000;
+
 const decoder = new TextDecoder();
 
 async function compile(record: StoredRecord): Promise<Compiled> {
@@ -141,21 +151,59 @@ async function loadAll(keyspace: Keyspace, previous: PolicyBundle | undefined): 
 /** Reads what changed since `previous`, and makes the parts anew that it belongs to. */
 async function load(keyspace: Keyspace, previous: PolicyBundle): Promise<PolicyBundle> {
   let changes = await keyspace.policyChanges(previous.revision);
-  if (changes.revision === previous.revision) return previous;
+  if (changes.revision <= previous.revision) return previous;
   const compiled = new Map(previous.compiled);
   const touched = new Set<Part>();
   for (;;) {
     if (changes.changed === undefined) return loadAll(keyspace, previous);
-    for (const [key, record] of changes.changed) {
-      const before = compiled.get(key);
-      const after = record && (await compile(record));
-      if (after === undefined) compiled.delete(key);
-      else compiled.set(key, after);
-      for (const entry of [before, after]) if (entry !== undefined) touched.add(entry.part);
-    }
+    await applyChanges(compiled, touched, changes.changed);
     if (!changes.more) return build(changes.revision, inOrder(compiled), previous, touched);
     changes = await keyspace.policyChanges(changes.revision);
   }
+}
+
+async function applyChanges(
+  compiled: Map<string, Compiled>,
+  touched: Set<Part>,
+  changed: ReadonlyMap<string, StoredRecord | undefined>,
+): Promise<void> {
+  for (const [key, record] of changed) {
+    const before = compiled.get(key);
+    const after = record && (await compile(record));
+    if (after === undefined) compiled.delete(key);
+    else compiled.set(key, after);
+    for (const entry of [before, after]) if (entry !== undefined) touched.add(entry.part);
+  }
+}
+
+/** The bundle after a batch. Without the `revisions` of its commit, the result is a projection and must not be cached. */
+export async function withOperations(
+  bundle: PolicyBundle,
+  operations: readonly Operation[],
+  revisions: readonly Revision[] = [],
+): Promise<PolicyBundle> {
+  const changed = new Map<string, StoredRecord | undefined>();
+  let { revision } = bundle;
+  for (const [i, operation] of operations.entries()) {
+    if (operation.type === 'done' || !isPolicyKey(operation.key)) continue;
+    const { key } = operation;
+    if (operation.type === 'delete' && !bundle.compiled.has(key) && !changed.has(key)) continue;
+    revision = revisions[i] ?? revision;
+    changed.set(key, operation.type === 'put' ? { ...operation, createRevision: 0, modRevision: revision } : undefined);
+  }
+  const [compiled, touched] = [new Map(bundle.compiled), new Set<Part>()];
+  await applyChanges(compiled, touched, changed);
+  return build(revision, inOrder(compiled), bundle, touched);
+}
+
+/** Advances the cache without a read, by a batch that committed on condition that `base` was in force. */
+export async function noteCommitted(
+  tenant: TenantUid,
+  base: PolicyBundle,
+  operations: readonly Operation[],
+  { revisions }: Extract<ProposeResult, { ok: true }>,
+): Promise<void> {
+  store(tenant, await withOperations(base, operations, revisions));
 }
 
 const inOrder = (compiled: Map<string, Compiled>) =>
@@ -210,15 +258,43 @@ export async function policyFor(tenant: TenantUid, keyspace: Keyspace): Promise<
 
 /** The tenant's bundle at `revision` or later, reloaded where the cached one is older. */
 export async function policyAsOf(tenant: TenantUid, keyspace: Keyspace, revision: Revision): Promise<PolicyBundle> {
-  const cached = cache.get(tenant);
-  if (cached !== undefined && cached.bundle.revision >= revision) return cached.bundle;
-  return currentPolicy(tenant, keyspace);
+  const cached = (): PolicyBundle | undefined => {
+    const bundle = cache.get(tenant)?.bundle;
+    return bundle !== undefined && bundle.revision >= revision ? bundle : undefined;
+  };
+  const shared = loading.get(tenant);
+  if (shared !== undefined && cached() === undefined)
+    await within(SHARED_LOAD_MS, shared.wait()).catch(() => undefined);
+  return cached() ?? loadShared(tenant, keyspace, revision);
+}
+
+/** Needs no quorum as a rule: every later response says whether the bundle is still in force. */
+async function loadShared(tenant: TenantUid, keyspace: Keyspace, revision: Revision): Promise<PolicyBundle> {
+  const done = new Settlement();
+  loading.set(tenant, done);
+  try {
+    const bundle = await passivePolicy(tenant, keyspace);
+    return bundle.revision >= revision ? bundle : await currentPolicy(tenant, keyspace);
+  } finally {
+    if (loading.get(tenant) === done) loading.delete(tenant);
+    done.resolve();
+  }
+}
+
+/** The bundle that one replica has applied, normally the leader. Does not wake an idle cluster. */
+export function passivePolicy(tenant: TenantUid, keyspace: Keyspace): Promise<PolicyBundle> {
+  return currentPolicy(tenant, passiveOf(keyspace));
 }
 
 /** The tenant's bundle as a quorum confirms it to be in force: always a round trip, which brings what has changed. */
 export async function currentPolicy(tenant: TenantUid, keyspace: Keyspace): Promise<PolicyBundle> {
   const cached = cache.get(tenant);
   const loaded = await (cached === undefined ? loadAll(keyspace, undefined) : load(keyspace, cached.bundle));
+  return store(tenant, loaded);
+}
+
+/** Caches a bundle unless a newer one is cached, and returns the newer. */
+function store(tenant: TenantUid, loaded: PolicyBundle): PolicyBundle {
   const latest = cache.get(tenant);
   if (latest !== undefined && latest.bundle.revision >= loaded.revision) return latest.bundle;
   if (latest === undefined && cache.size >= CACHED_TENANTS) {

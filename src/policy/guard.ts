@@ -1,10 +1,27 @@
 import type { TenantUid } from '../api/identity.ts';
 import { builtins, type Resource } from '../api/resource.ts';
-import { Line, realTime } from '../keyspace/line.ts';
-import { type Batch, isPolicyKey, type Keyspace, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
+import type { KeyspaceView } from '../keyspace/view.ts';
+import {
+  type Batch,
+  type Consistency,
+  isPolicyKey,
+  type Keyspace,
+  type ProposeResult,
+  type Revision,
+} from '../protocol/keyspace.ts';
 import { StatusError, tooManyRequests } from '../status/status.ts';
+import type { TokenBucket } from '../util/token-bucket.ts';
 import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
-import { currentPolicy, notePolicyRevision, type PolicyBundle, policyAsOf, policyFor } from './bundle.ts';
+import {
+  currentPolicy,
+  notePolicyRevision,
+  type PolicyBundle,
+  passivePolicy,
+  policyAsOf,
+  policyFor,
+} from './bundle.ts';
+import type { UnverifiedCredential } from './credential.ts';
+import { commitPolicyWrite, policyKeepsChanging } from './group-commit.ts';
 
 /** How often a write is decided anew because the policy moved under it: writers of policy do that to each other. */
 const ATTEMPTS = 60;
@@ -43,24 +60,16 @@ export async function byPolicy<T>(
   throw policyKeepsChanging();
 }
 
-/**
- * Those in this isolate who write policy, by tenant, one after another: a change of it refuses all others that are under
- * way. Advisory, like every turn.
- */
-const writers = new Map<TenantUid, Line>();
-
-function writersOf(tenant: TenantUid): Line {
-  const known = writers.get(tenant);
-  if (known !== undefined) return known;
-  const line = new Line(realTime, () => writers.delete(tenant));
-  writers.set(tenant, line);
-  return line;
-}
-
 const writesPolicy = ({ operations }: Batch): boolean =>
   operations.some((operation) => 'key' in operation && isPolicyKey(operation.key));
 
-const policyKeepsChanging = () => tooManyRequests('the policy keeps changing, please try again', 1);
+export interface GuardOptions {
+  /** For an anonymous request: its denials are checked by passive reads, as far as this budget allows. */
+  budget?: TokenBucket;
+  credential?: UnverifiedCredential;
+  /** The runtime's `waitUntil`. */
+  keep?: (work: Promise<unknown>) => void;
+}
 
 /**
  * One request's hold on the policy: decisions are made under the isolate's cached bundle, and made again before
@@ -75,26 +84,49 @@ export class RequestPolicy {
   /** The keyspace for the rest of the request: answers under a newer policy re-run the decisions. */
   readonly keyspace: Keyspace;
   /** The keyspace itself, for reads that decisions are made from. */
-  readonly bare: Keyspace;
+  readonly bare: KeyspaceView;
   readonly #chain: AuthorizerChain;
   #bundle: PolicyBundle;
   /** What holds under the bundle in force: parts by the names that they are followed by, decisions by themselves. */
   readonly #checks = new Map<unknown, (bundle: PolicyBundle) => unknown>();
   readonly #followed = new Set<string>();
   #settingsRevision: Revision | undefined;
+  readonly #options: GuardOptions;
+  /** The bundle under which all checks last passed. */
+  #checkedUnder: PolicyBundle;
+  /** Undefined once it is verified. */
+  #credential: UnverifiedCredential | undefined;
+  /** Whether a replica has confirmed the policy revision during this request. */
+  #confirmed = false;
+  #confirming: Promise<void> | undefined;
+  #committed = false;
 
-  private constructor(tenant: TenantUid, keyspace: Keyspace, chain: AuthorizerChain, bundle: PolicyBundle) {
+  private constructor(
+    tenant: TenantUid,
+    keyspace: Keyspace,
+    chain: AuthorizerChain,
+    bundle: PolicyBundle,
+    options: GuardOptions,
+  ) {
+    this.#options = options;
+    this.#credential = options.credential;
+    this.#checkedUnder = bundle;
     this.#chain = chain;
     this.tenant = tenant;
     this.bare = keyspace;
     this.#bundle = bundle;
     this.keyspace = {
-      get: (keys, consistency) => this.#checked(keyspace.get(keys, consistency)),
-      list: (request) => this.#checked(keyspace.list(request)),
+      get: (keys, consistency) => this.#checked(keyspace.get(keys, consistency), consistency),
+      list: (request) => this.#checked(keyspace.list(request), request.consistency),
       propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
       watch: async (request, signal) => {
-        await this.confirm();
-        return keyspace.watch(request, signal);
+        const opening = keyspace.watch(request, signal);
+        opening.catch(() => undefined);
+        await this.confirmOnce().catch((error: unknown) => {
+          opening.then((stream) => stream.close()).catch(() => undefined);
+          throw error;
+        });
+        return opening;
       },
       policyRevision: () => keyspace.policyRevision(),
       policyChanges: (after) => keyspace.policyChanges(after),
@@ -103,8 +135,13 @@ export class RequestPolicy {
   }
 
   /** Takes the cached bundle; loads it on the tenant's first request in this isolate. */
-  static async open(tenant: TenantUid, keyspace: Keyspace, chain: AuthorizerChain): Promise<RequestPolicy> {
-    return new RequestPolicy(tenant, keyspace, chain, await policyFor(tenant, keyspace));
+  static async open(
+    tenant: TenantUid,
+    keyspace: Keyspace,
+    chain: AuthorizerChain,
+    options: GuardOptions = {},
+  ): Promise<RequestPolicy> {
+    return new RequestPolicy(tenant, keyspace, chain, await policyFor(tenant, keyspace), options);
   }
 
   /**
@@ -123,6 +160,11 @@ export class RequestPolicy {
 
   get #dependsOnPolicy(): boolean {
     return this.#checks.size > 0 || this.#settingsRevision !== undefined;
+  }
+
+  /** Whether the request has written something, and so must not be served again. */
+  get committed(): boolean {
+    return this.#committed;
   }
 
   /** What the authorizers decide from, under `bundle`. */
@@ -145,7 +187,8 @@ export class RequestPolicy {
       this.#checks.set(check, check);
       return result;
     } catch (error) {
-      if (!(error instanceof StatusError) || !(await this.#refresh())) throw error;
+      if (!(error instanceof StatusError)) throw error;
+      if (!(await (this.#options.budget ? this.#refreshPassively() : this.#refresh()))) throw error;
       const result = await check(this.#bundle);
       this.#checks.set(check, check);
       return result;
@@ -193,16 +236,51 @@ export class RequestPolicy {
 
   /** Makes sure that the bundle is current, and re-runs the decisions where it was not. */
   async confirm(): Promise<void> {
-    if (await this.#refresh()) await this.#recheck();
+    await this.#refresh();
+    await this.#recheck();
+  }
+
+  /** As {@link confirm}, but free if a read or write of this request has confirmed the policy. */
+  async confirmOnce(): Promise<void> {
+    if (this.#confirmed) await this.#verifyCredential();
+    else {
+      this.#confirming ??= this.#refresh().then(() => undefined);
+      await this.#confirming;
+    }
+    if (!this.#committed) await this.#recheck();
+  }
+
+  /** The last step before a response: confirms whatever the request assumed and has not confirmed yet. */
+  confirmResponse(): Promise<void> {
+    return this.#dependsOnPolicy ? this.confirmOnce() : this.#verifyCredential();
+  }
+
+  /** As {@link confirm}, without waking the replicas. For responses that hold no stored object. */
+  async confirmPassively(): Promise<void> {
+    await this.#refreshPassively();
+    await this.#recheck();
+  }
+
+  /** Throws 401 if the request's credential has been revoked. */
+  async #verifyCredential(consistency: 'linearizable' | 'any' = 'linearizable'): Promise<void> {
+    await this.#credential?.verify(consistency);
+    this.#credential = undefined;
   }
 
   /** Whether a newer policy was in force, and is now loaded. */
   async #refresh(): Promise<boolean> {
-    return this.#take(await currentPolicy(this.tenant, this.bare));
+    const [bundle] = await Promise.all([currentPolicy(this.tenant, this.bare), this.#verifyCredential()]);
+    const newer = this.#take(bundle);
+    this.#confirmed = true;
+    return newer;
+  }
+
+  async #refreshPassively(): Promise<boolean> {
+    if (this.#options.budget?.take(Date.now()) === false) return false;
+    return this.#take(await passivePolicy(this.tenant, this.bare));
   }
 
   async #advance(revision: Revision): Promise<boolean> {
-    notePolicyRevision(this.tenant, revision);
     if (revision <= this.#bundle.revision) return false;
     return this.#take(await policyAsOf(this.tenant, this.bare, revision));
   }
@@ -216,36 +294,69 @@ export class RequestPolicy {
   }
 
   async #recheck(): Promise<void> {
-    for (const check of [...this.#checks.values()]) await check(this.#bundle);
+    const bundle = this.#bundle;
+    await this.#check(bundle);
+    this.#checkedUnder = bundle;
   }
 
-  async #checked<T extends { policyRevision: Revision }>(answer: Promise<T>): Promise<T> {
-    const result = await answer;
+  async #check(bundle: PolicyBundle): Promise<void> {
+    if (bundle === this.#checkedUnder) return;
+    this.#requireSettings(bundle);
+    for (const check of [...this.#checks.values()]) await check(bundle);
+  }
+
+  async #checked<T extends { policyRevision: Revision }>(read: Promise<T>, { type }: Consistency): Promise<T> {
+    // These two only prepare a conditional write, and may come from a cache.
+    const confirms = type !== 'leader' && type !== 'turn';
+    if (confirms && this.#credential)
+      await Promise.all([read, this.#verifyCredential(type === 'any' ? type : 'linearizable')]);
+    const result = await read;
     notePolicyRevision(this.tenant, result.policyRevision);
-    if (this.#dependsOnPolicy && (await this.#advance(result.policyRevision))) await this.#recheck();
+    if (!this.#dependsOnPolicy) return result;
+    await this.#advance(result.policyRevision);
+    this.#confirmed ||= confirms;
+    await this.#recheck();
     return result;
   }
 
   async #propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
-    const line = writesPolicy(batch) ? writersOf(this.tenant) : undefined;
-    await line?.enter(this);
-    try {
-      if (policyRevision !== undefined || !this.#dependsOnPolicy) return await this.#send(batch, policyRevision);
-      for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-        if (this.#take(await policyFor(this.tenant, this.bare))) await this.#recheck();
-        const result = await this.#send(batch, this.#bundle.revision);
-        if (result.ok || !('policyMoved' in result)) return result;
-      }
-    } finally {
-      line?.leave(this);
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const guarded = this.#credential
+        ? { ...batch, conditions: [...batch.conditions, ...this.#credential.conditions] }
+        : batch;
+      const result = await this.#send(guarded, policyRevision);
+      notePolicyRevision(this.tenant, result.policyRevision);
+      if (result.ok) this.#noteCommit();
+      else if ('failed' in result && result.policyRevision === this.#bundle.revision) this.#confirmed = true;
+      if ('failed' in result && result.failed >= batch.conditions.length) await this.#verifyCredential();
+      else if (!('policyMoved' in result) || policyRevision !== undefined) return result;
     }
     throw policyKeepsChanging();
   }
 
+  #noteCommit(): void {
+    this.#committed = true;
+    this.#confirmed = true;
+    this.#credential = undefined;
+    this.#settingsRevision = undefined;
+  }
+
   async #send(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
-    const result = await this.bare.propose(batch, policyRevision);
-    if (result.ok) this.#settingsRevision = undefined;
-    notePolicyRevision(this.tenant, result.policyRevision);
-    return result;
+    const grouped = writesPolicy(batch);
+    if (policyRevision !== undefined || !(grouped || this.#dependsOnPolicy))
+      return this.bare.propose(batch, policyRevision);
+    this.#take(await policyFor(this.tenant, this.bare));
+    await this.#recheck();
+    if (!grouped) return this.bare.propose(batch, this.#checkedUnder.revision);
+    const allowedBy = (bundle: PolicyBundle): Promise<boolean> =>
+      this.#check(bundle).then(
+        () => true,
+        () => false,
+      );
+    const work = commitPolicyWrite(this.tenant, { batch, keyspace: this.bare, allowedBy }).finally(() =>
+      this.bare.endTurn?.(),
+    );
+    this.#options.keep?.(work.catch(() => undefined));
+    return work;
   }
 }

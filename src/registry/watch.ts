@@ -65,11 +65,15 @@ export async function serveWatch(ctx: RequestContext, resource: Resource, forceW
   const selector = selectorOf(options, prefix);
   const request: WatchRequest = { prefix, start, ...(selector && { selector }) };
   const open = () => ctx.keyspace.watch(request, signal);
-  const stream = await (start.type === 'after' ? openAwaited(open) : openTelling(open));
+  // `openAwaited` may return before a distant leader has confirmed the policy, and a denial must still be a 403.
+  const [stream] = await Promise.all([
+    start.type === 'after' ? openAwaited(open) : openTelling(open),
+    ctx.policy?.confirmOnce(),
+  ]);
   const frames = new Frames(resource, form, presenter, options);
   const seconds = options.timeoutSeconds || MIN_TIMEOUT_SECONDS * (1 + Math.random());
   const counted = ctx.longRunning(resource);
-  const pump = new Pump(stream, frames, seconds * 1000, () => {
+  const pump = new Pump(stream, frames, seconds * 1000, ctx.watchEvents, () => {
     counted();
     stopped.abort();
   });
@@ -173,10 +177,18 @@ class Pump {
   readonly #frames: Frames;
   readonly #timers: (ReturnType<typeof setTimeout> | ReturnType<typeof setInterval>)[] = [];
   readonly #end: () => void;
+  readonly #count: RequestContext['watchEvents'];
   #done = false;
   #last: number | undefined;
   #shared: SharedAnswer | undefined;
-  constructor(stream: WatchStream, frames: Frames, timeoutMs: number, end: () => void) {
+  constructor(
+    stream: WatchStream,
+    frames: Frames,
+    timeoutMs: number,
+    count: RequestContext['watchEvents'],
+    end: () => void,
+  ) {
+    this.#count = count;
     this.#stream = stream;
     this.#frames = frames;
     this.#end = end;
@@ -208,7 +220,9 @@ class Pump {
   }
 
   #partsOf(events: readonly WatchEvent[]): Uint8Array[] {
-    return events.map((event) => this.#frames.of(event)).filter((frame) => frame !== undefined);
+    const parts = events.map((event) => this.#frames.of(event)).filter((frame) => frame !== undefined);
+    if (parts.length > 0) this.#count?.(parts.length);
+    return parts;
   }
 
   /** Runs until the stream ends; `write` resolves when the client has taken the bytes. */
@@ -217,7 +231,9 @@ class Pump {
       this.#timers.push(
         setInterval(() => {
           const bytes = this.#frames.bookmark();
-          if (bytes !== undefined) Promise.resolve(write(bytes)).catch(() => this.stop());
+          if (bytes === undefined) return;
+          this.#count?.(1);
+          Promise.resolve(write(bytes)).catch(() => this.stop());
         }, BOOKMARK_MS),
       );
     }

@@ -6,6 +6,7 @@ import type { FanOut } from '../context/fan-out.ts';
 import type { FlowControl } from '../flowcontrol/index.ts';
 import type { ShardMembers } from '../keyspace/members.ts';
 import type { Metrics } from '../metrics/metrics.ts';
+import type { MetricsReporter } from '../metrics/reporter.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 
@@ -18,6 +19,8 @@ export interface AppDeps {
   /** The replicas of a tenant's shard, for its operator; absent where there are none. */
   members?: (tenant: TenantUid, shard: string) => ShardMembers | undefined;
   metrics: Metrics;
+  /** Absent where this isolate is the only one. */
+  reporter?: MetricsReporter;
   flowControl: FlowControl;
   /** Absent where nothing is audited. */
   auditor?: Auditor;

@@ -6,6 +6,9 @@ import { readObject } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import { unknownPath } from '../discovery/routes.ts';
 import { pathSegment } from '../meta/names.ts';
+import type { PolicyBundle } from '../policy/bundle.ts';
+import { isSingleOperation } from '../policy/credential.ts';
+import { byPolicy } from '../policy/guard.ts';
 import { connectionOf } from '../proxy/connections.ts';
 import { serveLog } from '../proxy/log.ts';
 import { inNamespaceOf, isReview, serveReview } from '../registry/auth/access-reviews.ts';
@@ -34,6 +37,7 @@ import {
   noSuchResource,
   notFound,
   plainError,
+  StatusError,
 } from '../status/status.ts';
 
 type Handler = (ctx: RequestContext, resource: Resource, config: Config) => Promise<Response>;
@@ -229,9 +233,41 @@ function customHandler(ctx: RequestContext, resource: Resource, prefixed: boolea
 /** Answers a request for a resource. Throws 404 and 405 for what is not served; an unknown group gets plain text. */
 export async function serveResource(ctx: RequestContext, config: Config): Promise<Response> {
   if (ctx.info.path.startsWith('//')) return unknownPath(ctx.info.path);
-  const resource = await resolve(ctx);
+  const mayBeCustom = isSingleOperation(ctx.info) && !builtins.get(groupVersionOf(ctx))?.has(ctx.info.resource);
+  const response = mayBeCustom ? await byPolicy(ctx, () => serveByCachedDefinition(ctx, config)) : undefined;
+  return response ?? serveResolved(ctx, await resolve(ctx), config);
+}
+
+/**
+ * Serves a custom resource by its cached definition, which the request's own read or write confirms. Throws
+ * PolicyChangedError if the definition was outdated; undefined if none is cached.
+ */
+async function serveByCachedDefinition(ctx: RequestContext, config: Config): Promise<Response | undefined> {
+  const { policy } = ctx;
+  const groupVersion = groupVersionOf(ctx);
+  const select = ({ aggregated, resources }: PolicyBundle): Resource | undefined =>
+    aggregated.has(groupVersion) ? undefined : resources.get(groupVersion)?.get(ctx.info.resource);
+  const resource = policy?.follow('definition', select, (a, b) => a === b || policy.committed);
+  if (policy === undefined || resource === undefined) return undefined;
+  return confirmedBy(() => policy.confirmOnce(), serveResolved(ctx, resource, config));
+}
+
+/** Holds back a response or an API error until `confirm` passes. A storage error stands: its write may have committed. */
+export async function confirmedBy(confirm: () => Promise<void>, serving: Promise<Response>): Promise<Response> {
+  const response = await serving.catch(async (error: unknown) => {
+    if (error instanceof StatusError) await confirm();
+    throw error;
+  });
+  await confirm();
+  return response;
+}
+
+async function serveResolved(ctx: RequestContext, resource: Resource | undefined, config: Config): Promise<Response> {
   const elsewhere = ctx.policy?.bundle.aggregated.get(groupVersionOf(ctx));
-  if (elsewhere !== undefined) return serveAggregated(ctx, elsewhere);
+  if (elsewhere !== undefined) {
+    await ctx.policy?.confirmOnce();
+    return serveAggregated(ctx, elsewhere);
+  }
   if (resource === undefined) return unknownPath(ctx.info.path);
   ctx.resource = resource;
   const connect = connectionOf(ctx, resource);

@@ -1,31 +1,57 @@
 import { AggregatedDocuments } from '../aggregation/documents.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
+import { ANONYMOUS } from '../api/identity.ts';
 import { builtins } from '../api/resource.ts';
 import { serveIssuer } from '../authn/issuer.ts';
 import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
 import { dumpOf } from '../flowcontrol/dump.ts';
+import { passiveOf, UNAUTHENTICATED_STALE_MS } from '../keyspace/view.ts';
 import { unreachable } from '../outbound/index.ts';
+import { passivePolicy } from '../policy/bundle.ts';
+import type { RequestPolicy } from '../policy/guard.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
+import { ExpiringCache } from '../util/cache.ts';
 import type { AppDeps } from './deps.ts';
+import { healthProbes } from './health-probes.ts';
 import { serveReplicas } from './replicas.ts';
 
 /** Paths whose answers tell which resources there are, so that the policy must be current. */
 const RESOURCES = /^\/(apis?|openapi)(\/|$)/;
 const OPENAPI_3 = /^\/openapi\/v3\/(.+)$/;
 const GROUP_VERSION = /^\/apis\/([^/]+\/[^/]+)\/*$/;
-const NAMESPACES = '/registry/namespaces/';
+/** Paths that must respond without the replicas. */
+const PUBLIC = /^\/(version|healthz|livez|readyz)(\/|$)/;
 
-/** Stored objects by `resource.group`, counted without reading their values. */
-async function objectCounts(ctx: RequestContext): Promise<ReadonlyMap<string, number>> {
-  const counts = new Map<string, number>();
-  const rows = [...builtins.values()].flatMap((group) => [...group.values()]);
-  for (const { resource, group, storage } of rows) {
-    if (storage === undefined) continue;
-    const prefix = `${storage.prefix}/`;
-    const page = await ctx.keyspace.list({ prefix, limit: 0, consistency: { type: 'any' }, keysOnly: true });
-    counts.set(group === '' ? resource : `${resource}.${group}`, page.records.length);
-  }
-  return counts;
+/** Tenants whose policy a request for a public path has refreshed lately. */
+const refreshed = new ExpiringCache<true>(200, UNAUTHENTICATED_STALE_MS);
+
+/** Brings the policy up to date, as cheaply as the path allows. */
+async function confirmPolicy(
+  { info, user, tenant }: RequestContext,
+  policy: RequestPolicy,
+  { keep }: AppDeps,
+): Promise<void> {
+  if (RESOURCES.test(info.path) && user.name !== ANONYMOUS) return policy.confirm();
+  if (!PUBLIC.test(info.path)) return policy.confirmPassively();
+  if (refreshed.get(tenant, Date.now())) return;
+  refreshed.set(tenant, true, Date.now());
+  keep?.(passivePolicy(tenant, policy.bare).catch(() => undefined));
+}
+
+/** Stored objects by `resource.group`, counted by the replica. */
+async function objectCounts(keyspace: Keyspace): Promise<ReadonlyMap<string, number>> {
+  const rows = [...builtins.values()].flatMap((group) => [...group.values()]).filter(({ storage }) => storage);
+  const counts = rows.map(async ({ resource, group, storage }) => {
+    const page = await keyspace.list({
+      prefix: `${storage!.prefix}/`,
+      limit: 1,
+      consistency: { type: 'leader' },
+      keysOnly: true,
+    });
+    return [group === '' ? resource : `${resource}.${group}`, page.records.length + (page.remaining ?? 0)] as const;
+  });
+  return new Map(await Promise.all(counts));
 }
 
 /** What other servers say of themselves; undefined where there are none. */
@@ -49,11 +75,11 @@ async function describerOf({ info, policy }: RequestContext, documents: Aggregat
 export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Promise<Response> {
   const { request, url, info, policy } = ctx;
   if (policy === undefined) throw new TypeError('a request without a policy cannot be answered');
+  await confirmPolicy(ctx, policy, deps);
   const issued = await serveIssuer(deps.config, request, info.path);
   if (issued !== undefined) return issued;
   const replicas = await serveReplicas(ctx, deps);
   if (replicas !== undefined) return replicas;
-  if (RESOURCES.test(info.path)) await policy.confirm();
   const elsewhere = policy.bundle.aggregated.get(GROUP_VERSION.exec(info.path)?.[1] ?? '');
   if (elsewhere !== undefined) return serveAggregated(ctx, elsewhere);
   const documents = documentsOf(ctx, deps);
@@ -77,15 +103,9 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       ...(documents && { documents }),
       metrics: deps.metrics,
       flags: deps.config.flags,
-      objectCounts: () => objectCounts(ctx),
-      health: {
-        storage: async () => void (await ctx.keyspace.policyRevision()),
-        policy: async () => void policy.bundle,
-        bootstrap: async () => {
-          const { records } = await ctx.keyspace.get([`${NAMESPACES}default`], { type: 'linearizable' });
-          if (records[0] === undefined) throw new Error('the bootstrap objects are not there yet');
-        },
-      },
+      totals: () => deps.reporter?.totals(),
+      objectCounts: () => objectCounts(passiveOf(policy.bare)),
+      health: healthProbes(ctx, policy),
     },
   );
   return (await answer) ?? unknownPath(info.path);

@@ -45,6 +45,7 @@ describe('a request under the policy', () => {
     keyspace = new Proxy<Keyspace>(memory, {
       get: (target, name) => {
         const value = Reflect.get(target, name) as (...args: unknown[]) => unknown;
+        if (value === undefined) return undefined;
         return (...args: unknown[]) => {
           calls.push(String(name));
           return value.apply(target, args);
@@ -116,6 +117,52 @@ describe('a request under the policy', () => {
     await elsewhere.bindMore();
     expect((await policy.keyspace.propose(put('/registry/pods/web/a'))).ok).toBe(true);
     expect(calls.filter((c) => c === 'propose')).toHaveLength(2);
+  });
+
+  describe('that writes policy beside others', () => {
+    const ROLES = '/registry/roles/web/';
+    const create = (name: string): Batch => ({
+      ...put(ROLES + name),
+      conditions: [{ type: 'absent', key: ROLES + name }],
+    });
+    /** The first goes alone, and the rest queue behind it. */
+    async function concurrently(batches: Batch[]) {
+      const policies = await Promise.all(batches.map(open));
+      for (const policy of policies) await authorize(policy);
+      return policies.map((policy, i) => policy.keyspace.propose(batches[i]!));
+    }
+
+    test('shares a proposal and gets its own revision', async () => {
+      const names = Array.from({ length: 30 }, (_, i) => `r${i}`);
+      const results = await Promise.all(await concurrently(names.map(create)));
+      expect(calls).toEqual(['propose', 'propose']);
+      const { records } = await memory.get(
+        names.map((name) => ROLES + name),
+        linearizable,
+      );
+      expect(results).toMatchObject(records.map((record) => ({ ok: true, revisions: [record!.modRevision] })));
+      expect((await policyFor(tenant, keyspace)).revision).toBe(await memory.policyRevision());
+    });
+
+    test('is denied when an earlier write of the same group revokes its access', async () => {
+      const revoke: Batch = { conditions: [], operations: [{ type: 'delete', key: BINDING }] };
+      const writes = await concurrently([create('first'), create('before'), revoke, create('after')]);
+      expect((await statusOf(writes[3]!)).code).toBe(403);
+      const { records } = await memory.get([`${ROLES}before`, `${ROLES}after`], linearizable);
+      expect(records.map(Boolean)).toEqual([true, false]);
+    });
+
+    test('is denied when another isolate has revoked its access', async () => {
+      await elsewhere.unbind();
+      const writes = await concurrently(['a', 'b', 'c'].map(create));
+      expect(await Promise.all(writes.map(statusOf))).toMatchObject([{ code: 403 }, { code: 403 }, { code: 403 }]);
+    });
+
+    test('fails only by its own conditions, which see earlier writes', async () => {
+      const results = await Promise.all(await concurrently(['a', 'b', 'reader', 'b', 'c'].map(create)));
+      expect(results.map(({ ok }) => ok)).toEqual([true, true, false, false, true]);
+      expect(results[2]).toMatchObject({ failed: 0, current: { key: `${ROLES}reader` } });
+    });
   });
 
   test('of a superuser does not look at the policy', async () => {
