@@ -1,5 +1,5 @@
 // Plays the transcripts against a running cluster and compares the failures with the list of steps that are known not
-// to agree yet. usage: compare.ts --kubeconfig FILE [--shrink] [AREA|AREA/CASE …]
+// to agree yet. usage: compare.ts --kubeconfig FILE [--shrink] [--known 'CASE · STEP']... [AREA|AREA/CASE …]
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,7 +22,7 @@ interface Step {
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { kubeconfig: { type: 'string' }, shrink: { type: 'boolean' } },
+  options: { kubeconfig: { type: 'string' }, shrink: { type: 'boolean' }, known: { type: 'string', multiple: true } },
 });
 const known = new Set(
   readFileSync(listFile, 'utf8')
@@ -30,7 +30,7 @@ const known = new Set(
     .filter((line) => line !== '' && !line.startsWith('#')),
 );
 const name = (step: Step) => `${step.case} · ${step.step}`;
-const unexpected = (step: Step) => !step.pass && !known.has(name(step));
+const unexpected = (step: Step) => !step.pass && !known.has(name(step)) && !values.known?.includes(name(step));
 const steps = replay(values.kubeconfig ?? '', positionals);
 const failing = steps.filter((step) => !step.pass);
 const surprises = steps.filter(unexpected);
@@ -40,7 +40,7 @@ for (const step of surprises) console.log(`FAIL ${name(step)}\n     ${step.diff.
 if (values.shrink) shrink(cured);
 else if (cured.length > 0)
   console.log(`${cured.length} steps of disagreements.txt agree now: npm run conformance -- --shrink`);
-const skipped = failing.filter((step) => known.has(name(step))).map((step) => `${name(step)} (known disagreement)`);
+const skipped = failing.filter((step) => !unexpected(step)).map((step) => `${name(step)} (known disagreement)`);
 finish(requireTests(result({ passed: steps.length - failing.length, failures: surprises.map(name), skipped })));
 
 function replay(kubeconfig: string, chosen: string[]): Step[] {
