@@ -13,8 +13,8 @@ import { isDataFolder } from '../support/data-folders.ts';
 const PARTS = ['durable-objects', 'src', 'test', 'migrations', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
 const UNIT_TESTS = ['test/raft', 'test/keyspace', 'test/replica'];
 const OPERATIONS = 1_000;
-/** Seeds from the known one on that are tried before a mutation counts as unnoticed: other changes shift what a seed does. */
-const TRIES = 6;
+/** Seeds that are searched when the known one no longer notices a mutation: other changes shift what a seed does. */
+const TRIES = 300;
 
 /** The test that noticed a mutation: without a seed the name of a unit test. */
 interface Notice {
@@ -69,18 +69,14 @@ async function notice(name: string, copy: string): Promise<void> {
   const known = seeds[name];
   if (known !== undefined && known.seed === undefined && values.find === undefined)
     return noticeInUnitTests(name, copy);
-  const first = values.find === undefined ? (known?.seed ?? 1) : 1;
-  const tries = values.find === undefined ? TRIES : Number(values.find);
-  for (let seed = first; seed < first + tries; seed++) {
-    const { code, output } = await play(copy, seed);
-    const by = /^FAIL seed \d+: (.*)$/m.exec(output)?.[1];
-    if (code === 0) continue;
-    // A copy that does not even start proves nothing.
-    verify(by !== undefined, `${name}: noticed by seed ${seed}: ${by?.slice(0, 160)}`, output.slice(-2_000));
-    if (by !== undefined) seeds[name] = { seed, by: by.slice(0, by.indexOf(':')) };
-    return;
-  }
-  await noticeInUnitTests(name, copy);
+  const recorded = values.find === undefined ? known?.seed : undefined;
+  let played = recorded === undefined ? undefined : await play(copy, recorded);
+  if (played === undefined || played.code === 0) played = await play(copy, 1, Number(values.find ?? TRIES));
+  // A copy that does not even start proves nothing.
+  const [, seed, by] = /^FAIL seed (\d+): (.*)$/m.exec(played.output) ?? [];
+  if (by === undefined && recorded === undefined) return noticeInUnitTests(name, copy);
+  verify(by !== undefined, `${name}: noticed by seed ${seed}: ${by?.slice(0, 160)}`, played.output.slice(-2_000));
+  if (by !== undefined) seeds[name] = { seed: Number(seed), by: by.slice(0, by.indexOf(':')) };
 }
 
 async function noticeInUnitTests(name: string, copy: string): Promise<void> {
@@ -118,10 +114,10 @@ async function playUnmutated(): Promise<void> {
   verify(code === 0, 'no mutation: the unit tests are green', output.slice(-2_000));
 }
 
-function play(folder: string, seed: number): Promise<Played> {
+function play(folder: string, seed: number, count = 1): Promise<Played> {
   const program = join(folder, 'test/simulation/main.ts');
   const args = ['--no-warnings', program, '--seed', String(seed), '--operations', String(OPERATIONS)];
-  return run(folder, process.execPath, args);
+  return run(folder, process.execPath, [...args, '--seeds', String(count), '--bail']);
 }
 
 async function copyOfTree(): Promise<string> {

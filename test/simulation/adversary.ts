@@ -47,13 +47,15 @@ const FAULTS: Weighted<(field: Field) => unknown> = [
   [
     'crash loop behind a slow link',
     4,
-    ({ world, network, objects }) => {
-      // Messages outlive the instance that they were meant for.
+    ({ world, network, objects, isolates }) => {
+      // Messages outlive the instance that they were meant for, and requests keep starting the next one.
       const object = world.pick(objects);
-      const lag = world.between(20, 400);
+      const lag = world.between(10, 120);
       network.lag.set(object.name, lag);
-      for (let n = 0; n < 8; n++) world.after(world.between(0, 8 * lag), undefined, () => object.crash('restarts'));
-      world.after(8 * lag, undefined, () => network.lag.delete(object.name));
+      for (let n = 0; n < 20; n++) world.after(world.between(0, 20 * lag), undefined, () => object.crash('restarts'));
+      for (let n = 0; n < 80; n++)
+        world.after(world.between(0, 20 * lag), undefined, () => world.pick(isolates).probe(object));
+      world.after(20 * lag, undefined, () => network.lag.delete(object.name));
     },
   ],
   [

@@ -1,6 +1,7 @@
 // Plays simulated clusters, one for each seed, and checks everything that they did. A seed tells the whole run.
-// usage: npm run simulate -- [--seeds N] [--seed FIRST] [--operations N] [--seconds N] [--sqlite]
-// --seed alone plays that one and tells its story; --seconds: no further seed is begun after so long.
+// usage: npm run simulate -- [--seeds N] [--seed FIRST] [--operations N] [--seconds N] [--sqlite] [--bail]
+// --seed alone plays that one and tells its story; --seconds: no further seed is begun after so long;
+// --bail: nor after a failure.
 import { writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,6 +16,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     operations: { type: 'string', default: '2000' },
     seconds: { type: 'string' },
+    bail: { type: 'boolean', default: false },
     sqlite: { type: 'boolean', default: false },
   },
 });
@@ -52,7 +54,7 @@ process.exit(failed > 0 ? 1 : 0);
 /** Has one process play seeds until none is left. */
 async function playOn(): Promise<void> {
   const player = await Player.start();
-  while (next < first + seeds && performance.now() < deadline) {
+  while (next < first + seeds && performance.now() < deadline && !(values.bail && report.failed.length > 0)) {
     const seed = next++;
     const outcome = await play(player, seed);
     report.add(seeds > 1 && seed % AGAIN_EVERY === 0 && outcome.error === undefined ? await repeat(outcome) : outcome);

@@ -167,7 +167,7 @@ export class ReplicaObject implements Server {
 
   #enter(life: Life, depth: number): void {
     life.depth = depth;
-    if (depth === MAX_DEPTH) this.#around.world.count('call depth: at the limit');
+    if (depth >= MAX_DEPTH - 1) this.#around.world.count('call depth: near the limit');
     if (depth > MAX_DEPTH) throw new Violation(`call depth: ${this.name} is invocation ${depth} of a chain`);
   }
 

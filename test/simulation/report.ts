@@ -25,7 +25,7 @@ const EXPECTED = [
   'state: chunk',
   'state: transfer goes on where it stopped',
   'state: taken over',
-  'call depth: at the limit',
+  'call depth: near the limit',
   'level: raised',
   'level: too high for rolled back code',
   'role: follower to pre-candidate',

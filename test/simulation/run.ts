@@ -1,6 +1,5 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { encodeGet } from '../../src/protocol/messages.ts';
 import {
   answersAgree,
   checkLinearizable,
@@ -46,8 +45,6 @@ export interface Outcome {
   digest: string;
 }
 
-/** Wakes a replica that sleeps and makes it catch up. */
-const ANY_READ = encodeGet({ consistency: { type: 'linearizable' }, keys: [] });
 /** Watches of all clients together. */
 const WATCHES = 7;
 /** How long a healed cluster may take until everybody has been shown everything, in simulated milliseconds. */
@@ -222,8 +219,7 @@ class Simulation {
     const ask = () => {
       for (const watching of this.record.watches) if (!watching.over) watching.progress();
       for (const object of this.#objects) {
-        if (!this.#applied(object, last))
-          this.#network.call(client.isolate, object, 'get', ANY_READ).catch(() => undefined);
+        if (!this.#applied(object, last)) client.isolate.probe(object);
       }
       world.after(500, undefined, ask);
     };
