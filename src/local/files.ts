@@ -5,7 +5,13 @@ import { UsageError } from './usage.ts';
 /** The text of a file that a flag names; `what` is how the refusal calls it. Throws UsageError where it cannot be read. */
 export function readGiven(what: string, path: string): string {
   if (!statSync(path, { throwIfNoEntry: false })?.isFile()) throw new UsageError(`The ${what} ${path} cannot be read.`);
-  return readFileSync(path, 'utf8');
+  return decodeText(readFileSync(path));
+}
+
+/** Drops a byte order mark, and reads the UTF-16 that Windows tools write. */
+function decodeText(bytes: Buffer): string {
+  const encodings: Record<string, string> = { fffe: 'utf-16le', feff: 'utf-16be' };
+  return new TextDecoder(encodings[bytes.toString('hex', 0, 2)]).decode(bytes);
 }
 
 /** PEM certificates of a file that a flag names. Throws UsageError where it cannot be read or holds none. */

@@ -59,13 +59,18 @@ export function identityOf(flags: IdentityFlags, keys: Pick<ClusterKeys, 'ca' | 
   };
 }
 
-export function clusterSigningOf(flags: IdentityFlags, fallback?: KeyPair): Pick<Config, 'clusterSigning'> {
+export function clusterSigningOf(
+  flags: IdentityFlags,
+  fallback?: KeyPair,
+): { clusterSigning: Partial<Config['clusterSigning']> } {
   const signing = pairOf(flags, 'cluster-signing') ?? fallback;
   const duration = durationMilliseconds(flags['cluster-signing-duration'] ?? '8760h0m0s');
   if (duration === undefined) throw new UsageError('--cluster-signing-duration must be a duration such as 8760h0m0s.');
-  if (signing === undefined) return {};
   return {
-    clusterSigning: { certificate: signing.cert, key: signing.key, durationSeconds: Math.floor(duration / 1000) },
+    clusterSigning: {
+      ...(signing && { certificate: signing.cert, key: signing.key }),
+      durationSeconds: Math.floor(duration / 1000),
+    },
   };
 }
 

@@ -52,7 +52,7 @@ export async function planDeploy(inputs: Inputs): Promise<Plan> {
   const newKey = bindingOf(inputs, 'GUNWALE_ROOT_KEY') === undefined ? cluster?.rootKey : undefined;
   const vars = {
     ...config.vars,
-    GUNWALE_DEPLOYMENT: JSON.stringify({ ...metadata, ...(newKey && { keyId: await keyIdOf(newKey) }) }),
+    GUNWALE_DEPLOYMENT: JSON.stringify({ keyId: newKey && (await keyIdOf(newKey)), ...metadata }),
     ...(cluster && { GUNWALE_PLACEMENT: JSON.stringify(cluster.placement) }),
   };
   const { domain, server } = metadata;

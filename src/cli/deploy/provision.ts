@@ -1,8 +1,9 @@
 /** The steps after the upload: create or update the cluster, and wait until it is ready. */
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { ClusterInfo } from '../../tenants/management.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
-import { type ClusterInfo, getCluster, putCluster } from '../cluster-api.ts';
+import { getCluster, putCluster } from '../cluster-api.ts';
 import { retry } from '../retry.ts';
 import type { DeployFlags } from './flags.ts';
 import { keyAdvice } from './plan.ts';
@@ -32,6 +33,7 @@ async function untilLive<T>(client: Client, flags: DeployFlags, attempt: () => P
   try {
     return await retry(flags.timeoutMs, attempt, (error) => {
       if (!(error instanceof RequestError) || hasStatus(error, 400, 401, 403, 409, 413)) return false;
+      if (error.message.includes('is not the root key')) return false;
       if (error.message !== shown) process.stderr.write(`Still waiting (${error.message})\n`);
       shown = error.message;
       return true;
@@ -40,7 +42,9 @@ async function untilLive<T>(client: Client, flags: DeployFlags, attempt: () => P
     if (!(error instanceof RequestError)) throw error;
     const { server } = client.target;
     if (error.status === 401)
-      throw new UsageError(`The code was uploaded, but ${server} has a different root key: ${keyAdvice(flags.data)}`);
+      throw new UsageError(
+        `The code was uploaded, but ${server} has a different root key: ${keyAdvice(flags.data)} If the Worker's secret was changed by mistake, restore it with "wrangler secret put GUNWALE_ROOT_KEY".`,
+      );
     throw new UsageError(
       `The code was uploaded, but ${server} is not ready (${error.message}). It is safe to deploy again.`,
     );

@@ -6,9 +6,9 @@ import { parseConfig } from '../../config/index.ts';
 import { readCertificates } from '../../local/files.ts';
 import { type Settings, sameGroup, settingsOf } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
+import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
 import type { DeployFlags } from './flags.ts';
 
-const MAX_BYTES = 1024 * 1024;
 /** The CAs of Cloudflare's edge certificates. The full root store would add over 200 KB to every namespace. */
 const EDGE_ROOTS = /^CN=(ISRG Root|GTS Root|SSL\.com TLS|USERTrust|Sectigo Public Server)/m;
 
@@ -22,8 +22,6 @@ export function edgeDefaults(): Settings {
 export function deploySettings(flags: DeployFlags, previous: Record<string, string>): Settings {
   const { cluster, clientCertificates, serverCaFile } = flags;
   rejectDroppedFlags(Object.keys(cluster.given), Object.keys(previous));
-  if (cluster.identity['cluster-signing-duration'] && !cluster.identity['cluster-signing-cert-file'])
-    throw new UsageError('On Cloudflare, --cluster-signing-duration needs --cluster-signing-cert-file.');
   const settings = {
     ...settingsOf(cluster),
     ...(Object.keys(cluster.given).length > 0 && { flags: { ...previous, ...cluster.given } }),
@@ -47,9 +45,11 @@ function validate(settings: Settings): void {
   const text = JSON.stringify({
     ...edgeDefaults(),
     ...settings,
+    // The Worker completes it with its own CA.
+    clusterSigning: undefined,
     tenant: { uid: 'default', name: 'default', replicas: [1] },
   });
-  if (Buffer.byteLength(text) > MAX_BYTES)
+  if (Buffer.byteLength(text) > MAX_SETTINGS_BYTES)
     throw new UsageError('The settings and the files they name exceed 1 MiB: shorten the largest file.');
   try {
     parseConfig(text);
@@ -68,5 +68,8 @@ export function warningsOf(settings: Settings, hasEgress: boolean): string[] {
     /"(authority|certificateAuthority|serverName)":"[^"]|"identity":\{|"insecure":true/.test(JSON.stringify(settings))
   )
     warnings.push('a webhook or issuer with its own TLS settings needs the egress service: see --egress-url.');
+  const usesCertificates = settings.clientCA ?? (settings.authentication as { requestHeader?: object })?.requestHeader;
+  if (usesCertificates && !settings.edgeClientCertificates)
+    warnings.push('a client CA has an effect only on a deployment with --client-certificates.');
   return warnings;
 }

@@ -1,9 +1,9 @@
 /** What `gunwale deploy` keeps in the data folder. */
-import { existsSync, linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, linkSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { assertDataFolder, DEPLOYMENT, DEPLOYMENT_RECORD } from '../../local/data-folder.ts';
-import { writePrivately } from '../../local/files.ts';
+import { readGiven, writePrivately } from '../../local/files.ts';
 import { UsageError } from '../../local/usage.ts';
 import { isRootKey } from '../../tenants/root-key.ts';
 
@@ -26,7 +26,7 @@ export function readRecord(data: string): DeploymentRecord {
   assertDataFolder(data);
   const path = join(data, DEPLOYMENT_RECORD);
   if (!existsSync(path)) return { flags: {} };
-  const result = v.safeParse(v.pipe(v.string(), v.parseJson(), recordSchema), readFileSync(path, 'utf8'));
+  const result = v.safeParse(v.pipe(v.string(), v.parseJson(), recordSchema), readGiven('deployment record', path));
   if (result.success) return result.output;
   throw new UsageError(`${path} is damaged: delete that one file and deploy again with the same --name.`);
 }
@@ -38,7 +38,7 @@ export function writeRecord(data: string, record: DeploymentRecord): void {
 /** The key from the environment or the data folder. An empty variable is an error: it is how CI passes a missing secret. */
 export function readRootKey(data: string, environment: string | undefined): string | undefined {
   const path = rootKeyFile(data);
-  const saved = existsSync(path) ? checked(path, readFileSync(path, 'utf8')) : undefined;
+  const saved = existsSync(path) ? checked(path, readGiven('root key file', path)) : undefined;
   const given = environment === undefined ? undefined : checked('$GUNWALE_ROOT_KEY', environment);
   if (saved !== undefined && given !== undefined && saved !== given)
     throw new UsageError(`$GUNWALE_ROOT_KEY differs from ${path}: unset the variable, or choose another --data.`);

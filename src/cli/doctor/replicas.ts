@@ -8,19 +8,33 @@ import type { Check } from './session.ts';
 /** Light in fiber needs this long for 200 km and back. */
 const SAME_SITE_MS = 2;
 
+export interface Group {
+  members: Members;
+  /** Round trips from the Worker; null if there was no response. */
+  replicas?: { id: number; roundTripMs: number | null }[];
+}
+
 export const replicaLocations: Check = async (session) => {
   const placement = (await session.deployment())?.placement;
-  if (placement === undefined)
-    return { skipped: 'no placement is known: this needs the operator.kubeconfig of gunwale deploy' };
   // A group that just woke up needs a moment to measure round trips and move its leader.
   return retry(session.timeoutMs, async () => {
-    const { members } = await session.client.json<{ members: Members }>('GET', membersPath(MAIN));
-    return describeLocations(members, placement);
+    return describeGroup(await session.client.json<Group>('GET', membersPath(MAIN)), placement);
   });
 };
 
-/** Throws if the group does not match its placement. */
-export function describeLocations({ leader, voters, roundTrips }: Members, placement: Placement): string {
+/** Throws if a replica is unreachable or the group does not match its placement. */
+export function describeGroup({ members, replicas }: Group, placement: Placement | undefined): string {
+  const lost = members.voters.find(
+    (voter) => !replicas?.some(({ id, roundTripMs }) => id === voter && roundTripMs !== null),
+  );
+  if (replicas === undefined) throw new Error('this server does not report on its replicas: upgrade it');
+  if (lost !== undefined)
+    throw new Error(`the Worker cannot reach replica ${lost}: if that lasts, run gunwale replicas replace ${lost}`);
+  if (placement !== undefined) return describeLocations(members, placement);
+  return `replicas ${members.voters.join(', ')} respond; locations not checked (needs the operator.kubeconfig of a deploy)`;
+}
+
+function describeLocations({ leader, voters, roundTrips }: Members, placement: Placement): string {
   if (voters.length !== placement.replicas)
     throw new Error(`${voters.length} replicas vote instead of ${placement.replicas}: finish gunwale replicas replace`);
   const home = locationOf(placement, leader);

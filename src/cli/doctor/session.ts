@@ -1,7 +1,8 @@
 /** What the checks share, and the record of the objects they create. */
 import { randomBytes } from 'node:crypto';
+import type { ClusterInfo } from '../../tenants/management.ts';
 import { type Client, hasStatus } from '../client.ts';
-import { type ClusterInfo, getCluster } from '../cluster-api.ts';
+import { getCluster } from '../cluster-api.ts';
 
 export const LABEL = 'gunwale.dev/doctor';
 

@@ -1,0 +1,29 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { readGiven } from '../../src/local/files.ts';
+import { temporaryFolder } from '../support/temporary.ts';
+import { gunwale, outputOf } from './run.ts';
+
+test.each(['start', 'dev', 'egress', 'login', 'deploy', 'doctor', 'replicas'])('%s has --help', async (name) => {
+  expect(await outputOf(gunwale([name, '--help'], temporaryFolder()))).toMatch(new RegExp(`^usage: .*${name}`, 'i'));
+});
+
+test.each([
+  [['deplyo'], 'Did you mean deploy?'],
+  [['start', '--prot', '1'], 'gunwale: Unknown argument --prot'],
+  [['doctor'], 'gunwale: No cluster runs on'],
+  [['replicas', 'replace'], 'gunwale: Usage: npm run replicas'],
+])('%j fails with a message on stderr', async (args, message) => {
+  expect(await gunwale(args, temporaryFolder()).ended).toEqual({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining(message),
+  });
+});
+
+test.each(['utf8', 'utf16le'] as const)('a %s file with a byte order mark reads as plain text', (encoding) => {
+  const path = join(temporaryFolder(), 'tokens.csv');
+  writeFileSync(path, '\uFEFFtoken,zoë,1', encoding);
+  expect(readGiven('token file', path)).toBe('token,zoë,1');
+});

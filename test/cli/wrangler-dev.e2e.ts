@@ -1,0 +1,63 @@
+/** Plain `npx wrangler dev` in a fresh clone. The tests build on each other. */
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { copyCheckout, kubectlIn, PATH } from './checkout.ts';
+import { freePort, gunwale, launch, outputOf } from './run.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'gunwale dev '));
+const read = (path: string): string => readFileSync(join(folder, path), 'utf8');
+const kubectl = (...args: string[]): Promise<string> => kubectlIn(folder, '.gunwale/dev/kubeconfig', ...args);
+const run = (...command: string[]): Promise<string> => outputOf(launch(command, folder, { PATH }));
+
+beforeAll(() => copyCheckout(folder));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+function serve(...command: string[]): Promise<string> {
+  const running = launch(command, folder, { PATH });
+  onTestFinished(async () => void (await running.stop()));
+  return running.printed('Ready on');
+}
+
+test('the first run names a kubeconfig that works, and watches stream', async () => {
+  expect(await serve('npx', 'wrangler', 'dev')).toContain('.gunwale/dev/kubeconfig');
+  expect(await kubectl('create', 'configmap', 'plain')).toContain('created');
+  expect(
+    await outputOf(gunwale(['doctor', '--kubeconfig=.gunwale/dev/operator.kubeconfig', '--timeout=1m'], folder)),
+  ).toMatch(/^ok +watch/m);
+});
+
+test('npm run dev shares the keys, keeps its own objects and passes text through unchanged', async () => {
+  const token = read('.gunwale/dev/token');
+  writeFileSync(join(folder, '.gunwale/tokens.csv'), "secret,o'brien #$HOME,1\n");
+  await serve('npm', 'run', 'dev', '--', `--port=${await freePort()}`, '--token-auth-file=.gunwale/tokens.csv');
+  expect(await kubectl('get', 'configmaps', `--token=${token}`)).not.toContain('plain');
+  expect(await kubectl('auth', 'whoami', '--token=secret')).toContain("o'brien #$HOME");
+});
+
+test("a run with --port finds the data again and keeps the user's variables", async () => {
+  appendFileSync(join(folder, '.dev.vars'), 'MINE=1\n');
+  await serve('npx', 'wrangler', 'dev', '--port', String(await freePort()));
+  expect(await kubectl('get', 'configmaps')).toContain('plain');
+  expect(read('.dev.vars').match(/^\w+(?==)/gm)).toEqual(['GUNWALE_CONFIG', 'MINE']);
+});
+
+test('no development key is in an upload or visible to git', async () => {
+  await run('npx', 'wrangler', 'deploy', '--dry-run', '--outfile=build/upload');
+  await run('npm', 'run', 'deploy', '--', '--dry-run', '--data=unused', '--outdir=build/out');
+  const secrets = [
+    read('.gunwale/dev/token'),
+    read('.gunwale/dev/pki/ca.key').split('\n')[2],
+    JSON.parse(read('.gunwale/dev/pki/service-account.json'))[0].privateJwk.d,
+  ];
+  const found = (path: string): number => secrets.filter((secret) => read(path).includes(secret)).length;
+  expect(['.dev.vars', 'build/upload', 'build/out/worker.js'].map(found)).toEqual([3, 0, 0]);
+  expect(await run('git', 'status', '--porcelain', '--', ':!.home', ':!node_modules')).toBe('');
+});
+
+test("the user's own GUNWALE_CONFIG replaces the generated one", async () => {
+  appendFileSync(join(folder, '.dev.vars'), 'GUNWALE_CONFIG={}\n');
+  await outputOf(launch([process.execPath, 'src/local/wrangler-build.mjs'], folder, { WRANGLER_COMMAND: 'dev' }));
+  expect(read('.dev.vars')).toBe('MINE=1\nGUNWALE_CONFIG={}\n');
+});

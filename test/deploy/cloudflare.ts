@@ -1,0 +1,125 @@
+/** A mock of the part of Cloudflare's API that wrangler uses to deploy one Worker. Uploads run on the edge rig. */
+import { randomUUID } from 'node:crypto';
+import { createServer, type IncomingMessage } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import type { Binding } from '../../src/cli/deploy/wrangler.ts';
+import { listen } from '../cli/run.ts';
+import { bundleOfUpload } from '../edge/bundle.ts';
+import { type Rig, startRig } from '../edge/rig.ts';
+import { WORKERS_HOST } from './zone.ts';
+
+const TOKEN = 'mock-api-token';
+const MAX_VARIABLE_BYTES = 5 * 1024;
+
+interface Metadata {
+  bindings: Binding[];
+  keep_bindings?: string[];
+  limits?: object;
+  migrations?: { new_tag: string };
+}
+
+const failure = (status: number, code: number, message: string): Error =>
+  Object.assign(new Error(message), { status, code });
+
+export class MockCloudflare {
+  plan: 'free' | 'paid' = 'paid';
+  /** Undefined until the Worker exists. Secrets have their text here. */
+  bindings: Binding[] | undefined;
+  domains: string[] = [];
+  rig: Rig | undefined;
+  /** Every attempted upload. */
+  readonly uploads: Metadata[] = [];
+  /** Called before an upload is processed. */
+  onUpload: (() => unknown) | undefined;
+  #migration: string | undefined;
+  #version = randomUUID();
+
+  readonly #server = createServer(async (incoming, response) => {
+    try {
+      response.end(JSON.stringify({ success: true, errors: [], result: await this.#respond(incoming) }));
+    } catch (error) {
+      const { status = 400, code = 1, message } = error as Error & { status?: number; code?: number };
+      response.writeHead(status).end(JSON.stringify({ success: false, errors: [{ code, message }], result: null }));
+    }
+  });
+
+  /** Returns the environment of a logged-in wrangler. */
+  async listen(): Promise<NodeJS.ProcessEnv> {
+    const url = `http://127.0.0.1:${await listen(this.#server)}`;
+    return { CLOUDFLARE_API_BASE_URL: url, CLOUDFLARE_API_TOKEN: TOKEN, CLOUDFLARE_ACCOUNT_ID: 'account' };
+  }
+
+  async close(): Promise<void> {
+    this.#server.close().closeAllConnections();
+    await this.rig?.stop();
+  }
+
+  /** Variables and secrets. */
+  get values(): Record<string, string> {
+    return Object.fromEntries((this.bindings ?? []).flatMap(({ name, text }) => (text ? [[name, text]] : [])));
+  }
+
+  async #respond(incoming: IncomingMessage): Promise<unknown> {
+    const body = new Response(await buffer(incoming), {
+      headers: { 'content-type': incoming.headers['content-type'] ?? '' },
+    });
+    if (incoming.headers.authorization !== `Bearer ${TOKEN}`) throw failure(403, 10000, 'Authentication error');
+    const route = `${incoming.method} ${incoming.url!.split('?')[0]!.replace('/accounts/account/workers/', '')}`;
+    if (route === 'GET subdomain') return { subdomain: 'mock' };
+    if (route === 'PUT scripts/gunwale') return this.#upload(await body.formData());
+    if (this.bindings === undefined) throw failure(404, 10007, 'This Worker does not exist on your account.');
+    const handler = this.#routes(body)[route];
+    if (handler === undefined) throw failure(404, 7003, `The mock has no route ${route}`);
+    return handler();
+  }
+
+  #routes(body: Response): Record<string, () => unknown> {
+    const id = this.#version;
+    const visible = this.bindings!.map((each) => (each.type === 'secret_text' ? { ...each, text: undefined } : each));
+    const subdomain = { enabled: true, previews_enabled: true, url: `https://${WORKERS_HOST}` };
+    return {
+      'GET services/gunwale': () => ({
+        default_environment: { script: { tag: 'tag', migration_tag: this.#migration } },
+      }),
+      'GET scripts/gunwale/versions': () => ({ items: [{ id, metadata: { created_on: '2026-01-01T00:00:00Z' } }] }),
+      [`GET scripts/gunwale/versions/${id}`]: () => ({ id, resources: { bindings: visible } }),
+      'POST scripts/gunwale/versions': async () => this.#upload(await body.formData()),
+      'GET scripts/gunwale/deployments': () => ({ deployments: [{ versions: [{ version_id: id, percentage: 100 }] }] }),
+      'POST scripts/gunwale/deployments': () => ({ id }),
+      'GET scripts/gunwale/secrets': () => visible.filter(({ type }) => type === 'secret_text'),
+      'GET scripts/gunwale/settings': () => ({ bindings: visible }),
+      'PATCH scripts/gunwale/script-settings': () => ({}),
+      'GET scripts/gunwale/subdomain': () => subdomain,
+      'GET workers/gunwale': () => ({ subdomain }),
+      'POST scripts/gunwale/subdomain': () => subdomain,
+      'POST scripts/gunwale/domains/changeset': () => ({ added: [], removed: [], updated: [], conflicting: [] }),
+      'PUT scripts/gunwale/domains/records': async () => {
+        this.domains = ((await body.json()) as { origins: { hostname: string }[] }).origins.map(
+          ({ hostname }) => hostname,
+        );
+        return {};
+      },
+    };
+  }
+
+  async #upload(form: FormData): Promise<object> {
+    const metadata = JSON.parse(form.get('metadata') as string) as Metadata;
+    this.uploads.push(metadata);
+    await this.onUpload?.();
+    if (this.plan === 'free' && metadata.limits)
+      throw failure(400, 100328, 'CPU limits are not supported for this plan.');
+    if (metadata.bindings.some(({ text = '' }) => Buffer.byteLength(text) > MAX_VARIABLE_BYTES))
+      throw failure(400, 10054, 'A variable is too large.');
+    const kept = (this.bindings ?? []).filter(({ name, type }) => {
+      const given = metadata.bindings.find((binding) => binding.name === name);
+      return given ? given.type === 'inherit' : metadata.keep_bindings?.includes(type);
+    });
+    this.bindings = [...kept, ...metadata.bindings.filter(({ type }) => type !== 'inherit')];
+    this.#migration = metadata.migrations?.new_tag ?? this.#migration;
+    this.#version = randomUUID();
+    const [bundle, bindings] = [await bundleOfUpload(form), this.values];
+    if (this.rig) await this.rig.redeploy({ bundle, bindings });
+    else this.rig = await startRig({ versions: { bundle }, bindings, isolates: 2, rtt: 0 });
+    return { id: this.#version, deployment_id: this.#version, resources: { script: { etag: 'etag' } } };
+  }
+}

@@ -1,0 +1,200 @@
+/** One deployment's life, in order: real wrangler uploads to a mock of Cloudflare's API, and the rig runs the upload. */
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { edgeDefaults } from '../../src/cli/deploy/settings.ts';
+import { projectFile } from '../../src/local/project.ts';
+import { wranglerScript } from '../../src/local/wrangler.ts';
+import { generateRootKey } from '../../src/tenants/root-key.ts';
+import { gunwale, launch, outputOf, type Running } from '../cli/run.ts';
+import { MockCloudflare } from '../deploy/cloudflare.ts';
+import { CUSTOM_HOST, openZone, WORKERS_HOST, type Zone } from '../deploy/zone.ts';
+import { releaseFolder } from '../support/release.ts';
+import { buildBundle } from './bundle.ts';
+import { startRig } from './rig.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
+const KEY = '.gunwale/cloudflare/root.key';
+const PLACEMENT = { replicas: 3, locations: ['weur', 'eeur'], jurisdiction: 'eu' };
+const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
+let cloudflare = new MockCloudflare();
+let zone: Zone;
+let env: NodeJS.ProcessEnv;
+
+const read = (path: string): string => readFileSync(join(folder, path), 'utf8').trim();
+const tokenIn = (path: string): string => JSON.parse(read(path)).users[0].user.token;
+const deploy = (args: string[] = [], more: NodeJS.ProcessEnv = {}): Running =>
+  gunwale(['deploy', ...args], folder, { ...env, ...more });
+const kubectl = (...args: string[]): Promise<string> =>
+  outputOf(launch([process.env.KUBECTL ?? 'kubectl', '--kubeconfig=.gunwale/kubeconfig', ...args], folder, env));
+const statusFor = async (token: string | null): Promise<number> =>
+  (await cloudflare.rig!.fetch('/version', { token })).status;
+
+async function errorOf({ ended }: Running): Promise<string> {
+  const { code, stdout, stderr } = await ended;
+  expect({ code, stdout }, stderr).toEqual({ code: 1, stdout: '' });
+  return stderr.trim().split('\n').at(-1)!;
+}
+
+beforeAll(async () => {
+  zone = await openZone(join(folder, 'zone'), () => cloudflare.rig!);
+  mkdirSync(join(folder, 'tmp'));
+  env = { ...zone.env, ...(await cloudflare.listen()), TMPDIR: join(folder, 'tmp') };
+  writeFileSync(
+    join(folder, 'tokens.csv'),
+    Array.from({ length: 500 }, (_, i) => `token-${i},user-${i},${i}\n`).join(''),
+  );
+  writeFileSync(join(folder, 'egress.key'), `${'k'.repeat(32)}\n`);
+});
+
+afterAll(async () => {
+  zone.close();
+  await cloudflare.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+test('a missing or rejected login says how to log in and creates nothing', async () => {
+  expect(await errorOf(deploy([], { CLOUDFLARE_API_TOKEN: undefined }))).toMatch(/not logged in.*wrangler login/);
+  expect(await errorOf(deploy([], { CLOUDFLARE_API_TOKEN: 'expired' }))).toMatch(/rejected your credentials/);
+  expect(existsSync(join(folder, '.gunwale'))).toBe(false);
+});
+
+test('an interrupted upload has saved its key and leaves no secrets file', async () => {
+  cloudflare.plan = 'free';
+  const running = deploy();
+  cloudflare.onUpload = () => running.stop();
+  expect((await running.ended).code).toBe(130);
+  cloudflare.onUpload = undefined;
+  expect(cloudflare.uploads[0]!.bindings).toContainEqual({
+    name: 'GUNWALE_ROOT_KEY',
+    type: 'secret_text',
+    text: read(KEY),
+  });
+  expect(readdirSync(join(folder, 'tmp'), { recursive: true }).filter((name) => name.includes('secrets'))).toEqual([]);
+});
+
+test('the Free plan is named, with what to do', async () => {
+  expect(await errorOf(deploy())).toMatch(/needs the Workers Paid plan.*upgrade/);
+});
+
+test('the first deploy uses the saved key, waits for its route and gives kubectl a cluster', async () => {
+  cloudflare.plan = 'paid';
+  const key = read(KEY);
+  let early = 3;
+  zone.rule = (_, response) => early-- > 0 && response.writeHead(early === 2 ? 523 : 404).end('<html>Not yet</html>');
+  const { code, stdout, stderr } = await deploy([
+    '--jurisdiction=eu',
+    `--domain=${CUSTOM_HOST}`,
+    '--token-auth-file=tokens.csv',
+    '--anonymous-auth=false',
+    '--egress-vpc-service=service',
+    '--egress-key-file=egress.key',
+  ]).ended;
+  expect(code, stderr).toBe(0);
+  expect(stdout).toMatch(/export KUBECONFIG=.*\.gunwale\/kubeconfig\n {2}kubectl get namespaces/);
+  expect([read(KEY), cloudflare.values.GUNWALE_ROOT_KEY]).toEqual([key, key]);
+  expect(cloudflare.domains).toEqual([CUSTOM_HOST]);
+  expect(JSON.parse(read('.gunwale/kubeconfig')).clusters[0].cluster).toEqual({ server: `https://${CUSTOM_HOST}` });
+  expect(await kubectl('create', 'configmap', 'kept')).toContain('created');
+  expect([await statusFor('token-499'), await statusFor(null)]).toEqual([200, 401]);
+
+  const files = ['.gunwale/kubeconfig', '.gunwale/operator.kubeconfig'];
+  for (const file of [KEY, ...files]) expect(statSync(join(folder, file)).mode & 0o777).toBe(0o600);
+  const logs = readdirSync(join(folder, '.home'), { recursive: true, encoding: 'utf8' }).filter((name) =>
+    name.endsWith('.log'),
+  );
+  expect(logs).not.toEqual([]);
+  const printed = [stdout, stderr, ...logs.map((name) => read(join('.home', name)))].join();
+  for (const secret of [key, read('egress.key'), ...files.map(tokenIn)]) expect(printed.includes(secret)).toBe(false);
+});
+
+test('the replicas are where the flags said, and gunwale replicas lists them', async () => {
+  const replicas = cloudflare.rig!.objects().filter(({ className }) => className === 'Replica');
+  expect(replicas.map(({ name, hint, jurisdiction }) => `${name} ${hint} ${jurisdiction}`).sort()).toEqual([
+    'default/main/1 weur eu',
+    'default/main/2 eeur eu',
+    'default/main/3 weur eu',
+  ]);
+  expect(JSON.parse(await outputOf(gunwale(['replicas', '-o', 'json'], folder, env))).voters).toEqual([1, 2, 3]);
+});
+
+test('kube-root-ca.crt holds public roots', async () => {
+  const published = () =>
+    cloudflare.rig!.json(`${CONFIG_MAPS}/kube-root-ca.crt`, { token: tokenIn('.gunwale/kubeconfig') });
+  await expect.poll(published).toMatchObject({ data: { 'ca.crt': edgeDefaults().serverCA } });
+});
+
+test.each([
+  ['no root key', ['--data=other'], {}, /already has a root key.*GUNWALE_ROOT_KEY/],
+  ['another root key', ['--data=other'], { GUNWALE_ROOT_KEY: generateRootKey() }, /different root key/],
+  ['another jurisdiction', ['--jurisdiction=us'], {}, /created with --jurisdiction eu/],
+  ['another Worker name', ['--name=second'], {}, /choose another --data/],
+  ['an invalid file', ['--audit-policy-file=tokens.csv'], {}, /audit policy .*tokens.csv is wrong/],
+  ['a flag that undoes an earlier one', ['--requestheader-allowed-names=a'], {}, /undo --anonymous-auth/],
+])('%s is refused before any upload', async (_, args, more, message) => {
+  const uploads = cloudflare.uploads.length;
+  expect(await errorOf(deploy(args, more))).toMatch(message);
+  expect(cloudflare.uploads).toHaveLength(uploads);
+  expect(existsSync(join(folder, 'other'))).toBe(false);
+});
+
+test('a machine with only the key upgrades and keeps data, settings, domain, placement and egress', async () => {
+  const before = cloudflare.values;
+  await outputOf(deploy(['--data=ci'], { GUNWALE_ROOT_KEY: read(KEY) }));
+  expect(cloudflare.uploads.at(-1)!.bindings.filter(({ type }) => type === 'secret_text')).toEqual([]);
+  expect(cloudflare.values).toEqual(before);
+  expect(cloudflare.bindings).toContainEqual({ name: 'EGRESS', type: 'vpc_service', service_id: 'service' });
+  expect(read('ci/kubeconfig')).toBe(read('.gunwale/kubeconfig'));
+  expect(existsSync(join(folder, 'ci/cloudflare/root.key'))).toBe(false);
+  expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
+  expect([await statusFor('token-499'), await statusFor(null)]).toEqual([200, 401]);
+});
+
+test('a later deploy resets settings, rotates the token and returns to the default host', async () => {
+  const old = tokenIn('.gunwale/kubeconfig');
+  expect(await outputOf(deploy(['--reset-settings', '--rotate-admin-token', '--no-domain']))).toContain(WORKERS_HOST);
+  expect([await statusFor(old), await statusFor('token-499'), await statusFor(null)]).toEqual([401, 401, 200]);
+  expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
+});
+
+test('a plain wrangler deploy keeps the key and the placement', async () => {
+  const command = [process.execPath, wranglerScript(), 'deploy'];
+  await outputOf(launch(command, projectFile(), { ...env, HOME: join(folder, '.home'), WRANGLER_CACHE_DIR: folder }));
+  expect(JSON.parse(cloudflare.values.GUNWALE_PLACEMENT!)).toEqual(PLACEMENT);
+  expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
+});
+
+test('a secret that was replaced by hand is reported and not overwritten', async () => {
+  const other = generateRootKey();
+  cloudflare.bindings!.find(({ name }) => name === 'GUNWALE_ROOT_KEY')!.text = other;
+  expect(await errorOf(deploy())).toMatch(/wrangler secret put GUNWALE_ROOT_KEY/);
+  expect(cloudflare.values.GUNWALE_ROOT_KEY).toBe(other);
+});
+
+test('a released deployment with GUNWALE_CONFIG gets the new code and nothing else', async () => {
+  await cloudflare.close();
+  cloudflare = new MockCloudflare();
+  const text = JSON.stringify({
+    tenant: { uid: 'old', name: 'default', replicas: [1, 2, 3] },
+    staticTokens: 'old,admin,1,system:masters',
+  });
+  cloudflare.bindings = [{ name: 'GUNWALE_CONFIG', type: 'secret_text', text }];
+  const versions = { released: await buildBundle(releaseFolder()) };
+  const rig = await startRig({ versions, bindings: cloudflare.values, isolates: 1, rtt: 0 });
+  cloudflare.rig = rig;
+  await expect.poll(async () => (await rig.fetch('/readyz', { token: 'old' })).status).toBe(200);
+  const created = await rig.json(CONFIG_MAPS, { method: 'POST', token: 'old', body: { metadata: { name: 'old' } } });
+  expect(await outputOf(deploy(['--data=old'], await cloudflare.listen()))).toContain('configured by GUNWALE_CONFIG');
+  expect(cloudflare.values).toEqual({ GUNWALE_CONFIG: text, GUNWALE_DEPLOYMENT: '{}' });
+  expect(await rig.json(`${CONFIG_MAPS}/old`, { token: 'old' })).toEqual(created);
+});
