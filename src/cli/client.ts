@@ -4,10 +4,12 @@ import { Agent, type RequestOptions, request } from 'node:https';
 import { pipeline, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
+import * as v from 'valibot';
 import { UsageError } from '../local/usage.ts';
 import type { Connection } from '../outbound/connection.ts';
 
 const REQUEST_MS = 30_000;
+const STATUS = v.pipe(v.string(), v.parseJson(), v.object({ kind: v.literal('Status'), message: v.string() }));
 const LOOPBACK = /^(localhost|127\.[\d.]+|\[::1\])$/;
 
 export type Target = Pick<Connection, 'server'> & Partial<Connection>;
@@ -21,6 +23,9 @@ export class RequestError extends UsageError {
     this.status = status;
   }
 }
+
+/** An error that the cluster sent, and not something in front of it. */
+export class ApiError extends RequestError {}
 
 export function hasStatus(error: unknown, ...statuses: number[]): boolean {
   return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
@@ -65,7 +70,7 @@ export class Client {
     const decoded =
       response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response;
     if (response.statusCode! < 300) return decoded;
-    throw new RequestError(response.statusCode, messageOf(await text(decoded).catch(this.#failed)));
+    throw errorOf(response.statusCode, await text(decoded).catch(this.#failed));
   }
 
   #options(): RequestOptions {
@@ -101,10 +106,7 @@ const excerpt = (content: string): string =>
     .trim()
     .slice(0, 300);
 
-function messageOf(content: string): string {
-  try {
-    return (JSON.parse(content) as { message?: string }).message ?? excerpt(content);
-  } catch {
-    return excerpt(content);
-  }
+function errorOf(status: number | undefined, content: string): RequestError {
+  const parsed = v.safeParse(STATUS, content);
+  return parsed.success ? new ApiError(status, parsed.output.message) : new RequestError(status, excerpt(content));
 }

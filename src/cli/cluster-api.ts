@@ -1,6 +1,6 @@
 /** Gunwale's own routes: the settings of cluster `default`, and the members of its shards. */
 import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../tenants/management.ts';
-import { type Client, hasStatus } from './client.ts';
+import { ApiError, type Client } from './client.ts';
 
 export interface Members {
   leader: number;
@@ -21,7 +21,7 @@ export async function getCluster(operator: Client): Promise<ClusterInfo | undefi
   try {
     return await operator.json<ClusterInfo>('GET', CLUSTER_PATH);
   } catch (error) {
-    if (hasStatus(error, 404)) return undefined;
+    if (error instanceof ApiError && error.status === 404) return undefined;
     throw error;
   }
 }

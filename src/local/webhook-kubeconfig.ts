@@ -38,10 +38,21 @@ type User = v.InferOutput<typeof user>;
 
 /** The members of a kubeconfig file. Throws Error with the path and the reason. */
 function membersOf<T>(shape: v.GenericSchema<unknown, T>, source: string): T {
-  const result = v.safeParse(shape, parse(source));
+  const result = v.safeParse(shape, parseQuietly(source));
   if (result.success) return result.output;
   const issue = result.issues[0];
-  throw new Error(`${v.getDotPath(issue) ?? '(root)'}: ${issue.message}`);
+  // The value may be a credential.
+  const reason = issue.input === undefined ? issue.message : issue.message.replace(/( but r|: R)eceived .*/s, '');
+  throw new Error(`${v.getDotPath(issue) ?? '(root)'}: ${reason}`);
+}
+
+/** Parses YAML without quoting the source, which holds credentials, in errors and warnings. */
+function parseQuietly(source: string): unknown {
+  try {
+    return parse(source, { logLevel: 'error' });
+  } catch (error) {
+    throw new Error((error as Error).message.replace(/:?\n.*/s, ''));
+  }
 }
 
 /** What a kubeconfig file says of its current context. */

@@ -27,3 +27,13 @@ test.each(['utf8', 'utf16le'] as const)('a %s file with a byte order mark reads 
   writeFileSync(path, '\uFEFFtoken,zoë,1', encoding);
   expect(readGiven('token file', path)).toBe('token,zoë,1');
 });
+
+test.each([
+  ['token: SECRET: x', 'line 5'],
+  ['token:SECRET', 'users.0.user'],
+])('the error for a kubeconfig with "%s" gives the place and not the token', async (line, place) => {
+  const folder = temporaryFolder({ config: `clusters: []\nusers:\n- name: a\n  user:\n    ${line}\n` });
+  const { stderr } = await gunwale(['doctor', '--kubeconfig=config'], folder).ended;
+  expect(stderr).toContain(place);
+  expect(stderr).not.toContain('SECRET');
+});

@@ -180,3 +180,8 @@ test('deploy shares a data folder with start, but not with other files', () => {
   expect(readRecord(data)).toEqual({ flags: {} });
   expect(() => readRecord(temporaryFolder({ 'notes.txt': '' }))).toThrow('is not empty');
 });
+
+test('a header row in the token file gets a warning', () => {
+  const staticTokens = `token,user,uid\n${rootKey},alice,1\n`;
+  expect(warningsOf({ staticTokens }, false)).toEqual([expect.stringContaining('under 16 characters (1)')]);
+});

@@ -51,6 +51,9 @@ export function ciTier(): Suite[] {
     dialing(endToEnd('e2e', excluding(QUICK_E2E))),
     suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts')),
     ...edgeShort(),
+    suite('wrangler-dev', vitest('--config', 'test/cli/vitest.config.ts', 'wrangler-dev.e2e')),
+    // Not isolated: it installs from the npm registry.
+    { name: 'package', command: vitest('--config', 'test/cli/vitest.config.ts', 'package.e2e') },
     suite('auth', node('test/auth/run.ts')),
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
     suite('sleep', node('test/robustness/sleep.ts')),

@@ -2,7 +2,7 @@
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { ClusterInfo } from '../../tenants/management.ts';
-import { type Client, hasStatus, RequestError } from '../client.ts';
+import { ApiError, type Client, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
 import { retry } from '../retry.ts';
 import type { DeployFlags } from './flags.ts';
@@ -41,7 +41,7 @@ async function untilLive<T>(client: Client, flags: DeployFlags, attempt: () => P
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     const { server } = client.target;
-    if (error.status === 401)
+    if (error instanceof ApiError && error.status === 401)
       throw new UsageError(
         `The code was uploaded, but ${server} has a different root key: ${keyAdvice(flags.data)} If the Worker's secret was changed by mistake, restore it with "wrangler secret put GUNWALE_ROOT_KEY".`,
       );

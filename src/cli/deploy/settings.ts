@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
 import { passedOver } from '../../config/audit/policy.ts';
+import { parseTokenFile } from '../../config/authn/token-file.ts';
 import { parseConfig } from '../../config/index.ts';
 import { readCertificates } from '../../local/files.ts';
 import { type Settings, sameGroup, settingsOf } from '../../local/settings.ts';
@@ -9,6 +10,7 @@ import { UsageError } from '../../local/usage.ts';
 import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
 import type { DeployFlags } from './flags.ts';
 
+const MIN_TOKEN_LENGTH = 16;
 /** The CAs of Cloudflare's edge certificates. The full root store would add over 200 KB to every namespace. */
 const EDGE_ROOTS = /^CN=(ISRG Root|GTS Root|SSL\.com TLS|USERTrust|Sectigo Public Server)/m;
 
@@ -71,5 +73,12 @@ export function warningsOf(settings: Settings, hasEgress: boolean): string[] {
   const usesCertificates = settings.clientCA ?? (settings.authentication as { requestHeader?: object })?.requestHeader;
   if (usesCertificates && !settings.edgeClientCertificates)
     warnings.push('a client CA has an effect only on a deployment with --client-certificates.');
+  const weak = parseTokenFile(String(settings.staticTokens ?? '')).filter(
+    ({ token }) => token.length < MIN_TOKEN_LENGTH,
+  );
+  if (weak.length > 0)
+    warnings.push(
+      `the token file has tokens under ${MIN_TOKEN_LENGTH} characters (${weak.length}), which can be guessed. A header row counts as a token.`,
+    );
   return warnings;
 }

@@ -43,7 +43,7 @@ export class Session {
   /** Undefined for a local cluster, one configured by GUNWALE_CONFIG, or credentials other than the operator's. */
   deployment(): Promise<ClusterInfo | undefined> {
     return getCluster(this.client).catch((error: unknown) => {
-      if (hasStatus(error, 401, 403, 409)) return undefined;
+      if (hasStatus(error, 401, 403, 404, 409)) return undefined;
       throw error;
     });
   }
