@@ -63,7 +63,7 @@ export function continueIn(binary, argv) {
   return child;
 }
 
-function fail(reason) {
+export function fail(reason) {
   process.stderr.write(`gunwale: ${reason}\n`);
   process.exit(1);
 }
