@@ -6,7 +6,7 @@ import { helmSource } from './acceptance/helm.ts';
 
 const SHORT_RTT = ['--rtt', '20'];
 const FULL_RTT = ['--rtt', '100'];
-const SHORT_TRANSCRIPTS = ['audit', 'authn', 'discovery', 'patch', 'watch'];
+const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
 
 export function edgeTests(filters: readonly string[] = []): Suite {
   return { name: 'edge', command: vitest('--config', 'test/edge/vitest.config.ts', ...filters), isolate: true };
