@@ -47,7 +47,7 @@ const products = [
  */
 export async function build(root, say, outputs = products.map(({ output }) => output)) {
   const cache = join(root, 'build');
-  for (const folder of [cache, join(root, 'node_modules/.cache/gunwale')]) mkdirSync(folder, { recursive: true });
+  mkdirSync(cache, { recursive: true });
   const lockfile = fingerprint(root, ['package-lock.json', 'src/local/build.mjs', 'src/local/descriptions.mjs']);
   const stale = products.filter(
     (product) => outputs.includes(product.output) && !fresh(root, cache, product, lockfile),

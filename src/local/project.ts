@@ -10,8 +10,6 @@ export const projectFolder = packageRoot(dirname(fileURLToPath(import.meta.url))
 export const nodeModules = join(projectFolder, 'node_modules');
 /** Folder of the bundles. */
 export const buildFolder = join(projectFolder, 'build');
-/** Scratch folder of the tests. */
-export const cacheFolder = join(nodeModules, '.cache/gunwale');
 
 /** Path of a file below the checkout. */
 export function projectFile(...parts: string[]): string {

@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { readGiven } from '../../src/local/files.ts';
+import { projectFolder } from '../../src/local/project.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { gunwale, outputOf } from './run.ts';
 
@@ -36,4 +37,13 @@ test.each([
   const { stderr } = await gunwale(['doctor', '--kubeconfig=config'], folder).ended;
   expect(stderr).toContain(place);
   expect(stderr).not.toContain('SECRET');
+});
+
+test('a signal to the launcher reaches its script', async () => {
+  const source = "process.on('SIGTERM', () => process.exit(7)); setTimeout(() => {}, 120_000); console.log('up');";
+  const folder = temporaryFolder({ 'script.mjs': source });
+  const running = gunwale(['script', relative(projectFolder, join(folder, 'script.mjs'))], folder);
+  await running.printed('up');
+  running.child.kill('SIGTERM');
+  expect((await running.ended).code).toBe(7);
 });
