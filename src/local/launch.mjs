@@ -11,14 +11,13 @@ const major = Number(process.versions.node.split('.')[0]);
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const PROGRAM = join(root, 'build/local.mjs');
 
-/** Runs a command. All but `start` continue in Node.js 24, for wrangler and for type stripping. */
+/** Runs a command. An older Node.js continues in 24, for wrangler, type stripping and HTTP/2. */
 export async function launch(args) {
   if (major < OLDEST_NODE) fail(`Node.js ${OLDEST_NODE} or newer is needed, this is ${process.version}.`);
   await update();
   if (!existsSync(PROGRAM))
     fail('This package was packed without its prepare script: reinstall it with scripts allowed.');
-  const here = args[0] === 'start' || major >= 24;
-  await continueIn(here ? undefined : nodeBinary(args[0]), [PROGRAM, ...args]);
+  await continueIn(major >= 24 ? undefined : nodeBinary(args[0]), [PROGRAM, ...args]);
 }
 
 /** Installs and builds what is out of date. The packed package has no build script, and is never written to. */
@@ -50,7 +49,7 @@ export function continueIn(binary, argv) {
     process.argv = [process.argv[0], ...argv];
     return import(pathToFileURL(argv[0]).href);
   }
-  const child = spawn(binary, argv, {
+  const child = spawn(binary, [...process.execArgv, ...argv], {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     cwd: process.cwd(),
   });

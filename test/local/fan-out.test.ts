@@ -2,11 +2,10 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { FanOut as Front } from '../../src/local/front/fan-out.ts';
-import type { ResponseHead } from '../../src/local/front/response-parser.ts';
-import type { ResponseSink } from '../../src/local/front/upstream-types.ts';
+import type { ResponseHead, ResponseSink } from '../../src/local/front/upstream-types.ts';
 import { FanOut, type SharedAnswer } from '../../src/local/worker/fan-out.ts';
 
-const HEAD: ResponseHead = { status: 200, reason: 'OK', fields: [], text: '' };
+const HEAD: ResponseHead = { status: 200, fields: [] };
 
 beforeAll(() => {
   vi.stubGlobal('IdentityTransformStream', TransformStream);
@@ -17,15 +16,13 @@ afterAll(() => {
 
 /** A client at the front: what it was given, and how it ended. */
 class Client implements ResponseSink {
-  readonly headRequest = false;
   text = '';
   unsent = 0;
   over: 'ended' | 'failed' | undefined;
   head(): void {}
-  drained(): void {}
-  body(bytes: Buffer, start: number, end: number): void {
+  body(bytes: Buffer): void {
     expect(this.over).toBeUndefined();
-    this.text += bytes.toString('latin1', start, end);
+    this.text += bytes.toString('latin1');
   }
   end(): void {
     expect(this.over).toBeUndefined();
@@ -91,7 +88,7 @@ class Watch {
     if (this.#way.length === 0) return;
     const next = this.#way.shift();
     if (next === undefined) this.#sink.end();
-    else this.#sink.body(Buffer.from(`-${next}`), 1, next.length + 1);
+    else this.#sink.body(Buffer.from(next));
   }
 
   hearAll(): void {
@@ -123,7 +120,7 @@ function installation(watches: number) {
   const hear = (bytes: number) => {
     const piece = arrived.subarray(0, bytes);
     arrived = arrived.subarray(bytes);
-    if (piece.length > 0) common!.body(Buffer.from(piece), 0, piece.length);
+    if (piece.length > 0) common!.body(Buffer.from(piece));
   };
   return { all, more, hear, arrived: () => arrived.length, lose: () => [common!.fail(undefined), abandon()] };
 }

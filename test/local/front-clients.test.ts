@@ -8,12 +8,11 @@ import { join } from 'node:path';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterKeys, serverNames } from '../../src/local/certificates.ts';
-import { PREFACE } from '../../src/local/front/frames.ts';
 import { type Front, type FrontOptions, startFront } from '../../src/local/front/front.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'front-clients-'));
 /** Longer than any client here waits. */
-const PATIENT = { header: 600_000, preface: 600_000, settings: 600_000, idle: 600_000 };
+const PATIENT = { header: 600_000, preface: 600_000, idle: 600_000 };
 /** Milliseconds of the one limit that a test is about: that the connection ends at all is its doing. */
 const SHORT = 300;
 let options: Omit<FrontOptions, 'limits'>;
@@ -74,6 +73,7 @@ function exchange(
   });
 }
 
+const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
 const SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);
 const SMUGGLED = '\r\n\r\nGET /smuggled HTTP/1.1\r\nhost: x';
 
@@ -124,7 +124,7 @@ describe('clients that keep it waiting are let go', () => {
     ['without a second request', 'http/1.1', `${HALF_A_HEAD}\r\n`, undefined, 'idle'],
     ['that say nothing in HTTP/2', 'h2', '', undefined, 'preface'],
     ['with half a preface', 'h2', PREFACE.subarray(0, 9), undefined, 'preface'],
-    ['without SETTINGS', 'h2', PREFACE, undefined, 'settings'],
+    ['without SETTINGS', 'h2', PREFACE, undefined, 'preface'],
     ['without a stream', 'h2', Buffer.concat([PREFACE, SETTINGS]), undefined, 'idle'],
   ] as const)('%s', (_title, protocol, bytes, every, limit) =>
     withLimit(limit, async (port) => {
@@ -197,12 +197,15 @@ describe('what a request is for', () => {
     socket.on('secureConnect', () =>
       socket.write(Buffer.concat([PREFACE, SETTINGS, frame(1, 5, 1, headerBlock({ ...usual, ...fields }))])),
     );
-    // The stream is reset, or answered without the Worker; then another goes on.
+    // The stream is reset, or node:http2 drops the invalid header; then another goes on.
     await answered(socket, 1);
     socket.write(frame(1, 5, 3, headerBlock({ ...usual, ':path': '/after' })));
     await answered(socket, 3);
     socket.destroy();
-    expect(seen.map(({ url }) => url)).toEqual(['/after']);
+    const dropped = Object.keys(fields)[0]!.startsWith('x');
+    expect(seen.map(({ url }) => url)).toEqual(dropped ? ['/', '/after'] : ['/after']);
+    for (const { headers } of seen)
+      expect(Object.keys(headers)).toEqual(['host', 'cf-0', 'cf-connecting-ip', 'connection']);
   });
 
   test('words that are no request are refused as Go refuses them, unknown methods as the API does', async () => {
@@ -217,7 +220,9 @@ describe('what a request is for', () => {
         const stream = session.request({ ':path': path }).on('error', () => {});
         stream.resume().on('close', () => resolve(stream.rstCode));
       });
-    expect(await Promise.all(['/%zz', 'http://other/', 'nowhere', '/a b'].map(code))).toEqual([1, 1, 1, 0]);
+    expect(await Promise.all(['/%zz', 'http://other/', 'nowhere', '/a b', '/a%20b'].map(code))).toEqual([
+      1, 1, 1, 1, 0,
+    ]);
     expect(seen.map(({ url }) => url)).toEqual(['/a%20b']);
     session.destroy();
   });
@@ -234,7 +239,7 @@ describe('what a request is for', () => {
         const stream = session.request({ ':path': '/', ...headers }).resume();
         stream.on('response', ({ ':status': code }) => resolve(code)).on('error', resolve);
       });
-    const big = Object.fromEntries(Array.from({ length: 10 }, (_, i) => [`x-${i}`, 'y'.repeat(40_000)]));
+    const big = Object.fromEntries(Array.from({ length: 3 }, (_, i) => [`x-${i}`, 'y'.repeat(40_000)]));
     expect([await status(big), await status({})]).toEqual([431, 200]);
     session.destroy();
   });

@@ -82,6 +82,7 @@ function answer(request: IncomingMessage, response: ServerResponse): void {
       for (let i = 0; i < 500; i++) response.write(`event ${i}\n`);
       response.end();
     },
+    '/broken': () => response.write('half', () => response.destroy()),
     '/empty': () => response.writeHead(204).end(),
     '/early': () => {
       response.writeHead(401, { connection: 'close' }).end('who are you');
@@ -249,7 +250,7 @@ describe('bodies', () => {
     expect((await http2('/large')).body).toBe(large.toString());
   });
 
-  test('many large answers at once, which take turns, and small ones among them arrive whole', async () => {
+  test('many large answers at once and small ones among them arrive whole', async () => {
     const answers = await Promise.all(Array.from({ length: 40 }, (_, i) => http2(i % 4 === 0 ? '/' : '/large')));
     for (const [i, { body }] of answers.entries()) expect(body === (i % 4 === 0 ? 'ok' : large.toString())).toBe(true);
     const over1 = await Promise.all(
@@ -307,6 +308,20 @@ describe('bodies', () => {
     for (let i = 0; i < 20; i++) expect(await http2('/early', {}, large)).toEqual({ status: 401, body: 'who are you' });
   });
 
+  test('a response that breaks off does not look complete', async () => {
+    await expect(http2('/broken')).rejects.toThrow('NGHTTP2_INTERNAL_ERROR');
+    expect(await raw('GET /broken HTTP/1.1\r\nhost: x\r\n\r\n', 20_000)).not.toMatch(/\r\n0\r\n\r\n$/);
+  });
+
+  test('an upload that breaks off does not look complete', async () => {
+    const stream = session.request({ ':path': '/silent', ':method': 'POST' });
+    stream.write('half');
+    await eventually(() => seen.length === 1);
+    stream.destroy();
+    await eventually(() => lost.includes('/silent'));
+    expect(seen[0]!.complete).toBe(false);
+  });
+
   test('an answer without a body', async () => {
     expect(await http2('/empty')).toEqual({ status: 204, body: '' });
   });
@@ -359,12 +374,16 @@ describe('ambiguous requests are refused', () => {
   test.each([
     ['a length that does not match', { 'content-length': '3' }, 'four'],
     ['a length that is no number', { 'content-length': '+4' }, 'four'],
-    ['a line end in a value', { 'x-a': 'a\r\nx-b: b' }, undefined],
+    ['a blank after a value', { 'impersonate-user': 'bob ' }, undefined],
   ] as const)('%s over HTTP/2', async (_title, headers, body) => {
+    // A wrong length ends the whole connection.
+    const own = connectHttp2(`https://127.0.0.1:${front.port}`, { ca: keys.ca.cert }).on('error', () => {});
     const outcome = await Promise.resolve()
-      .then(() => http2('/smuggled', headers, body))
+      .then(() => collect(own.request({ ':path': '/smuggled', ':method': 'POST', ...headers }).end(body)))
       .catch(() => ({ status: 0, body: '' }));
+    own.destroy();
     expect(outcome.status).not.toBe(200);
+    expect(seen).toEqual([]);
   });
 });
 

@@ -8,9 +8,8 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type WebSocket as ServerSocket, WebSocketServer } from 'ws';
-import type { ResponseHead } from '../../src/local/front/response-parser.ts';
 import { SharedRequests } from '../../src/local/front/shared-requests.ts';
-import type { ResponseSink } from '../../src/local/front/upstream-types.ts';
+import type { ResponseHead, ResponseSink } from '../../src/local/front/upstream-types.ts';
 import { serveSharedRequests } from '../../src/local/worker/shared-requests.ts';
 import type { ClientRequest } from '../../src/request/client-request.ts';
 import { WholeResponse } from '../../src/request/whole-response.ts';
@@ -20,7 +19,6 @@ const NAMED = '/api/v1/namespaces/default/configmaps/a';
 
 /** A client at the front: what it was given, and how it ended. */
 class Client implements ResponseSink {
-  readonly headRequest = false;
   readonly unsent = 0;
   answer: ResponseHead | undefined;
   bytes = Buffer.alloc(0);
@@ -29,10 +27,9 @@ class Client implements ResponseSink {
     expect(this.answer).toBeUndefined();
     this.answer = head;
   }
-  drained(): void {}
-  body(bytes: Buffer, start: number, end: number): void {
+  body(bytes: Buffer): void {
     expect(this.answer).toBeDefined();
-    this.bytes = Buffer.concat([this.bytes, bytes.subarray(start, end)]);
+    this.bytes = Buffer.concat([this.bytes, bytes]);
   }
   end(): void {
     expect(this.over).toBeUndefined();
@@ -69,7 +66,7 @@ beforeEach(async () => {
   });
   const path = join(folder, 'api.sock');
   await once(server.listen(path), 'listening');
-  front = new SharedRequests({ path }, CF_HEADER, () => undefined);
+  front = new SharedRequests({ path }, CF_HEADER);
 });
 
 afterEach(async () => {
@@ -158,8 +155,8 @@ describe('requests that share a connection', () => {
     const large = Buffer.alloc(40_000_000, 'abcdefghijklm');
     serve = async () => new WholeResponse(large, {});
     const client = new Client();
-    client.body = (bytes, start, end) => {
-      pieces.push(Buffer.from(bytes.subarray(start, end)));
+    client.body = (bytes) => {
+      pieces.push(bytes);
     };
     const pieces: Buffer[] = [];
     await send(client, headOf('DELETE', '/api/v1/namespaces/default/configmaps'));

@@ -2,10 +2,8 @@
 export const Limits = {
   /** TLS handshake; header of an HTTP/1.1 request, from the connection or the first byte of a later one. */
   header: 32_000,
-  /** The preface of an HTTP/2 connection. */
+  /** The preface of an HTTP/2 connection and its first SETTINGS. */
   preface: 10_000,
-  /** The first SETTINGS, after the preface. */
-  settings: 2_000,
   /** A connection without a request. */
   idle: 90_000,
 };

@@ -1,10 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { decodeFanOut, type FanOutOffer, LENGTH_BYTES } from '../../protocol/fan-out.ts';
-import type { ResponseSink } from './upstream-types.ts';
+import type { Exchange, ResponseSink } from './upstream-types.ts';
 
-interface Abortable {
-  abort(): void;
-}
+type Abortable = Pick<Exchange, 'abort'>;
 
 /** A client for which so much waits is too slow for what it watches: its answer ends, as kube-apiserver's does. */
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024;
@@ -14,7 +12,6 @@ const MAX_UNSENT_BYTES = 4 * 1024 * 1024;
  * that may go on over it.
  */
 export class FanOut implements ResponseSink {
-  readonly headRequest = false;
   readonly unsent = 0;
   /** In which answers say their number: random, so that nobody else's answer can. */
   readonly header = `x-${randomBytes(16).toString('hex')}`;
@@ -42,11 +39,8 @@ export class FanOut implements ResponseSink {
 
   head(): void {}
 
-  drained(): void {}
-
-  body(bytes: Buffer, start: number, end: number): void {
-    const fresh = bytes.subarray(start, end);
-    const all = this.#rest === undefined ? fresh : Buffer.concat([this.#rest, fresh]);
+  body(bytes: Buffer): void {
+    const all = this.#rest === undefined ? bytes : Buffer.concat([this.#rest, bytes]);
     let at = 0;
     while (all.length - at >= LENGTH_BYTES) {
       const next = at + LENGTH_BYTES + all.readUInt32BE(at);
@@ -90,7 +84,6 @@ export class FanOut implements ResponseSink {
  * before it is here.
  */
 class SharedAnswer implements ResponseSink {
-  readonly headRequest = false;
   readonly #forget: () => void;
   #sink: ResponseSink | undefined;
   #abort: () => void = () => undefined;
@@ -121,13 +114,9 @@ class SharedAnswer implements ResponseSink {
     this.#goOn();
   }
 
-  drained(): void {
-    this.#sink?.drained();
-  }
-
-  body(bytes: Buffer, start: number, end: number): void {
-    this.#own += end - start;
-    this.#sink?.body(bytes, start, end);
+  body(bytes: Buffer): void {
+    this.#own += bytes.length;
+    this.#sink?.body(bytes);
     this.#goOn();
   }
 
@@ -157,14 +146,14 @@ class SharedAnswer implements ResponseSink {
     this.#joined = after;
   }
 
-  /** From the common stream. The bytes are overwritten after the call. */
+  /** From the common stream. */
   share(bytes: Buffer): void {
     if (this.#over) return;
     if (this.#sink === undefined || this.#own < this.#joined || this.#held.length > 0) {
-      this.#held.push(Buffer.from(bytes));
+      this.#held.push(bytes);
       return;
     }
-    this.#sink.body(bytes, 0, bytes.length);
+    this.#sink.body(bytes);
     if (this.#sink.unsent > MAX_UNSENT_BYTES) this.#giveUp(this.#sink);
   }
 
@@ -188,7 +177,7 @@ class SharedAnswer implements ResponseSink {
   #goOn(): void {
     const sink = this.#sink;
     if (this.#over || sink === undefined) return;
-    if (this.#own >= this.#joined) for (const bytes of this.#held.splice(0)) sink.body(bytes, 0, bytes.length);
+    if (this.#own >= this.#joined) for (const bytes of this.#held.splice(0)) sink.body(bytes);
     const isWhole = this.#joined === Number.POSITIVE_INFINITY ? this.#ownEnded : this.#shareEnded;
     if (!isWhole || this.#held.length > 0) return;
     this.#forget();

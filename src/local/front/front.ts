@@ -3,8 +3,8 @@ import type { Duplex } from 'node:stream';
 import { createServer, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
 import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';
-import { Http2Connection } from './http2-connection.ts';
-import { clientLines } from './request-head.ts';
+import { SUPPORTS_HTTP2, serveHttp2 } from './http2.ts';
+import { clientFields, type Field } from './request-head.ts';
 import { UpstreamPool } from './upstream.ts';
 import type { UpstreamAddress } from './upstream-types.ts';
 
@@ -35,14 +35,14 @@ export interface FrontOptions {
  */
 export function startFront({ port, host, tls, upstream, cfBlobHeader, limits = Limits }: FrontOptions): Promise<Front> {
   const pool = new UpstreamPool(upstream, cfBlobHeader);
-  const lines = new WeakMap<Duplex, string>();
-  const http1 = http1Server(pool, (socket) => lines.get(socket) ?? '', limits);
+  const clients = new WeakMap<Duplex, Field[]>();
+  const http1 = http1Server(pool, (socket) => clients.get(socket) ?? [], limits);
   const sockets = new Set<TLSSocket>();
   const server = createServer({
     ...tls,
     requestCert: true,
     rejectUnauthorized: false,
-    ALPNProtocols: ['h2', 'http/1.1'],
+    ALPNProtocols: SUPPORTS_HTTP2 ? ['h2', 'http/1.1'] : ['http/1.1'],
     noDelay: true,
     handshakeTimeout: limits.header,
   });
@@ -57,12 +57,12 @@ export function startFront({ port, host, tls, upstream, cfBlobHeader, limits = L
     socket.on('close', () => sockets.delete(socket));
     socket.on('error', () => socket.destroy());
     const offer = { header: pool.fanOut.header };
-    const text = clientLines(cfBlobHeader, certificatesOf(socket), socket.remoteAddress ?? '', offer);
+    const fields = clientFields(cfBlobHeader, certificatesOf(socket), socket.remoteAddress ?? '', offer);
     if (socket.alpnProtocol === 'h2') {
-      new Http2Connection(socket, pool, text, limits);
+      serveHttp2(socket, pool, fields, limits);
       return;
     }
-    lines.set(socket, text);
+    clients.set(socket, fields);
     socket.on('end', () => socket.destroy());
     http1.emit('connection', socket);
   });

@@ -1,13 +1,16 @@
 import type { FanOutOffer } from '../../protocol/fan-out.ts';
 import { joinable } from '../../request/repeated.ts';
 
-/** What the front makes of one request header on its way to the Worker. */
-export interface RequestField {
+/** A header. Its name is in lower case. */
+export interface Field {
   name: string;
   value: string;
-  use: 'pseudo' | 'pass' | 'drop' | 'length' | 'cookie' | 'host' | 'invalid';
-  /** For `pass`: the line of HTTP/1.1. */
-  line: string;
+}
+
+export interface RequestHead {
+  method: string;
+  path: string;
+  fields: Field[];
 }
 
 /** An answer of the front itself, to a request that the Worker did not take. */
@@ -21,23 +24,16 @@ export interface Refusal {
 }
 
 /** The parts of a request as they came in. */
-export interface IncomingHead {
-  method: string;
-  path: string;
+export interface IncomingHead extends RequestHead {
   host: string;
-  /** Header lines to pass on. */
-  lines: string;
-  /** Value of Content-Length, -1 without one. */
-  contentLength: number;
 }
 
 /** The most that the headers of a request may take, as for kube-apiserver; the Worker's runtime answers 431 before. */
 export const MAX_HEADER_BYTES = 1_048_896;
 
-const TOKEN = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
+const NAME = /^:?[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 const METHOD = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
-// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is refused (RFC 9110, 5.5)
-const BAD_VALUE = /[\u0000\r\n]|^[ \t]|[ \t]$/;
+const VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 const TARGET = /^\/[\x21-\x7e]*$/;
 const ABSOLUTE = /^https?:\/\/[^/?#]*/i;
 const MALFORMED_ESCAPE = /^[^?]*%(?![0-9a-f]{2})/i;
@@ -49,37 +45,29 @@ const LISTS = /^(impersonate|x-remote)-(group$|extra-)/;
 /** Whether a value may name a server. */
 export const isHost = (value: string): boolean => HOST.test(value);
 
-const CONNECTION_HEADERS = new Set(['connection', 'proxy-connection', 'keep-alive', 'transfer-encoding', 'upgrade']);
-const DROPPED = new Set(['te', 'trailer', 'expect', 'http2-settings']);
+/** Hop-by-hop headers. */
+export const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
+  'connection',
+  'proxy-connection',
+  'keep-alive',
+  'transfer-encoding',
+  'upgrade',
+  'te',
+  'trailer',
+  'http2-settings',
+]);
+/** What Cloudflare's edge would set (`cf-*`) never comes from a client. */
+const DROPPED = /^(:|cf-|host$|expect$)/;
 
-/**
- * Classifies a header of an HTTP/2 request, whose names are in lower case (RFC 9113, 8.2): headers that concern one
- * connection make it invalid. What Cloudflare's edge would set (`cf-*`) never comes from a client.
- */
-export function requestField(name: string, value: string): RequestField {
-  const passed = LISTS.test(name) ? joinable(value) : value;
-  return { name, value, use: useOf(name, value), line: `${name}: ${passed}\r\n` };
+/** From Node's `rawHeaders`. */
+export function fieldsOf(raw: readonly string[]): Field[] {
+  const fields: Field[] = [];
+  for (let i = 0; i < raw.length; i += 2) fields.push({ name: raw[i]!.toLowerCase(), value: raw[i + 1]! });
+  return fields;
 }
 
-function useOf(name: string, value: string): RequestField['use'] {
-  if (name.charCodeAt(0) === 58) return 'pseudo';
-  if (!TOKEN.test(name) || BAD_VALUE.test(value) || CONNECTION_HEADERS.has(name)) return 'invalid';
-  if (DROPPED.has(name) || name.startsWith('cf-')) return 'drop';
-  if (name === 'content-length') return 'length';
-  return name === 'cookie' || name === 'host' ? name : 'pass';
-}
-
-/** The same for HTTP/1.1, where headers that concern the connection are legal and are dropped. */
-export function http1Field(name: string, value: string): RequestField {
-  const field = requestField(name.toLowerCase(), value.trim());
-  return CONNECTION_HEADERS.has(field.name) ? { ...field, use: 'drop' } : field;
-}
-
-/** Reads a Content-Length that may be repeated with the same value (RFC 9110, 8.6); -2 when it is malformed. */
-export function contentLength(value: string, before: number): number {
-  const length = /^\d{1,15}$/.test(value) ? Number(value) : -2;
-  return before === -1 || before === length ? length : -2;
-}
+export const headerLines = (fields: readonly Field[]): string =>
+  fields.map(({ name, value }) => `${name}: ${value}\r\n`).join('');
 
 /**
  * A request's target as it goes to the Worker: from the path on, with the bytes escaped that Go's server takes for a part
@@ -97,16 +85,29 @@ export const withoutServer = (target: string): string => {
   return rest.startsWith('/') ? rest : ABSOLUTE.test(target) ? `/${rest}` : target;
 };
 
-/** Adds a header to pass on. */
-export function addLine(head: IncomingHead, { name, line }: RequestField): void {
-  if (FIRST.has(name) && `\n${head.lines}`.includes(`\n${name}: `)) return;
-  head.lines += line;
+/** The request as the Worker gets it. `client`: see {@link clientFields}. */
+export function passedHead({ method, path, host, fields }: IncomingHead, client: readonly Field[]): RequestHead {
+  const passed: Field[] = [{ name: 'host', value: host || 'localhost' }];
+  const cookies: string[] = [];
+  const seen = new Set<string>();
+  for (const { name, value } of fields) {
+    if (CONNECTION_HEADERS.has(name) || DROPPED.test(name) || seen.has(name)) continue;
+    if (FIRST.has(name)) seen.add(name);
+    if (name === 'cookie') cookies.push(value);
+    else passed.push({ name, value: LISTS.test(name) ? joinable(value) : value });
+  }
+  if (cookies.length > 0) passed.push({ name: 'cookie', value: cookies.join('; ') });
+  return { method: passedMethod(method), path, fields: [...passed, ...client] };
 }
 
+/** RFC 9110, 5.5. */
+const isField = ({ name, value }: Field): boolean =>
+  NAME.test(name) && VALUE.test(value) && !/^[ \t]|[ \t]$/.test(value);
+
 /** Why a request cannot be passed on, if so. */
-export function refusal({ method, path, host, contentLength: length }: IncomingHead): Refusal | undefined {
+export function refusal({ method, path, host, fields }: IncomingHead): Refusal | undefined {
   if (method === 'CONNECT') return { status: 405, reason: 'MethodNotAllowed', message: 'CONNECT is not supported' };
-  const good = METHOD.test(method) && TARGET.test(path) && isHost(host) && length > -2;
+  const good = METHOD.test(method) && TARGET.test(path) && isHost(host) && fields.every(isField);
   return good ? undefined : { status: 400, reason: 'BadRequest', message: 'malformed request line or headers' };
 }
 
@@ -116,16 +117,16 @@ const METHODS = new Set(['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIO
  * The method under which a request goes to the Worker. workerd answers 501 by itself to any that it does not know, so that
  * they go as one that it knows and the API does not: who asks is refused as by the API.
  */
-export const passedMethod = (method: string): string => (METHODS.has(method) ? method : 'PROPFIND');
+const passedMethod = (method: string): string => (METHODS.has(method) ? method : 'PROPFIND');
 
 /** Headers that the front adds: who the client is. Constant for a connection. `certificates` (DER): its own and its chain. */
-export function clientLines(
+export function clientFields(
   cfBlobHeader: string,
   certificates: readonly Buffer[],
   address: string,
   fanOut: FanOutOffer,
-): string {
-  return `${cfBlobHeader}: ${cfBlob(certificates, fanOut)}\r\ncf-connecting-ip: ${address}\r\n`;
+): Field[] {
+  return fieldsOf([cfBlobHeader, cfBlob(certificates, fanOut), 'cf-connecting-ip', address]);
 }
 
 /**

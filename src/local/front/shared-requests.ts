@@ -1,4 +1,3 @@
-import { STATUS_CODES } from 'node:http';
 import { connect } from 'node:net';
 import { WebSocket } from 'ws';
 import { FrameSender } from '../../protocol/frames.ts';
@@ -8,8 +7,7 @@ import {
   type SharedRequestsOffer,
   sendRequest,
 } from '../../protocol/shared-requests.ts';
-import { FieldCache } from './response-parser.ts';
-import type { ResponseSink, UpstreamAddress } from './upstream-types.ts';
+import type { Exchange, ResponseSink, UpstreamAddress } from './upstream-types.ts';
 
 /** A connection takes no more requests after so long: the runtime keeps some memory of each until it is closed. */
 const LIFE_MS = 10_000;
@@ -19,33 +17,19 @@ const RETRY_MS = 1_000;
 const SMALL =
   /^(?:GET \/(?:api|apis\/[^/ ?]+)\/[^/ ?]+(?:\/namespaces\/[^/ ?]+)?\/(?!watch\/)[^/ ?]+\/[^/ ?]+[ ?]|(?:POST|PUT|PATCH|DELETE) \/apis?\/)/;
 
-/** Bytes that a client's side takes at once. */
-const PIECE_BYTES = 64 * 1024;
-
-/** A request on its way, as its client holds it. */
-export interface Exchange {
-  /** Asks to wait with more of the answer. */
-  pause(): void;
-  resume(): void;
-  /** Lets go of the request; its sink hears nothing more. */
-  abort(): void;
-}
-
 /** Connections that carry small requests of many clients, one at a time; each gives way to the next. */
 export class SharedRequests {
   readonly #address: UpstreamAddress;
   readonly #headers: Record<string, string>;
-  readonly #answered: () => void;
   readonly #connections = new Set<Connection>();
   #current: Connection | undefined;
   #dialling = false;
 
-  /** `cfHeader`: in which the Worker's runtime expects `request.cf`; `answered` is called at the end of each answer. */
-  constructor(address: UpstreamAddress, cfHeader: string, answered: () => void) {
+  /** `cfHeader`: in which the Worker's runtime expects `request.cf`. */
+  constructor(address: UpstreamAddress, cfHeader: string) {
     const sharedRequests: SharedRequestsOffer = { cfHeader };
     this.#address = address;
     this.#headers = { [cfHeader]: JSON.stringify({ sharedRequests }) };
-    this.#answered = answered;
   }
 
   /** Sends a request that is complete. Undefined for one that has to go by itself. */
@@ -69,7 +53,7 @@ export class SharedRequests {
       // Between two processes of one machine no proxy could be misled: the mask stays zero, which costs nothing.
       generateMask: () => undefined,
     });
-    const connection = new Connection(socket, this.#answered);
+    const connection = new Connection(socket);
     this.#connections.add(connection);
     socket.on('open', () => {
       this.#dialling = false;
@@ -89,17 +73,14 @@ export class SharedRequests {
 
 class Connection {
   readonly #socket: WebSocket;
-  readonly #answered: () => void;
   readonly #since = performance.now();
   readonly #sinks = new Map<number, ResponseSink>();
   readonly #requests: FrameSender;
-  readonly #fields = new FieldCache();
   #last = 0;
   #retired = false;
 
-  constructor(socket: WebSocket, answered: () => void) {
+  constructor(socket: WebSocket) {
     this.#socket = socket;
-    this.#answered = answered;
     // Requests that come in one turn of the event loop share a message.
     this.#requests = new FrameSender(socket, setImmediate);
     socket.on('message', (message: Buffer) => {
@@ -165,7 +146,6 @@ class Connection {
       return;
     }
     this.#sinks.delete(frame.id);
-    this.#answered();
     if (frame.type === 'failed') {
       sink.fail(undefined);
       return;
@@ -181,10 +161,9 @@ class Connection {
         .toString('latin1')
         .split('\r\n')
         .slice(0, -1)
-        .map((line) => this.#fields.get(line));
-      sink.head({ status, reason: STATUS_CODES[status] ?? '', fields, text: '' });
+        .map((line) => ({ name: line.slice(0, line.indexOf(': ')), value: line.slice(line.indexOf(': ') + 2) }));
+      sink.head({ status, fields });
     }
-    const body = frame.body as Buffer;
-    for (let at = 0; at < body.length; at += PIECE_BYTES) sink.body(body, at, Math.min(body.length, at + PIECE_BYTES));
+    if (frame.body.length > 0) sink.body(frame.body as Buffer);
   }
 }

@@ -1,20 +1,31 @@
-import type { Refusal } from './request-head.ts';
-import type { ResponseHandler } from './response-parser.ts';
+import type { Field, Refusal } from './request-head.ts';
+
+/** Without hop-by-hop headers. */
+export interface ResponseHead {
+  status: number;
+  fields: Field[];
+}
 
 /** What happens to one request: exactly one of `end` and `fail` comes last, and nothing after `abort`. */
-export interface ResponseSink extends ResponseHandler {
-  /** HEAD answers have no body whatever their headers say. */
-  readonly headRequest: boolean;
+export interface ResponseSink {
   /** Bytes of the answer that wait for the client. */
   readonly unsent: number;
-  /** The answer is complete; after 101, the upstream closed its side. */
+  head(head: ResponseHead): void;
+  body(bytes: Buffer): void;
   end(): void;
   /** The upstream broke off; with `failure`, what the client may be told if it got no answer yet. */
   fail(failure: Refusal | undefined): void;
-  /** The upstream can take more of the request's body again. */
-  drained(): void;
   /** The request was let go of: nothing more comes. */
   released?(): void;
+}
+
+/** A request in flight. */
+export interface Exchange {
+  /** Applies backpressure to the response. */
+  pause(): void;
+  resume(): void;
+  /** Cancels the request. The Worker's `request.signal` fires. */
+  abort(): void;
 }
 
 /** Where the Worker's runtime listens. */
