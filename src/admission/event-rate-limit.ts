@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache';
 import { mapOf, text } from '../api/fields.ts';
 import type { Settings } from '../config/admission/configuration.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
@@ -27,23 +28,22 @@ interface Bucket {
 /** Token buckets by key, the least recently used forgotten first. */
 class Buckets {
   readonly #limit: Limit;
-  readonly #buckets = new Map<string, Bucket>();
+  readonly #buckets: LRUCache<string, Bucket>;
 
   constructor(limit: Limit) {
     this.#limit = limit;
+    // Not `max`, which allocates all entries up front.
+    this.#buckets = new LRUCache({ maxSize: limit.cacheSize, sizeCalculation: () => 1 });
   }
 
   /** Takes a token where one is left; a fault where none is. */
   take(attributes: Attributes): string | undefined {
-    const { type, qps, burst, cacheSize } = this.#limit;
+    const { type, qps, burst } = this.#limit;
     const key = keys[type](attributes);
     const now = attributes.ctx.now().getTime();
     const known = this.#buckets.get(key) ?? { tokens: burst, at: now };
     const tokens = Math.min(burst, known.tokens + ((now - known.at) / 1000) * qps);
-    this.#buckets.delete(key);
     this.#buckets.set(key, { tokens: tokens >= 1 ? tokens - 1 : tokens, at: now });
-    const oldest = this.#buckets.keys().next().value;
-    if (this.#buckets.size > cacheSize && oldest !== undefined) this.#buckets.delete(oldest);
     return tokens >= 1 ? undefined : `limit reached on type ${type} for key ${key}`;
   }
 }

@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache';
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
 
 /** Bytes read for one seat, and the most seats that a request is taken to need (upstream's numbers). */
@@ -21,7 +22,7 @@ export interface Extent {
 
 /** How many seats requests need: what reads a collection needs them by its size, anything else takes one. */
 export class Estimates {
-  readonly #extents = new Map<string, Extent>();
+  readonly #extents = new LRUCache<string, Extent>({ max: REMEMBERED });
 
   /** Seats of a request whose level allows so many at most. */
   seats({ info, query }: Asked, widest: number): number {
@@ -37,10 +38,8 @@ export class Estimates {
   /** Remembers what a list found; `more` objects followed the page that it read. */
   listed(info: RequestInfo, page: Extent, more: number): void {
     const key = collectionOf(info);
-    this.#extents.delete(key);
     const objects = page.objects + more;
     this.#extents.set(key, { objects, bytes: more === 0 ? page.bytes : (page.bytes / page.objects) * objects });
-    if (this.#extents.size > REMEMBERED) this.#extents.delete(this.#extents.keys().next().value!);
   }
 }
 

@@ -2,6 +2,7 @@
  * Fair queuing of one priority level: flows are dealt hands of queues (shuffle sharding), and the queue whose head would
  * finish first in virtual time goes first (KEP-1040). Takes time as input; does no I/O.
  */
+import { LRUCache } from 'lru-cache';
 
 /** How the level queues, and how many seats its requests may take. */
 export interface QueueSettings {
@@ -40,7 +41,7 @@ const REMEMBERED = 1_000;
 export class QueueSet<T extends Ticket> {
   readonly #queues: Queue<T>[];
   readonly #settings: QueueSettings;
-  readonly #hands = new Map<string, readonly number[]>();
+  readonly #hands = new LRUCache<string, readonly number[]>({ max: REMEMBERED });
   #waiting = 0;
   /** Seats taken and waited for, and the queues that they belong to. */
   #demand = 0;
@@ -133,7 +134,6 @@ export class QueueSet<T extends Ticket> {
     const known = this.#hands.get(flow);
     if (known !== undefined) return known;
     const hand = deal(hashOf(flow), this.#queues.length, this.#settings.handSize);
-    if (this.#hands.size >= REMEMBERED) this.#hands.delete(this.#hands.keys().next().value!);
     this.#hands.set(flow, hand);
     return hand;
   }

@@ -1,5 +1,5 @@
+import { LRUCache } from 'lru-cache';
 import type { ListPage } from '../protocol/keyspace.ts';
-import { SizedMap } from '../util/sized-map.ts';
 
 /** Memory that a record takes besides its bytes, roughly. */
 const RECORD_OVERHEAD = 500;
@@ -8,11 +8,13 @@ const RECORD_OVERHEAD = 500;
  * Pages of lists as they were read last, with the answers made of them, by what they were asked for. None is answered
  * without asking the shard whether it is the same still; that spares reading, moving and encoding it again.
  */
-export class KnownPages extends SizedMap<ListPage> {
+export class KnownPages extends LRUCache<string, ListPage> {
   /** At most `limit` bytes of records are kept, and about as many of answers in each form that was asked for. */
   constructor(limit: number) {
-    super(limit, ({ records }) =>
-      records.reduce((sum, { value }) => sum + value.length + RECORD_OVERHEAD, RECORD_OVERHEAD),
-    );
+    super({
+      maxSize: limit,
+      sizeCalculation: ({ records }) =>
+        records.reduce((sum, { value }) => sum + value.length + RECORD_OVERHEAD, RECORD_OVERHEAD),
+    });
   }
 }

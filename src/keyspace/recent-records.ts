@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache';
 import type {
   Batch,
   Consistency,
@@ -11,7 +12,6 @@ import type {
   WatchRequest,
   WatchStream,
 } from '../protocol/keyspace.ts';
-import { SizedMap } from '../util/sized-map.ts';
 
 const MAX_BYTES = 2 << 20;
 const ENTRY_OVERHEAD = 500;
@@ -27,7 +27,7 @@ type Entry = StoredRecord | { contestedUntil: number };
  * cache in the same way).
  */
 export class RecentRecords {
-  readonly #entries = new SizedMap<Entry>(MAX_BYTES, sizeOf);
+  readonly #entries = new LRUCache<string, Entry>({ maxSize: MAX_BYTES, sizeCalculation: sizeOf });
 
   get(key: string): StoredRecord | undefined {
     const entry = this.#entries.get(key);

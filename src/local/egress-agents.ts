@@ -2,6 +2,7 @@ import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
+import { LRUCache } from 'lru-cache';
 import type { EgressTarget } from '../outbound/egress-protocol.ts';
 
 /** Kinds of peers whose connections are kept; the one not used for longest goes first. */
@@ -15,13 +16,12 @@ export class NameMismatchError extends Error {}
 /** Pools of open connections: one for each way of knowing a peer, so that no connection is used under another. */
 export class EgressAgents {
   readonly plain = new HttpAgent(OPTIONS);
-  readonly #secure = new Map<string, HttpsAgent>();
+  readonly #secure = new LRUCache<string, HttpsAgent>({ max: MAX_AGENTS, dispose: (agent) => agent.destroy() });
 
   /** The pool for a peer whose certificate must be for `name`. */
   secure({ authority, identity, insecure }: EgressTarget, name: string): HttpsAgent {
     const key = JSON.stringify([name, authority, identity, insecure]);
     const known = this.#secure.get(key);
-    this.#secure.delete(key);
     const agent =
       known ??
       new HttpsAgent({
@@ -33,20 +33,12 @@ export class EgressAgents {
         ...(identity && { cert: identity.certificate, key: identity.key }),
       });
     this.#secure.set(key, agent);
-    if (this.#secure.size > MAX_AGENTS) this.#drop();
     return agent;
-  }
-
-  #drop(): void {
-    const [oldest] = this.#secure.keys();
-    if (oldest === undefined) return;
-    this.#secure.get(oldest)?.destroy();
-    this.#secure.delete(oldest);
   }
 
   close(): void {
     this.plain.destroy();
-    for (const agent of this.#secure.values()) agent.destroy();
+    this.#secure.clear();
   }
 }
 

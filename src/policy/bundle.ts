@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache';
 import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts';
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
@@ -86,6 +87,8 @@ export interface PolicyBundle extends Parts {
   readonly compiled: ReadonlyMap<string, Compiled>;
 }
 
+const CACHED_TENANTS = 200;
+
 interface Cached {
   bundle: PolicyBundle;
   /** The highest policy revision that any answer of this isolate has carried. */
@@ -97,9 +100,7 @@ interface Cached {
  * run informers, so every keyspace answer carries the policy revision in force, and a bundle is only trusted for an
  * answer whose policy revision it was built from (see guard.ts). Holds values only, never a promise.
  */
-const cache = new Map<TenantUid, Cached>();
-/** Tenants whose bundles an isolate keeps; the least recently added goes first. */
-const CACHED_TENANTS = 200;
+const cache = new LRUCache<TenantUid, Cached>({ max: CACHED_TENANTS });
 
 /** Loads in flight, which other requests wait for before they start their own. */
 const loading = new Map<TenantUid, Settlement>();
@@ -297,10 +298,6 @@ export async function currentPolicy(tenant: TenantUid, keyspace: Keyspace): Prom
 function store(tenant: TenantUid, loaded: PolicyBundle): PolicyBundle {
   const latest = cache.get(tenant);
   if (latest !== undefined && latest.bundle.revision >= loaded.revision) return latest.bundle;
-  if (latest === undefined && cache.size >= CACHED_TENANTS) {
-    const oldest = cache.keys().next().value;
-    if (oldest !== undefined) cache.delete(oldest);
-  }
   cache.set(tenant, { bundle: loaded, seen: Math.max(loaded.revision, latest?.seen ?? 0) });
   return loaded;
 }

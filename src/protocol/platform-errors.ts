@@ -1,4 +1,5 @@
 /** Errors of calls to Durable Objects: the flags that the runtime sets on them, and a rate-limited log. */
+import { LRUCache } from 'lru-cache';
 
 const LOG_INTERVAL_MS = 10_000;
 const MAX_SOURCES = 256;
@@ -12,7 +13,7 @@ export const isOverloaded = (error: unknown): boolean => flag(error, 'overloaded
 /** The failure is transient, so an idempotent call may be repeated on a new stub. Never true of an overload. */
 export const isRetryable = (error: unknown): boolean => flag(error, 'retryable') && !isOverloaded(error);
 
-const sources = new Map<string, { loggedAt: number; suppressed: number }>();
+const sources = new LRUCache<string, { loggedAt: number; suppressed: number }>({ max: MAX_SOURCES });
 
 /**
  * Logs one line per source and kind of error every 10 s, with the number suppressed since the last. `source` names the
@@ -26,7 +27,6 @@ export function logPlatformError(source: string, error: unknown): void {
     last.suppressed++;
     return;
   }
-  if (last === undefined && sources.size >= MAX_SOURCES) sources.delete(sources.keys().next().value!);
   sources.set(key, { loggedAt: now, suppressed: 0 });
   console.error(`${key}: ${describe(error)}${last?.suppressed ? ` (${last.suppressed} more suppressed)` : ''}`);
 }

@@ -1,16 +1,13 @@
-/**
- * A small map that forgets: entries expire, and the oldest make room. The isolate keeps what verification of
- * credentials costs most (see x509.ts and service-account-keys.ts): answers about immutable inputs only, keyed by the
- * whole input, so that no request can be answered with another's.
- */
+import { LRUCache } from 'lru-cache';
+
+/** An LRU cache whose entries expire by the caller's clock, which tests control. */
 export class ExpiringCache<V> {
-  readonly #entries = new Map<string, { value: V; expires: number }>();
-  readonly #limit: number;
+  readonly #entries: LRUCache<string, { value: V; expires: number }>;
   readonly #milliseconds: number;
 
   /** `limit` entries for at most `milliseconds` each. */
   constructor(limit: number, milliseconds: number) {
-    this.#limit = limit;
+    this.#entries = new LRUCache({ maxSize: limit, sizeCalculation: () => 1 });
     this.#milliseconds = milliseconds;
   }
 
@@ -24,10 +21,6 @@ export class ExpiringCache<V> {
 
   /** `milliseconds`: how long this entry is good, where it is not as long as the others. */
   set(key: string, value: V, now: number, milliseconds = this.#milliseconds): void {
-    if (!this.#entries.has(key) && this.#entries.size >= this.#limit) {
-      const oldest = this.#entries.keys().next().value;
-      if (oldest !== undefined) this.#entries.delete(oldest);
-    }
     this.#entries.set(key, { value, expires: now + milliseconds });
   }
 }
