@@ -4,7 +4,7 @@ const layers = {
   'API types': ['api', 'status', 'meta'],
   'API machinery': ['codec', 'cel', 'certificates', 'extensions', 'apply', 'validation', 'printers'],
   services: ['outbound', 'request', 'config', 'metrics', 'tenants'],
-  filters: ['policy', 'flowcontrol', 'authz', 'audit', 'authn'],
+  filters: ['policy', 'audit', 'flowcontrol', 'authz', 'authn'],
   'object handling': ['context', 'resources', 'admission'],
   handlers: ['proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'routes'],
   entry: ['app', 'server', 'deployment', 'worker'],

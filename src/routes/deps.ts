@@ -1,18 +1,15 @@
 import type { DocumentCache } from '../aggregation/documents.ts';
 import type { TenantUid, UserInfo } from '../api/identity.ts';
-import type { Auditor } from '../audit/index.ts';
-import type { Config } from '../config/index.ts';
+import type { FilterDeps } from '../audit/filter.ts';
 import type { FanOut } from '../context/fan-out.ts';
 import type { FlowControl } from '../flowcontrol/index.ts';
 import type { ShardMembers } from '../keyspace/members.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { MetricsReporter } from '../metrics/reporter.ts';
-import type { Outbound } from '../outbound/index.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 
 /** What the pipeline is made of; functions and values, so that tests give their own. */
-export interface AppDeps {
-  config: Config;
+export interface AppDeps extends FilterDeps {
   /** Revision of the stored settings that `config` was read from; absent with `GUNWALE_CONFIG`. */
   settingsRevision?: number;
   keyspace: (tenant: TenantUid) => Keyspace;
@@ -22,19 +19,10 @@ export interface AppDeps {
   /** Absent where this isolate is the only one. */
   reporter?: MetricsReporter;
   flowControl: FlowControl;
-  /** Absent where nothing is audited. */
-  auditor?: Auditor;
-  now: () => Date;
-  /** Reaches peers outside of the cluster; absent where there is no way out. */
-  outbound?: Outbound;
   /** Discovery and OpenAPI of aggregated API servers, as they were answered last; absent: they are left out. */
   documents?: DocumentCache;
   /** Where the events of many watches go once; absent where no front could take them. */
   fanOut?: FanOut;
-  /** Waits so many milliseconds; absent: by the clock. */
-  sleep?: (milliseconds: number) => Promise<void>;
-  /** The runtime's `waitUntil`. */
-  keep?: (work: Promise<unknown>) => void;
   /** Identity of calls that the process makes to itself. */
   loopback?: UserInfo;
 }

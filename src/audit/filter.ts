@@ -1,0 +1,37 @@
+import type { Config } from '../config/index.ts';
+import type { Outbound } from '../outbound/index.ts';
+import type { UnverifiedCredential } from '../policy/credential.ts';
+import type { RequestPolicy } from '../policy/guard.ts';
+import type { Stage } from '../request/stage.ts';
+import type { Auditor, AuditRecord } from './index.ts';
+import type { Layer } from './latency.ts';
+
+/** The variables that the filters add. */
+export interface FilterVariables {
+  credential?: UnverifiedCredential;
+  audit: AuditRecord | undefined;
+  policy: RequestPolicy;
+}
+
+/** The part of `AppDeps` that the filters share. */
+export interface FilterDeps {
+  config: Config;
+  now: () => Date;
+  /** Absent where nothing is audited. */
+  auditor?: Auditor;
+  /** Reaches peers outside of the cluster; absent where there is no way out. */
+  outbound?: Outbound;
+  /** Waits so many milliseconds; absent: by the clock. */
+  sleep?: (milliseconds: number) => Promise<void>;
+  /** The runtime's `waitUntil`. */
+  keep?: (work: Promise<unknown>) => void;
+}
+
+export type Filter<Deps = object> = Stage<FilterDeps & Deps, FilterVariables>;
+
+/** Notes in the audit record, if there is one, for how long a layer was waited for. */
+export function timed<T>(record: AuditRecord | undefined, layer: Layer, work: Promise<T>): Promise<T> {
+  if (record === undefined) return work;
+  const started = Date.now();
+  return work.finally(() => record.latency.took(layer, Date.now() - started));
+}

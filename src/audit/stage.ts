@@ -1,0 +1,12 @@
+import { isLasting } from '../flowcontrol/answer.ts';
+import type { Filter } from './filter.ts';
+
+/** Records the request where the audit policy says so: when it came, when a stream began, when it was answered. */
+export const audit: Filter = (deps) => async (c, next) => {
+  const [received, now] = [c.get('received'), deps.now()];
+  const record = deps.auditor?.begin({ ...c.var, request: c.req.raw }, received, now);
+  record?.latency.took('authentication', now.getTime() - received.getTime());
+  c.set('audit', record);
+  await next();
+  if (record !== undefined) c.res = record.answer(c.res, c.error, isLasting(c.get('info')), deps.now);
+};

@@ -1,0 +1,56 @@
+import type { UserInfo } from '../api/identity.ts';
+import { type Filter, timed } from '../audit/filter.ts';
+import { isSuperuser } from '../authz/index.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import { unreachable } from '../outbound/index.ts';
+import { isSingleOperation } from '../policy/credential.ts';
+import { pause, refuse } from '../request/stage.ts';
+import { StatusError } from '../status/status.ts';
+import { constraintOf, impersonate } from './impersonation.ts';
+import { authenticate } from './index.ts';
+import type { AuthenticationDeps } from './types.ts';
+
+export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> = (deps) => async (c, next) => {
+  const { config, now, loopback, outbound = unreachable, sleep = pause } = deps;
+  const own = loopback === undefined ? {} : { loopback };
+  let invalid = false;
+  const asked: AuthenticationDeps = {
+    config,
+    now,
+    tenant: c.get('tenant'),
+    keyspace: c.get('keyspace'),
+    outbound,
+    sleep,
+    path: c.get('path'),
+    untrusted: true,
+    defer: isSingleOperation(c.get('info')) ? (credential) => c.set('credential', credential) : undefined,
+    onInvalid: () => {
+      invalid = true;
+    },
+    ...own,
+  };
+  const known = await authenticate(c.req.raw, asked).catch((error: unknown) => {
+    deps.metrics.authenticationFailed(invalid || !(error instanceof StatusError) ? 'error' : 'failure');
+    deps.auditor?.refused({ ...c.var, request: c.req.raw }, now());
+    throw error;
+  });
+  const deferred = c.get('credential') !== undefined;
+  if (!deferred) deps.metrics.authenticated(known.user.name);
+  c.get('warnings').push(...(known.warnings ?? []));
+  c.set('user', known.user);
+  await next();
+  if (!deferred) return;
+  if (c.res.status !== 401) return deps.metrics.authenticated(known.user.name);
+  deps.metrics.authenticationFailed('error');
+  c.set('warnings', []);
+};
+
+export const impersonation: Filter = () => async (c, next) => {
+  const [user, record] = [c.get('user'), c.get('audit')];
+  const work = impersonate(c.req.raw.headers, user, c.get('info'), c.get('policy')).catch(refuse);
+  const effective = await timed(record, 'impersonation', work);
+  if (effective !== user)
+    record?.impersonated(effective, isSuperuser(user) ? constraintOf(c.req.raw.headers, user) : '');
+  c.set('user', effective);
+  await next();
+};

@@ -1,0 +1,37 @@
+import { ANONYMOUS } from '../api/identity.ts';
+import { type Filter, timed } from '../audit/filter.ts';
+import { unauthenticatedBudget } from '../keyspace/view.ts';
+import { unreachable } from '../outbound/index.ts';
+import type { Verdict } from '../policy/authorizer.ts';
+import { RequestPolicy } from '../policy/guard.ts';
+import { pause, refuse } from '../request/stage.ts';
+import { authorizerChain } from './chain.ts';
+import { authorizeRequest } from './index.ts';
+
+export const policy: Filter<{ settingsRevision?: number }> = ({
+  config,
+  settingsRevision,
+  keep,
+  now,
+  outbound = unreachable,
+  sleep = pause,
+}) => {
+  const chain = authorizerChain(config.authorization, { outbound, sleep }, now);
+  const anonymousBudget = unauthenticatedBudget();
+  return async (c, next) => {
+    const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;
+    const options = { budget, credential: c.get('credential'), keep };
+    c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
+    if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
+    await next();
+  };
+};
+
+export const authorization: Filter = () => async (c, next) => {
+  const record = c.get('audit');
+  const query = c.get('url').searchParams;
+  const told = (verdict: Verdict) => record?.authorized(verdict);
+  const work = authorizeRequest(c.get('user'), c.get('info'), query, c.get('policy'), told).catch(refuse);
+  await timed(record, 'authorization', work);
+  await next();
+};

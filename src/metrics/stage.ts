@@ -1,0 +1,35 @@
+import { ANONYMOUS, type RequestInfo, type UserInfo } from '../api/identity.ts';
+import { builtins } from '../api/resource.ts';
+import { endsOnce } from '../request/ends-once.ts';
+import type { Stage } from '../request/stage.ts';
+import type { Metrics } from './metrics.ts';
+import type { MetricsReporter } from './reporter.ts';
+
+/** The part of a request's policy that names the custom resources. */
+type Served = { bundle: { resources: typeof builtins } };
+
+/** Anyone can invent a path, so only resources that are served become metric labels. */
+function measuredInfo(info: RequestInfo, policy: Served | undefined): RequestInfo {
+  const groupVersion = info.group === '' ? info.version : `${info.group}/${info.version}`;
+  const row = (builtins.get(groupVersion) ?? policy?.bundle.resources.get(groupVersion))?.get(info.resource);
+  if (row !== undefined && (info.subresource === '' || row.subresources.has(info.subresource))) return info;
+  return { ...info, group: '', version: '', resource: '', subresource: '' };
+}
+
+export const observation: Stage<
+  { metrics: Metrics; reporter?: MetricsReporter; loopback?: UserInfo },
+  { policy?: Served }
+> = (deps) => async (c, next) => {
+  const started = Date.now();
+  const { method, signal } = c.req.raw;
+  const landed = endsOnce(signal, deps.metrics.inFlight(!['GET', 'HEAD'].includes(method)));
+  await next();
+  landed();
+  const info = c.res.status < 400 ? c.get('info') : measuredInfo(c.get('info'), c.get('policy'));
+  const bytes = c.get('bytes');
+  const seconds = (Date.now() - started) / 1000;
+  const dryRun = c.get('url').searchParams.getAll('dryRun');
+  deps.metrics.observe({ info, method, code: c.res.status, seconds, dryRun, ...(bytes !== undefined && { bytes }) });
+  // The timer of a report would keep the control loops' object billed, so they report as rarely as anonymous traffic.
+  deps.reporter?.changed(deps.loopback === undefined && (c.get('user')?.name ?? ANONYMOUS) !== ANONYMOUS);
+};

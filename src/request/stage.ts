@@ -1,0 +1,71 @@
+import type { MiddlewareHandler } from 'hono';
+import type { RequestInfo, TenantUid, UserInfo } from '../api/identity.ts';
+import { isLasting } from '../flowcontrol/answer.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
+import { ofFilter } from '../status/status.ts';
+import { deadlineOf, endsWithin, tooLate } from './deadline.ts';
+import { requestInfo } from './info.ts';
+import { requestUrl } from './url.ts';
+import { warningHeaders } from './warnings.ts';
+
+/** What the stages of a request hand to each other. Stages of higher layers declare the further variables that they use. */
+export interface RequestVariables {
+  url: URL;
+  auditId: string;
+  /** When the request came. */
+  received: Date;
+  warnings: string[];
+  tenant: TenantUid;
+  /** Path below the tenant, without escapes. */
+  path: string;
+  info: RequestInfo;
+  keyspace: Keyspace;
+  user: UserInfo;
+  /** Bytes of the body of the answer; absent where it is a stream or an error. */
+  bytes?: number;
+}
+
+/** Builds one middleware of the pipeline in `app.ts`. */
+export type Stage<Deps = object, Variables = object> = (
+  deps: Deps,
+) => MiddlewareHandler<{ Variables: RequestVariables & Variables }>;
+
+export const pause = (milliseconds: number) => new Promise<void>((resolve) => setTimeout(resolve, milliseconds));
+
+export const auditId: Stage<{ now: () => Date }> = (deps) => async (c, next) => {
+  c.set('received', deps.now());
+  c.set('url', requestUrl(c.req.raw.url));
+  c.set('warnings', []);
+  c.set('auditId', c.req.raw.headers.get('audit-id') || crypto.randomUUID());
+  await next();
+  c.res.headers.set('Audit-Id', c.get('auditId'));
+};
+
+export const responseHeaders: Stage<{ config: { explicitIdentity: boolean } }> = (deps) => async (c, next) => {
+  await next();
+  const { headers } = c.res;
+  if (deps.config.explicitIdentity && !headers.has('Content-Encoding')) headers.set('Content-Encoding', 'identity');
+  if (!headers.has('Cache-Control')) headers.set('Cache-Control', 'no-cache, private');
+  for (const value of warningHeaders(c.get('warnings'))) headers.append('Warning', value);
+};
+
+export const info: Stage = () => (c, next) => {
+  c.set('info', requestInfo(c.req.raw.method, c.get('path'), c.get('url').searchParams));
+  return next();
+};
+
+/** Answers when the time is over that the client gives; what is under way goes on. Requests that last have no such time. */
+export const deadline: Stage<{ keep?: (work: Promise<unknown>) => void }> =
+  ({ keep }) =>
+  async (c, next) => {
+    const given = isLasting(c.get('info')) ? '' : (c.get('url').searchParams.get('timeout') ?? '');
+    const milliseconds = deadlineOf(given);
+    if (milliseconds === undefined) return next();
+    const work = milliseconds < 1 ? undefined : next();
+    if (work !== undefined) keep?.(work);
+    if (work === undefined || !(await endsWithin(milliseconds, work))) c.res = tooLate();
+  };
+
+export const refuse = (error: unknown): never => {
+  throw ofFilter(error);
+};
