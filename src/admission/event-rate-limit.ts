@@ -33,7 +33,7 @@ class Buckets {
   constructor(limit: Limit) {
     this.#limit = limit;
     // Not `max`, which allocates all entries up front.
-    this.#buckets = new LRUCache({ maxSize: limit.cacheSize, sizeCalculation: () => 1 });
+    this.#buckets = new LRUCache({ maxSize: Math.floor(limit.cacheSize), sizeCalculation: () => 1 });
   }
 
   /** Takes a token where one is left; a fault where none is. */

@@ -1,4 +1,4 @@
-import { isLasting } from '../flowcontrol/answer.ts';
+import { isLasting } from '../request/info.ts';
 import type { Filter } from './filter.ts';
 
 /** Records the request where the audit policy says so: when it came, when a stream began, when it was answered. */

@@ -1,5 +1,6 @@
 import { type Filter, timed } from '../audit/filter.ts';
-import { isLongRunning, tooManyFlows } from './answer.ts';
+import { isLongRunning } from '../request/info.ts';
+import { tooManyFlows } from './answer.ts';
 import type { FlowControl } from './index.ts';
 
 /** Priority and fairness: every request that ends soon, and every watch until it is open, takes seats. */

@@ -79,3 +79,13 @@ export function requestInfo(method: string, path: string, query: URLSearchParams
   }
   return info;
 }
+
+const STREAMS: ReadonlySet<string> = new Set(['attach', 'exec', 'proxy', 'log', 'portforward']);
+
+/** Whether a request takes no seats because it may last for ever; a watch takes them until it is open. */
+export const isLongRunning = ({ isResourceRequest, verb, subresource }: RequestInfo): boolean =>
+  isResourceRequest && (verb === 'proxy' || STREAMS.has(subresource));
+
+/** Whether an answer may last for ever. */
+export const isLasting = (info: RequestInfo): boolean =>
+  isLongRunning(info) || (info.isResourceRequest && info.verb === 'watch');

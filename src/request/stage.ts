@@ -1,10 +1,9 @@
 import type { MiddlewareHandler } from 'hono';
 import type { RequestInfo, TenantUid, UserInfo } from '../api/identity.ts';
-import { isLasting } from '../flowcontrol/answer.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { ofFilter } from '../status/status.ts';
 import { deadlineOf, endsWithin, tooLate } from './deadline.ts';
-import { requestInfo } from './info.ts';
+import { isLasting, requestInfo } from './info.ts';
 import { requestUrl } from './url.ts';
 import { warningHeaders } from './warnings.ts';
 
