@@ -76,7 +76,7 @@ test('Ctrl-C still deletes the test objects', async () => {
 });
 
 test('authentication fails if anyone may read Secrets', async () => {
-  await rig.provision({ authorization: { authorizers: [{ type: 'AlwaysAllow', name: 'open' }] } });
+  await rig.provision({ authorization: { authorizers: [{ type: 'AlwaysAllow', name: 'alwaysallow' }] } });
   await expect(run(authentication)).rejects.toThrow('an anonymous request may list Secrets');
 });
 
