@@ -94,7 +94,7 @@ function fileOf(notice: Notice | undefined): string | undefined {
 
 function unitTests(folder: string, files: readonly string[]): Promise<Played> {
   const vitest = join(root, 'node_modules/vitest/vitest.mjs');
-  return run(folder, process.execPath, [vitest, 'run', '--root', folder, '--reporter=tap-flat', ...files]);
+  return run(folder, process.execPath, [vitest, 'run', '--root', folder, '--reporter=tap-flat', '--bail=1', ...files]);
 }
 
 /** The tree as it is passes every seed by which a mutation was noticed. */

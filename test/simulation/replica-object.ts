@@ -167,7 +167,8 @@ export class ReplicaObject implements Server {
 
   #enter(life: Life, depth: number): void {
     life.depth = depth;
-    if (depth >= MAX_DEPTH - 1) this.#around.world.count('call depth: near the limit');
+    // A replica counts a Worker's request as two deeper than it is.
+    if (depth >= MAX_DEPTH - 2) this.#around.world.count('call depth: near the limit');
     if (depth > MAX_DEPTH) throw new Violation(`call depth: ${this.name} is invocation ${depth} of a chain`);
   }
 
