@@ -58,8 +58,8 @@ export function ciTier(): Suite[] {
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
     suite('sleep', node('test/robustness/sleep.ts')),
     suite('replace', node('test/robustness/replace.ts')),
-    suite('simulation', node('test/simulation/main.ts', '--seeds', '40')),
-    suite('simulation-sqlite', node('test/simulation/main.ts', '--sqlite', '--seeds', '4', '--operations', '500')),
+    suite('simulation', node('test/simulation/main.ts', '--seeds', '150')),
+    suite('simulation-sqlite', node('test/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500')),
     suite('mutations', node('test/robustness/mutations.ts')),
     ...select(clientSuites, ['client-node', 'client-go', 'python']),
     dialing(upstreamSuite('manifests')),
@@ -73,7 +73,6 @@ export function fullTier(): Suite[] {
     ...edgeFull(),
     suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
     suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
-    suite('simulation-sqlite-long', node('test/simulation/main.ts', '--sqlite', '--operations', '500')),
     dialing(upstreamSuite('kubectl', 'all')),
     dialing(upstreamSuite('e2e')),
     {
