@@ -1,5 +1,6 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { deepCopy, deepEqual, isObject, membersInOrder, setKey } from '../api/object.ts';
+import { MAX_JSON_DEPTH } from '../codec/json.ts';
 import { badRequest, requestEntityTooLarge, unprocessable } from '../status/status.ts';
 import { jsonTypeName } from './json-type.ts';
 
@@ -33,6 +34,7 @@ export function jsonPatch(document: JsonValue, patch: JsonValue): JsonValue {
     if (operation === null || apply === undefined) throw doesNotApply();
     apply(state, operation);
   }
+  if (isTooDeep(state.root) && !isTooDeep(document)) throw tooDeep();
   for (const map of state.opened) orderKeys(map);
   return state.root;
 }
@@ -50,6 +52,16 @@ export function jsonPatchUnknownFields(patch: JsonValue): string[] {
 }
 
 const doesNotApply = () => unprocessable('the server rejected our request due to an error in our request');
+
+const tooDeep = (): Error => badRequest(`the patched object exceeded max depth of ${MAX_JSON_DEPTH}`);
+
+/** Operations can stack values that are each within the limit on requests. */
+function isTooDeep(value: JsonValue, levels = MAX_JSON_DEPTH): boolean {
+  if (value === null || typeof value !== 'object') return false;
+  if (levels === 0) return true;
+  for (const member of Object.values(value)) if (isTooDeep(member ?? null, levels - 1)) return true;
+  return false;
+}
 
 function checkShape(patch: JsonValue): void {
   if (patch === null) return;
@@ -97,6 +109,7 @@ const APPLY: Readonly<Record<string, (state: State, operation: JsonObject) => vo
   copy: (state, operation) => {
     const value = get(find(state, operation.from)) ?? null;
     find(state, operation.path);
+    if (isTooDeep(value)) throw tooDeep();
     if (value !== null) state.copied += sizeOf(value);
     if (state.copied > MAX_COPIED_BYTES) throw doesNotApply();
     add(state, operation.path, deepCopy(value));

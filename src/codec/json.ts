@@ -28,7 +28,7 @@ export function plainValue(value: JsonValue): ParsedValue {
 export class JsonSyntaxError extends Error {}
 
 /** Deepest nesting of a request. Go allows 10,000, but later stages recurse over the tree and have a 1 MB stack. */
-export const MAX_JSON_DEPTH = 1000;
+export const MAX_JSON_DEPTH = 1500;
 
 interface Limits {
   depth: number;

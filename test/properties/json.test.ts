@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { jsonPatch } from '../../src/apply/json-patch.ts';
 import { JsonSyntaxError, parseJson, parseRawJson, parseTree, stringifyJson } from '../../src/codec/json.ts';
 import { parseYaml } from '../../src/codec/yaml.ts';
 import { testApp } from '../support/app.ts';
@@ -33,14 +34,24 @@ test('printing a parsed document keeps its value', () => {
 test.each([
   ['[', '1', ']'],
   ['{"a":', '1.5', '}'],
-])('%s%s%s nests 1,000 deep and no deeper', (open, inner, close) => {
-  const deepest = nested(open, inner, close, 1000);
+])('%s%s%s nests 1,500 deep and no deeper', (open, inner, close) => {
+  const deepest = nested(open, inner, close, 1500);
   expect(stringifyJson(parseJson(deepest).value)).toBe(deepest);
   for (const parse of [parseJson, parseYaml]) expect(() => parse(open + deepest + close)).toThrow('exceeded max depth');
 });
 
+test('a JSON patch cannot build what a request may not contain', () => {
+  const tree = (depth: number) => parseTree(nested('{"a":', '1', '}', depth));
+  const graft = (depth: number) => [{ op: 'replace', path: '/a'.repeat(750), value: tree(depth) }];
+  expect(stringifyJson(jsonPatch(tree(750), graft(750)))).toBe(stringifyJson(tree(1500)));
+  expect(() => jsonPatch(tree(750), graft(751))).toThrow('exceeded max depth');
+  const doubling = Array.from({ length: 6 }, (_, i) => ({ op: 'copy', from: '/a', path: '/a'.repeat(700 << i) }));
+  expect(() => jsonPatch(tree(750), doubling)).toThrow('exceeded max depth');
+  expect(jsonPatch(tree(1550), [{ op: 'add', path: '/b', value: 1 }])).toHaveProperty('b', 1);
+});
+
 test('stored objects are not subject to the limit on requests', () => {
-  const text = nested('[', '9007199254740993', ']', 1100);
+  const text = nested('[', '9007199254740993', ']', 1550);
   for (const parse of [parseTree, parseRawJson]) expect(stringifyJson(parse(text))).toBe(text);
 });
 

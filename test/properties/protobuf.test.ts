@@ -50,7 +50,7 @@ test('embedded envelopes count towards the depth', () => {
 });
 
 test('embedded JSON has the limit of JSON', () => {
-  expect(() => decodeProtobuf(revision(Buffer.from(nested('[', '', ']', 1001))))).toThrow('exceeded max depth');
+  expect(() => decodeProtobuf(revision(Buffer.from(nested('[', '', ']', 1501))))).toThrow('exceeded max depth');
 });
 
 test.each([-1000, 1e9])('a MicroTime with %i nanoseconds is rejected', (nanos) => {
