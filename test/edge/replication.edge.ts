@@ -151,3 +151,12 @@ it('hibernates when idle, and leads from the first location when woken from anot
   expect((await statuses()).map(({ startedAt }) => startedAt > idleSince)).toEqual([true, true, true]);
   expect([1, 2]).toContain((await term()) - before);
 });
+
+it('logs an alarm that finds no quorum', async () => {
+  await rig.provision({ eventTTLSeconds: 9 });
+  const body = { metadata: { name: 'expiring' }, involvedObject: { namespace: 'default' } };
+  await rig.json('/api/v1/namespaces/default/events', { body });
+  await expect.poll(async () => (await rig.replicaStatus(1)).pending.timers).toBe(0);
+  await rig.configure({ faults: [{ kind: 'retryable', from: 'default/main/1' }] });
+  await expect.poll(() => logged('alarm of default/main/1 failed')).not.toEqual([]);
+});
