@@ -4,11 +4,10 @@ import type {
   Keyspace,
   ListRequest,
   ProposeResult,
-  RecordMeta,
   Revision,
   StoredRecord,
 } from '../protocol/keyspace.ts';
-import { OverloadedError, POLICY_FLOOR_KEY } from '../protocol/keyspace.ts';
+import { OverloadedError, PLAIN_META, POLICY_FLOOR_KEY } from '../protocol/keyspace.ts';
 
 /** Below it lie the uids of namespaces that take nothing more. */
 const CLOSED = '/shard/closed-namespaces/';
@@ -28,17 +27,11 @@ export interface Floor {
 
 export const unknownFloor = (): Floor => ({ revision: -1, policy: 0 });
 
-const META: Omit<RecordMeta, 'fields'> = {
-  labels: {},
-  terms: [],
-  tag: { storageVersion: '', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 },
-};
-
 const put = (key: string, fields: Record<string, string>, ttlSeconds?: number) => ({
   type: 'put' as const,
   key,
   value: new Uint8Array(0),
-  meta: { ...META, fields },
+  meta: { ...PLAIN_META, fields },
   ...(ttlSeconds === undefined ? {} : { ttlSeconds }),
 });
 

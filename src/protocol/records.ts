@@ -11,6 +11,7 @@
 
 import { Reader, Writer } from './bytes.ts';
 import type { RecordMeta, Revision, StoredRecord, ValueTag } from './keyspace.ts';
+import { PLAIN_META } from './keyspace.ts';
 
 /** Bytes before the body: the two revisions. */
 export const HEADER = 16;
@@ -63,16 +64,9 @@ export function termsOf(record: Uint8Array): string[] {
   return record.length === 0 ? [] : metaOf(record).terms;
 }
 
-const NO_META: RecordMeta = {
-  tag: { storageVersion: '', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 },
-  terms: [],
-  labels: {},
-  fields: {},
-};
-
 /** The stored form of a record of which only the key and the mod revision are told. */
 export function bareRecord(key: string, modRevision: Revision): Uint8Array {
-  return stampRecord(encodeBody(key, NO_META, new Uint8Array(0)), 0, modRevision);
+  return stampRecord(encodeBody(key, PLAIN_META, new Uint8Array(0)), 0, modRevision);
 }
 
 /**
