@@ -11,5 +11,5 @@ function isLinkedTemporaryClone() {
 }
 
 if (isLinkedTemporaryClone())
-  fail('npm cannot build a global package from a git URL. Run: npm install -g "./$(npm pack GIT_URL)"');
+  fail('A global install from a git URL needs a flag. Run: npm install -g --install-links GIT_URL');
 await update();
