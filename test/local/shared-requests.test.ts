@@ -66,7 +66,7 @@ beforeEach(async () => {
   });
   const path = join(folder, 'api.sock');
   await once(server.listen(path), 'listening');
-  front = new SharedRequests({ path }, CF_HEADER);
+  front = new SharedRequests({ path }, CF_HEADER, () => undefined);
 });
 
 afterEach(async () => {

@@ -21,12 +21,14 @@ const SMALL =
 export class SharedRequests {
   readonly #address: UpstreamAddress;
   readonly #headers: Record<string, string>;
+  readonly #answered: () => void;
   readonly #connections = new Set<Connection>();
   #current: Connection | undefined;
   #dialling = false;
 
-  /** `cfHeader`: in which the Worker's runtime expects `request.cf`. */
-  constructor(address: UpstreamAddress, cfHeader: string) {
+  /** `cfHeader`: in which the Worker's runtime expects `request.cf`; `answered` is called when responses arrive. */
+  constructor(address: UpstreamAddress, cfHeader: string, answered: () => void) {
+    this.#answered = answered;
     const sharedRequests: SharedRequestsOffer = { cfHeader };
     this.#address = address;
     this.#headers = { [cfHeader]: JSON.stringify({ sharedRequests }) };
@@ -55,6 +57,7 @@ export class SharedRequests {
     });
     const connection = new Connection(socket);
     this.#connections.add(connection);
+    socket.on('message', this.#answered);
     socket.on('open', () => {
       this.#dialling = false;
       this.#current?.retire();

@@ -1,5 +1,6 @@
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { FanOut } from './fan-out.ts';
+import { Pacer } from './pacer.ts';
 import {
   CONNECTION_HEADERS,
   fieldsOf,
@@ -13,6 +14,8 @@ import type { Exchange, ResponseSink, UpstreamAddress } from './upstream-types.t
 
 /** workerd closes a connection that was idle for 5 s. */
 const MAX_IDLE_MS = 3000;
+/** A response with this much still to come is paced. */
+const LARGE_BYTES = 32 * 1024;
 const UNREACHABLE: Refusal = { status: 503, reason: 'ServiceUnavailable', message: 'the API server is not reachable' };
 const TOO_LARGE: Refusal = {
   status: 413,
@@ -25,6 +28,7 @@ export class UpstreamPool {
   /** Bytes of all buffered request bodies. */
   heldBytes = 0;
   readonly fanOut: FanOut;
+  readonly pacer = new Pacer();
   readonly #shared: SharedRequests;
   readonly #address: { socketPath: string } | { port: number; host: string };
   readonly #agent = new Agent({ keepAlive: true, timeout: MAX_IDLE_MS });
@@ -32,7 +36,7 @@ export class UpstreamPool {
   /** `cfBlobHeader`: the header from which workerd reads `request.cf`. */
   constructor(address: UpstreamAddress, cfBlobHeader: string) {
     this.#address = 'path' in address ? { socketPath: address.path } : address;
-    this.#shared = new SharedRequests(address, cfBlobHeader);
+    this.#shared = new SharedRequests(address, cfBlobHeader, () => this.pacer.noteSmall());
     this.fanOut = new FanOut((fanOut, sink) => {
       const fields = fieldsOf(['host', 'localhost', cfBlobHeader, JSON.stringify({ fanOut })]);
       return this.send({ method: 'GET', path: '/', fields }, Buffer.alloc(0), sink);
@@ -60,7 +64,7 @@ export class UpstreamPool {
     const headers = fields.flatMap(({ name, value }) => [name, value]);
     const agent = hasBody ? false : this.#agent;
     const outgoing = request({ ...this.#address, method, path, headers, agent, maxHeaderSize: MAX_HEADER_BYTES });
-    return new HttpExchange(outgoing, hasBody, sink, this.fanOut);
+    return new HttpExchange(outgoing, hasBody, sink, this);
   }
 
   close(): void {
@@ -75,12 +79,16 @@ export class HttpExchange implements Exchange {
   readonly request: ClientRequest;
   #sink: ResponseSink | undefined;
   #response: IncomingMessage | undefined;
+  /** By the client's backpressure. */
+  #paused = false;
+  /** At the pacer. */
+  #queued = false;
 
-  constructor(outgoing: ClientRequest, hasBody: boolean, sink: ResponseSink, fanOut: FanOut) {
+  constructor(outgoing: ClientRequest, hasBody: boolean, sink: ResponseSink, pool: UpstreamPool) {
     this.request = outgoing;
     this.#sink = sink;
     outgoing.maxHeadersCount = 0;
-    outgoing.on('response', (response) => this.#receive(response, fanOut));
+    outgoing.on('response', (response) => this.#receive(response, pool));
     outgoing.on('error', ({ syscall }: NodeJS.ErrnoException) => {
       if (this.#response !== undefined) return;
       // workerd closes the connection after rejecting an oversized body, and a write that hits the close loses the response.
@@ -90,11 +98,13 @@ export class HttpExchange implements Exchange {
   }
 
   pause(): void {
+    this.#paused = true;
     this.#response?.pause();
   }
 
   resume(): void {
-    this.#response?.resume();
+    this.#paused = false;
+    if (!this.#queued) this.#response?.resume();
   }
 
   abort(): void {
@@ -102,9 +112,16 @@ export class HttpExchange implements Exchange {
     if (!this.#response?.readableEnded || !this.request.writableEnded) this.request.destroy();
   }
 
-  #receive(response: IncomingMessage, fanOut: FanOut): void {
+  #receive(response: IncomingMessage, { fanOut, pacer }: UpstreamPool): void {
     this.#response = response;
-    response.on('data', (bytes: Buffer) => this.#sink?.body(bytes));
+    let remaining = Number(response.headers['content-length'] ?? 0);
+    if (remaining >= LARGE_BYTES) this.#yield(pacer, false);
+    else pacer.noteSmall();
+    response.on('data', (bytes: Buffer) => {
+      this.#sink?.body(bytes);
+      remaining -= bytes.length;
+      if (remaining >= LARGE_BYTES) this.#yield(pacer, true);
+    });
     response.on('end', () => this.#detach()?.end());
     response.on('error', () => this.#detach()?.fail(undefined));
     const shared = response.headers[fanOut.header];
@@ -114,6 +131,15 @@ export class HttpExchange implements Exchange {
       ({ name }) => name !== fanOut.header && !CONNECTION_HEADERS.has(name),
     );
     this.#sink?.head({ status: response.statusCode!, fields });
+  }
+
+  #yield(pacer: Pacer, started: boolean): void {
+    this.#queued = true;
+    this.#response?.pause();
+    pacer.enqueue(() => {
+      this.#queued = false;
+      if (!this.#paused) this.#response?.resume();
+    }, started);
   }
 
   #detach(): ResponseSink | undefined {
