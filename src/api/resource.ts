@@ -1,7 +1,7 @@
+import fieldSelectors from '#tables/fieldselectors';
+import metadataStrategies from '#tables/metadata-strategies';
+import resources from '#tables/resources';
 import type { ClientConfig } from './client-config.ts';
-import fieldSelectors from './tables/fieldselectors.json';
-import metadataStrategies from './tables/metadata-strategies.json';
-import resources from './tables/resources.json';
 
 export type Verb = 'create' | 'delete' | 'deletecollection' | 'get' | 'list' | 'patch' | 'update' | 'watch';
 

@@ -1,4 +1,4 @@
-import types from './tables/types.json';
+import types from '#tables/types';
 
 /** A node of a published schema. `$ref` is the bare definition name. */
 export interface Schema {

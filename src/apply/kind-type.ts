@@ -1,7 +1,7 @@
+import protobuf from '#tables/protobuf';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, setKey } from '../api/object.ts';
 import { definition, definitionName } from '../api/schema.ts';
-import protobuf from '../api/tables/protobuf.json';
 
 export type ScalarType = 'numeric' | 'string' | 'boolean' | 'untyped';
 

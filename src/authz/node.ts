@@ -1,6 +1,6 @@
+import bootstrap from '#tables/bootstrap';
 import type { UserInfo } from '../api/identity.ts';
 import type { JsonValue } from '../api/object.ts';
-import bootstrap from '../api/tables/bootstrap.json';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { policyRules } from '../policy/rbac-index.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';

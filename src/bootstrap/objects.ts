@@ -1,6 +1,6 @@
+import table from '#tables/bootstrap';
 import { objects } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import table from '../api/tables/bootstrap.json';
 import type { Config } from '../config/index.ts';
 import { danglingCondition } from '../flowcontrol/dangling.ts';
 

@@ -2,9 +2,10 @@
  * The Go types behind the API as the codecs see them, compiled lazily from the table of wire messages: one plan for
  * each message says how a value looks in JSON (names, order, what is always written) and on the wire.
  */
+
+import protobuf from '#tables/protobuf';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { definition, definitionName } from '../api/schema.ts';
-import protobuf from '../api/tables/protobuf.json';
 import { isCustom, RAW_EXTENSION } from './custom.ts';
 import fieldOrder from './fieldorder.json';
 import goTypes from './gotypes.json';

@@ -1,7 +1,7 @@
+import bootstrap from '#tables/bootstrap';
+import tables from '#tables/resources';
 import type { AggregatedVersion } from '../api/api-service.ts';
 import { builtins, type Resource } from '../api/resource.ts';
-import bootstrap from '../api/tables/bootstrap.json';
-import tables from '../api/tables/resources.json';
 import { compareVersions } from '../api/version.ts';
 
 /** The rows of one group version, in the order in which aggregated discovery lists them. */

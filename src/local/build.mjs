@@ -1,15 +1,13 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeDescriptions } from './descriptions.mjs';
+import { jsonModule, writeTables } from './tables.mjs';
 
 /** Tables are strings that the engine's JSON parser reads: as literals of the language they take several times their memory. */
 const parsedJson = {
   name: 'parsed-json',
   setup(build) {
-    build.onLoad({ filter: /\.json$/ }, ({ path }) => {
-      const text = JSON.stringify(JSON.parse(readFileSync(path, 'utf8')));
-      return { contents: `export default JSON.parse(${JSON.stringify(text)});`, loader: 'js' };
-    });
+    build.onLoad({ filter: /\.json$/ }, ({ path }) => ({ contents: jsonModule(path), loader: 'js' }));
   },
 };
 
@@ -48,6 +46,7 @@ const products = [
 export async function build(root, say, outputs = products.map(({ output }) => output)) {
   const cache = join(root, 'build');
   mkdirSync(cache, { recursive: true });
+  writeTables(root);
   const lockfile = fingerprint(root, ['package-lock.json', 'src/local/build.mjs', 'src/local/descriptions.mjs']);
   const stale = products.filter(
     (product) => outputs.includes(product.output) && !fresh(root, cache, product, lockfile),

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSyn
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { deflateRawSync } from 'node:zlib';
+import { writeTables } from './tables.mjs';
 
 /** Where the module of the descriptions goes, from the root of the project (`#openapi-descriptions`, package.json). */
 const OUTPUT = 'build/openapi-descriptions.js';
@@ -123,4 +124,9 @@ export function writeDescriptions(root) {
   renameSync(temporary, output);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) writeDescriptions(join(import.meta.dirname, '../..'));
+// The build command in copies of the released wrangler.toml.
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const root = join(import.meta.dirname, '../..');
+  writeDescriptions(root);
+  writeTables(root);
+}

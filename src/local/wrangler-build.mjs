@@ -1,8 +1,10 @@
 // The build command of wrangler.toml. wrangler reads .dev.vars after it, so a first `wrangler dev` is configured in time.
 import { writeDescriptions } from './descriptions.mjs';
 import { continueIn, PROGRAM, root, update } from './launch.mjs';
+import { writeTables } from './tables.mjs';
 
 writeDescriptions(root);
+writeTables(root);
 if (process.env.WRANGLER_COMMAND === 'dev') {
   await update(['local.mjs']);
   await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);

@@ -1,6 +1,6 @@
+import table from '#tables/internal-types';
 import { size } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, omitEmpty } from '../api/object.ts';
-import table from '../api/tables/internal-types.json';
 import { goJson } from '../status/status.ts';
 import { unifiedDiff } from './unified-diff.ts';
 

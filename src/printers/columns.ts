@@ -1,4 +1,4 @@
-import tables from '../api/tables/tables.json';
+import tables from '#tables/tables';
 
 /** metav1.TableColumnDefinition. */
 export interface Column {

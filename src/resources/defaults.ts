@@ -1,7 +1,7 @@
+import defaults from '#tables/defaults';
 import { objects, size } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { deepCopy, EmptyMap, isObject, setKey } from '../api/object.ts';
-import defaults from '../api/tables/defaults.json';
 import { formatTime } from '../api/time.ts';
 import type { Field, Message } from '../codec/plan.ts';
 import { message, messageName } from '../codec/plan.ts';

@@ -1,5 +1,5 @@
+import table from '#tables/bootstrap';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import table from '../api/tables/bootstrap.json';
 import { duplicates, each, has, integer, oneOf, part, parts, requiredText, text, texts } from '../meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';

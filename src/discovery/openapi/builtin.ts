@@ -1,6 +1,6 @@
+import rawOperations from '#tables/operations';
+import rawTypes from '#tables/types';
 import type { GroupVersionKind } from '../../api/object.ts';
-import rawOperations from '../../api/tables/operations.json';
-import rawTypes from '../../api/tables/types.json';
 import { described, descriptionFacts, unpackDescriptions } from './descriptions.ts';
 import {
   ALL_TYPES,
