@@ -1,7 +1,5 @@
-/** Large responses that continue in one iteration of the event loop, by one chunk each. */
-const BATCH = 2;
 /** For this long after a small response, more are expected. */
-const SMALL_MS = 10;
+const SMALL_MS = 25;
 const PAUSE_MS = 1;
 
 /**
@@ -27,9 +25,10 @@ export class Pacer {
     else setImmediate(() => this.#run());
   }
 
+  /** One chunk of one response per iteration of the event loop. */
   #run(): void {
-    const batch = this.#waiting.splice(0, BATCH);
+    const resume = this.#waiting.shift();
     if (this.#waiting.length > 0) this.#schedule();
-    for (const resume of batch) resume();
+    resume?.();
   }
 }
