@@ -16,6 +16,7 @@ import {
   timeout,
   tooManyRequests,
 } from '../status/status.ts';
+import { MemoryExhaustedError } from '../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
 import { encodeTree } from './encode.ts';
 import { negotiateError, wantsPretty } from './negotiate.ts';
@@ -28,6 +29,7 @@ function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof CompactedError) return expired('The resourceVersion for the provided list is too old.');
   if (error instanceof OutcomeUnknownError) return timeout('request did not complete within the allotted timeout');
   if (error instanceof OverloadedError) return tooManyRequests('the server has received too many requests', 1);
+  if (error instanceof MemoryExhaustedError) return tooManyRequests(`${error.message}, please try again later`, 1);
   if (error instanceof TooLargeError) return requestEntityTooLarge(`Request entity too large: ${error.message}`);
   if (error instanceof UnavailableError) return plainError('the keyspace has no quorum of replicas');
   return undefined;

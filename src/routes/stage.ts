@@ -10,6 +10,7 @@ import { createNamespace } from '../registry/create-namespace.ts';
 import { answerError, plainInternalError } from '../request/error-response.ts';
 import { UnreadablePathError } from '../request/info.ts';
 import { pause, type RequestVariables } from '../request/stage.ts';
+import { MemoryExhaustedError } from '../util/memory-budget.ts';
 import type { AppDeps } from './deps.ts';
 import { confirmedBy, serveResource } from './dispatch.ts';
 import { serveNonResource } from './non-resource.ts';
@@ -87,7 +88,7 @@ export function onError(error: Error, c: Context<Env>): Response {
   const { url } = c.var;
   if (error instanceof AuthorizerError) return plainInternalError(`${c.get('path')}${url.search}`, error.message);
   // Clients repeat a request that gets Retry-After, which is wrong once part of it has committed.
-  const reported =
-    error instanceof OverloadedError && c.get('policy')?.committed ? new OutcomeUnknownError(error.message) : error;
+  const retryable = error instanceof OverloadedError || error instanceof MemoryExhaustedError;
+  const reported = retryable && c.get('policy')?.committed ? new OutcomeUnknownError(error.message) : error;
   return answerError(reported, c.req.raw, url.searchParams);
 }

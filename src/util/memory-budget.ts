@@ -1,0 +1,263 @@
+/** One budget for the data that an isolate holds: request bodies, pages and events in flight, and caches. */
+import { settledElsewhere } from './settled-elsewhere.ts';
+
+/**
+ * How full the budget may be for each kind of work. A request waits for pages and a page for a replica, which may share
+ * the isolate, so each kind leaves room for those it depends on. Never queue for a kind while holding memory of that kind.
+ */
+const CEILINGS = { storage: 1, page: 0.8, request: 0.6 } as const;
+export type WorkKind = keyof typeof CEILINGS;
+const KINDS = Object.keys(CEILINGS) as WorkKind[];
+
+/** Reservations up to this share of the budget pass the queue and may fill it to `SMALL_CEILING`. */
+const SMALL_SHARE = 1 / 256;
+const SMALL_CEILING = 0.9;
+/** Caches use what work leaves free, between these shares of the budget. */
+const CACHE_SHARE = { least: 1 / 12, most: 1 / 2 };
+const MAX_QUEUED = 1_000;
+const WAIT_MS = 30_000;
+const POLL_MS = 250;
+const STALL_MS = 2_000;
+/** The runtime cancels requests without running `finally`. Their memory stops counting after this time without a resize. */
+const LEASE_MS = 90_000;
+/** The lease of a queued request until it resumes, which a cancelled one never does. */
+const CLAIM_MS = 2_000;
+
+export class MemoryExhaustedError extends Error {
+  constructor() {
+    super('the memory budget of the server is exhausted');
+  }
+}
+
+export interface Reservation {
+  readonly bytes: number;
+  /** Sets the size without waiting, even beyond the budget, and renews the lease. No effect after `release`. */
+  resize(bytes: number): void;
+  /** Idempotent. */
+  release(): void;
+  /**
+   * Marks a wait for the client, which the returned function ends. If it lasts `graceMs` and other work needs the memory,
+   * the size becomes 0 and `reclaim` must drop the data. It may run in another request, so it must do no I/O.
+   */
+  stalled(reclaim: () => void, graceMs?: number): () => void;
+}
+
+export interface ReserveOptions {
+  /** Default: `request`. */
+  kind?: WorkKind;
+  waitMs?: number;
+  /** Ends the wait. The caller releases a granted reservation. */
+  signal?: AbortSignal | undefined;
+}
+
+export interface CacheAccount {
+  /** Reports the size after a change. This or any other cache may be asked to evict before the call returns. */
+  update(bytes: number): void;
+}
+
+interface Entry {
+  bytes: number;
+  kind: WorkKind | undefined;
+  expires: number;
+  stall: { until: number; reclaim: () => void } | undefined;
+}
+
+interface Waiter {
+  bytes: number;
+  deadline: number;
+  result: PromiseWithResolvers<Reservation>;
+}
+
+interface Cache {
+  bytes: number;
+  evictOldest: () => number;
+}
+
+export class MemoryBudget {
+  readonly limit: number;
+  readonly #entries = new Set<Entry>();
+  readonly #active: Record<WorkKind, number> = { storage: 0, page: 0, request: 0 };
+  readonly #queues: Record<WorkKind, Set<Waiter>> = { storage: new Set(), page: new Set(), request: new Set() };
+  /** Those that hold anything, least recently updated first. */
+  readonly #caches = new Set<Cache>();
+  #reserved = 0;
+  #cached = 0;
+  #sweptAt = 0;
+  #trimming = false;
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  get usage(): { reserved: number; cached: number; queued: number } {
+    const queued = KINDS.reduce((sum, kind) => sum + this.#queues[kind].size, 0);
+    return { reserved: this.#reserved, cached: this.#cached, queued };
+  }
+
+  /** Waits for memory in arrival order. Throws {@link MemoryExhaustedError} if the queue is full or the wait ends. */
+  async reserve(
+    bytes: number,
+    { kind = 'request', waitMs = WAIT_MS, signal }: ReserveOptions = {},
+  ): Promise<Reservation> {
+    const immediate = this.tryReserve(bytes, kind);
+    if (immediate !== undefined) return immediate;
+    const queue = this.#queues[kind];
+    if (queue.size >= MAX_QUEUED || signal?.aborted) throw new MemoryExhaustedError();
+    const waiter = { bytes, deadline: Date.now() + waitMs, result: settledElsewhere<Reservation>() };
+    const leave = () => {
+      this.#reject(queue, waiter);
+      this.#grant();
+    };
+    const poll = () => {
+      timer = setTimeout(poll, POLL_MS);
+      this.#sweep();
+    };
+    let timer = setTimeout(poll, POLL_MS);
+    queue.add(waiter);
+    signal?.addEventListener('abort', leave);
+    try {
+      const reservation = await waiter.result.promise;
+      reservation.resize(bytes);
+      return reservation;
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', leave);
+    }
+  }
+
+  tryReserve(bytes: number, kind: WorkKind = 'request'): Reservation | undefined {
+    if (!this.#admits(bytes, kind)) {
+      this.#sweep();
+      if (!this.#admits(bytes, kind)) return undefined;
+    }
+    return this.#open(bytes, kind, LEASE_MS);
+  }
+
+  /** Counts memory that is already in use, so that caches and new work give way. */
+  charge(bytes: number): Reservation {
+    return this.#open(bytes, undefined, LEASE_MS);
+  }
+
+  /** Registers a cache. `evictOldest` drops at least one entry and returns the bytes that remain; it must do no I/O. */
+  cache(evictOldest: () => number): CacheAccount {
+    const cache = { bytes: 0, evictOldest };
+    return {
+      update: (bytes) => {
+        if (!this.#trimming) this.#caches.delete(cache);
+        this.#setCached(cache, bytes);
+        this.#trimCaches();
+      },
+    };
+  }
+
+  #admits(bytes: number, kind: WorkKind): boolean {
+    if (bytes <= this.limit * SMALL_SHARE && this.#reserved + bytes <= this.limit * SMALL_CEILING) return true;
+    return this.#queues[kind].size === 0 && this.#fits(bytes, kind);
+  }
+
+  /** One large reservation of each kind always runs, whatever its size. */
+  #fits(bytes: number, kind: WorkKind): boolean {
+    return this.#active[kind] <= this.limit * SMALL_SHARE * 4 || this.#reserved + bytes <= this.limit * CEILINGS[kind];
+  }
+
+  #open(bytes: number, kind: WorkKind | undefined, leaseMs: number): Reservation {
+    const entry: Entry = { bytes: 0, kind, expires: Date.now() + leaseMs, stall: undefined };
+    let released = false;
+    const resize = (size: number) => {
+      if (released) return;
+      const shrinks = size < entry.bytes;
+      entry.expires = Date.now() + LEASE_MS;
+      this.#setReserved(entry, size);
+      if (shrinks) this.#grant();
+    };
+    this.#setReserved(entry, bytes);
+    if (Math.abs(Date.now() - this.#sweptAt) > LEASE_MS) this.#sweep(false);
+    return {
+      get bytes() {
+        return entry.bytes;
+      },
+      resize,
+      release: () => {
+        resize(0);
+        released = true;
+      },
+      stalled: (reclaim, graceMs = STALL_MS) => {
+        entry.stall = { until: Date.now() + graceMs, reclaim };
+        return () => {
+          entry.stall = undefined;
+          entry.expires = Date.now() + LEASE_MS;
+        };
+      },
+    };
+  }
+
+  #setReserved(entry: Entry, bytes: number): void {
+    const growth = bytes - entry.bytes;
+    this.#reserved += growth;
+    if (entry.kind !== undefined) this.#active[entry.kind] += growth;
+    entry.bytes = bytes;
+    if (bytes > 0) this.#entries.add(entry);
+    else this.#entries.delete(entry);
+    if (growth > 0) this.#trimCaches();
+  }
+
+  #grant(): void {
+    for (const kind of KINDS) {
+      const queue = this.#queues[kind];
+      for (const waiter of queue) {
+        if (!this.#fits(waiter.bytes, kind)) break;
+        queue.delete(waiter);
+        waiter.result.resolve(this.#open(waiter.bytes, kind, CLAIM_MS));
+      }
+    }
+  }
+
+  #reject(queue: Set<Waiter>, waiter: Waiter): void {
+    if (queue.delete(waiter)) waiter.result.reject(new MemoryExhaustedError());
+  }
+
+  /** Drops expired reservations and waiters, and under pressure the stalled reservations. */
+  #sweep(pressure = true): void {
+    const now = Date.now();
+    if (Math.abs(now - this.#sweptAt) < POLL_MS / 2) return;
+    this.#sweptAt = now;
+    for (const entry of this.#entries) {
+      const { stall } = entry;
+      if (now < (stall !== undefined && pressure ? stall.until : entry.expires)) continue;
+      entry.stall = undefined;
+      this.#setReserved(entry, 0);
+      stall?.reclaim();
+    }
+    for (const queue of Object.values(this.#queues))
+      for (const waiter of queue) if (now >= waiter.deadline) this.#reject(queue, waiter);
+    this.#grant();
+  }
+
+  #setCached(cache: Cache, bytes: number): void {
+    this.#cached += bytes - cache.bytes;
+    cache.bytes = bytes;
+    if (bytes > 0) this.#caches.add(cache);
+    else this.#caches.delete(cache);
+  }
+
+  #trimCaches(): void {
+    const free = Math.min(this.limit - this.#reserved, this.limit * CACHE_SHARE.most);
+    const allowed = Math.max(free, this.limit * CACHE_SHARE.least);
+    if (this.#trimming || this.#cached <= allowed) return;
+    this.#trimming = true;
+    try {
+      for (const cache of this.#caches) {
+        for (let before = Infinity; this.#cached > allowed && cache.bytes > 0 && cache.bytes < before; ) {
+          before = cache.bytes;
+          this.#setCached(cache, cache.evictOldest());
+        }
+        if (this.#cached <= allowed) return;
+      }
+    } finally {
+      this.#trimming = false;
+    }
+  }
+}
+
+/** Code and API tables take about 30 MB more. The rest of an isolate's 128 MB is left for garbage. */
+export const isolateMemory: MemoryBudget = new MemoryBudget(48 << 20);
