@@ -19,6 +19,7 @@ export interface ListQuery {
   selector: Selector | undefined;
   term: string | undefined;
   keysOnly: boolean;
+  maxBytes?: number | undefined;
 }
 
 export interface Page {
@@ -38,11 +39,12 @@ export function listPage(state: StateMachine, query: ListQuery, pageBytes = PAGE
   if (query.after !== undefined && query.after >= range.from) range.from = `${query.after}\0`;
   const now = query.revision === undefined || query.revision >= state.scalars.revision;
   const page: Page = { records: [], lastKey: undefined, more: false, remaining: undefined };
+  const maxBytes = Math.min(query.maxBytes ?? pageBytes, pageBytes);
   let bytes = 0;
   const found: Iterable<LiveKey & Partial<Version>> =
     now && onlyKeys(query) ? state.keys(range) : selected(state, query, range, now);
   for (const { key, revision, record: stored } of found) {
-    if ((query.limit > 0 && page.records.length >= query.limit) || (bytes >= pageBytes && page.records.length > 0)) {
+    if ((query.limit > 0 && page.records.length >= query.limit) || (bytes >= maxBytes && page.records.length > 0)) {
       page.more = true;
       break;
     }

@@ -7,24 +7,17 @@ import {
   EVERYTHING,
   type Expiry,
   FIRST_SCALARS,
-  type LiveKey,
-  type Range,
   type Scalars,
   type Storage,
   type Version,
   type WorkRow,
 } from '../keyspace/storage.ts';
-import { DamagedError, verify } from './damage.ts';
-import { blob, bulkInsert, firstPart, firstRow, furtherParts, joinParts, type Sql } from './sql.ts';
+import { verify } from './damage.ts';
+import { liveChecksum, rowChecksum } from './row-checksums.ts';
+import { blob, bulkInsert, firstPart, firstRow, furtherParts, type Sql } from './sql.ts';
 import { answersBytes, proposalBytes, readAnswers, readProposal } from './sql-answers.ts';
+import { SqlReads } from './sql-reads.ts';
 
-const COLUMNS = 'v.revision, v.key, v.previous, v.deleted, v.expires, v.proposal, v.record, v.checksum';
-const LIVE = `${COLUMNS}, l.key, l.revision, l.checksum`;
-const JOINED = `SELECT ${LIVE} FROM live l LEFT JOIN versions v ON v.revision = l.revision`;
-const VERSION = `SELECT ${COLUMNS} FROM versions v WHERE v.revision = ?`;
-const HISTORY = `SELECT ${COLUMNS} FROM versions v WHERE v.revision > ? AND v.key >= ? AND v.key < ? ORDER BY v.revision`;
-const SCAN = `${JOINED} WHERE l.key >= ? AND l.key < ? ORDER BY l.key`;
-const PARTS = 'SELECT record FROM version_parts WHERE revision = ? ORDER BY part';
 const insertVersions = bulkInsert(
   'INSERT INTO versions (revision, key, previous, deleted, expires, proposal, record, checksum)',
   8,
@@ -39,11 +32,12 @@ const WRITE_SCALARS = `INSERT OR REPLACE INTO scalars (one, ${SCALARS}, digest, 
 const SWEEP = 200;
 
 /** The state machine's store in a replica's SQLite (`migrations/`). */
-export class SqlStorage implements Storage {
+export class SqlStorage extends SqlReads implements Storage {
   readonly #sql: Sql;
   #swept: Revision;
 
   constructor(sql: Sql) {
+    super(sql);
     this.#sql = sql;
     this.#swept = Number(firstRow(sql, 'SELECT swept FROM scalars')?.[0] ?? 0);
   }
@@ -63,68 +57,6 @@ export class SqlStorage implements Storage {
     let digest = 0;
     for (const version of this.scan(EVERYTHING)) digest = plus(digest, shareOf(version));
     return digest;
-  }
-
-  /** Two lookups: SQLite compiles the join anew on every run. */
-  newest(key: string): Version | undefined {
-    const row = firstRow(this.#sql, 'SELECT revision, checksum FROM live WHERE key = ?', key);
-    if (row === undefined) return undefined;
-    const [revision, stored] = row as [number, unknown];
-    verify('live', 0, stored, liveChecksum(key, revision));
-    return liveVersion(this.version(revision), key, revision);
-  }
-
-  version(revision: Revision): Version | undefined {
-    const row = firstRow(this.#sql, VERSION, revision);
-    return row && this.#version(row);
-  }
-
-  *scan({ from, end }: Range, term?: string): Iterable<Version> {
-    const rows =
-      term === undefined
-        ? this.#sql.exec(SCAN, from, end)
-        : this.#sql.exec(
-            `SELECT ${LIVE} FROM terms t JOIN live l ON l.key = t.key LEFT JOIN versions v ON v.revision = l.revision
-             WHERE t.term = ? AND t.key >= ? AND t.key < ? ORDER BY t.key`,
-            term,
-            from,
-            end,
-          );
-    for (const row of rows.raw()) {
-      const [key, revision, stored] = row.slice(-3) as [string, number, unknown];
-      verify('live', 0, stored, liveChecksum(key, revision));
-      yield liveVersion(row[0] === null ? undefined : this.#version(row), key, revision);
-    }
-  }
-
-  *keys({ from, end }: Range, limit = -1): Iterable<LiveKey> {
-    const query = 'SELECT key, revision, checksum FROM live WHERE key >= ? AND key < ? ORDER BY key LIMIT ?';
-    for (const row of this.#sql.exec(query, from, end, limit).raw()) {
-      const [key, revision, stored] = row as [string, number, unknown];
-      verify('live', 0, stored, liveChecksum(key, revision));
-      yield { key, revision };
-    }
-  }
-
-  count({ from, end }: Range): number {
-    return Number(firstRow(this.#sql, 'SELECT count(*) FROM live WHERE key >= ? AND key < ?', from, end)?.[0]);
-  }
-
-  *termKeys(term: string): Iterable<string> {
-    for (const [key] of this.#sql.exec('SELECT key FROM terms WHERE term = ?', term).raw()) yield key as string;
-  }
-
-  *history(after: Revision, { from, end }: Range): Iterable<Version> {
-    for (const row of this.#sql.exec(HISTORY, after, from, end).raw()) yield this.#version(row);
-  }
-
-  stateBefore(after: Revision, { from, end }: Range): Map<string, Revision> {
-    const query = `SELECT key, previous, min(revision) FROM versions
-      WHERE revision > ? AND key >= ? AND key < ? GROUP BY key`;
-    const state = new Map<string, Revision>();
-    for (const [key, previous] of this.#sql.exec(query, after, from, end).raw())
-      state.set(key as string, previous as number);
-    return state;
   }
 
   due(time: number, limit: number): Expiry[] {
@@ -230,25 +162,6 @@ export class SqlStorage implements Storage {
       this.#swept,
     );
   }
-
-  #version(row: unknown[]): Version {
-    const [revision, key, previous, deleted, expires, proposal, first, stored] = row;
-    const record = joinParts(this.#sql, blob(first), PARTS, revision as number);
-    const carried = proposal === null ? undefined : readProposal(blob(proposal));
-    const version: Version = {
-      revision: revision as number,
-      key: key as string,
-      previous: previous as number,
-      deleted: deleted === 1,
-      expires: expires as number,
-      proposal: carried?.id ?? '',
-      made: carried?.made ?? 0,
-      record,
-      checksum: checksum(record),
-    };
-    verify('versions', version.revision, stored, rowChecksum(version));
-    return version;
-  }
 }
 
 /** Writes versions whose revisions have no rows yet. */
@@ -276,22 +189,6 @@ export function rebuildLive(sql: Sql): void {
   });
   sql.exec('DELETE FROM live');
   insertLive(sql, rows);
-}
-
-/** Checks what the live index led to. */
-function liveVersion(version: Version | undefined, key: string, revision: Revision): Version {
-  if (version === undefined) throw new DamagedError('versions', revision, 'the row is missing');
-  if (version.key !== key || version.deleted) throw new DamagedError('live', 0, `${key} is not at ${revision}`);
-  return version;
-}
-
-function liveChecksum(key: string, revision: Revision): number {
-  return checksum(`${revision} ${key}`);
-}
-
-/** Of all columns of a version; the record counts by its own checksum. */
-function rowChecksum({ revision, key, previous, deleted, expires, proposal, made, checksum: sum }: Version): number {
-  return checksum(`${revision} ${previous} ${deleted} ${expires} ${made} ${proposal} ${key}`, sum);
 }
 
 function scalarsChecksum(scalars: Scalars): number {

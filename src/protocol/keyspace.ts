@@ -141,6 +141,8 @@ export interface ListRequest {
   after?: string;
   /** Most records wanted; 0 means no limit (a page may still end at about 4 MiB of values). */
   limit: number;
+  /** The page ends with the record that reaches this size. At most 4 MiB; older replicas always use 4 MiB. */
+  maxBytes?: number;
   consistency: Consistency;
   selector?: Selector;
   /** Only records that carry this index term. */

@@ -133,7 +133,10 @@ export function encodeList(request: ListRequest): Uint8Array {
     .varint(request.limit);
   writer.string(request.term ?? '').u8(request.keysOnly === true ? 1 : 0);
   writeSelector(writer, request.selector);
-  return writer.f64(request.known ?? 0).finish();
+  return writer
+    .f64(request.known ?? 0)
+    .varint(Math.ceil(request.maxBytes ?? 0))
+    .finish();
 }
 
 export interface ListQuery {
@@ -145,6 +148,7 @@ export interface ListQuery {
   keysOnly: boolean;
   selector: Selector | undefined;
   known: Revision | undefined;
+  maxBytes: number | undefined;
 }
 
 /** Decodes a list. */
@@ -159,6 +163,7 @@ export function decodeList(bytes: Uint8Array): ListQuery {
     keysOnly: reader.u8() === 1,
     selector: readSelector(reader),
     known: reader.f64() || undefined,
+    maxBytes: reader.done ? undefined : reader.varint() || undefined,
   };
 }
 

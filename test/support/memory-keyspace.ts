@@ -76,6 +76,7 @@ class Memory implements MemoryKeyspace {
     this.#check(request.consistency);
     const revision = request.consistency.type === 'exact' ? request.consistency.revision : undefined;
     const page = listPage(this.#state, {
+      maxBytes: request.maxBytes,
       prefix: request.prefix,
       after: request.after,
       limit: request.limit,
