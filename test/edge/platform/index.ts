@@ -168,6 +168,14 @@ export class Platform {
     return Object.fromEntries(await Promise.all(samples));
   }
 
+  /** As `memory`, after a garbage collection. All isolates pause for each one's collection. */
+  async liveMemory(): Promise<Record<string, number>> {
+    const isolates = await this.isolates();
+    const samples: Record<string, number> = {};
+    for (const name of isolates.names) samples[name] = await isolates.memoryOf(name, true);
+    return samples;
+  }
+
   async stop(): Promise<void> {
     this.#agent.destroy();
     this.#proxy.close();

@@ -39,6 +39,11 @@ async function endWaitUntil(request: number, ctx: ExecutionContext): Promise<voi
 const commands: Commands = {
   configure: (settings) => void Object.assign(isolate, settings),
   resetCounts: () => void Object.assign(isolate, { usage: noUsage(), trace: [] }),
+  // Buffers that one collection finds dead are counted until the next.
+  collectGarbage() {
+    gc!();
+    gc!();
+  },
   usage: () => isolate.usage,
   trace() {
     if (isolate.trace === undefined) throw new Error('The trace overflowed: call resetCounts() before measuring.');
