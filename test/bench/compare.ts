@@ -1,48 +1,143 @@
-// Runs the load generator side by side against this project and against kube-apiserver over three etcd members.
-// usage: compare.ts [--seconds N] [--rounds N] [--processes N] [--only WORKLOAD,…] [--json FILE]
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+// Throughput of the deploy bundle on bare workerd (a), beside kube-apiserver over three etcd members (b).
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { promisify } from 'node:util';
+import { Command, InvalidArgumentError } from 'commander';
+import { program } from '../runner/requirements.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
-import { loadGenerator, type Reference, startReference } from './reference.ts';
+import type { Server } from './processes.ts';
+import { referenceBinaries, startReference } from './reference.ts';
+import { startDeployed } from './workerd.ts';
 
-const { values } = parseArgs({
-  options: {
-    seconds: { type: 'string', default: '5' },
-    rounds: { type: 'string', default: '1' },
-    processes: { type: 'string' },
-    only: { type: 'string' },
-    json: { type: 'string' },
-  },
-});
-if (!existsSync(loadGenerator)) {
-  console.error(`bench: no load generator in ${loadGenerator}; see docs/contributing.md`);
-  process.exit(1);
+interface Options {
+  seconds: number;
+  rounds: number;
+  only: string[];
+  json?: string;
+  local?: true;
+  processes?: string;
+  alone?: true;
 }
+
+/** What the load generator prints. */
+interface Figures {
+  perSecond: number;
+  p50ms: number;
+  p99ms: number;
+  /** The server's CPU time per operation. */
+  cpuMicros?: number;
+}
+
+const WORKLOADS = ['create', 'get', 'update', 'contended', 'apply', 'list', 'watch', 'pods', 'pods-json'];
+const SERVER_NAMES = ['gunwale', 'reference'];
+const HAS_PROC = process.platform === 'linux';
+/** Time for a workload's set-up and its last responses. */
+const GRACE_SECONDS = 120;
+const execute = promisify(execFile);
+
+const options = new Command('npm run bench --')
+  .option('--seconds <n>', 'length of each run', positive, 5)
+  .option('--rounds <n>', 'runs of each workload; the median is printed', positive, 1)
+  .option('--only <names>', 'workloads, separated by commas', workloadsOf, WORKLOADS)
+  .option('--json <file>', 'also write the figures to this file')
+  .option('--local', 'measure `npm start`, with HTTP/2 and client certificates on both sides')
+  .option('--processes <n>', 'passed to `npm start`; implies --local')
+  .option('--alone', 'leave out the reference')
+  .parse()
+  .opts<Options>();
+const local = options.local || options.processes !== undefined;
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-bench-'));
-execFileSync('go', ['build', '-o', join(folder, 'apibench'), '.'], { cwd: loadGenerator, stdio: 'inherit' });
-const cluster = await startLocalCluster(values.processes ? ['--processes', values.processes] : []);
-let reference: Reference | undefined;
-let status: number | null = 1;
-try {
-  reference = await startReference(join(folder, 'reference'));
-  status = spawnSync(join(folder, 'apibench'), benchArguments(reference), { stdio: 'inherit' }).status;
-} finally {
-  await reference?.stop();
-  await cluster.stop();
-  cluster.remove();
-}
-rmSync(folder, { recursive: true, force: true });
-process.exit(status === 0 ? 0 : 1);
+const generator = join(folder, 'load');
+const interrupted = new AbortController();
+for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => interrupted.abort());
 
-function benchArguments({ kubeconfig, pids }: Reference): string[] {
-  return [
-    ...['-a', cluster.run().kubeconfig, '-a-pids', String(cluster.child.pid)],
-    ...['-b', kubeconfig, '-b-pids', pids],
-    ...['-d', `${values.seconds}s`, '-rounds', values.rounds],
-    ...(values.only ? ['-only', values.only] : []),
-    ...(values.json ? ['-json', values.json] : []),
+const servers: Server[] = [];
+try {
+  await start();
+  await compare();
+} catch (error) {
+  console.error(`bench: ${(error as Error).message}`);
+  process.exitCode = 1;
+} finally {
+  await Promise.all(servers.map((server) => server.stop()));
+  rmSync(folder, { recursive: true, force: true });
+}
+process.exit();
+
+function positive(text: string): number {
+  if (!(Number(text) > 0 && Number.isFinite(Number(text))))
+    throw new InvalidArgumentError('Expected a positive number.');
+  return Number(text);
+}
+
+function workloadsOf(text: string): string[] {
+  const names = text.split(',');
+  if (names.every((name) => WORKLOADS.includes(name))) return names;
+  throw new InvalidArgumentError(`The workloads are ${WORKLOADS.join(', ')}.`);
+}
+
+async function start(): Promise<void> {
+  const missing = [program('go'), ...(options.alone ? [] : [referenceBinaries])].find(({ met }) => !met());
+  if (missing) throw new Error(`needs ${missing.name}; see docs/performance.md`);
+  await execute('go', ['build', '-buildvcs=false', '-o', generator], { cwd: join(import.meta.dirname, 'load') });
+  servers.push(await (local ? startLocal : startDeployed)(join(folder, 'gunwale')));
+  if (!options.alone) servers.push(await startReference(join(folder, 'reference'), local ? 'certificate' : 'token'));
+}
+
+async function startLocal(data: string): Promise<Server> {
+  const cluster = await startLocalCluster(options.processes ? ['--processes', options.processes] : [], data);
+  const { kubeconfig, launcher, processes } = cluster.run();
+  const pids = [...new Set([launcher, ...Object.values(processes)])];
+  return { kubeconfig, pids, stop: async () => void (await cluster.stop()) };
+}
+
+async function compare(): Promise<void> {
+  const report: Record<string, object> = {};
+  printRow('workload', 'server', ['ops/s', 'p50 ms', 'p99 ms', 'CPU µs/op']);
+  for (const workload of options.only) {
+    const medians = await measure(workload);
+    for (const [i, { perSecond, p50ms, p99ms, cpuMicros }] of medians.entries()) {
+      const cells = [perSecond, p50ms, p99ms, cpuMicros].map((figure) => figure?.toFixed(1) ?? '-');
+      printRow(workload, SERVER_NAMES[i]!, cells);
+    }
+    const [a, b] = medians;
+    const ratio = b && a!.perSecond / b.perSecond;
+    if (ratio) printRow(workload, 'ratio', [ratio.toFixed(2)]);
+    report[workload] = { a, b, ratio };
+  }
+  const memory = HAS_PROC ? servers.map(residentMiB) : [];
+  for (const [i, mib] of memory.entries()) printRow('memory', SERVER_NAMES[i]!, [`${mib.toFixed(0)} MiB`]);
+  report.memoryMiB = { a: memory[0], b: memory[1] };
+  if (options.json) writeFileSync(options.json, `${JSON.stringify(report, null, 2)}\n`);
+}
+
+/** Alternates between the servers, and returns each one's run with the median throughput. */
+async function measure(workload: string): Promise<Figures[]> {
+  const runs = servers.map((): Figures[] => []);
+  for (let round = 0; round < options.rounds; round++)
+    for (const [i, server] of servers.entries()) runs[i]!.push(await run(workload, server));
+  return runs.map((all) => all.sort((a, b) => a.perSecond - b.perSecond)[all.length >> 1]!);
+}
+
+async function run(workload: string, { kubeconfig, pids }: Server): Promise<Figures> {
+  const args = [
+    `-kubeconfig=${kubeconfig}`,
+    `-workload=${workload}`,
+    `-duration=${options.seconds}s`,
+    `-http2=${local}`,
   ];
+  if (HAS_PROC) args.push(`-pids=${pids}`);
+  const timeout = Math.ceil(options.seconds + GRACE_SECONDS) * 1000;
+  return JSON.parse((await execute(generator, args, { signal: interrupted.signal, timeout })).stdout);
+}
+
+function residentMiB({ pids }: Server): number {
+  const kib = pids.map((pid) => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]));
+  return kib.reduce((sum, each) => sum + each) / 1024;
+}
+
+function printRow(workload: string, server: string, cells: string[]): void {
+  console.log(workload.padEnd(11) + server.padEnd(10) + cells.map((cell) => cell.padStart(11)).join(''));
 }

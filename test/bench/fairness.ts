@@ -11,7 +11,8 @@ import { Worker } from 'node:worker_threads';
 import { Api } from '../e2e/api.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import type { Answers, Flood } from './flood.ts';
-import { type Reference, startReference } from './reference.ts';
+import type { Server } from './processes.ts';
+import { startReference } from './reference.ts';
 
 const { values } = parseArgs({
   options: {
@@ -42,7 +43,7 @@ interface Measured {
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-bench-'));
 const cluster = await startLocalCluster(values.processes ? ['--processes', values.processes] : []);
-let reference: Reference | undefined;
+let reference: Server | undefined;
 let good = false;
 try {
   if (!values.alone) reference = await startReference(join(folder, 'reference'));

@@ -1,41 +1,81 @@
-import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { materialPath } from '../runner/requirements.ts';
+/** The reference of the benchmarks: kube-apiserver over three etcd members with synced writes. */
+import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { clusterKeys } from '../../src/local/certificates.ts';
+import { writePrivately } from '../../src/local/files.ts';
+import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { Api } from '../e2e/api.ts';
+import type { Requirement } from '../runner/requirements.ts';
+import { freePort } from './heap.ts';
+import { bearer, Processes, type Server } from './processes.ts';
 
-/** The folder of the load generator, which has the script that starts kube-apiserver. */
-export const loadGenerator = materialPath('bench');
-const script = join(loadGenerator, 'reference.sh');
-const PORT = 26443;
+const CACHE = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
+const BINARIES = resolve(process.env.SUITES_BIN || join(CACHE, 'gunwale-suites'));
 
-/** A running kube-apiserver over three etcd members. */
-export interface Reference {
-  kubeconfig: string;
-  /** Process ids, separated by commas. */
-  pids: string;
-  stop(): Promise<void>;
+export const referenceBinaries: Requirement = {
+  name: `kube-apiserver and etcd in SUITES_BIN (${BINARIES})`,
+  met: () => ['kube-apiserver', 'etcd'].every((name) => existsSync(join(BINARIES, name))),
+  external: true,
+};
+
+const flags = (values: Record<string, string | number>): string[] =>
+  Object.entries(values).map(([name, value]) => `--${name}=${value}`);
+
+/** Returns the members' client URLs. */
+async function startEtcd(processes: Processes): Promise<string[]> {
+  const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`;
+  const members = await Promise.all(
+    ['a', 'b', 'c'].map(async (name) => ({ name, clientUrl: await freeUrl(), peerUrl: await freeUrl() })),
+  );
+  for (const { name, clientUrl, peerUrl } of members)
+    processes.start(
+      join(BINARIES, 'etcd'),
+      flags({
+        name,
+        'initial-cluster': members.map((member) => `${member.name}=${member.peerUrl}`).join(),
+        'initial-advertise-peer-urls': peerUrl,
+        'listen-peer-urls': peerUrl,
+        'advertise-client-urls': clientUrl,
+        'listen-client-urls': clientUrl,
+      }),
+    );
+  return members.map(({ clientUrl }) => clientUrl);
 }
 
-/** Starts kube-apiserver with its data in `folder`. Throws where it does not get ready. */
-export async function startReference(folder: string): Promise<Reference> {
-  const pids = () => (existsSync(join(folder, 'pids')) ? readFileSync(join(folder, 'pids'), 'utf8').trim() : '');
-  const started = spawnSync('bash', [script, 'up', folder, String(PORT), '3'], { stdio: 'inherit' });
-  const reference = { kubeconfig: join(folder, 'admin.kubeconfig'), pids: pids(), stop: () => end(folder, pids()) };
-  if (started.status === 0) return reference;
-  await reference.stop();
-  throw new Error('kube-apiserver did not start');
-}
-
-/** kube-apiserver waits long on SIGTERM when its etcd is gone first: what is left after two seconds is killed. */
-async function end(folder: string, pids: string): Promise<void> {
-  spawnSync('bash', [script, 'down', folder], { stdio: 'inherit' });
-  await sleep(2000);
-  for (const pid of pids.split(',').filter(Boolean).map(Number)) {
-    try {
-      process.kill(pid, 'SIGKILL');
-    } catch {
-      // It has ended by itself.
-    }
-  }
+/** Keeps its data in the new `folder`. Throws if it does not become ready. */
+export async function startReference(
+  folder: string,
+  credential: 'certificate' | 'token' = 'certificate',
+): Promise<Server> {
+  if (!referenceBinaries.met()) throw new Error(`The reference needs ${referenceBinaries.name}.`);
+  const { ca, admin } = await clusterKeys(join(folder, 'pki'), ['127.0.0.1']);
+  const [port, token, file] = [await freePort(), randomUUID(), join(folder, 'kubeconfig')];
+  writePrivately(join(folder, 'tokens.csv'), `${token},admin,admin,system:masters\n`);
+  writePrivately(file, kubeconfig(`https://127.0.0.1:${port}`, ca.cert, credential === 'token' ? { token } : admin));
+  const processes = new Processes(folder);
+  processes.start(
+    join(BINARIES, 'kube-apiserver'),
+    flags({
+      'etcd-servers': (await startEtcd(processes)).join(),
+      'bind-address': '127.0.0.1',
+      'advertise-address': '127.0.0.1',
+      'endpoint-reconciler-type': 'none',
+      'secure-port': port,
+      'tls-cert-file': 'pki/server.crt',
+      'tls-private-key-file': 'pki/server.key',
+      'client-ca-file': 'pki/ca.crt',
+      'token-auth-file': 'tokens.csv',
+      'authorization-mode': 'Node,RBAC',
+      'enable-admission-plugins': 'NodeRestriction',
+      'service-account-issuer': 'https://kubernetes.default.svc',
+      'service-account-key-file': 'pki/server.crt',
+      'service-account-signing-key-file': 'pki/server.key',
+      'service-cluster-ip-range': '10.96.0.0/16',
+    }),
+  );
+  const api = new Api(file);
+  await processes.waitFor(() => api.get('/readyz', bearer(token)));
+  return { kubeconfig: file, pids: processes.pids, stop: () => processes.stop() };
 }

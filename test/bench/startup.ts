@@ -2,30 +2,21 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { type Bundle, buildBundle } from '../edge/bundle.ts';
 import { releaseFolder } from '../support/release.ts';
+import { WORKERD, writeModules } from './workerd.ts';
 
 const ROUNDS = 9;
-const WORKERD = createRequire(import.meta.url)('workerd').default;
 
-function writeConfig(folder: string, { modules, main, compatibilityDate, compatibilityFlags }: Bundle) {
-  const entries = modules
-    .toSorted((a, b) => Number(b.name === main) - Number(a.name === main))
-    .map(({ name, type, contents }) => {
-      const file = basename(name);
-      writeFileSync(join(folder, file), contents);
-      return `(name = "${file}", ${type === 'ESModule' ? 'esModule' : type.toLowerCase()} = embed "${file}")`;
-    });
+function writeConfig(folder: string, bundle: Bundle) {
   const file = join(folder, 'config.capnp');
   writeFileSync(
     file,
     `using Workerd = import "/workerd/workerd.capnp";
     const config :Workerd.Config = (
-      services = [(name = "main", worker = (modules = [${entries}], compatibilityDate = "${compatibilityDate}",
-        compatibilityFlags = ${JSON.stringify(compatibilityFlags)}))],
+      services = [(name = "main", worker = (${writeModules(folder, bundle)}))],
       sockets = [(name = "http", address = "127.0.0.1:0", http = (), service = "main")]);`,
   );
   return file;

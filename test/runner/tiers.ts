@@ -1,11 +1,12 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { referenceBinaries } from '../bench/reference.ts';
 import { clientSuites } from '../clients/suites.ts';
 import { edgeFull, edgeShort } from '../edge/suites.ts';
 import { upstreamSuite } from '../suites/suites.ts';
 import { checks } from './check.ts';
 import { CHECKOUT, type Command } from './execute.ts';
-import { material, networkNamespace, program } from './requirements.ts';
+import { networkNamespace, program } from './requirements.ts';
 import { measurement, node, type Suite, select, vitest, withCluster } from './suite.ts';
 
 /** What `npm test` runs of the transcripts and the end-to-end files. The CI tier runs all the others. */
@@ -78,7 +79,7 @@ export function fullTier(): Suite[] {
     {
       name: 'bench',
       command: node('test/bench/compare.ts', '--seconds', '3'),
-      requires: [material('bench'), material('suites'), program('go')],
+      requires: [referenceBinaries, program('go')],
       parse: measurement,
     },
   ]);
