@@ -8,47 +8,18 @@ import {
   type RawDeleteOptions,
   validDeleteOptions,
 } from '../request/options.ts';
-import { badRequest, requestEntityTooLarge, StatusError } from '../status/status.ts';
+import { receiveBody } from '../request/upload.ts';
+import { badRequest, StatusError } from '../status/status.ts';
 import type { RequestContext } from './context.ts';
-
-/** Most bytes that a request body may have: twice what etcd takes, as upstream. */
-export const BODY_LIMIT = 3 * 1024 * 1024;
-
-const tooLarge = () => requestEntityTooLarge(`Request entity too large: limit is ${BODY_LIMIT}`);
 
 /** Kept for requests that are served again under a newer resource definition. */
 const bodies = new WeakMap<ClientRequest, Promise<Uint8Array>>();
 
-/** Reads a whole request body. Throws 413 as soon as it is known to exceed {@link BODY_LIMIT} bytes. */
+/** Reads a whole request body; see {@link receiveBody}. */
 export function readBody(request: ClientRequest): Promise<Uint8Array> {
-  const body = bodies.get(request) ?? consumeBody(request);
+  const body = bodies.get(request) ?? receiveBody(request);
   bodies.set(request, body);
   return body;
-}
-
-async function consumeBody(request: ClientRequest): Promise<Uint8Array> {
-  const declared = Number(request.headers.get('content-length') ?? Number.NaN);
-  if (declared > BODY_LIMIT) throw tooLarge();
-  if (declared >= 0) {
-    const bytes = new Uint8Array(await request.arrayBuffer());
-    if (bytes.byteLength > BODY_LIMIT) throw tooLarge();
-    return bytes;
-  }
-  if (request.body === null) return new Uint8Array();
-  const chunks: Uint8Array[] = [];
-  let size = 0;
-  for await (const chunk of request.body) {
-    size += chunk.byteLength;
-    if (size > BODY_LIMIT) throw tooLarge();
-    chunks.push(chunk);
-  }
-  const out = new Uint8Array(size);
-  let at = 0;
-  for (const chunk of chunks) {
-    out.set(chunk, at);
-    at += chunk.byteLength;
-  }
-  return out;
 }
 
 /** The media type that a request says its body has; JSON when it says nothing. */

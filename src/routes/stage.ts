@@ -9,6 +9,7 @@ import { type Keyspace, OutcomeUnknownError, OverloadedError } from '../protocol
 import { createNamespace } from '../registry/create-namespace.ts';
 import { answerError, plainInternalError } from '../request/error-response.ts';
 import { UnreadablePathError } from '../request/info.ts';
+import { releaseMemory, reservingReads } from '../request/memory.ts';
 import { pause, type RequestVariables } from '../request/stage.ts';
 import { MemoryExhaustedError } from '../util/memory-budget.ts';
 import type { AppDeps } from './deps.ts';
@@ -17,12 +18,18 @@ import { serveNonResource } from './non-resource.ts';
 
 export type Env = { Variables: RequestVariables & FilterVariables };
 
+const SINGLE_WRITES: ReadonlySet<string> = new Set(['create', 'update', 'patch', 'delete']);
+
 export const dispatch: Filter<AppDeps> = (deps) => {
   const plugins = enabledPlugins(deps.config);
   return async (c) => {
     const ctx = contextOf(c, deps, plugins);
     if (!ctx.info.isResourceRequest) return serveNonResource(ctx, deps);
-    return confirmedBy(() => c.get('policy').confirmResponse(), serveResource(ctx, deps.config));
+    try {
+      return await confirmedBy(() => c.get('policy').confirmResponse(), serveResource(ctx, deps.config));
+    } finally {
+      releaseMemory(ctx.request);
+    }
   };
 };
 
@@ -62,7 +69,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     auditId: c.get('auditId'),
     info,
     user: c.get('user'),
-    keyspace,
+    keyspace: SINGLE_WRITES.has(info.verb) && info.isResourceRequest ? reservingReads(request, keyspace) : keyspace,
     policy,
     config,
     plugins,

@@ -2,10 +2,11 @@
 import { settledElsewhere } from './settled-elsewhere.ts';
 
 /**
- * How full the budget may be for each kind of work. A request waits for pages and a page for a replica, which may share
- * the isolate, so each kind leaves room for those it depends on. Never queue for a kind while holding memory of that kind.
+ * How full the budget may be for each kind of work. An upload becomes a request, a request waits for pages and a page for a
+ * replica, which may share the isolate, so each kind leaves room for those it depends on. Never queue for a kind while
+ * holding memory of that kind.
  */
-const CEILINGS = { storage: 1, page: 0.8, request: 0.6 } as const;
+const CEILINGS = { storage: 1, page: 0.8, request: 0.6, upload: 0.4 } as const;
 export type WorkKind = keyof typeof CEILINGS;
 const KINDS = Object.keys(CEILINGS) as WorkKind[];
 
@@ -76,8 +77,13 @@ interface Cache {
 export class MemoryBudget {
   readonly limit: number;
   readonly #entries = new Set<Entry>();
-  readonly #active: Record<WorkKind, number> = { storage: 0, page: 0, request: 0 };
-  readonly #queues: Record<WorkKind, Set<Waiter>> = { storage: new Set(), page: new Set(), request: new Set() };
+  readonly #active: Record<WorkKind, number> = { storage: 0, page: 0, request: 0, upload: 0 };
+  readonly #queues: Record<WorkKind, Set<Waiter>> = {
+    storage: new Set(),
+    page: new Set(),
+    request: new Set(),
+    upload: new Set(),
+  };
   /** Those that hold anything, least recently updated first. */
   readonly #caches = new Set<Cache>();
   #reserved = 0;

@@ -1,0 +1,85 @@
+/** What a write holds of the isolate's memory budget while it decodes, admits and stores an object. */
+import type { GetResult, Keyspace } from '../protocol/keyspace.ts';
+import { isolateMemory, type Reservation } from '../util/memory-budget.ts';
+import type { ClientRequest } from './client-request.ts';
+import { endsOnce } from './ends-once.ts';
+
+/** A write holds an object as bytes, text and tree, and again as the stored value, the proposal and the response. */
+const COPIES = 6;
+/** Heap for each member or item of a decoded tree, with its copies for admission and managed fields. */
+const NODE_BYTES = 160;
+/** Smaller objects are bounded by the limit on requests in flight. */
+const UNCOUNTED_BYTES = 4 << 10;
+/** From this size on, the nodes of an object are counted. */
+export const LARGE_BYTES = 16 << 10;
+const [COMMA, NEWLINE] = [0x2c, 0x0a];
+
+interface Held {
+  reservation: Reservation;
+  release(): void;
+  /** Whether it has passed the queue for large objects. It then grows without queueing again, which could deadlock. */
+  large: boolean;
+}
+
+const held = new WeakMap<ClientRequest, Held>();
+
+/** Estimates the memory for processing an object. Commas separate the nodes of JSON, and 0x0a those of YAML and protobuf. */
+function memoryFor(encoded: Uint8Array): number {
+  let nodes = 0;
+  if (encoded.length >= LARGE_BYTES)
+    for (const separator of [COMMA, NEWLINE])
+      for (let at = encoded.indexOf(separator); at >= 0; at = encoded.indexOf(separator, at + 1)) nodes++;
+  // The cap keeps one request from shutting out small ones. It still runs without another of its size.
+  return Math.min(encoded.length * COPIES + nodes * NODE_BYTES, isolateMemory.limit / 2);
+}
+
+function hold(request: ClientRequest, reservation: Reservation, large: boolean): void {
+  held.set(request, { reservation, large, release: endsOnce(request.signal, reservation.release) });
+}
+
+/** To be called when the response is built. */
+export function releaseMemory(request: ClientRequest): void {
+  held.get(request)?.release();
+  held.delete(request);
+}
+
+/** Queues until the body can be processed. Throws `MemoryExhaustedError`. */
+export async function reserveForBody(request: ClientRequest, body: Uint8Array): Promise<void> {
+  if (body.length <= UNCOUNTED_BYTES || growIfLarge(request, body)) return;
+  const reservation = await isolateMemory.reserve(memoryFor(body), { signal: request.signal });
+  hold(request, reservation, body.length >= LARGE_BYTES);
+}
+
+function growIfLarge(request: ClientRequest, encoded: Uint8Array): boolean {
+  const current = held.get(request);
+  if (!current?.large) return false;
+  current.reservation.resize(Math.max(current.reservation.bytes, memoryFor(encoded)));
+  return true;
+}
+
+/** Returns the result if there is memory to process its largest record, otherwise the bytes to queue for. */
+function admit(request: ClientRequest, result: GetResult): GetResult | number {
+  let largest: Uint8Array | undefined;
+  for (const record of result.records)
+    if (record !== undefined && record.value.length >= (largest?.length ?? LARGE_BYTES)) largest = record.value;
+  if (largest === undefined || growIfLarge(request, largest)) return result;
+  releaseMemory(request);
+  const bytes = memoryFor(largest);
+  const reservation = isolateMemory.tryReserve(bytes);
+  if (reservation === undefined) return bytes;
+  hold(request, reservation, true);
+  return result;
+}
+
+/** A small patch may change a large object. A record that does not fit is dropped, and read again after queueing. */
+export function reservingReads(request: ClientRequest, keyspace: Keyspace): Keyspace {
+  const get: Keyspace['get'] = async (keys, consistency) => {
+    const outcome = await keyspace.get(keys, consistency).then((result) => admit(request, result));
+    if (typeof outcome !== 'number') return outcome;
+    const reservation = await isolateMemory.reserve(outcome, { signal: request.signal });
+    releaseMemory(request);
+    hold(request, reservation, true);
+    return keyspace.get(keys, consistency);
+  };
+  return { ...keyspace, get };
+}

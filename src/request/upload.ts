@@ -1,0 +1,82 @@
+/** Receives a request body under the isolate's memory budget. */
+import { requestEntityTooLarge } from '../status/status.ts';
+import { concatBytes } from '../util/bytes.ts';
+import { isolateMemory, MemoryExhaustedError, type Reservation } from '../util/memory-budget.ts';
+import type { ClientRequest } from './client-request.ts';
+import { endsOnce } from './ends-once.ts';
+import { LARGE_BYTES, reserveForBody } from './memory.ts';
+
+/** Most bytes that a request body may have: twice what etcd takes, as upstream. */
+const BODY_LIMIT = 3 * 1024 * 1024;
+/** While others wait for memory, an upload keeps its share only by sending this much within `PROGRESS_MS`. */
+const PROGRESS_BYTES = 64 << 10;
+const PROGRESS_MS = 4_000;
+
+const tooLarge = () => requestEntityTooLarge(`Request entity too large: limit is ${BODY_LIMIT}`);
+
+/** Throws 413 as soon as the body is known to exceed {@link BODY_LIMIT}, and `MemoryExhaustedError`. */
+export async function receiveBody(request: ClientRequest): Promise<Uint8Array> {
+  const declared = Number(request.headers.get('content-length') ?? Number.NaN);
+  if (declared > BODY_LIMIT) throw tooLarge();
+  if (!(declared >= 0 && declared <= LARGE_BYTES))
+    return new Upload(request, declared > 0 ? declared : BODY_LIMIT).read();
+  const body = new Uint8Array(await request.arrayBuffer());
+  if (body.length > BODY_LIMIT) throw tooLarge();
+  await reserveForBody(request, body);
+  return body;
+}
+
+/** A body that is large or of unknown length. Most of it stays with the client until there is memory for it. */
+class Upload {
+  readonly #request: ClientRequest;
+  readonly #expected: number;
+  /** Undefined once the body is refused. The rest is then discarded, because many clients read no response while they send. */
+  #chunks: Uint8Array[] | undefined = [];
+  #reservation: Reservation | undefined;
+  #release: (() => void) | undefined;
+  #endStall: (() => void) | undefined;
+
+  constructor(request: ClientRequest, expected: number) {
+    this.#request = request;
+    this.#expected = expected;
+  }
+
+  async read(): Promise<Uint8Array> {
+    try {
+      await this.#receive();
+      if (this.#chunks === undefined) throw new MemoryExhaustedError();
+      const body = concatBytes(this.#chunks.splice(0));
+      this.#endStall?.();
+      this.#reservation?.resize(body.length);
+      await reserveForBody(this.#request, body);
+      return body;
+    } finally {
+      this.#release?.();
+    }
+  }
+
+  async #receive(): Promise<void> {
+    let [size, checkpoint] = [0, LARGE_BYTES];
+    for await (const chunk of this.#request.body ?? []) {
+      size += chunk.length;
+      if (size > BODY_LIMIT) throw tooLarge();
+      // A short read is a view that would keep a larger buffer alive.
+      this.#chunks?.push(chunk.length < chunk.buffer.byteLength ? chunk.slice() : chunk);
+      if (size <= checkpoint || this.#chunks === undefined) continue;
+      checkpoint = size + PROGRESS_BYTES;
+      if (this.#reservation === undefined) await this.#reserve().catch(this.#refuse);
+      this.#endStall?.();
+      this.#endStall = this.#reservation?.stalled(this.#refuse, PROGRESS_MS);
+    }
+  }
+
+  async #reserve(): Promise<void> {
+    const { signal } = this.#request;
+    this.#reservation = await isolateMemory.reserve(this.#expected, { kind: 'upload', signal });
+    this.#release = endsOnce(signal, this.#reservation.release);
+  }
+
+  readonly #refuse = (): void => {
+    this.#chunks = undefined;
+  };
+}
