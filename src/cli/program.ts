@@ -20,6 +20,11 @@ export function createProgram(): Command {
   addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
   addDoctor(program.command('doctor').description('check a running cluster from outside'));
   addReplicas(program.command('replicas').description('list or replace Raft replicas, or transfer leadership'));
+  program
+    .command('defrag')
+    .description('return the free disk space of a stopped local cluster')
+    .option('--data <dir>', 'its data folder', '.gunwale')
+    .action(async ({ data }: { data: string }) => (await import('../local/commands/defrag.ts')).defrag(data));
   return program;
 }
 

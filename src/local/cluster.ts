@@ -8,6 +8,7 @@ import { parseAuditPolicy, passedOver } from '../config/audit/policy.ts';
 import { openAuditLog } from './audit-log.ts';
 import { type ClusterKeys, clusterKeys, serverNames } from './certificates.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
+import { defragmentAtStart } from './defrag.ts';
 import { openEgress } from './egress.ts';
 import { readChecked, writePrivately } from './files.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
@@ -50,6 +51,8 @@ export async function startCluster(
   const lock = await lockFolder(data);
   const replicas = Array.from({ length: record.replicas }, (_, i) => i + 1);
   const plans = planProcesses(data, replicas, record.processes);
+  const disks = plans.map(({ disk }) => disk);
+  await defragmentAtStart(disks, say);
   const keys = await clusterKeys(
     join(data, 'pki'),
     serverNames(firstAddress(options.serviceClusterIPRange), [
@@ -58,10 +61,7 @@ export async function startCluster(
     ]),
   );
   const runFolder = join(data, 'run');
-  const socketFolder = prepareFolders(
-    runFolder,
-    plans.map(({ disk }) => disk),
-  );
+  const socketFolder = prepareFolders(runFolder, disks);
   const cfBlobHeader = `cf-${randomBytes(16).toString('hex')}`;
   const socket = (name: string) => join(socketFolder, `${name}.sock`);
   const front = await openFront(options, { tls: keys.server, upstream: { path: socket('api') }, cfBlobHeader });

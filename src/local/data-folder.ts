@@ -90,7 +90,7 @@ function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
   return readRecord(path);
 }
 
-function readRecord(path: string): ClusterRecord {
+export function readRecord(path: string): ClusterRecord {
   const failure = new UsageError(`${path} cannot be read: the data folder is damaged or belongs to another program.`);
   let json: unknown;
   try {
