@@ -6,9 +6,7 @@ import type { Identity, JoinRequest } from '../src/protocol/join.ts';
 import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';
 import { isInFirstLocation, placementOf } from '../src/protocol/placement.ts';
 import { logPlatformError } from '../src/protocol/platform-errors.ts';
-import { replicaSettings } from '../src/protocol/replica-settings.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
-import { RETENTION } from './keyspace/retention.ts';
 import { Alarm } from './replica/alarm.ts';
 import { CallDepth } from './replica/call-depth.ts';
 import { DamagedError, damage, noteDamage } from './replica/damage.ts';
@@ -20,9 +18,11 @@ import { MIGRATIONS } from './replica/migrations.ts';
 import { OPERATIONS } from './replica/operations.ts';
 import { PatientTimer } from './replica/patient-timer.ts';
 import { Peers } from './replica/peers.ts';
+import { StorageQuota } from './replica/quota.ts';
 import { RaftLog, storedMembers } from './replica/raft-log.ts';
 import { Refusal } from './replica/refusal.ts';
 import { type AskPeers, encodeRowRequest, repair } from './replica/repair.ts';
+import { Settings } from './replica/settings.ts';
 import { WatchSockets } from './replica/sockets.ts';
 import { migrate } from './replica/sql.ts';
 import { SqlStaging } from './replica/sql-staging.ts';
@@ -269,11 +269,11 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #run(identity: Identity, log: RaftLog): void {
     const { sql } = this.ctx.storage;
     const life: Life = { over: false };
-    const { compactionIntervalSeconds, together } = replicaSettings(this.env.GUNWALE_CONFIG);
-    const limits = { ...RETENTION, ms: compactionIntervalSeconds * 1000 };
+    const settings = new Settings(this.env.GUNWALE_CONFIG);
+    const limits = settings.retention(() => this.#running?.driver.state);
     const peers = this.#peersOf(identity);
     const driver = new Driver(
-      this.#host(identity, life, peers),
+      this.#host(identity, life, peers, settings),
       log,
       new SqlStorage(sql),
       this.#sockets,
@@ -294,7 +294,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       unreachable: (peer) => driver.unreachable(peer),
       now: () => Date.now(),
       schedule: (ms, run) => void setTimeout(run, ms),
-      enough: () => (together ? driver.majorityOfOthers : undefined),
+      enough: () => (settings.together ? driver.majorityOfOthers : undefined),
     });
     this.#running = { peers, driver, transport, life };
     this.#sockets.start(driver);
@@ -304,11 +304,13 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     return new Peers(this.env, identity, this.#depth, (work) => this.ctx.waitUntil(work));
   }
 
-  #host({ tenant, id }: Identity, life: Life, peers: Peers): Host {
+  #host({ tenant, id }: Identity, life: Life, peers: Peers, settings: Settings): Host {
     const { storage } = this.ctx;
     const placement = placementOf(this.env);
+    const quota = new StorageQuota(() => storage.sql.databaseSize);
     return {
       id,
+      checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
       prefers: (member) => placement !== undefined && isInFirstLocation(placement, member),
       now: () => Date.now(),
       random: () => Math.random(),

@@ -193,6 +193,7 @@ export class Driver {
     if (!this.#node.isLeader) throw new Refusal('notLeader');
     try {
       if (this.#proposals.full) throw new Refusal('overloaded');
+      this.#host.checkQuota?.(this.state, payload);
       return await this.#append(entry);
     } finally {
       for (const key of keys) this.reading.turnDone(key);

@@ -1,4 +1,5 @@
 import type { Format } from '../../src/protocol/commands.ts';
+import type { StateMachine } from '../keyspace/state.ts';
 import type { Message } from '../raft/types.ts';
 
 /** What the driver needs of the Durable Object. */
@@ -35,4 +36,6 @@ export interface Host {
   forward(leader: number, proposal: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** The core's assumptions are broken: build everything anew from disk. */
   fail(error: unknown): void;
+  /** Throws a refusal if the storage quota does not permit a proposal. */
+  checkQuota?(state: StateMachine, proposal: Uint8Array): void;
 }

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { shardsFault } from '../keyspace/shards.ts';
-import { DEFAULT_COMPACTION_SECONDS } from '../protocol/replica-settings.ts';
+import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../protocol/replica-settings.ts';
 import { settingsFault, settingsSchema } from './admission/configuration.ts';
 import { choiceFault } from './admission/order.ts';
 import { parseAuditPolicy } from './audit/policy.ts';
@@ -85,6 +85,8 @@ const fields = v.object({
   eventTTLSeconds: v.optional(positive, 3600),
   /** How long a shard keeps history for watches to resume and pages to stay consistent. */
   compactionIntervalSeconds: v.optional(positive, DEFAULT_COMPACTION_SECONDS),
+  /** Size of a replica's database from which writes that grow it are refused. */
+  storageQuotaBytes: v.optional(v.pipe(positive, v.minValue(MIN_QUOTA_BYTES)), MAX_QUOTA_BYTES),
   /** Admission plugins to turn on and off, by upstream's names. */
   admissionPlugins: v.optional(
     v.pipe(

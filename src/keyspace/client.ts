@@ -12,6 +12,7 @@ import {
   type Keyspace,
   type ListPage,
   type ListRequest,
+  NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
   type PolicyChanges,
@@ -365,6 +366,10 @@ const FINAL: Partial<Record<Status, (answer: Answer, progress: Progress) => Erro
   compacted: ({ revision }) => new CompactedError(revision),
   future: ({ revision }) => new FutureRevisionError(revision, revision),
   tooLarge: () => new TooLargeError('the request is too large'),
+  noSpace: (_, { mayBeDone }) =>
+    mayBeDone
+      ? new OutcomeUnknownError('the write may have happened')
+      : new NoSpaceError('the storage quota is reached'),
   malformed: () => new TypeError('the replica could not read the request'),
   overloaded: (_, progress) => overloadError(progress),
 };

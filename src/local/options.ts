@@ -1,7 +1,9 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
+import { unitsOf } from '../api/quantity.ts';
 import { choiceFault, type PluginChoice } from '../config/admission/order.ts';
 import { type LoopName, loopNames } from '../config/control-loops.ts';
+import { MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../protocol/replica-settings.ts';
 import { type AuditWebhookFlags, auditWebhookFlags } from './audit-flags.ts';
 import { type AuthenticationFlags, authenticationFlags } from './authentication-flags.ts';
 import { type AuthorizationFlags, authorizationFlags } from './authorization-flags.ts';
@@ -42,6 +44,7 @@ export interface Options {
   maxMutatingRequestsInflight: number;
   eventTTLSeconds: number;
   compactionIntervalSeconds: number;
+  storageQuotaBytes: number;
   /** Port of the API process's debugger. */
   inspect: number | undefined;
 }
@@ -225,6 +228,14 @@ export const flags: Flag<Options>[] = [
     },
   },
   {
+    name: 'quota-backend-bytes',
+    value: 'SIZE',
+    help: 'storage quota of a replica, from which writes that grow it are refused (8Gi)',
+    set: (o, text) => {
+      o.storageQuotaBytes = quotaBytes(text);
+    },
+  },
+  {
     name: 'inspect',
     value: 'PORT',
     help: "opens the runtime's debugger on 127.0.0.1, for profiles and heap figures of the API process",
@@ -267,6 +278,7 @@ export function parseOptions(args: string[]): Options {
     maxMutatingRequestsInflight: 200,
     eventTTLSeconds: 3600,
     compactionIntervalSeconds: 300,
+    storageQuotaBytes: MAX_QUOTA_BYTES,
     inspect: undefined,
   };
   const rest = [...args];
@@ -302,6 +314,14 @@ function integer(name: string, text: string, min: number, max: number): number {
   if (!/^\d+$/.test(text) || n < min || n > max)
     throw new UsageError(`--${name} must be a number from ${min} to ${max}.`);
   return n;
+}
+
+/** 0 is the default, as for etcd. */
+function quotaBytes(text: string): number {
+  const bytes = /^\d{1,15}(\.\d+)?([MGT]i?|Ki|k)?$/.test(text) ? Number(unitsOf(text, 0)) : Number.NaN;
+  if (bytes === 0) return MAX_QUOTA_BYTES;
+  if (bytes >= MIN_QUOTA_BYTES) return bytes;
+  throw new UsageError('--quota-backend-bytes must be at least 4Mi, in bytes or with a suffix such as 500Mi or 2G.');
 }
 
 function controlLoop(name: string): LoopName {

@@ -42,6 +42,7 @@ const groups: readonly Group[] = [
   [/^max-mutating-requests-inflight$/, ({ maxMutatingRequestsInflight }) => ({ maxMutatingRequestsInflight })],
   [/^event-ttl$/, ({ eventTTLSeconds }) => ({ eventTTLSeconds })],
   [/^etcd-compaction-interval$/, ({ compactionIntervalSeconds }) => ({ compactionIntervalSeconds })],
+  [/^quota-backend-bytes$/, ({ storageQuotaBytes }) => ({ storageQuotaBytes })],
 ];
 
 const groupOf = (flag: string): Group | undefined => groups.find(([flags]) => flags.test(flag));

@@ -163,10 +163,14 @@ export function decodeCommand(entry: Uint8Array): Command {
 /** The format of this code. */
 export const FORMAT: Format = { level: COMMAND_LEVEL, decode: decodeCommand };
 
+/** The operations of a proposal's payload. Bodies of puts are views of it. */
+export function proposalOperations(payload: Uint8Array): AppliedOperation[] {
+  return readBatch(new Reader(payload), COMMAND_LEVEL, 0).operations;
+}
+
 /** The keys that a proposal's payload writes or deletes, without decoding values. */
 export function proposalKeys(payload: Uint8Array): string[] {
-  const { operations } = readBatch(new Reader(payload), COMMAND_LEVEL, 0);
-  return operations.flatMap((operation) => (operation.type === 'done' ? [] : [operation.key]));
+  return proposalOperations(payload).flatMap((operation) => (operation.type === 'done' ? [] : [operation.key]));
 }
 
 function readBatch(reader: Reader, level: number, time: number): BatchCommand {

@@ -306,3 +306,6 @@ export class TooLargeError extends Error {}
 
 /** Queues are full; certainly not proposed: 429 with Retry-After. */
 export class OverloadedError extends Error {}
+
+/** The shard has reached its storage quota; certainly not proposed: 500, as with etcd. */
+export class NoSpaceError extends Error {}

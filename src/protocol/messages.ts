@@ -39,6 +39,8 @@ export const STATUSES = [
   'malformed',
   // Nothing was done. `revision` is the newest protocol version that the replica reads.
   'unsupportedVersion',
+  // The storage quota is reached; nothing was proposed.
+  'noSpace',
 ] as const;
 export type Status = (typeof STATUSES)[number];
 

@@ -1,14 +1,31 @@
+/** The settings that replicas use. The full schema would load the API server into their isolates. */
 import * as v from 'valibot';
 
 export const DEFAULT_COMPACTION_SECONDS = 300;
+/** The default storage quota, and the largest on Cloudflare. The rest of an object's 10 GB is room for deletions. */
+export const MAX_QUOTA_BYTES: number = 8 * 2 ** 30;
+/** Enough for a new cluster to start. */
+export const MIN_QUOTA_BYTES: number = 4 << 20;
+/** Replicas cannot decrypt stored settings, so their part is written here in the same batch. */
+export const STORAGE_LIMITS_KEY = '/gunwale/storage-limits';
+
+export interface StorageLimits {
+  compactionIntervalSeconds: number;
+  storageQuotaBytes: number;
+}
 
 const schema = v.object({
   tenant: v.optional(v.object({ together: v.optional(v.boolean(), false) }), {}),
   compactionIntervalSeconds: v.optional(v.number(), DEFAULT_COMPACTION_SECONDS),
+  storageQuotaBytes: v.optional(v.number(), MAX_QUOTA_BYTES),
 });
 
-/** The fields of `GUNWALE_CONFIG` that replicas use. The full schema would load the API server into their isolates. */
-export function replicaSettings(config = '{}'): { together: boolean; compactionIntervalSeconds: number } {
-  const { tenant, compactionIntervalSeconds } = v.parse(schema, JSON.parse(config));
-  return { together: tenant.together, compactionIntervalSeconds };
+/** Reads `GUNWALE_CONFIG`, or the value at {@link STORAGE_LIMITS_KEY}. */
+export function replicaSettings(config = '{}'): StorageLimits & { together: boolean } {
+  const { tenant, ...limits } = v.parse(schema, JSON.parse(config));
+  return { together: tenant.together, ...limits };
+}
+
+export function encodeStorageLimits({ compactionIntervalSeconds, storageQuotaBytes }: StorageLimits): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify({ compactionIntervalSeconds, storageQuotaBytes }));
 }

@@ -1,6 +1,7 @@
 import {
   CompactedError,
   FutureRevisionError,
+  NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
   TooLargeError,
@@ -30,6 +31,7 @@ function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof OutcomeUnknownError) return timeout('request did not complete within the allotted timeout');
   if (error instanceof OverloadedError) return tooManyRequests('the server has received too many requests', 1);
   if (error instanceof MemoryExhaustedError) return tooManyRequests(`${error.message}, please try again later`, 1);
+  if (error instanceof NoSpaceError) return plainError('etcdserver: mvcc: database space exceeded');
   if (error instanceof TooLargeError) return requestEntityTooLarge(`Request entity too large: ${error.message}`);
   if (error instanceof UnavailableError) return plainError('the keyspace has no quorum of replicas');
   return undefined;

@@ -2,6 +2,7 @@
  * The operator's route: GET describes the cluster, PUT creates it or changes its settings. It bypasses the filter chain, so
  * that it works before the cluster exists and can repair settings that lock everyone out.
  */
+
 import * as v from 'valibot';
 import { isSameSecret } from '../authn/static-token.ts';
 import { bootstrap } from '../bootstrap/index.ts';
@@ -10,7 +11,9 @@ import { readBody } from '../context/body.ts';
 import { notePolicyRevision } from '../policy/bundle.ts';
 import { type Keyspace, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
+import { encodeStorageLimits, MAX_QUOTA_BYTES, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { releaseMemory } from '../request/memory.ts';
 import {
   badRequest,
   conflict,
@@ -70,7 +73,8 @@ export async function serveCluster(request: ClientRequest, deps: ClusterDeps): P
 
 async function readUpdate(request: ClientRequest): Promise<ClusterUpdate> {
   const schema = v.pipe(v.string(), v.parseJson(undefined, 'not JSON'), clusterUpdateSchema);
-  const result = v.safeParse(schema, new TextDecoder().decode(await readBody(request)));
+  const body = await readBody(request).finally(() => releaseMemory(request));
+  const result = v.safeParse(schema, new TextDecoder().decode(body));
   if (!result.success) throw badRequest(`${v.getDotPath(result.issues[0]) ?? 'body'}: ${result.issues[0].message}`);
   const unknown = Object.keys(result.output.settings).find((name) => !SETTING_NAMES.includes(name));
   if (unknown !== undefined) throw badRequest(`unknown setting ${JSON.stringify(unknown)}`);
@@ -97,7 +101,7 @@ async function apply(update: ClusterUpdate, deps: ClusterDeps): Promise<StoredSe
     };
     const config = await validate(after, deps);
     const unchanged = JSON.stringify(existing?.stored) === JSON.stringify(after);
-    if (!unchanged && !(await write(after, existing?.revision, deps))) continue;
+    if (!unchanged && !(await write(after, config, existing?.revision, deps))) continue;
     await bootstrap(config, DEFAULT_TENANT, deps.keyspace(), new Date());
     return after;
   }
@@ -114,18 +118,28 @@ async function validate(stored: StoredSettings, { placement, rootKey }: ClusterD
     );
   if (new TextEncoder().encode(JSON.stringify(stored.settings)).length > MAX_SETTINGS_BYTES)
     throw requestEntityTooLarge(`the settings exceed ${MAX_SETTINGS_BYTES} bytes`);
+  if (Number(stored.settings.storageQuotaBytes) > MAX_QUOTA_BYTES)
+    throw badRequest('storageQuotaBytes may be at most 8 GiB, because a Durable Object holds 10 GB');
   return configOf(stored, rootKey).catch((error: Error) => {
     throw badRequest(error.message);
   });
 }
 
 /** False if the record is no longer at `revision`. */
-async function write(stored: StoredSettings, revision: Revision | undefined, deps: ClusterDeps): Promise<boolean> {
+async function write(
+  stored: StoredSettings,
+  config: Config,
+  revision: Revision | undefined,
+  deps: ClusterDeps,
+): Promise<boolean> {
   const key = SETTINGS_KEY;
   const value = await encryptSettings(stored, deps.rootKey);
   const result = await deps.creatingKeyspace().propose({
     conditions: [revision === undefined ? { type: 'absent', key } : { type: 'revision', key, revision }],
-    operations: [{ type: 'put', key, value, meta: PLAIN_META }],
+    operations: [
+      { type: 'put', key, value, meta: PLAIN_META },
+      { type: 'put', key: STORAGE_LIMITS_KEY, value: encodeStorageLimits(config), meta: PLAIN_META },
+    ],
   });
   notePolicyRevision(DEFAULT_TENANT, result.policyRevision);
   return result.ok;

@@ -1,4 +1,5 @@
 /** The settings that a deploy sends to the cluster. */
+
 import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
 import { passedOver } from '../../config/audit/policy.ts';
@@ -7,6 +8,7 @@ import { parseConfig } from '../../config/index.ts';
 import { readCertificates } from '../../local/files.ts';
 import { type Settings, sameGroup, settingsOf } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
+import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
 import type { DeployFlags } from './flags.ts';
 
@@ -53,6 +55,8 @@ function validate(settings: Settings): void {
   });
   if (Buffer.byteLength(text) > MAX_SETTINGS_BYTES)
     throw new UsageError('The settings and the files they name exceed 1 MiB: shorten the largest file.');
+  if (Number(settings.storageQuotaBytes) > MAX_QUOTA_BYTES)
+    throw new UsageError('--quota-backend-bytes may be at most 8Gi, because a Durable Object holds 10 GB.');
   try {
     parseConfig(text);
   } catch (error) {

@@ -1,0 +1,60 @@
+/**
+ * The storage quota. Database sizes differ between replicas, so the leader decides before it appends an entry. There is no
+ * alarm to clear: writes resume when compaction has freed enough pages.
+ */
+
+import { type AppliedOperation, proposalOperations } from '../../src/protocol/commands.ts';
+import { logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { decodeRecord, HEADER, stampRecord } from '../../src/protocol/records.ts';
+import type { StateMachine } from '../keyspace/state.ts';
+import { Refusal } from './refusal.ts';
+
+/** How far past the quota the history of permitted updates may grow. */
+export const HEADROOM_BYTES: number = 768 << 20;
+/** Growth per update of an object that is being deleted: its deletion mark, conditions and their managed fields. */
+const TERMINATION_BYTES = 4 << 10;
+
+/** Far below the quota the size is read only once per this many proposals or bytes, because reading it runs a query. */
+const UNMEASURED = { proposals: 64, bytes: 1 << 20, below: 64 << 20 };
+
+export class StorageQuota {
+  readonly #databaseSize: () => number;
+  #size = Infinity;
+  #since = { proposals: 0, bytes: 0 };
+
+  constructor(databaseSize: () => number) {
+    this.#databaseSize = databaseSize;
+  }
+
+  /** Throws the refusal `noSpace` if the proposal would grow a database that has reached `quota` bytes. */
+  check(state: Pick<StateMachine, 'get'>, proposal: Uint8Array, quota: number): void {
+    const since = this.#since;
+    since.bytes += proposal.length;
+    const recent = ++since.proposals < UNMEASURED.proposals && since.bytes < UNMEASURED.bytes;
+    if (recent && quota - this.#size > UNMEASURED.below) return;
+    this.#size = this.#databaseSize();
+    this.#since = { proposals: 0, bytes: 0 };
+    const excess = this.#size - quota;
+    if (excess >= 0 && !proposalOperations(proposal).every((operation) => permitted(state, operation, excess))) {
+      const cause = `the database has ${this.#size} bytes and its quota is ${quota}: delete objects or raise the quota`;
+      logPlatformError('storage quota', new Error(cause));
+      throw new Refusal('noSpace');
+    }
+  }
+}
+
+/** Graceful deletion and finalizers need updates, and the controllers that carry them out need to renew their leases. */
+function permitted(state: Pick<StateMachine, 'get'>, operation: AppliedOperation, excess: number): boolean {
+  // The server's own records include the settings that raise the quota.
+  if (operation.type !== 'put' || !operation.key.startsWith('/registry/')) return true;
+  const current = excess <= HEADROOM_BYTES ? state.get(operation.key)?.record : undefined;
+  if (current === undefined) return false;
+  const growth = HEADER + operation.body.length - current.length;
+  return growth <= 0 || (growth <= TERMINATION_BYTES && isTerminating(operation.body));
+}
+
+function isTerminating(body: Uint8Array): boolean {
+  const text = new TextDecoder().decode(decodeRecord(stampRecord(body, 0, 0)).value);
+  if (!text.includes('"deletionTimestamp"')) return false;
+  return (JSON.parse(text) as { metadata?: { deletionTimestamp?: string } }).metadata?.deletionTimestamp !== undefined;
+}
