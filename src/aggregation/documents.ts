@@ -39,7 +39,7 @@ interface Kept {
 
 /** What other servers say of themselves, kept by an isolate; the key names the tenant, the APIService and the document. */
 export type DocumentCache = ExpiringCache<Kept>;
-export const documentCache = (): DocumentCache => new ExpiringCache(MAX_DOCUMENTS, 60 * FRESH_MS);
+export const documentCache = (): DocumentCache => new ExpiringCache(MAX_DOCUMENTS, 60 * FRESH_MS, 8 << 10);
 
 /** What is needed to ask. */
 export interface DocumentRuntime {

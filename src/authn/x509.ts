@@ -1,3 +1,4 @@
+import { LRUCache } from 'lru-cache';
 import type { ClientRequest } from '../request/client-request.ts';
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
@@ -21,12 +22,12 @@ interface Verified {
  * Certificates that this isolate has verified, by the CA bundle of the configuration, and then by the certificate and its
  * chain: a signature check per request would cost more than most requests. Validity in time is still checked on each.
  */
-const verified = new Map<string, ExpiringCache<Verified>>();
+const verified = new LRUCache<string, ExpiringCache<Verified>>({ max: 400 });
 
 function verifiedBy(roots: string): ExpiringCache<Verified> {
   const known = verified.get(roots);
   if (known !== undefined) return known;
-  const made = new ExpiringCache<Verified>(1000, 10 * 60 * 1000);
+  const made = new ExpiringCache<Verified>(1000, 10 * 60 * 1000, 2048);
   verified.set(roots, made);
   return made;
 }

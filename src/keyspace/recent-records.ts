@@ -1,4 +1,3 @@
-import { LRUCache } from 'lru-cache';
 import type {
   Batch,
   Consistency,
@@ -12,14 +11,17 @@ import type {
   WatchRequest,
   WatchStream,
 } from '../protocol/keyspace.ts';
+import { decodeRecord, encodeBody, stampRecord } from '../protocol/records.ts';
+import { BudgetedCache } from '../util/budgeted-cache.ts';
 
 const MAX_BYTES = 2 << 20;
 const ENTRY_OVERHEAD = 500;
+const NO_VALUE = new Uint8Array();
 /** A record that somebody else changed is asked of the leader for so long, since that may go on. */
 const CONTESTED_MS = 10_000;
 
 /** The record that an isolate saw last, or until when nothing is remembered of it. */
-type Entry = StoredRecord | { contestedUntil: number };
+type Entry = { record: StoredRecord; bytes: number } | { contestedUntil: number };
 
 /**
  * The records that an isolate read or wrote last, by key. What is decided on one of them is committed on condition that it
@@ -27,11 +29,11 @@ type Entry = StoredRecord | { contestedUntil: number };
  * cache in the same way).
  */
 export class RecentRecords {
-  readonly #entries = new LRUCache<string, Entry>({ maxSize: MAX_BYTES, sizeCalculation: sizeOf });
+  readonly #entries = new BudgetedCache<string, Entry>(MAX_BYTES, sizeOf);
 
   get(key: string): StoredRecord | undefined {
     const entry = this.#entries.get(key);
-    return entry !== undefined && 'value' in entry ? entry : undefined;
+    return entry !== undefined && 'record' in entry ? entry.record : undefined;
   }
 
   /** Remembers a record, unless a later state of it is known or others change it too. */
@@ -39,10 +41,14 @@ export class RecentRecords {
     const known = this.#entries.get(record.key);
     if (
       known !== undefined &&
-      ('value' in known ? known.modRevision >= record.modRevision : known.contestedUntil > now)
+      ('record' in known ? known.record.modRevision >= record.modRevision : known.contestedUntil > now)
     )
       return;
-    this.#entries.set(record.key, record);
+    if (record.value.length > MAX_BYTES) this.#entries.delete(record.key);
+    else {
+      const entry = detached(record);
+      this.#entries.set(entry.record.key, entry);
+    }
   }
 
   /** Somebody else changed it meanwhile. */
@@ -55,7 +61,19 @@ export class RecentRecords {
   }
 }
 
-const sizeOf = (entry: Entry) => ENTRY_OVERHEAD + ('value' in entry ? entry.value.length : 0);
+const sizeOf = (entry: Entry, key: string): number =>
+  ENTRY_OVERHEAD + key.length + ('record' in entry ? entry.bytes : 0);
+
+/** A copy that keeps nothing else alive: a record's bytes may be views of a whole frame, and its strings slices of a request. */
+function detached({ key, meta, value, createRevision, modRevision }: StoredRecord): {
+  record: StoredRecord;
+  bytes: number;
+} {
+  const head = stampRecord(encodeBody(key, meta, NO_VALUE), createRevision, modRevision);
+  const record = decodeRecord(head);
+  record.value = value.length === value.buffer.byteLength ? value : value.slice();
+  return { record, bytes: head.length + value.length };
+}
 
 /** A shard's keyspace that answers reads of a `remembered` record from memory where it can, and takes note of the rest. */
 export class Remembering implements Keyspace {

@@ -1,4 +1,3 @@
-import { LRUCache } from 'lru-cache';
 import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts';
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
@@ -8,6 +7,7 @@ import {
   isPolicyKey,
   type Keyspace,
   type Operation,
+  PLAIN_META,
   POLICY_PREFIXES,
   type ProposeResult,
   type Revision,
@@ -15,8 +15,10 @@ import {
   type StoredRecord,
 } from '../protocol/keyspace.ts';
 import { within } from '../protocol/within.ts';
+import { isolateMemory } from '../util/memory-budget.ts';
 import { Settlement } from '../util/settled-elsewhere.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
+import { BundleCache } from './bundle-cache.ts';
 import { customResources } from './custom-resources.ts';
 import { FlowIndex, flowEntry } from './flow-schemas.ts';
 import { quotaOfMark } from './quota-marks.ts';
@@ -75,6 +77,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
 /** What one policy record compiles to; kept between loads while its modRevision stays. */
 interface Compiled {
   modRevision: Revision;
+  bytes: number;
   part: Part;
   /** None where the record has no effect. */
   share?: Shares[Part] | undefined;
@@ -87,7 +90,12 @@ export interface PolicyBundle extends Parts {
   readonly compiled: ReadonlyMap<string, Compiled>;
 }
 
-const CACHED_TENANTS = 200;
+/**
+ * Estimated memory of a compiled record for each byte of its JSON. Admission policies also keep their compiled
+ * expressions, which live as long as their object does.
+ */
+const EXPANSION: Readonly<Partial<Record<Part, number>>> = { resources: 2, admission: 8 };
+const RECORD_OVERHEAD = 200;
 
 interface Cached {
   bundle: PolicyBundle;
@@ -100,7 +108,7 @@ interface Cached {
  * run informers, so every keyspace answer carries the policy revision in force, and a bundle is only trusted for an
  * answer whose policy revision it was built from (see guard.ts). Holds values only, never a promise.
  */
-const cache = new LRUCache<TenantUid, Cached>({ max: CACHED_TENANTS });
+const cache = new BundleCache<Cached>(isolateMemory);
 
 /** Loads in flight, which other requests wait for before they start their own. */
 const loading = new Map<TenantUid, Settlement>();
@@ -109,20 +117,25 @@ const SHARED_LOAD_MS = 3_000;
 const decoder = new TextDecoder();
 
 async function compile(record: StoredRecord): Promise<Compiled> {
-  const { key, modRevision } = record;
-  if (key === SETTINGS_KEY) return { modRevision, part: 'settings', share: { ...record, value: record.value.slice() } };
+  const { part, share } = await shareOf(record);
+  const bytes = RECORD_OVERHEAD + record.value.length * (EXPANSION[part] ?? 1);
+  return { modRevision: record.modRevision, bytes, part, share };
+}
+
+async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 'share'>> {
+  const { key } = record;
+  if (key === SETTINGS_KEY)
+    return { part: 'settings', share: { ...record, value: record.value.slice(), meta: PLAIN_META } };
   const quota = quotaOfMark(key);
-  if (quota !== undefined) return { modRevision, part: 'quotas', share: quota };
+  if (quota !== undefined) return { part: 'quotas', share: quota };
   const object = JSON.parse(decoder.decode(record.value)) as JsonObject;
-  if (object.kind === 'CustomResourceDefinition')
-    return { modRevision, part: 'resources', share: await customResources(object) };
-  if (object.kind === 'LimitRange') return { modRevision, part: 'limitRanges', share: object as KubeObject };
-  if (object.kind === 'APIService')
-    return { modRevision, part: 'aggregated', share: aggregatedVersion(object as KubeObject) };
-  if (isAdmissionPolicy(object.kind)) return { modRevision, part: 'admission', share: object as KubeObject };
+  if (object.kind === 'CustomResourceDefinition') return { part: 'resources', share: await customResources(object) };
+  if (object.kind === 'LimitRange') return { part: 'limitRanges', share: object as KubeObject };
+  if (object.kind === 'APIService') return { part: 'aggregated', share: aggregatedVersion(object as KubeObject) };
+  if (isAdmissionPolicy(object.kind)) return { part: 'admission', share: object as KubeObject };
   const flow = flowEntry(object);
-  if (flow !== undefined) return { modRevision, part: 'flows', share: flow };
-  return { modRevision, part: 'rbac', share: rbacEntry(object) };
+  if (flow !== undefined) return { part: 'flows', share: flow };
+  return { part: 'rbac', share: rbacEntry(object) };
 }
 
 /** Every record of one prefix, page by page; the policy revision is the first page's, so never too new. */
@@ -298,7 +311,9 @@ export async function currentPolicy(tenant: TenantUid, keyspace: Keyspace): Prom
 function store(tenant: TenantUid, loaded: PolicyBundle): PolicyBundle {
   const latest = cache.get(tenant);
   if (latest !== undefined && latest.bundle.revision >= loaded.revision) return latest.bundle;
-  cache.set(tenant, { bundle: loaded, seen: Math.max(loaded.revision, latest?.seen ?? 0) });
+  let bytes = 0;
+  for (const entry of loaded.compiled.values()) bytes += entry.bytes;
+  cache.set(tenant, { bundle: loaded, seen: Math.max(loaded.revision, latest?.seen ?? 0) }, bytes);
   return loaded;
 }
 

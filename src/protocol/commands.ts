@@ -108,8 +108,8 @@ export function stampOf(id: string): number {
 
 /** Encodes a proposal as the Worker sends it; `id` has {@link PROPOSAL_ID_LENGTH} bytes. */
 export function encodeProposal(id: Uint8Array, batch: Batch, policyRevision: Revision | undefined): Uint8Array {
-  let size = 256;
-  for (const operation of batch.operations) size += operation.type === 'put' ? operation.value.length + 512 : 128;
+  let size = 128 * (1 + batch.conditions.length);
+  for (const operation of batch.operations) size += operation.type === 'put' ? operation.value.length + 1024 : 128;
   const writer = new Writer(size).raw(id).f64(policyRevision ?? -1);
   writer.varint(batch.conditions.length);
   for (const condition of batch.conditions) writeCondition(writer, condition);
@@ -202,6 +202,8 @@ function readCondition(reader: Reader): Condition {
   throw new RangeError('unknown condition');
 }
 
+const NO_VALUE = new Uint8Array();
+
 function writeOperation(writer: Writer, operation: Operation): void {
   writer.u8(OPERATIONS.indexOf(operation.type));
   if (operation.type === 'done') {
@@ -209,9 +211,14 @@ function writeOperation(writer: Writer, operation: Operation): void {
     return;
   }
   if (operation.type === 'put') {
+    // The value ends the body, so it is copied only once.
+    const { key, meta, value, ttlSeconds = 0 } = operation;
+    const head = encodeBody(key, meta, NO_VALUE);
     writer
-      .bytes(encodeBody(operation.key, operation.meta, operation.value))
-      .varint(Math.ceil(operation.ttlSeconds ?? 0));
+      .varint(head.length + value.length)
+      .raw(head)
+      .raw(value)
+      .varint(Math.ceil(ttlSeconds));
   } else writer.string(operation.key);
   const work = operation.work ?? [];
   writer.varint(work.length);

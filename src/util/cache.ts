@@ -1,13 +1,16 @@
-import { LRUCache } from 'lru-cache';
+import { BudgetedCache } from './budgeted-cache.ts';
+import { heapSize } from './heap-size.ts';
 
-/** An LRU cache whose entries expire by the caller's clock, which tests control. */
+/** An LRU cache of plain data under the isolate's memory budget. Entries expire by the caller's clock, which tests control. */
 export class ExpiringCache<V> {
-  readonly #entries: LRUCache<string, { value: V; expires: number }>;
+  readonly #entries: BudgetedCache<string, { value: V; expires: number }>;
   readonly #milliseconds: number;
 
-  /** `limit` entries for at most `milliseconds` each. */
-  constructor(limit: number, milliseconds: number) {
-    this.#entries = new LRUCache({ maxSize: limit, sizeCalculation: () => 1 });
+  /** Keeps `limit` entries of up to `entryBytes`, or fewer larger ones, for at most `milliseconds` each. */
+  constructor(limit: number, milliseconds: number, entryBytes = 1024) {
+    this.#entries = new BudgetedCache(limit * entryBytes, (entry, key) =>
+      Math.max(entryBytes, heapSize(entry) + key.length),
+    );
     this.#milliseconds = milliseconds;
   }
 

@@ -1,0 +1,44 @@
+import { LRUCache } from 'lru-cache';
+import type { TenantUid } from '../api/identity.ts';
+import type { CacheAccount, MemoryBudget } from '../util/memory-budget.ts';
+
+const MAX_TENANTS = 200;
+/** Requests hold on to a bundle that is in use, so evicting it would free nothing and load a second copy. */
+const IN_USE_MS = 60_000;
+
+/** Each tenant's compiled policy, counted in the memory budget. Idle tenants give way; so do other caches, to active ones. */
+export class BundleCache<V> {
+  readonly #entries = new LRUCache<TenantUid, { value: V; bytes: number; usedAt: number }>({
+    max: MAX_TENANTS,
+    dispose: ({ bytes }) => {
+      this.#bytes -= bytes;
+    },
+  });
+  readonly #account: CacheAccount;
+  #bytes = 0;
+
+  constructor(budget: MemoryBudget) {
+    this.#account = budget.cache(() => {
+      const [oldest] = this.#entries.rvalues();
+      if (oldest && Date.now() - oldest.usedAt > IN_USE_MS) this.#entries.pop();
+      return this.#bytes;
+    });
+  }
+
+  get(tenant: TenantUid): V | undefined {
+    const entry = this.#entries.get(tenant);
+    if (entry !== undefined) entry.usedAt = Date.now();
+    return entry?.value;
+  }
+
+  set(tenant: TenantUid, value: V, bytes: number): void {
+    this.#entries.set(tenant, { value, bytes, usedAt: Date.now() });
+    this.#bytes += bytes;
+    this.#account.update(this.#bytes);
+  }
+
+  delete(tenant: TenantUid): void {
+    this.#entries.delete(tenant);
+    this.#account.update(this.#bytes);
+  }
+}
