@@ -4,6 +4,7 @@ import { decodeBody } from '../codec/body.ts';
 import { type AuditConfig, type AuditStage, LEVELS } from '../config/audit/policy.ts';
 import type { Verdict } from '../policy/authorizer.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { afterBody, type BodyOutcome } from '../request/streamed-response.ts';
 import { StatusError } from '../status/status.ts';
 import { Latency } from './latency.ts';
 
@@ -132,7 +133,10 @@ export class AuditRecord {
   answer(response: Response, error: unknown, lasting: boolean, now: () => Date): Response {
     this.#respond(response.status, error instanceof StatusError ? { ...error.status } : undefined);
     if (!lasting || response.body === null) {
-      this.stage('ResponseComplete', now());
+      afterBody(response, (outcome) => {
+        if (outcome !== undefined) this.#streamed(response.status, outcome);
+        this.stage('ResponseComplete', now());
+      });
       return response;
     }
     this.stage('ResponseStarted', now());
@@ -144,6 +148,14 @@ export class AuditRecord {
     const body = response.body.pipeThrough(new TransformStream({ flush: complete }));
     this.#signal.addEventListener('abort', complete, { once: true });
     return new Response(body, response);
+  }
+
+  /** A streamed body is too large to record. */
+  #streamed(code: number, { error }: BodyOutcome): void {
+    if (this.covers('RequestResponse')) this.annotate('audit.k8s.io/truncated', 'true');
+    if (error === undefined) return;
+    const message = `the response was aborted: ${error.message}`;
+    this.#event.responseStatus = { metadata: {}, status: 'Failure', message, code };
   }
 
   /** The request was refused for its credentials. */

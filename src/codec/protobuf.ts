@@ -5,6 +5,7 @@ import { RAW_EXTENSION } from './custom.ts';
 import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from './json.ts';
 import type { Field, Message } from './plan.ts';
 import { assemble, message, messageName, zeroElement } from './plan.ts';
+import { MAGIC, writeEnvelope, writeWatchFrame } from './protobuf-envelope.ts';
 import { type CustomWire, fieldsOf, intOrStringWire, quantityWire, timeWire } from './protobuf-scalars.ts';
 import { BYTES, GROUP_END, Reader, WireError, Writer } from './wire.ts';
 
@@ -30,7 +31,6 @@ export class ProtobufError extends Error {
   }
 }
 
-const MAGIC = Uint8Array.of(0x6b, 0x38, 0x73, 0x00);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
@@ -49,20 +49,16 @@ export function encodeProtobuf(
   kind: string,
   said = groupVersion,
 ): Uint8Array {
+  const writer = new Writer();
+  writeEnvelope(writer, said, kind, () => writeMessage(writer, messageOf(groupVersion, kind), object));
+  return writer.finish();
+}
+
+/** Throws {@link ProtobufError} for kinds without a message. */
+export function messageOf(groupVersion: string, kind: string): Message {
   const name = messageName(groupVersion, kind);
   if (name === undefined) throw new ProtobufError(`no protobuf form of ${groupVersion} ${kind}`);
-  const writer = new Writer();
-  writer.string(4, '');
-  writer.string(3, '');
-  const raw = writer.mark();
-  writeMessage(writer, message(name), object);
-  writer.message(2, raw);
-  const typeMeta = writer.mark();
-  writer.string(2, kind);
-  writer.string(1, said);
-  writer.message(1, typeMeta);
-  writer.prefix(MAGIC);
-  return writer.finish();
+  return message(name);
 }
 
 /**
@@ -115,13 +111,7 @@ function refusing<T>(of: TypeName | undefined, read: () => T): T {
  */
 export function encodeWatchFrame(type: string, object: Uint8Array): Uint8Array {
   const writer = new Writer();
-  const mark = writer.mark();
-  writer.bytes(1, object);
-  writer.message(2, mark);
-  writer.string(1, type);
-  const length = new Uint8Array(4);
-  new DataView(length.buffer).setUint32(0, writer.mark());
-  writer.prefix(length);
+  writeWatchFrame(writer, type, () => writer.prefix(object));
   return writer.finish();
 }
 
@@ -147,7 +137,7 @@ function open(envelope: Reader): TypeName & { raw: Reader } {
 
 // Writing. Fields and elements go last to first.
 
-function writeMessage(writer: Writer, plan: Message, value: JsonObject): void {
+export function writeMessage(writer: Writer, plan: Message, value: JsonObject): void {
   for (let i = plan.wire.length - 1; i >= 0; i--) {
     const f = plan.wire[i] as Field;
     if (f.inline) {
@@ -158,7 +148,7 @@ function writeMessage(writer: Writer, plan: Message, value: JsonObject): void {
   }
 }
 
-function writeField(writer: Writer, f: Field, value: JsonValue | undefined): void {
+export function writeField(writer: Writer, f: Field, value: JsonValue | undefined): void {
   if (f.label === 'list') {
     if (Array.isArray(value)) for (let i = value.length - 1; i >= 0; i--) writeElement(writer, f, f.number, value[i]);
   } else if (f.label === 'map') {
@@ -177,7 +167,7 @@ function writeMap(writer: Writer, f: Field, map: JsonObject): void {
 }
 
 /** One value; undefined stands for Go's zero. */
-function writeElement(writer: Writer, f: Field, number: number, value: JsonValue | undefined): void {
+export function writeElement(writer: Writer, f: Field, number: number, value: JsonValue | undefined): void {
   switch (f.scalar) {
     case 'string':
       writer.string(number, typeof value === 'string' ? value : '');
@@ -202,6 +192,8 @@ function writeElement(writer: Writer, f: Field, number: number, value: JsonValue
     }
   }
 }
+
+export const hasCustomWire = (name: string): boolean => customs.has(name);
 
 function writeContent(writer: Writer, plan: Message, value: JsonValue | undefined): void {
   const custom = customs.get(plan.name);

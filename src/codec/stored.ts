@@ -7,6 +7,8 @@ import type { StoredRecord, ValueTag } from '../protocol/keyspace.ts';
 import { arrange } from './arrange.ts';
 import { parseRawJson, parseTree, stringifyJson } from './json.ts';
 import { keepsRawJson } from './plan.ts';
+import { hasProtobuf } from './protobuf.ts';
+import { recordEncoder } from './stored-protobuf.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
@@ -44,6 +46,7 @@ export function encodeStored(object: KubeObject, schema = 0): { value: Uint8Arra
       schema,
       typeMetaEnd: byteLength(typeMeta),
       resourceVersionAt: byteLength(before),
+      ...(schema === 0 && hasProtobuf(apiVersion, kind) && { sizes: recordEncoder(apiVersion, kind).sizes(value) }),
     },
   };
 }
@@ -107,20 +110,30 @@ export function listJson(
   const head = encoder.encode(
     `${stringifyJson({ kind, apiVersion, metadata: listMetadata(metadata, typeMeta) }).slice(0, -1)},"items":[`,
   );
-  let length = head.length + 3 + Math.max(0, records.length - 1);
+  return joinItems(head, records, typeMeta, ']}\n');
+}
+
+/** Consecutive items of {@link listJson}. `first`: no comma precedes them. */
+export function itemsJson(records: readonly StoredRecord[], typeMeta: boolean, first: boolean): Uint8Array {
+  return joinItems(first ? [] : [COMMA], records, typeMeta, '');
+}
+
+function joinItems(
+  head: ArrayLike<number>,
+  records: readonly StoredRecord[],
+  typeMeta: boolean,
+  tail: string,
+): Uint8Array {
+  let length = head.length + tail.length + Math.max(0, records.length - 1);
   for (const record of records) length += splicedLength(record) - (typeMeta ? 0 : record.meta.tag.typeMetaEnd - 1);
   const out = new Uint8Array(length);
   out.set(head);
   let at = head.length;
-  let first = true;
   for (const record of records) {
-    if (!first) out[at++] = COMMA;
-    first = false;
+    if (at > head.length) out[at++] = COMMA;
     at = typeMeta ? writeObject(out, at, record) : writeItem(out, at, record);
   }
-  out[at++] = 0x5d;
-  out[at++] = CLOSE_BRACE;
-  out[at] = NEWLINE;
+  writeAscii(out, at, tail);
   return out;
 }
 

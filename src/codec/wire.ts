@@ -15,6 +15,19 @@ const FIXED32 = 5;
 /** Deepest nesting of messages. Each becomes at most two levels of JSON. */
 export const MAX_MESSAGE_DEPTH = 500;
 
+const INITIAL_BYTES = 1024;
+/** A writer that is reused drops a larger buffer. */
+const KEPT_BYTES = 256 << 10;
+
+function varintLength(value: number): number {
+  let length = 1;
+  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) length++;
+  return length;
+}
+
+/** Bytes of a length-delimited field whose number is below 16. */
+export const fieldLength = (content: number): number => 1 + varintLength(content) + content;
+
 /** Bytes that are no message. */
 export class WireError extends Error {}
 
@@ -23,7 +36,7 @@ export class WireError extends Error {}
  * the fields, then `message(number, mark)`.
  */
 export class Writer {
-  #buffer = new Uint8Array(1024);
+  #buffer = new Uint8Array(INITIAL_BYTES);
   #at = this.#buffer.length;
 
   /** Bytes written so far. */
@@ -43,9 +56,9 @@ export class Writer {
     this.message(number, mark);
   }
 
-  bytes(number: number, bytes: Uint8Array): void {
-    this.#raw(bytes);
-    this.#varint(bytes.length);
+  bytes(number: number, bytes: Uint8Array, start = 0, end = bytes.length): void {
+    this.#raw(bytes, start, end);
+    this.#varint(end - start);
     this.#tag(number, BYTES);
   }
 
@@ -76,13 +89,27 @@ export class Writer {
     return this.#buffer.slice(this.#at);
   }
 
+  /** What was written, valid until the next write. */
+  view(): Uint8Array {
+    return this.#buffer.subarray(this.#at);
+  }
+
+  reset(): void {
+    if (this.#buffer.length > KEPT_BYTES) this.#buffer = new Uint8Array(INITIAL_BYTES);
+    this.#at = this.#buffer.length;
+  }
+
   #tag(number: number, type: number): void {
     this.#varint(number * 8 + type);
   }
 
   #varint(value: number): void {
-    let length = 1;
-    for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) length++;
+    if (value < 0x80 && this.#at > 0) this.#buffer[--this.#at] = value;
+    else this.#longVarint(value);
+  }
+
+  #longVarint(value: number): void {
+    const length = varintLength(value);
     this.#reserve(length);
     this.#at -= length;
     let rest = value;
@@ -96,7 +123,7 @@ export class Writer {
     let rest = value;
     for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
     bytes.push(Number(rest));
-    this.#raw(bytes);
+    this.#raw(Uint8Array.from(bytes));
   }
 
   #short(text: string): boolean {
@@ -113,10 +140,13 @@ export class Writer {
     return true;
   }
 
-  #raw(bytes: ArrayLike<number>): void {
-    this.#reserve(bytes.length);
-    this.#at -= bytes.length;
-    this.#buffer.set(bytes, this.#at);
+  #raw(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    const length = end - start;
+    this.#reserve(length);
+    this.#at -= length;
+    const buffer = this.#buffer;
+    if (length > SHORT) buffer.set(bytes.subarray(start, end), this.#at);
+    else for (let from = start, to = this.#at; from < end; ) buffer[to++] = bytes[from++]!;
   }
 
   #reserve(length: number): void {

@@ -24,7 +24,7 @@ function block(value: JsonValue, indent: number, lead: string, lines: string[]):
       member(key, item, indent, first ? lead : pad(indent), lines);
       first = false;
     }
-  } else lines.push(...`${lead}${scalar(value, indent, width(lead))}`.split('\n'));
+  } else lines.push(`${lead}${scalar(value, indent, width(lead))}`);
 }
 
 function member(key: string, value: JsonValue, indent: number, lead: string, lines: string[]): void {
@@ -40,7 +40,7 @@ function member(key: string, value: JsonValue, indent: number, lead: string, lin
   } else if (isMap(value) && Object.keys(value).length > 0) {
     lines.push(start);
     block(value, indent + 2, pad(indent + 2), lines);
-  } else lines.push(...`${start} ${scalar(value, indent + 2, width(start) + 1)}`.split('\n'));
+  } else lines.push(`${start} ${scalar(value, indent + 2, width(start) + 1)}`);
 }
 
 /** A scalar or empty collection that begins at `column`; further lines are indented by `indent`. */
@@ -81,7 +81,7 @@ function text(value: string, indent: number, column: number, key: boolean): stri
 
 /** Breaks at single spaces past the width; quoted text never at its first or last character. */
 function fold(value: string, indent: number, column: number, allowed: boolean, quoted: boolean): string {
-  if (!allowed || column + value.length <= WIDTH) return value;
+  if (!allowed || column + value.length <= WIDTH || !value.includes(' ')) return value;
   let out = '';
   let at = column;
   const characters = [...value];

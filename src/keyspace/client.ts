@@ -174,7 +174,6 @@ export class Client implements Keyspace {
   async list(request: ListRequest): Promise<ListPage> {
     const encode = (consistency: Consistency) => encodeList({ ...request, consistency });
     const page = decodeListAnswer(await this.#read('list', encode, request.consistency));
-    if (request.consistency.type === 'any' && page.more) this.#route.memory.listedNearby = page.revision;
     return request.consistency.type === 'exact' ? page : this.#seen(page);
   }
 
@@ -229,10 +228,10 @@ export class Client implements Keyspace {
     consistency: Consistency,
   ): Promise<Uint8Array> {
     const relaxed = consistency.type === 'any';
-    if (relaxed) await locateReplicas(this.#route, this.#surroundings.now);
-    const { seen, listedNearby } = this.#route.memory;
+    const nextPage = this.#route.multiRegion && consistency.type === 'exact' && consistency.nearby === true;
+    if (relaxed || nextPage) await locateReplicas(this.#route, this.#surroundings.now);
+    const { seen } = this.#route.memory;
     const body = encode(relaxed && seen > 0 ? { type: 'notOlderThan', revision: seen } : consistency);
-    const nextPage = this.#route.multiRegion && consistency.type === 'exact' && consistency.revision === listedNearby;
     const first = relaxed || nextPage ? this.#nearest() : this.#leader();
     const waits = consistency.type === 'notOlderThan' || consistency.type === 'exact' || relaxed;
     const attemptMs = waits ? WAITING_ATTEMPT_MS : ATTEMPT_MS;
@@ -240,7 +239,10 @@ export class Client implements Keyspace {
       return (await this.#call({ operation, body, first, attemptMs, writes: false, relaxed })).payload;
     } catch (error) {
       if (!(error instanceof FutureRevisionError) || !('revision' in consistency)) throw error;
-      throw new FutureRevisionError(consistency.revision, error.current);
+      if (!nextPage) throw new FutureRevisionError(consistency.revision, error.current);
+      // The nearest replica lags.
+      this.#route.failed(first, this.#surroundings.now());
+      return this.#read(operation, encode, { type: 'exact', revision: consistency.revision });
     }
   }
 

@@ -4,7 +4,7 @@ import { isolateMemory, type MemoryBudget, type Reservation } from '../util/memo
 
 export const PAGE_BYTES = 1 << 20;
 /** Decoded keys take several times their size. */
-const KEY_PAGE_BYTES = 256 << 10;
+export const KEY_PAGE_BYTES = 256 << 10;
 /** If no read is faster than this, the replica is far away, and pages grow while memory is spare. */
 const FAR_MS = 50;
 const FAR_GROWTH = 4;
@@ -20,6 +20,8 @@ export interface PageOptions {
   signal?: AbortSignal | undefined;
   /** False: every page is read at the request's consistency, not at the revision of the first. */
   snapshot?: boolean;
+  /** How long the first page may queue for memory. */
+  waitMs?: number | undefined;
   budget?: MemoryBudget;
 }
 
@@ -47,6 +49,9 @@ export function requestAfter(request: ListRequest, page: ListPage, snapshot = tr
   const exact = { type: 'exact', revision: page.revision, nearby: true } as const;
   return { ...request, after: last.key, limit, consistency: snapshot ? exact : request.consistency };
 }
+
+/** A call to a replica in the same process can complete without the runtime polling its sockets; a timer cannot. */
+export const yieldToOthers = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
 
 export class Pages implements AsyncIterableIterator<ListPage, undefined> {
   readonly #keyspace: Pick<Keyspace, 'list'>;
@@ -126,7 +131,8 @@ export class Pages implements AsyncIterableIterator<ListPage, undefined> {
   }
 
   async #reserve(bytes: number): Promise<void> {
-    this.#memory = await this.#budget.reserve(bytes, { kind: 'page', signal: this.#options.signal });
+    const { signal, waitMs } = this.#options;
+    this.#memory = await this.#budget.reserve(bytes, { kind: 'page', signal, ...(waitMs && { waitMs }) });
     this.#requireOpen();
   }
 
@@ -149,8 +155,7 @@ export class Pages implements AsyncIterableIterator<ListPage, undefined> {
   }
 
   async #later(request: ListRequest): Promise<ListPage> {
-    const otherRequests = new Promise((resolve) => setTimeout(resolve, 0));
-    const [page] = await Promise.all([this.#ahead?.page ?? this.#read(request), otherRequests]);
+    const [page] = await Promise.all([this.#ahead?.page ?? this.#read(request), yieldToOthers()]);
     return page;
   }
 

@@ -45,8 +45,6 @@ export interface ShardMemory {
   roundTrips: Map<number, number>;
   measureAt: number;
   firstMeasurement?: Settlement;
-  /** Revision of the last list from the nearest replica, which therefore has its further pages. */
-  listedNearby?: Revision;
 }
 
 const AVOID_MS = 10_000;

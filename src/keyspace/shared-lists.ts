@@ -4,8 +4,8 @@ import type { Platform } from './in-turn.ts';
 import { KnownPages } from './known-pages.ts';
 
 const DEADLINE_MS = 8_000;
-/** Bytes of records that an isolate remembers of a shard's lists. */
-const KNOWN_BYTES = 4 << 20;
+/** Bytes of pages and encoded bodies that an isolate caches of a shard's lists, within its memory budget. */
+const KNOWN_BYTES = 12 << 20;
 
 /** Of those who share a page of more bytes, so many answer at once: other requests need not wait for all of them. */
 const LARGE_BYTES = 64 << 10;
@@ -76,7 +76,8 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
 
   #begin(request: ListRequest, key: string, readings: Readings, reading: Reading): void {
     reading.begun = true;
-    readings.next = undefined;
+    // A later page of a list need not be fresh, so it also serves those who come while it is being read.
+    if (!('nearby' in request.consistency)) readings.next = undefined;
     readings.underway = true;
     this.#platform.keep(this.#read(request, key, readings, reading));
   }
@@ -90,6 +91,7 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
       reading.page.reject(error);
     }
     readings.underway = false;
+    if (readings.next === reading) readings.next = undefined;
     if (readings.next !== undefined) readings.next.turn.resolve();
     else if (this.#memory.readings.get(key) === readings) this.#memory.readings.delete(key);
   }
@@ -108,8 +110,13 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
     // Answers name the revision: another one needs others.
     const page =
       last !== undefined && unchanged
-        ? { ...last, revision, policyRevision, answers: revision === last.revision ? last.answers! : new Map() }
-        : { ...read, answers: new Map() };
+        ? {
+            ...last,
+            revision,
+            policyRevision,
+            answers: revision === last.revision ? last.answers! : known.answersFor(key),
+          }
+        : { ...read, answers: known.answersFor(key) };
     if (request.consistency.type !== 'exact') known.set(key, page);
     return page;
   }

@@ -2,6 +2,7 @@ import { ANONYMOUS, type RequestInfo, type UserInfo } from '../api/identity.ts';
 import { builtins } from '../api/resource.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import type { Stage } from '../request/stage.ts';
+import { afterBody } from '../request/streamed-response.ts';
 import type { Metrics } from './metrics.ts';
 import type { MetricsReporter } from './reporter.ts';
 
@@ -24,12 +25,14 @@ export const observation: Stage<
   const { method, signal } = c.req.raw;
   const landed = endsOnce(signal, deps.metrics.inFlight(!['GET', 'HEAD'].includes(method)));
   await next();
-  landed();
-  const info = c.res.status < 400 ? c.get('info') : measuredInfo(c.get('info'), c.get('policy'));
-  const bytes = c.get('bytes');
-  const seconds = (Date.now() - started) / 1000;
-  const dryRun = c.get('url').searchParams.getAll('dryRun');
-  deps.metrics.observe({ info, method, code: c.res.status, seconds, dryRun, ...(bytes !== undefined && { bytes }) });
-  // The timer of a report would keep the control loops' object billed, so they report as rarely as anonymous traffic.
-  deps.reporter?.changed(deps.loopback === undefined && (c.get('user')?.name ?? ANONYMOUS) !== ANONYMOUS);
+  afterBody(c.res, (streamed) => {
+    landed();
+    const info = c.res.status < 400 ? c.get('info') : measuredInfo(c.get('info'), c.get('policy'));
+    const bytes = streamed?.bytes ?? c.get('bytes');
+    const seconds = (Date.now() - started) / 1000;
+    const dryRun = c.get('url').searchParams.getAll('dryRun');
+    deps.metrics.observe({ info, method, code: c.res.status, seconds, dryRun, ...(bytes !== undefined && { bytes }) });
+    // The timer of a report would keep the control loops' object billed, so they report as rarely as anonymous traffic.
+    deps.reporter?.changed(deps.loopback === undefined && (c.get('user')?.name ?? ANONYMOUS) !== ANONYMOUS);
+  });
 };

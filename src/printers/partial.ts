@@ -19,6 +19,9 @@ const CONVERTED: ReadonlyMap<string, readonly string[]> = new Map([
   ['HorizontalPodAutoscaler', ROUND_TRIP],
 ]);
 
+/** Whether the PartialObjectMetadata of a kind has its metadata unchanged. */
+export const isMetadataAsStored = (kind: string): boolean => !CONVERTED.has(kind);
+
 function metadataAlone({ kind, metadata }: KubeObject): KubeObject['metadata'] {
   const { annotations } = metadata;
   const converted = annotations === undefined ? undefined : CONVERTED.get(kind ?? '');

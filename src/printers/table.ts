@@ -97,6 +97,9 @@ function makeForm(resource: Resource, scale: boolean): TableForm {
   };
 }
 
+/** Whether the rows of a resource are in another order than its keys. */
+export const sortsRows = (resource: Resource): boolean => tableForm(resource).order !== undefined;
+
 const includes: ReadonlySet<string> = new Set(['None', 'Metadata', 'Object']);
 
 /** The `includeObject` query parameter of a Table request. Throws 400 if it is none of the three. */

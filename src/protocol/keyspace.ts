@@ -16,6 +16,8 @@ export interface ValueTag {
   typeMetaEnd: number;
   /** Byte offset inside metadata at which `"resourceVersion":"N",` is spliced in; another member follows. */
   resourceVersionAt: number;
+  /** Lengths of the value in protobuf; see `codec/stored-protobuf.ts`. Older records have none. */
+  sizes?: number[];
 }
 
 /** What replicas filter and index by without parsing the value. The Worker extracts it at write time. */
@@ -94,13 +96,14 @@ export type ProposeResult =
  * still the present one, and that are confirmed where they write nothing.
  * `notOlderThan`: some state at or after that revision; throws {@link FutureRevisionError} after 3 s.
  * `exact`: the state at exactly that revision (lists only); throws {@link CompactedError} when history is gone.
+ * `nearby`: the revision is known to be committed and the request is authorized, so the nearest replica may serve it.
  */
 export type Consistency =
   | { type: 'linearizable' }
   | { type: 'any' }
   | { type: 'leader' | 'turn'; remembered?: true }
   | { type: 'notOlderThan'; revision: Revision }
-  | { type: 'exact'; revision: Revision };
+  | { type: 'exact'; revision: Revision; nearby?: true };
 
 /** One requirement of a label or field selector; all must hold. */
 export type Requirement =
@@ -149,6 +152,8 @@ export interface ListRequest {
   term?: string;
   /** Only keys and mod revisions are told; everything else of the records is empty. */
   keysOnly?: boolean;
+  /** With `keysOnly`: records keep their tag. Older replicas ignore it. */
+  withTags?: boolean;
   /** Who asks has this page as of that revision: where it is the same still, only that is told. Not with `exact`. */
   known?: Revision;
 }

@@ -1,8 +1,8 @@
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
-import { listJson } from '../codec/stored.ts';
 import { readDeleteOptions } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
+import { pagesOf } from '../keyspace/pages.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
 import { parseListOptions } from '../request/list-options.ts';
 import type { DeleteOptions } from '../request/options.ts';
@@ -11,8 +11,8 @@ import type { Scope } from '../resources/scope.ts';
 import { StatusError } from '../status/status.ts';
 import { finishDefinition } from './definitions.ts';
 import { type Deleted, deletedStatus, deleteObject } from './delete.ts';
-import { readRecords } from './list.ts';
-import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
+import { listRequestOf, respondList } from './list.ts';
+import { formOf, presenterOf, respond, toObject } from './present.ts';
 
 /** Deletions of a collection that are under way at a time: they share commits. */
 const PARALLEL = 32;
@@ -58,23 +58,19 @@ async function deleteOne(ctx: RequestContext, resource: Resource, options: Delet
 
 /** DELETE of a collection: answers with the list of what was there, as it was. */
 export async function serveDeleteCollection(ctx: RequestContext, resource: Resource): Promise<Response> {
-  const form = formOf(ctx, resource, true);
-  const presenter = presenterOf(ctx, resource, form);
+  presenterOf(ctx, resource, formOf(ctx, resource, true));
   const selection = parseListOptions(ctx.url.searchParams, resource);
   const options = await readDeleteOptions(ctx);
   warnOfOrphans(ctx, resource, options);
-  const { records, metadata } = await readRecords(ctx, resource, selection);
-  for (let at = 0; at < records.length; at += PARALLEL) {
-    const batch = records.slice(at, at + PARALLEL);
-    await Promise.all(batch.map((record) => deleteOne(ctx, resource, options, record)));
+  let revision = 0;
+  for await (const page of pagesOf(ctx.keyspace, listRequestOf(ctx, resource, selection), {
+    signal: ctx.request.signal,
+  })) {
+    revision = page.revision;
+    for (let at = 0; at < page.records.length; at += PARALLEL) {
+      const batch = page.records.slice(at, at + PARALLEL);
+      await Promise.all(batch.map((record) => deleteOne(ctx, resource, options, record)));
+    }
   }
-  const plain = form.mediaType === 'application/json' && form.as === undefined && !form.pretty;
-  const body =
-    plain && records.every((record) => canSplice(resource, record))
-      ? listJson(records, resource.listKind, resource.groupVersion, metadata, resource.custom !== undefined)
-      : presenter.list(
-          records.map((record) => toObject(resource, record)),
-          metadata,
-        );
-  return respond(ctx, body, form.contentType);
+  return respondList(ctx, resource, selection, { revision });
 }

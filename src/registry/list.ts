@@ -1,132 +1,152 @@
 import type { Resource } from '../api/resource.ts';
-import { type ListMetadata, listJson } from '../codec/stored.ts';
 import type { RequestContext } from '../context/context.ts';
+import { pagesOf, requestAfter } from '../keyspace/pages.ts';
+import { RecordCursor } from '../keyspace/record-cursor.ts';
+import { sortsRows } from '../printers/table.ts';
 import {
   CompactedError,
   type Consistency,
   type EncodedAnswer,
   type ListPage,
-  type StoredRecord,
+  type ListRequest,
+  type Revision,
 } from '../protocol/keyspace.ts';
 import { type ContinueToken, decodeContinue, encodeContinue } from '../request/continue.ts';
 import { type ListOptions, listConsistency, parseListOptions } from '../request/list-options.ts';
 import type { Negotiated } from '../request/negotiate.ts';
 import { collectionPrefix, selectorOf } from '../resources/keys.ts';
 import { badRequest, expired } from '../status/status.ts';
-import { canSplice, formOf, presenterOf, respond, respondEncoded, toObject } from './present.ts';
+import { ListBody } from './list-body.ts';
+import { type ListEncoding, listEncoding } from './list-encoding.ts';
+import { ListSurvey, metadataOf } from './list-survey.ts';
+import { formOf, presenterOf, respondEncoded, respondStreamed } from './present.ts';
 
-/** What a list found: the records of the page asked for, and where the next begins. */
-export interface Listed {
-  records: StoredRecord[];
-  metadata: ListMetadata;
-  /** Answers already made of these records, where they are one whole page of the keyspace's. */
-  answers?: ListPage['answers'];
-}
-
-/**
- * Reads a list or one page of it on one consistent snapshot, asking the keyspace for as many of its pages as that takes.
- * Throws 410 when the snapshot of a continue token is gone.
- */
-export async function readRecords(ctx: RequestContext, resource: Resource, options: ListOptions): Promise<Listed> {
+/** The keyspace request for a list's options. Throws 400 for a bad continue token. */
+export function listRequestOf(ctx: RequestContext, resource: Resource, options: ListOptions): ListRequest {
   const prefix = collectionPrefix(resource, ctx.info.namespace, options.fields);
   const token = options.continue === '' ? undefined : decodeContinue(prefix, options.continue);
   if (token !== undefined && options.resourceVersion !== undefined && options.resourceVersion !== 0) {
     throw badRequest('specifying resource version is not allowed when using continue');
   }
   const selector = selectorOf(options, prefix);
-  // At version 0 upstream answers from its watch cache, which knows no pages.
-  const limit = options.resourceVersion === 0 && token === undefined ? 0 : options.limit;
-  let consistency: Consistency =
-    token === undefined
-      ? listConsistency(options)
-      : token.revision < 0
-        ? { type: 'linearizable' }
-        : { type: 'exact', revision: token.revision };
-  let after = token?.after;
-  const records: StoredRecord[] = [];
-  for (;;) {
-    let page: ListPage;
-    try {
-      page = await ctx.keyspace.list({
-        prefix,
-        limit: limit === 0 ? 0 : limit - records.length,
-        consistency,
-        ...(after === undefined ? {} : { after }),
-        ...(selector === undefined ? {} : { selector }),
-      });
-    } catch (error) {
-      if (error instanceof CompactedError) throw tooOld(token, prefix);
-      throw error;
-    }
-    if (records.length === 0) records.push(...page.records);
-    else for (const record of page.records) records.push(record);
-    const last = records.at(-1);
-    const shared = records.length === page.records.length && page.answers ? { answers: page.answers } : {};
-    if (!page.more || last === undefined)
-      return { records, metadata: { resourceVersion: String(page.revision) }, ...shared };
-    if (limit !== 0 && records.length >= limit) {
-      return {
-        ...shared,
-        records,
-        metadata: {
-          resourceVersion: String(page.revision),
-          continue: encodeContinue(prefix, { revision: page.revision, after: last.key }),
-          ...(selector === undefined && page.remaining !== undefined ? { remainingItemCount: page.remaining } : {}),
-        },
-      };
-    }
-    consistency = { type: 'exact', revision: page.revision };
-    after = last.key;
-  }
+  return {
+    prefix,
+    // At version 0 upstream answers from its watch cache, which knows no pages.
+    limit: options.resourceVersion === 0 && token === undefined ? 0 : options.limit,
+    consistency: token === undefined ? listConsistency(options) : consistencyOf(token),
+    ...(token && { after: token.after }),
+    ...(selector && { selector }),
+  };
 }
 
-function tooOld(token: ContinueToken | undefined, prefix: string) {
-  if (token === undefined) return expired('The resourceVersion for the provided list is too old.');
-  const error = expired(
+const consistencyOf = ({ revision }: ContinueToken): Consistency =>
+  revision < 0 ? { type: 'linearizable' } : { type: 'exact', revision };
+
+/** The error to report for a failed read: if the snapshot of a continue token is gone, a 410 with a new token. */
+export function listError(error: unknown, { prefix, after }: ListRequest): unknown {
+  if (!(error instanceof CompactedError)) return error;
+  if (after === undefined) return expired('The resourceVersion for the provided list is too old.');
+  const tooOld = expired(
     'The provided continue parameter is too old: list again without it, or go on with the token in this answer, which shows newer objects than the earlier pages did.',
   );
-  error.status.metadata = { continue: encodeContinue(prefix, { revision: -1, after: token.after }) };
-  return error;
+  tooOld.status.metadata = { continue: encodeContinue(prefix, { revision: -1, after }) };
+  return tooOld;
 }
 
 /** GET of a collection. */
 export async function serveList(ctx: RequestContext, resource: Resource): Promise<Response> {
-  const form = formOf(ctx, resource, true);
-  const presenter = presenterOf(ctx, resource, form);
-  const options = parseListOptions(ctx.url.searchParams, resource);
-  const listed = await readRecords(ctx, resource, options);
-  const { records, metadata } = listed;
-  const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
-  ctx.listed?.({ objects: records.length, bytes }, metadata.remainingItemCount ?? 0);
-  const plain = form.mediaType === 'application/json' && form.as === undefined && !form.pretty;
-  const spliced = plain && records.every((r) => canSplice(resource, r));
-  const encode = () =>
-    spliced
-      ? listJson(records, resource.listKind, resource.groupVersion, metadata, resource.custom !== undefined)
-      : presenter.list(
-          records.map((r) => toObject(resource, r)),
-          metadata,
-        );
-  // How a custom resource is presented depends on its definition, which may change between requests.
-  if (!spliced && resource.custom !== undefined) return respond(ctx, encode(), form.contentType);
-  return respondEncoded(ctx, answerOf(ctx, resource, form, listed, encode), form.contentType);
+  const responder = new ListResponder(ctx, resource);
+  return responder.list(listRequestOf(ctx, resource, parseListOptions(ctx.url.searchParams, resource)));
 }
 
-/** The answer as another request has made it of the same page; else encodes it. */
-function answerOf(
+/** Responds with a list as it was at a revision. */
+export function respondList(
   ctx: RequestContext,
   resource: Resource,
-  form: Negotiated,
-  { answers }: Listed,
-  encode: () => Uint8Array,
-): EncodedAnswer {
-  const { as, mediaType, pretty } = form;
-  const includeObject = as && ctx.url.searchParams.get('includeObject');
-  const key = JSON.stringify([resource.groupVersion, resource.listKind, mediaType, pretty, as, includeObject]);
-  const known = answers?.get(key);
-  const second = as?.kind === 'Table' ? Math.floor(ctx.now().getTime() / 1000) : undefined;
-  if (known !== undefined && known.second === second) return known;
-  const encoded = { body: encode(), ...(second !== undefined && { second }) };
-  answers?.set(key, encoded);
-  return encoded;
+  options: ListOptions,
+  { revision }: { revision: Revision },
+): Promise<Response> {
+  const consistency = { type: 'exact', revision, nearby: true } as const;
+  return new ListResponder(ctx, resource).list({ ...listRequestOf(ctx, resource, options), consistency });
+}
+
+/** Responds with a list that consists of this page. */
+export function respondPage(ctx: RequestContext, resource: Resource, options: ListOptions, page: ListPage): Response {
+  return new ListResponder(ctx, resource).whole(listRequestOf(ctx, resource, options), page);
+}
+
+class ListResponder {
+  readonly #ctx: RequestContext;
+  readonly #resource: Resource;
+  readonly #form: Negotiated;
+  readonly #encoding: ListEncoding;
+
+  /** Throws 406 or 400 for a form that cannot be served. */
+  constructor(ctx: RequestContext, resource: Resource) {
+    this.#ctx = ctx;
+    this.#resource = resource;
+    this.#form = formOf(ctx, resource, true);
+    this.#encoding = listEncoding(resource, this.#form, presenterOf(ctx, resource, this.#form));
+  }
+
+  /** A list of one page is sent whole, a longer one is streamed. */
+  async list(request: ListRequest): Promise<Response> {
+    const cursor = new RecordCursor(this.#ctx.keyspace, request, { signal: this.#ctx.request.signal });
+    try {
+      if (this.#form.as?.kind === 'Table' && sortsRows(this.#resource)) return await this.#collected(request);
+      const only = await cursor.page().then((page) => (requestAfter(request, page) ? undefined : page));
+      if (only === undefined) return await this.#streamed(request, cursor);
+      cursor.suspend();
+      return this.whole(request, only);
+    } catch (error) {
+      cursor.suspend();
+      throw listError(error, request);
+    }
+  }
+
+  whole(request: ListRequest, page: ListPage): Response {
+    const { records } = page;
+    const metadata = metadataOf(request, page);
+    const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
+    this.#ctx.listed?.({ objects: records.length, bytes }, metadata.remainingItemCount ?? 0);
+    const encoded = this.#shared(page, () => this.#encoding.whole(records, metadata));
+    return respondEncoded(this.#ctx, encoded, this.#form.contentType);
+  }
+
+  async #streamed(request: ListRequest, cursor: RecordCursor): Promise<Response> {
+    const survey = new ListSurvey(request, this.#encoding);
+    await survey.run(this.#ctx, cursor);
+    const { metadata, itemBytes } = survey;
+    const frame = this.#encoding.frame(metadata, itemBytes ?? 0);
+    // If the survey suspended the cursor, it queues now, while 429 is still possible.
+    await cursor.page();
+    const body = new ListBody(cursor, this.#encoding, frame, itemBytes);
+    const response = respondStreamed(this.#ctx, body, this.#form.contentType);
+    response.transfer.onEnd(({ error }) => {
+      if (error === undefined) this.#ctx.listed?.(cursor.passed, metadata.remainingItemCount ?? 0);
+    });
+    return response;
+  }
+
+  /** Sorted rows cannot be streamed. Only FlowSchemas have them, and every isolate holds all of those as policy. */
+  async #collected(request: ListRequest): Promise<Response> {
+    const pages = await Array.fromAsync(pagesOf(this.#ctx.keyspace, request, { signal: this.#ctx.request.signal }));
+    const { answers: _, ...last } = pages.at(-1)!;
+    return this.whole(request, { ...last, records: pages.flatMap(({ records }) => records) });
+  }
+
+  /** The body that another request encoded from the same page, or else a new one. */
+  #shared({ answers }: ListPage, encode: () => Uint8Array): EncodedAnswer {
+    const { as, mediaType, pretty } = this.#form;
+    const { groupVersion, listKind, custom } = this.#resource;
+    const includeObject = as && this.#ctx.url.searchParams.get('includeObject');
+    // How a custom resource is presented depends on its definition.
+    const key = JSON.stringify([groupVersion, listKind, custom?.generation, mediaType, pretty, as, includeObject]);
+    const known = answers?.get(key);
+    const second = as?.kind === 'Table' ? Math.floor(this.#ctx.now().getTime() / 1000) : undefined;
+    if (known !== undefined && known.second === second) return known;
+    const encoded = { body: encode(), ...(second !== undefined && { second }) };
+    answers?.set(key, encoded);
+    return encoded;
+  }
 }

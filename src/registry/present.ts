@@ -5,13 +5,16 @@ import type { Resource } from '../api/resource.ts';
 import { arrange } from '../codec/arrange.ts';
 import { stringifyJson } from '../codec/json.ts';
 import { encodeProtobuf, encodeWatchFrame } from '../codec/protobuf.ts';
-import { decodeStored, type ListMetadata, listMetadata } from '../codec/stored.ts';
+import { decodeStored, type ListMetadata, listMetadata, objectJson } from '../codec/stored.ts';
+import { recordEncoder } from '../codec/stored-protobuf.ts';
 import type { RequestContext } from '../context/context.ts';
 import { toPartialObjectMetadata, toPartialObjectMetadataList, toTable } from '../printers/index.ts';
 import { checkTransform } from '../printers/partial.ts';
 import type { EncodedAnswer, StoredRecord } from '../protocol/keyspace.ts';
 import { encoder, encodeTree } from '../request/encode.ts';
+import { GzipSource } from '../request/gzip-source.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
+import { type BodySource, StreamedResponse } from '../request/streamed-response.ts';
 import { WholeResponse } from '../request/whole-response.ts';
 import { readCustom } from '../resources/custom.ts';
 import { badRequest } from '../status/status.ts';
@@ -59,6 +62,8 @@ export function formOf(ctx: RequestContext, resource: Resource, collection: bool
 export interface Presenter {
   object(object: KubeObject): Uint8Array;
   list(objects: KubeObject[], metadata: ListMetadata): Uint8Array;
+  /** What {@link list} encodes. */
+  listTree(objects: KubeObject[], metadata: ListMetadata): [list: JsonObject, groupVersion: string, kind: string];
   /** A frame of a watch; `object` is the resource's, a bookmark's or a Status. */
   watchEvent(type: string, object: KubeObject): Uint8Array;
 }
@@ -72,12 +77,12 @@ export function presenterOf(ctx: RequestContext, resource: Resource, form: Negot
   }
   const version = form.as?.version === 'v1beta1' ? 'v1beta1' : 'v1';
   const metaVersion = `meta.k8s.io/${version}`;
-  const table = (objects: KubeObject[], listMeta: JsonObject, columns: boolean) =>
+  const table = (objects: KubeObject[], listMeta: JsonObject, columns: boolean, now = ctx.now()) =>
     toTable(objects, resource, {
       includeObject: (includeObject || 'Metadata') as 'None' | 'Metadata' | 'Object',
       version,
       listMeta,
-      now: ctx.now(),
+      now,
       columns,
       scale: resource.kind === 'Scale' && resource.groupVersion === 'autoscaling/v1',
     });
@@ -91,6 +96,17 @@ export function presenterOf(ctx: RequestContext, resource: Resource, form: Negot
     }
     return [toPartialObjectMetadata(object, version), metaVersion, 'PartialObjectMetadata'];
   };
+  // All parts of a list count ages up to the same moment.
+  let listedAt: Date | undefined;
+  const listTree: Presenter['listTree'] = (objects, metadata) => {
+    if (form.as === undefined)
+      return [plainList(resource, objects, metadata), resource.groupVersion, resource.listKind];
+    checkTransform(form.as.kind, resource, true);
+    listedAt ??= ctx.now();
+    const listMeta = { ...metadata } as unknown as JsonObject;
+    if (form.as.kind === 'Table') return [table(objects, listMeta, true, listedAt), metaVersion, 'Table'];
+    return [toPartialObjectMetadataList(objects, version, listMeta), metaVersion, 'PartialObjectMetadataList'];
+  };
   let first = true;
   return {
     object: (written) => {
@@ -100,24 +116,10 @@ export function presenterOf(ctx: RequestContext, resource: Resource, form: Negot
       const [tree, groupVersion, kind] = one(object);
       return encodeTree(tree, form, groupVersion, kind);
     },
+    listTree,
     list: (objects, metadata) => {
-      if (form.as !== undefined) checkTransform(form.as.kind, resource, true);
-      const listMeta = { ...metadata } as unknown as JsonObject;
-      if (form.as?.kind === 'Table') return encodeTree(table(objects, listMeta, true), form, metaVersion, 'Table');
-      if (form.as !== undefined) {
-        return encodeTree(
-          toPartialObjectMetadataList(objects, version, listMeta),
-          form,
-          metaVersion,
-          'PartialObjectMetadataList',
-        );
-      }
-      const items = resource.custom
-        ? objects
-        : objects.map(({ kind: _k, apiVersion: _v, ...rest }) => rest as JsonObject);
-      const own = listMetadata(metadata, resource.custom !== undefined);
-      const list = { kind: resource.listKind, apiVersion: resource.groupVersion, metadata: own, items };
-      return encodeTree(list, form, resource.groupVersion, resource.listKind);
+      const [tree, groupVersion, kind] = listTree(objects, metadata);
+      return encodeTree(tree, form, groupVersion, kind);
     },
     watchEvent: (type, object) => {
       const [tree, groupVersion, kind] = one(object, first);
@@ -128,6 +130,36 @@ export function presenterOf(ctx: RequestContext, resource: Resource, form: Negot
       return encoder.encode(`{"type":"${type}","object":${stringifyJson(tree)}}\n`);
     },
   };
+}
+
+function plainList(resource: Resource, objects: KubeObject[], metadata: ListMetadata): JsonObject {
+  const items = resource.custom ? objects : objects.map(({ kind: _k, apiVersion: _v, ...rest }) => rest as JsonObject);
+  const own = listMetadata(metadata, resource.custom !== undefined);
+  return { kind: resource.listKind, apiVersion: resource.groupVersion, metadata: own, items };
+}
+
+/** A record in a form, straight from its stored bytes; undefined if that form needs the decoded object. */
+export function encodeRecord(resource: Resource, form: Negotiated, record: StoredRecord): Uint8Array | undefined {
+  if (form.as !== undefined || !canSplice(resource, record)) return undefined;
+  if (form.mediaType === 'application/vnd.kubernetes.protobuf')
+    return recordEncoder(resource.groupVersion, resource.kind).object(record);
+  return form.mediaType === 'application/json' && !form.pretty ? objectJson(record) : undefined;
+}
+
+const acceptsGzip = ({ request }: RequestContext): boolean =>
+  /\bgzip\b/.test(request.headers.get('accept-encoding') ?? '');
+
+const gzipped = (contentType: string, status: number): ResponseInit => ({
+  status,
+  headers: { 'Content-Type': contentType, 'Content-Encoding': 'gzip', Vary: 'Accept-Encoding' },
+  encodeBody: 'manual',
+});
+
+/** A large response, compressed if the client accepts that. */
+export function respondStreamed(ctx: RequestContext, body: BodySource, contentType: string): StreamedResponse {
+  const { signal } = ctx.request;
+  if (acceptsGzip(ctx)) return new StreamedResponse(new GzipSource(body), gzipped(contentType, 200), signal);
+  return new StreamedResponse(body, { headers: { 'Content-Type': contentType } }, signal);
 }
 
 /** A whole answer in one piece, compressed when it is large and the client can read that. */
@@ -145,12 +177,11 @@ export function respondEncoded(
   const { body } = encoded;
   ctx.answered?.(body, contentType);
   const headers = { 'Content-Type': contentType };
-  if (body.byteLength < GZIP_THRESHOLD || !/\bgzip\b/.test(ctx.request.headers.get('accept-encoding') ?? '')) {
+  if (body.byteLength < GZIP_THRESHOLD || !acceptsGzip(ctx)) {
     return new WholeResponse(body, { status, headers });
   }
   encoded.gzip ??= gzipSync(body, { level: 1 });
-  const compressed = { ...headers, 'Content-Encoding': 'gzip', Vary: 'Accept-Encoding' };
-  return new WholeResponse(encoded.gzip, { status, headers: compressed, encodeBody: 'manual' });
+  return new WholeResponse(encoded.gzip, gzipped(contentType, status));
 }
 
 /** Answers with one object of a resource in the form that the client asked for. */

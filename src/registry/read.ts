@@ -1,12 +1,11 @@
 import type { Resource } from '../api/resource.ts';
-import { objectJson } from '../codec/stored.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { Consistency } from '../protocol/keyspace.ts';
 import { parseResourceVersion } from '../request/list-options.ts';
 import { queryFlag } from '../request/numbers.ts';
 import { keyOf } from '../resources/keys.ts';
 import { badRequest, notFound } from '../status/status.ts';
-import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
+import { encodeRecord, formOf, presenterOf, respond, toObject } from './present.ts';
 
 /** Throws 400 for a parameter that reads of objects had once. */
 export function refuseExport({ url }: RequestContext): void {
@@ -23,11 +22,8 @@ export async function serveGet(ctx: RequestContext, resource: Resource): Promise
   const { records } = await ctx.keyspace.get([keyOf(resource, namespace, name)], consistencyOf(ctx));
   const record = records[0];
   if (record === undefined) throw notFound({ group: resource.group, name: resource.resource }, name);
-  const plain = form.mediaType === 'application/json' && form.as === undefined && !form.pretty;
   const body =
-    plain && canSplice(resource, record)
-      ? objectJson(record)
-      : presenterOf(ctx, resource, form).object(toObject(resource, record));
+    encodeRecord(resource, form, record) ?? presenterOf(ctx, resource, form).object(toObject(resource, record));
   return respond(ctx, body, form.contentType);
 }
 

@@ -10,6 +10,11 @@ export const encoder = new TextEncoder();
 export function encodeTree(object: JsonObject, form: Negotiated, groupVersion: string, kind: string): Uint8Array {
   if (form.mediaType === 'application/vnd.kubernetes.protobuf')
     return encodeProtobuf(object as KubeObject, groupVersion, kind);
-  if (form.mediaType === 'application/yaml') return encoder.encode(stringifyYaml(object));
-  return encoder.encode(form.pretty ? stringifyJson(object, true) : `${stringifyJson(object)}\n`);
+  return encoder.encode(encodeText(object, form));
+}
+
+/** A tree as JSON or YAML. */
+export function encodeText(object: JsonObject, form: Negotiated): string {
+  if (form.mediaType === 'application/yaml') return stringifyYaml(object);
+  return form.pretty ? stringifyJson(object, true) : `${stringifyJson(object)}\n`;
 }

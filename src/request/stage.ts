@@ -4,6 +4,7 @@ import type { Keyspace } from '../protocol/keyspace.ts';
 import { ofFilter } from '../status/status.ts';
 import { deadlineOf, endsWithin, tooLate } from './deadline.ts';
 import { isLasting, requestInfo } from './info.ts';
+import { StreamedResponse } from './streamed-response.ts';
 import { requestUrl } from './url.ts';
 import { warningHeaders } from './warnings.ts';
 
@@ -60,9 +61,11 @@ export const deadline: Stage<{ keep?: (work: Promise<unknown>) => void }> =
     const given = isLasting(c.get('info')) ? '' : (c.get('url').searchParams.get('timeout') ?? '');
     const milliseconds = deadlineOf(given);
     if (milliseconds === undefined) return next();
+    const end = Date.now() + milliseconds;
     const work = milliseconds < 1 ? undefined : next();
     if (work !== undefined) keep?.(work);
     if (work === undefined || !(await endsWithin(milliseconds, work))) c.res = tooLate();
+    else if (c.res instanceof StreamedResponse) c.res.transfer.abortAfter(end - Date.now());
   };
 
 export const refuse = (error: unknown): never => {

@@ -133,7 +133,7 @@ describe('lists that are asked for at the same time', () => {
     expect(inner.moved).toBe(1);
     inner.revision++;
     const later = await read();
-    expect(later).toMatchObject({ revision: 2, records: first.records, answers: new Map() });
+    expect(later).toMatchObject({ revision: 2, records: first.records, answers: { size: 0 } });
     expect(inner.moved).toBe(1);
     inner.changed = ++inner.revision;
     expect((await read()).records[0]?.modRevision).toBe(3);

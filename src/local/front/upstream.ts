@@ -74,6 +74,10 @@ export class UpstreamPool {
   }
 }
 
+/** An API response without a length is large, unless it is a watch, which forbids transformation. */
+const isStreamedList = ({ path }: ClientRequest, { headers }: IncomingMessage): boolean =>
+  path.startsWith('/api') && 'transfer-encoding' in headers && !headers['cache-control']?.includes('no-transform');
+
 /** Delivers the response to an HTTP request to a sink. */
 export class HttpExchange implements Exchange {
   readonly request: ClientRequest;
@@ -115,12 +119,17 @@ export class HttpExchange implements Exchange {
   #receive(response: IncomingMessage, { fanOut, pacer }: UpstreamPool): void {
     this.#response = response;
     let remaining = Number(response.headers['content-length'] ?? 0);
+    if (isStreamedList(this.request, response)) remaining = Infinity;
     if (remaining >= LARGE_BYTES) this.#yield(pacer, false);
     else pacer.noteSmall();
+    let unpaced = 0;
     response.on('data', (bytes: Buffer) => {
       this.#sink?.body(bytes);
       remaining -= bytes.length;
-      if (remaining >= LARGE_BYTES) this.#yield(pacer, true);
+      unpaced += bytes.length;
+      if (remaining < LARGE_BYTES || unpaced < LARGE_BYTES) return;
+      unpaced = 0;
+      this.#yield(pacer, true);
     });
     response.on('end', () => this.#detach()?.end());
     response.on('error', () => this.#detach()?.fail(undefined));
