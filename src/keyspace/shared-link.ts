@@ -1,8 +1,8 @@
 import { channelTo, type ReplicaLink } from '../protocol/address.ts';
 import type { Channel, Keep } from '../protocol/channel.ts';
 
-/** Calls that follow each other this closely are worth a socket. */
-const BUSY_MS = 1_000;
+/** Calls that follow each other this closely are worth a socket. Leader election renews its lease every 2 s. */
+const BUSY_MS = 3_000;
 
 /**
  * An isolate's calls to one replica. Under load they share a socket, whose messages are billed at a twentieth of a request.
@@ -26,12 +26,12 @@ export class SharedLink implements ReplicaLink {
   }
 
   call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const now = Date.now();
+    const passive = operation.startsWith('peek');
+    if (!passive && now < this.#busyUntil) this.#channel.connect();
+    if (!passive) this.#busyUntil = now + BUSY_MS;
     if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
     if (operation === 'peeklist') return this.#burst.call(operation, body, timeoutMs).finally(() => this.#burst.rest());
-    if (!operation.startsWith('peek')) {
-      if (Date.now() < this.#busyUntil) this.#channel.connect();
-      this.#busyUntil = Date.now() + BUSY_MS;
-    }
     return this.#direct().call(operation, body, timeoutMs);
   }
 }

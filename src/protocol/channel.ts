@@ -11,8 +11,9 @@ import { FrameSender, Frames } from './frames.ts';
 import { isOverloaded, isRetryable, logPlatformError } from './platform-errors.ts';
 import { within } from './within.ts';
 
-/** A connection that carries nothing for so long is closed: it keeps both ends in memory. */
-const IDLE_MS = 1_000;
+/** A connection that carries nothing for so long is closed: it keeps both ends in memory. A leader stays awake as long. */
+const IDLE_MS = 3_000;
+const IDLE_CHECKS = 6;
 /** Another request takes over before the platform ends what one has left behind, after 30 s. */
 const LIFE_MS = 20_000;
 
@@ -176,11 +177,12 @@ class Connection {
 
   #watchIdleness({ idleMs = IDLE_MS, lifeMs = LIFE_MS }: ChannelEnds, idle: () => void): () => void {
     const end = Date.now() + lifeMs;
-    let seen = 0;
+    let [seen, unused] = [0, 0];
     const timer = setInterval(() => {
-      if (Date.now() >= end || (seen === this.#last && this.#waiting.size === 0)) idle();
+      unused = seen === this.#last ? unused + 1 : 0;
+      if (Date.now() >= end || (unused >= IDLE_CHECKS && this.#waiting.size === 0)) idle();
       seen = this.#last;
-    }, idleMs);
+    }, idleMs / IDLE_CHECKS);
     return () => clearInterval(timer);
   }
 }

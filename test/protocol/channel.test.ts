@@ -93,6 +93,8 @@ it('tells the caller of what failed, and nobody else', async () => {
 it('closes the socket when nobody has called for a while, and dials anew for the next call', async () => {
   await call('get');
   await vi.advanceTimersByTimeAsync(3_000);
+  expect(sockets[0]!.closed).toBe(false);
+  await vi.advanceTimersByTimeAsync(500);
   expect([sockets[0]!.closed, closed]).toEqual([true, 1]);
   await Promise.all(kept);
   expect(vi.getTimerCount()).toBe(0);
