@@ -7,6 +7,7 @@ import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messa
 import { isInFirstLocation, placementOf } from '../src/protocol/placement.ts';
 import { logPlatformError } from '../src/protocol/platform-errors.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
+import { isolateMemory } from '../src/util/memory-budget.ts';
 import { Alarm } from './replica/alarm.ts';
 import { CallDepth } from './replica/call-depth.ts';
 import { DamagedError, damage, noteDamage } from './replica/damage.ts';
@@ -123,7 +124,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
    */
   async #serve(operation: string, body: Uint8Array): Promise<Uint8Array> {
     const [name, query] = operation.split('?');
-    if (!operation.startsWith('peek')) this.#activate();
+    const passive = operation.startsWith('peek');
+    if (!passive || this.#running?.driver.replaying) this.#activate();
     if (this.#damaged) return encodeFailure('unavailable', 0);
     if (name === 'join') return this.#join(JSON.parse(new TextDecoder().decode(body)) as JoinRequest);
     if (this.#running === undefined) return encodeFailure(this.#restAt > Date.now() ? 'unavailable' : 'notReplica', 0);
@@ -134,6 +136,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     try {
       const serve = OPERATIONS.get(name!);
       if (serve === undefined) throw new Refusal('malformed');
+      if (passive && driver.replaying) await driver.replay();
       return await serve(driver, body, peer);
     } catch (error) {
       if (error instanceof Refusal) return encodeFailure(error.status, driver.leader, error.revision);
@@ -260,7 +263,11 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       this.ctx.storage.transactionSync(() => migrate(sql, MIGRATIONS));
       this.#damaged = damage(sql).length > 0;
       if (this.#damaged) this.ctx.waitUntil(this.#repair(identity).catch((error) => this.#fail(error)));
-      else this.#run(identity, new RaftLog(sql, Object.keys(identity.founders ?? {}).map(Number)));
+      else
+        this.#run(
+          identity,
+          new RaftLog(sql, Object.keys(identity.founders ?? {}).map(Number), undefined, isolateMemory),
+        );
     } catch (error) {
       this.#fail(error);
     }
@@ -311,6 +318,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     return {
       id,
       checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
+      memory: isolateMemory,
       prefers: (member) => placement !== undefined && isInFirstLocation(placement, member),
       now: () => Date.now(),
       random: () => Math.random(),

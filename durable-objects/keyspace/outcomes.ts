@@ -15,17 +15,39 @@ export interface Answered {
   answer: Answer;
 }
 
-/** Stamps are grouped by this many ms, to forget whole groups. */
-const BUCKET_MS = 10_000;
+/** The proposals with one stamp. Those that made versions made their first at `from <= revision <= to`. */
+export interface StampRange {
+  stamp: number;
+  from: Revision;
+  to: Revision;
+}
+
+interface Bucket extends StampRange {
+  /** By id; undefined while not loaded. An answer of one revision is that revision, to save memory. */
+  answers: Map<string, Answer | Revision> | undefined;
+  used: boolean;
+}
+
+/** A bucket that is not used for a whole period, of log time or of proposals, leaves memory. */
+const PERIOD_MS = 2_000;
+const PERIOD_PROPOSALS = 5_000;
+const ANSWER_BYTES = 100;
 
 /**
  * The answers to the proposals of the last {@link PROPOSAL_WINDOW_MS} of log time, by id. An id names the time that it
  * was made at, so one that is too old to be remembered is known from the id alone, and is never taken for a new one.
+ * Only the stamps in use are in memory; a late retry loads its second from storage.
  */
 export class Outcomes {
-  /** By stamp, then by id; an answer of one revision is that revision, to save memory. */
-  readonly #buckets = new Map<number, Map<string, Answer | Revision>>();
-  #oldest = Number.POSITIVE_INFINITY;
+  readonly #load: (range: StampRange) => Iterable<Answered>;
+  readonly #buckets = new Map<number, Bucket>();
+  #period = { end: 0, proposals: 0 };
+  #loaded = 0;
+
+  /** `load` yields every answer of a stamp, flushed or not, and may yield others. */
+  constructor(load: (range: StampRange) => Iterable<Answered>) {
+    this.#load = load;
+  }
 
   /** Whether a proposal may be applied at a log time: its id is neither too old to be remembered nor from the future. */
   static accepts(id: string, time: number): boolean {
@@ -33,31 +55,67 @@ export class Outcomes {
     return stamp >= time - PROPOSAL_WINDOW_MS && stamp <= time + PROPOSAL_AHEAD_MS;
   }
 
+  get bytes(): number {
+    return this.#loaded * ANSWER_BYTES;
+  }
+
   get(id: string): Answer | undefined {
-    const known = this.#buckets.get(bucketOf(id))?.get(id);
+    const known = this.#answersOf(this.#bucketOf(id, true)).get(id);
     return typeof known === 'number' ? { type: 'done', first: known, made: 1 } : known;
   }
 
+  /** Registers an answer that `load` yields from now on. */
   set({ id, answer }: Answered): void {
-    const number = bucketOf(id);
-    let bucket = this.#buckets.get(number);
-    if (bucket === undefined) {
-      bucket = new Map();
-      this.#buckets.set(number, bucket);
-      this.#oldest = Math.min(this.#oldest, number);
+    const bucket = this.#bucketOf(id, false);
+    if (answer.type === 'done') {
+      bucket.from = Math.min(bucket.from, answer.first);
+      bucket.to = Math.max(bucket.to, answer.first);
     }
-    bucket.set(id, answer.type === 'done' && answer.made === 1 ? answer.first : answer);
+    if (bucket.answers === undefined) return;
+    bucket.answers.set(id, packed(answer));
+    this.#loaded++;
   }
 
-  /** Forgets what {@link accepts} refuses at a log time. */
+  /** Call once per proposal. Forgets what {@link accepts} refuses at a log time, and unloads unused stamps. */
   forget(time: number): void {
-    const horizon = Math.floor((time - PROPOSAL_WINDOW_MS) / BUCKET_MS);
-    if (this.#oldest >= horizon) return;
-    for (const number of this.#buckets.keys()) if (number < horizon) this.#buckets.delete(number);
-    this.#oldest = Math.min(...this.#buckets.keys());
+    if (time < this.#period.end && ++this.#period.proposals < PERIOD_PROPOSALS) return;
+    this.#period = { end: time + PERIOD_MS, proposals: 0 };
+    this.#loaded = 0;
+    for (const bucket of this.#buckets.values()) {
+      if (bucket.stamp < time - PROPOSAL_WINDOW_MS) this.#buckets.delete(bucket.stamp);
+      else if (bucket.used) this.#loaded += bucket.answers?.size ?? 0;
+      else bucket.answers = undefined;
+      bucket.used = false;
+    }
+  }
+
+  #bucketOf(id: string, loadedIfNew: boolean): Bucket {
+    const stamp = stampOf(id);
+    let bucket = this.#buckets.get(stamp);
+    if (bucket === undefined) {
+      bucket = {
+        stamp,
+        from: Number.MAX_SAFE_INTEGER,
+        to: 0,
+        answers: loadedIfNew ? new Map() : undefined,
+        used: false,
+      };
+      this.#buckets.set(stamp, bucket);
+    }
+    return bucket;
+  }
+
+  #answersOf(bucket: Bucket): Map<string, Answer | Revision> {
+    bucket.used = true;
+    if (bucket.answers !== undefined) return bucket.answers;
+    const answers = new Map<string, Answer | Revision>();
+    for (const { id, answer } of this.#load(bucket)) if (stampOf(id) === bucket.stamp) answers.set(id, packed(answer));
+    this.#loaded += answers.size;
+    bucket.answers = answers;
+    return answers;
   }
 }
 
-function bucketOf(id: string): number {
-  return Math.floor(stampOf(id) / BUCKET_MS);
+function packed(answer: Answer): Answer | Revision {
+  return answer.type === 'done' && answer.made === 1 ? answer.first : answer;
 }

@@ -12,12 +12,17 @@ export const RETENTION: RetentionLimits = { ms: 300_000, revisions: 200_000, byt
 
 /** Log time between two marks; history ends on a mark. */
 const MARK_MS = 5_000;
+/** A compaction costs several rows on every replica, so expired history is collected for this long at most. */
+const BATCH_MS = 60_000;
+/** How long a read of an old revision suspends the size limits for it. */
+const HOLD_MS = 30_000;
 
 interface Mark {
   time: number;
   /** Newest revision and bytes written by then. */
   revision: Revision;
   bytes: number;
+  heldUntil?: number;
 }
 
 /** Remembers when revisions were made, roughly, to tell where history may end. Not part of the replicated state. */
@@ -41,14 +46,34 @@ export class Retention {
     }
   }
 
+  /** A paged read is at `revision`. The time limit still applies to it, as clients expect of a continue token. */
+  hold(time: number, revision: Revision): void {
+    const mark = this.#marks.find((next) => next.revision > revision);
+    if (mark !== undefined) mark.heldUntil = time + HOLD_MS;
+  }
+
+  /** Whether {@link take} would free enough to be worth a compaction. */
+  isDue(time: number): boolean {
+    const [first] = this.#marks;
+    if (first === undefined) return false;
+    const batchMs = Math.min(BATCH_MS, this.#limits.ms) - MARK_MS;
+    return this.#isOld(first, time - batchMs) || this.#isOld(this.#marks.at(-1)!, time) || this.#isExcess(first, time);
+  }
+
+  #isOld(mark: Mark, time: number): boolean {
+    return mark.time + MARK_MS + this.#limits.ms <= time;
+  }
+
+  #isExcess({ revision, bytes, heldUntil = 0 }: Mark, time: number): boolean {
+    if (time < heldUntil) return false;
+    return this.#marks.at(-1)!.revision - revision > this.#limits.revisions || this.#bytes - bytes > this.#limits.bytes;
+  }
+
   /** The highest revision that may be compacted at a time; 0 for none. Forgets it: the caller compacts or asks later. */
   take(time: number): Revision {
     let target = 0;
-    const newest = this.#marks.at(-1)?.revision ?? 0;
     for (let first = this.#marks[0]; first !== undefined; first = this.#marks[0]) {
-      const old = first.time + MARK_MS + this.#limits.ms <= time;
-      const many = newest - first.revision > this.#limits.revisions;
-      if (!old && !many && this.#bytes - first.bytes <= this.#limits.bytes) break;
+      if (!this.#isOld(first, time) && !this.#isExcess(first, time)) break;
       target = first.revision;
       this.#marks.shift();
     }

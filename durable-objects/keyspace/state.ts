@@ -18,7 +18,7 @@ import { RecordCache } from './cache.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { checksum, minus, plus, shareOf } from './checksum.ts';
 import { KeyFilter } from './key-filter.ts';
-import { type Answer, Outcomes } from './outcomes.ts';
+import { type Answer, type Answered, Outcomes, type StampRange } from './outcomes.ts';
 import { PolicyLog } from './policy-log.ts';
 import { RangeCache } from './ranges.ts';
 import { Recent } from './recent.ts';
@@ -58,7 +58,7 @@ export class StateMachine {
   readonly #filter = new KeyFilter();
   readonly #ranges = new RangeCache(RANGES_BYTES);
   readonly #recent = new Recent(RECENT_BYTES);
-  readonly #outcomes = new Outcomes();
+  readonly #outcomes = new Outcomes((range) => this.#answers(range));
   #fresh: Change[] = [];
   #wroteWork = false;
 
@@ -100,6 +100,15 @@ export class StateMachine {
     return this.#unwritten.bytes;
   }
 
+  get unflushedEntries(): number {
+    return this.#unwritten.entries;
+  }
+
+  /** Memory taken by the answers to recent proposals. */
+  get outcomeBytes(): number {
+    return this.#outcomes.bytes;
+  }
+
   /** Log time of the earliest expiry, a lower bound; none when no record expires. */
   get nextExpiry(): number | undefined {
     return this.#nextExpiry;
@@ -114,6 +123,7 @@ export class StateMachine {
     const command = entry.length === 0 ? undefined : this.#format.decode(entry);
     this.#scalars.applied = index;
     this.#unflushed = true;
+    this.#unwritten.entries++;
     const outcome = command && this.#execute(command);
     this.checkpoints.note(this.#scalars);
     return outcome;
@@ -155,13 +165,28 @@ export class StateMachine {
     if (!this.#unflushed) return;
     const unwritten = this.#unwritten;
     this.#transaction(() => {
-      this.#storage.write({ scalars: { ...this.#scalars }, ...unwritten });
+      this.#storage.write({ scalars: { ...this.#scalars }, ...unwritten }, !this.pinned);
       if (!this.pinned) this.#storage.sweep(this.#scalars);
     });
     this.#unwritten = new Unwritten();
     if (unwritten.expiries.length > 0) this.#nextExpiry = this.#storage.nextExpiry();
     this.#unflushed = false;
     this.#filter.learn(this.#storage);
+  }
+
+  /** Flushes, and drops some of the compacted history. Returns whether another call is due. */
+  sweep(): boolean {
+    this.flush();
+    let more = false;
+    this.#transaction(() => {
+      more = !this.pinned && this.#storage.sweep(this.#scalars);
+    });
+    return more;
+  }
+
+  *#answers(range: StampRange): Iterable<Answered> {
+    yield* this.#storage.answers(range);
+    yield* this.#unwritten.allAnswers();
   }
 
   /** The live version of a key. */

@@ -1,6 +1,6 @@
 import { BASE_LEVEL } from '../../src/protocol/commands.ts';
 import type { Revision, WorkItem } from '../../src/protocol/keyspace.ts';
-import type { Answered } from './outcomes.ts';
+import type { Answered, StampRange } from './outcomes.ts';
 
 /** One put or delete of one key: an entry of the history. */
 export interface Version {
@@ -121,11 +121,15 @@ export interface Storage {
   nextExpiry(): number | undefined;
   /** Oldest first. */
   work(limit: number): WorkRow[];
-  /** Every answer to a proposal that may still be asked for again, whether a version carries it or not; and older ones. */
-  answers(): Iterable<Answered>;
-  write(changes: Changes): void;
-  /** Physically drops what compaction up to `scalars.compacted` made unreadable, a bounded amount per call. */
-  sweep(scalars: Readonly<Scalars>): void;
+  /**
+   * Every answer to a proposal that may still be asked for again, whether a version carries it or not; and older ones.
+   * With `only`, answers outside of it may be left out.
+   */
+  answers(only?: StampRange): Iterable<Answered>;
+  /** `reuse`: new versions may overwrite those that compaction has made unreadable. */
+  write(changes: Changes, reuse?: boolean): void;
+  /** Drops a bounded amount of what compaction made unreadable. Returns whether another call is due. */
+  sweep(scalars: Readonly<Scalars>): boolean;
 }
 
 /** The range of keys below a prefix that ends in `/`, or of the one key that does not. */

@@ -1,12 +1,15 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
+import { RECORD_OVERHEAD } from './cache.ts';
 import type { Answered } from './outcomes.ts';
 import { at } from './recent.ts';
 import type { Changes, Expiry, Range, Version, WorkRow } from './storage.ts';
 
 /** What was applied since the last flush: all of {@link Changes} but the scalars. */
 export class Unwritten implements Omit<Changes, 'scalars'> {
-  /** Size of the records in it. */
+  /** Memory that its versions take. */
   bytes = 0;
+  /** Number of log entries that it came from. */
+  entries = 0;
   readonly versions: Version[] = [];
   readonly live = new Map<string, Version>();
   readonly terms = new Map<string, Map<string, boolean>>();
@@ -19,7 +22,7 @@ export class Unwritten implements Omit<Changes, 'scalars'> {
   add(version: Version, replaced: Version | undefined): void {
     const { key, expires } = version;
     this.versions.push(version);
-    this.bytes += version.record.length;
+    this.bytes += version.record.length + RECORD_OVERHEAD;
     this.live.set(key, version);
     if (replaced !== undefined && replaced.expires > 0)
       this.expiries.push({ at: replaced.expires, key, present: false });
@@ -28,6 +31,13 @@ export class Unwritten implements Omit<Changes, 'scalars'> {
 
   version(revision: Revision): Version | undefined {
     return at(this.versions, revision);
+  }
+
+  /** Every answer in it, whether a version carries it or not. */
+  *allAnswers(): Iterable<Answered> {
+    yield* this.answers;
+    for (const { proposal: id, revision: first, made } of this.versions)
+      if (made > 0) yield { id, answer: { type: 'done', first, made } };
   }
 
   /** Notes whether the live record of a key carries an index term now. */

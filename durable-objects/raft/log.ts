@@ -170,6 +170,10 @@ export class RaftLog {
     return this.#tail.slice(from, to);
   }
 
+  get tailBytes(): number {
+    return dataSize(this.#tail);
+  }
+
   get hasUnstable(): boolean {
     return this.#stable < this.lastIndex;
   }

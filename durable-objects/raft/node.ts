@@ -279,6 +279,11 @@ export class RawNode {
     return this.#raft.log.committed;
   }
 
+  /** Size of the entries that are held in memory until they are stored and applied. */
+  get unappliedBytes(): number {
+    return this.#raft.log.tailBytes;
+  }
+
   get applied(): Index {
     return this.#raft.log.applied;
   }

@@ -21,8 +21,10 @@ export class Alarm {
     this.#set('immediate', now === this.#at ? now + 1 : now);
   }
 
+  /** Setting an alarm is billed as a row, so an earlier one stays. The caller schedules again after it has fired. */
   schedule(at: number): void {
-    if (this.#pending === undefined || (this.#pending === 'scheduled' && at !== this.#at)) this.#set('scheduled', at);
+    const replaces = at < this.#at || (at > this.#at && this.#at <= Date.now());
+    if (this.#pending === undefined || (this.#pending === 'scheduled' && replaces)) this.#set('scheduled', at);
   }
 
   /** Which alarm has fired. One set by an earlier instance counts as scheduled. */

@@ -36,6 +36,8 @@ import { WriteBack } from './write-back.ts';
 const NO_DATA = new Uint8Array(0);
 /** A leader that nobody asked anything for so long falls silent. */
 const QUIET_MS = 3_000;
+/** Heartbeats and their responses are billed; four fit the shortest election timeout. The sizes bound memory. */
+const RAFT_SETTINGS = { heartbeatIntervalMs: 250, maxInflightBytes: 2 << 20, maxApplyBytes: 1 << 20 };
 
 export class Driver {
   /** Both are made anew when another replica's state takes the place of this one's. */
@@ -58,6 +60,7 @@ export class Driver {
   readonly #reports = new Reports();
   readonly #format: Format;
   readonly #proposals = new Proposals();
+  readonly #replayTo: number;
   #running = Promise.resolve();
   #busy = false;
   #stopped = false;
@@ -82,7 +85,9 @@ export class Driver {
     const { applied } = this.state.scalars;
     const { prefers = () => false } = host;
     const yieldsTo = (id: number) => outranks(prefers, id, host.id);
-    this.#node = new RawNode({ id: host.id, storage: log, applied, random: () => host.random(), now, yieldsTo });
+    const random = () => host.random();
+    this.#node = new RawNode({ ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, yieldsTo });
+    this.#replayTo = log.lastIndex();
     this.#preferred = new PreferredLeader(this.#node, prefers);
     this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
     this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
@@ -90,7 +95,7 @@ export class Driver {
     this.reading = new Reading(core);
     this.membership = new Membership(core);
     this.#housekeeping = new Housekeeping(core, limits);
-    this.#writeBack = new WriteBack(core);
+    this.#writeBack = new WriteBack(core, host.memory);
     this.#activeAt = now;
     this.#arm();
   }
@@ -117,6 +122,18 @@ export class Driver {
   /** Whether no timer runs: until the next input nothing changes, and the replica may be evicted. */
   get asleep(): boolean {
     return this.#asleep;
+  }
+
+  /** Whether the previous instance stopped with unflushed entries that are not applied again yet. */
+  get replaying(): boolean {
+    return this.state.scalars.applied < Math.min(this.#replayTo, this.#log.lastIndex());
+  }
+
+  /** Waits for the replay. Without a quorum it gives up, and the state stays stale. */
+  async replay(): Promise<void> {
+    await this.reading.readable({ type: 'linearizable' }, 0).catch((error) => {
+      if (!(error instanceof Refusal)) throw error;
+    });
   }
 
   /** The log entry at an index; undefined when it is not stored. */
@@ -278,6 +295,7 @@ export class Driver {
     this.#node.advance(ready);
     this.#host.send(ready.messagesAfterPersist);
     this.reading.settle(ready);
+    this.#writeBack.applied();
     if (this.#node.leader !== 0) this.#search.end();
     // The last leader may have stopped between a commit and its notification.
     if (ready.softState?.role === 'leader' && this.state.work(1).length > 0) this.#host.pokeLoops();
@@ -318,6 +336,7 @@ export class Driver {
       state: () => this.state,
       findLeader: (suspect) => this.#findLeader(suspect),
       propose: (kind, payload, now) => void this.#node.propose(this.#encode(kind, payload), now),
+      hold: (revision) => this.#housekeeping.hold(this.#logTime(), revision),
       touch: (now) => {
         this.#activeAt = now;
       },
@@ -348,6 +367,8 @@ export class Driver {
     this.#busy = true;
     this.#proposals.giveUp();
     this.reading.stop();
+    this.#writeBack.stop();
+    this.#log.cache.clear();
     this.#search.end();
   }
 
@@ -413,7 +434,7 @@ export class Driver {
 
   #rest(now: number): void {
     this.#triedRestAt = now;
-    const waiting = this.#proposals.pending || this.reading.pending || this.state.unflushed;
+    const waiting = this.#proposals.pending || this.reading.pending;
     if (!waiting) this.#node.quiesce();
   }
 
@@ -426,7 +447,9 @@ export class Driver {
       next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));
     this.#host.setTimer(next);
     this.#asleep = next === undefined;
-    if (next === undefined) this.#host.sleep(this.#node.isLeader ? this.#housekeeping.alarm : undefined);
+    if (next !== undefined) return;
+    this.#log.cache.clear();
+    this.#host.sleep(this.#node.isLeader ? this.#housekeeping.alarm : undefined);
   }
 }
 

@@ -1,6 +1,7 @@
 import { encodeCompact, encodeExpire, encodeLevel, KIND } from '../../src/protocol/commands.ts';
 import { Retention, type RetentionLimits } from '../keyspace/retention.ts';
 import type { Core } from './core.ts';
+import { SPARE_BYTES } from './spare-rows.ts';
 
 const INTERVAL_MS = 5_000;
 /** How soon compaction is looked at again while a new leader does not know yet what a living member holds. */
@@ -11,6 +12,8 @@ const EXPIRY_MS = 1_000;
 const EXPIRE_BATCH = 500;
 /** Entries that must have become superfluous before a compaction is proposed for the log's sake alone. */
 const LOG_SLACK = 5_000;
+/** The same in bytes: few enough that the rows can all be reused. */
+const LOG_SLACK_BYTES = SPARE_BYTES / 2;
 
 /**
  * What a leader proposes by itself: expiry of records, compaction of history and log, the feature level. All of it goes
@@ -79,10 +82,16 @@ export class Housekeeping {
     }
     const { compacted, logFloor } = this.#core.state().scalars;
     const floor = this.#unneeded();
+    const superfluous = floor - logFloor >= (log.bytes > LOG_SLACK_BYTES ? 1 : LOG_SLACK);
+    if (!superfluous && !this.#retention.isDue(time)) return;
     const target = Math.max(this.#retention.take(time), compacted);
-    const superfluous = floor - logFloor >= (log.overfull ? 1 : LOG_SLACK);
     if (target === compacted && !superfluous) return;
     this.#core.propose(KIND.compact, encodeCompact(target, floor), now);
+  }
+
+  /** See {@link Retention.hold}. */
+  hold(time: number, revision: number): void {
+    this.#retention.hold(time, revision);
   }
 
   /** Proposes the feature level that all members know, where it is higher than the one in force. */

@@ -1,17 +1,18 @@
+import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { checksum } from '../keyspace/checksum.ts';
 import type { Entry, HardState, LogStorage, Membership, SnapshotMetadata } from '../raft/types.ts';
 import { DamagedError, verify } from './damage.ts';
-import { blob, bulkInsert, firstPart, firstRow, furtherParts, joinParts, type Sql } from './sql.ts';
+import { LogCache } from './log-cache.ts';
+import { planDeletion, STEP_ROWS } from './spare-rows.ts';
+import { blob, firstPart, firstRow, furtherParts, joinParts, reusingInsert, type Sql } from './sql.ts';
 
 const TYPES = ['normal', 'membership'] as const;
 const PARTS = 'SELECT data FROM log_parts WHERE entry = ? ORDER BY part';
-const insertEntries = bulkInsert('INSERT INTO log (entry, term, type, data, checksum)', 5);
+const insertEntries = reusingInsert('log', ['entry', 'term', 'type', 'data', 'checksum']);
+const DEAD = `SELECT entry, length(data) FROM log WHERE entry <= ? ORDER BY entry LIMIT ${STEP_ROWS}`;
 const STATE = 'term, vote, committed, membership, highest_id, before_index, before_term';
 const WRITE_STATE = `INSERT OR REPLACE INTO raft (one, ${STATE}, checksum) VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?)`;
 const NEW_STATE: [number, number, number, string, number, number, number] = [0, 0, 0, '', 0, 0, 0];
-/** Bytes of the newest entries that are kept in memory: what followers in step with the leader ask for. */
-const RECENT_BYTES = 1 << 20;
-const ENTRY_OVERHEAD = 100;
 
 /** What is kept of the log for a member that is away; one that needs more is given the state. */
 export interface LogLimits {
@@ -37,14 +38,17 @@ export class RaftLog implements LogStorage {
   #last: number;
   /** No entry after this index changes the membership. */
   #lastChange: number;
-  /** Consecutive entries up to the last one. */
-  #recent: Entry[] = [];
-  #recentBytes = 0;
+  readonly cache: LogCache;
+  /** All entries from this index on have this term. */
+  #lastRun: { index: number; term: number } | undefined;
+  /** Rows before the log's start. The oldest go first: the highest row must stay the last entry. */
+  #spares: number[];
   /** Bytes of all entries' data. */
   #bytes: number;
 
   /** `voters` are the first members of a new group; what is stored wins. */
-  constructor(sql: Sql, voters: readonly number[], limits = LOG_LIMITS) {
+  constructor(sql: Sql, voters: readonly number[], limits = LOG_LIMITS, memory?: MemoryBudget) {
+    this.cache = new LogCache(memory);
     this.#sql = sql;
     this.#limits = limits;
     const row = firstRow(sql, `SELECT ${STATE}, checksum FROM raft`);
@@ -57,7 +61,9 @@ export class RaftLog implements LogStorage {
     this.#highestId = Math.max(highest, highestOf(this.#membership));
     this.#last = Number(firstRow(sql, 'SELECT max(entry) FROM log')?.[0] ?? this.#before.index);
     this.#lastChange = this.#last;
-    this.#bytes = Number(firstRow(sql, 'SELECT sum(length(data)) FROM log')?.[0] ?? 0);
+    this.#bytes = this.#bytesBetween(index + 1, this.#last);
+    const dead = this.#deadRows(true);
+    this.#spares = dead.count === 0 ? dead.indexes : [];
     if (row === undefined) this.#writeState(this.#stored);
   }
 
@@ -83,6 +89,11 @@ export class RaftLog implements LogStorage {
     return this.#highestId;
   }
 
+  /** Size of the entries, without their further parts. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Whether it holds more bytes than are kept for a member that is away. */
   get overfull(): boolean {
     return this.#bytes > this.#limits.bytes;
@@ -103,20 +114,20 @@ export class RaftLog implements LogStorage {
   term(index: number): number | undefined {
     if (index === this.#before.index) return this.#before.term;
     if (index < this.#before.index || index > this.#last) return undefined;
-    const recent = this.#recent[index - this.#firstRecent()];
-    if (recent !== undefined) return recent.term;
-    for (const stored of this.#rows(index, index + 1)) return stored.term;
-    return undefined;
+    if (this.#lastRun !== undefined && index >= this.#lastRun.index) return this.#lastRun.term;
+    const { term } = this.entries(index, index + 1, 0)[0]!;
+    if (index === this.#last) this.#lastRun = { index, term };
+    return term;
   }
 
   entries(lo: number, hi: number, maxBytes: number): Entry[] {
-    const first = this.#firstRecent();
     const entries: Entry[] = [];
     let bytes = 0;
-    for (const entry of lo >= first ? this.#recent.slice(lo - first, hi - first) : this.#rows(lo, hi)) {
+    for (const entry of this.cache.slice(lo, hi) ?? this.#rows(lo, hi)) {
       bytes += entry.data.length;
       if (entries.length > 0 && bytes > maxBytes) break;
       entries.push(entry);
+      if (bytes > maxBytes) break;
     }
     return entries;
   }
@@ -130,16 +141,15 @@ export class RaftLog implements LogStorage {
     const first = entries[0];
     if (first === undefined) return;
     if (first.index <= this.#last) this.#cut(first.index);
-    writeEntries(this.#sql, entries);
+    writeEntries(this.#sql, entries, this.#spares.splice(0, entries.length));
     for (const entry of entries) {
-      const { index, type, data } = entry;
+      const { index, term, type, data } = entry;
       if (type === 'membership') this.#lastChange = index;
-      this.#recent.push(entry);
-      this.#recentBytes += data.length + ENTRY_OVERHEAD;
+      if (term !== this.#lastRun?.term) this.#lastRun = { index, term };
       this.#bytes += firstPart(data).length;
       this.#last = index;
     }
-    if (this.#recentBytes > 2 * RECENT_BYTES) this.#trim();
+    this.cache.append(entries);
   }
 
   /** Takes note of what {@link writeHardState} is to write. */
@@ -171,8 +181,9 @@ export class RaftLog implements LogStorage {
   install({ index, term, membership }: SnapshotMetadata, highestId: number): void {
     this.#sql.exec('DELETE FROM log');
     this.#sql.exec('DELETE FROM log_parts');
-    this.#recent = [];
-    this.#recentBytes = 0;
+    this.cache.clear();
+    this.#lastRun = undefined;
+    this.#spares = [];
     this.#bytes = 0;
     this.#before = { index, term };
     this.#last = index;
@@ -190,23 +201,29 @@ export class RaftLog implements LogStorage {
   }
 
   /**
-   * Drops entries up to `index`, at most `limit` of them. The state machine must hold them durably. Needs no transaction:
-   * once the state says that the log begins later, rows from before are only room that the next call gives back.
+   * Drops entries up to `index`, which the state machine must hold durably, and deletes some of their rows. Returns whether
+   * another call is due. Needs no transaction: once the state says that the log begins later, rows from before are dead.
    */
-  truncate(index: number, limit: number): void {
-    const to = Math.min(index, this.#before.index + limit, this.#last);
-    if (to <= this.#before.index) return;
-    this.#bytes -= this.#bytesBetween(this.#before.index + 1, to);
-    this.#before = { index: to, term: this.term(to)! };
-    this.#writeState(this.#stored);
-    this.#sql.exec('DELETE FROM log WHERE entry <= ?', to);
-    this.#sql.exec('DELETE FROM log_parts WHERE entry <= ?', to);
-    const keep = Math.max(0, to + 1 - this.#firstRecent());
-    for (const entry of this.#recent.splice(0, keep)) this.#recentBytes -= entry.data.length + ENTRY_OVERHEAD;
+  truncate(index: number, keepSpares: boolean): boolean {
+    const to = Math.min(index, this.#last);
+    if (to > this.#before.index) {
+      this.#bytes -= this.#bytesBetween(this.#before.index + 1, to);
+      this.#before = { index: to, term: this.term(to)! };
+      this.#writeState(this.#stored);
+    } else if (keepSpares && this.#spares.length > 0) return false;
+    const { indexes, count, more } = this.#deadRows(keepSpares);
+    this.#spares = more ? [] : indexes.slice(count);
+    if (count > 0) {
+      this.#sql.exec('DELETE FROM log_parts WHERE entry <= ?', indexes[count - 1]!);
+      this.#sql.exec('DELETE FROM log WHERE entry <= ?', indexes[count - 1]!);
+    }
+    return more;
   }
 
-  #firstRecent(): number {
-    return this.#recent[0]?.index ?? this.#last + 1;
+  #deadRows(keepSpares: boolean): { indexes: number[]; count: number; more: boolean } {
+    const rows = [...this.#sql.exec(DEAD, this.#before.index).raw()] as [number, number][];
+    const sizes = rows.map(([, bytes]) => bytes);
+    return { indexes: rows.map(([index]) => index), ...planDeletion(sizes, keepSpares) };
   }
 
   #bytesBetween(from: number, to: number): number {
@@ -219,18 +236,9 @@ export class RaftLog implements LogStorage {
     this.#bytes -= this.#bytesBetween(from, this.#last);
     this.#sql.exec('DELETE FROM log WHERE entry >= ?', from);
     this.#sql.exec('DELETE FROM log_parts WHERE entry >= ?', from);
-    for (const entry of this.#recent.splice(Math.max(0, from - this.#firstRecent()))) {
-      this.#recentBytes -= entry.data.length + ENTRY_OVERHEAD;
-    }
+    this.cache.clear();
+    this.#lastRun = undefined;
     this.#last = from - 1;
-  }
-
-  #trim(): void {
-    let drop = 0;
-    for (; this.#recentBytes > RECENT_BYTES && drop < this.#recent.length - 1; drop++) {
-      this.#recentBytes -= this.#recent[drop]!.data.length + ENTRY_OVERHEAD;
-    }
-    this.#recent.splice(0, drop);
   }
 
   *#rows(lo: number, hi: number): Iterable<Entry> {
@@ -267,12 +275,12 @@ export function storedMembers(sql: Sql): number[] {
 }
 
 /** Writes entries whose indexes have no rows yet. */
-export function writeEntries(sql: Sql, entries: readonly Entry[]): void {
+export function writeEntries(sql: Sql, entries: readonly Entry[], spares: readonly number[] = []): void {
   const rows = entries.map((entry) => {
     const { index, term, type, data } = entry;
     return [index, term, TYPES.indexOf(type), firstPart(data), entryChecksum(entry)];
   });
-  insertEntries(sql, rows);
+  insertEntries(sql, rows, spares);
   for (const { index, data } of entries) {
     for (const [part, bytes] of furtherParts(data)) {
       sql.exec('INSERT INTO log_parts (entry, part, data) VALUES (?, ?, ?)', index, part, bytes);

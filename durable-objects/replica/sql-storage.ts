@@ -1,7 +1,7 @@
-import { PROPOSAL_WINDOW_MS, stampOf } from '../../src/protocol/commands.ts';
+import { PROPOSAL_WINDOW_MS, proposalId, stampOf } from '../../src/protocol/commands.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { checksum, plus, shareOf } from '../keyspace/checksum.ts';
-import type { Answered } from '../keyspace/outcomes.ts';
+import type { Answered, StampRange } from '../keyspace/outcomes.ts';
 import {
   type Changes,
   EVERYTHING,
@@ -14,32 +14,30 @@ import {
 } from '../keyspace/storage.ts';
 import { verify } from './damage.ts';
 import { liveChecksum, rowChecksum } from './row-checksums.ts';
-import { blob, bulkInsert, firstPart, firstRow, furtherParts, type Sql } from './sql.ts';
+import { keepsSpares, planDeletion, STEP_ROWS } from './spare-rows.ts';
+import { blob, bulkInsert, firstPart, firstRow, furtherParts, reusingInsert, type Sql } from './sql.ts';
 import { answersBytes, proposalBytes, readAnswers, readProposal } from './sql-answers.ts';
 import { SqlReads } from './sql-reads.ts';
+import { deleteDead, spareVersions, sweptRevision, unswept } from './sql-sweep.ts';
 
-const insertVersions = bulkInsert(
-  'INSERT INTO versions (revision, key, previous, deleted, expires, proposal, record, checksum)',
-  8,
-);
+const VERSION_COLUMNS = ['revision', 'key', 'previous', 'deleted', 'expires', 'proposal', 'record', 'checksum'];
+const insertVersions = reusingInsert('versions', VERSION_COLUMNS);
 const insertLive = bulkInsert('INSERT OR REPLACE INTO live (key, revision, checksum)', 3);
 const insertTerms = bulkInsert('INSERT OR IGNORE INTO terms (term, key)', 2);
 const insertWork = bulkInsert('INSERT INTO work (id, loop, item)', 3);
 const SCALARS = 'applied, revision, compacted, policy, time, next_work, log_floor, level';
 const WRITE_SCALARS = `INSERT OR REPLACE INTO scalars (one, ${SCALARS}, digest, checksum, swept)
   VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
-/** Revisions that one sweep looks at. */
-const SWEEP = 200;
 
 /** The state machine's store in a replica's SQLite (`migrations/`). */
 export class SqlStorage extends SqlReads implements Storage {
   readonly #sql: Sql;
-  #swept: Revision;
+  /** The compaction point for which only spare rows are left. */
+  #sweptFor: Revision = 0;
 
   constructor(sql: Sql) {
     super(sql);
     this.#sql = sql;
-    this.#swept = Number(firstRow(sql, 'SELECT swept FROM scalars')?.[0] ?? 0);
   }
 
   scalars(): Scalars {
@@ -75,10 +73,15 @@ export class SqlStorage extends SqlReads implements Storage {
     return Array.from(rows, ([id, loop, item]) => ({ id, loop, item }) as WorkRow);
   }
 
-  *answers(): Iterable<Answered> {
-    for (const [data] of this.#sql.exec('SELECT data FROM answers ORDER BY batch').raw())
-      yield* readAnswers(blob(data));
-    yield* this.#carried(this.#swept, Number.MAX_SAFE_INTEGER);
+  *answers(only?: StampRange): Iterable<Answered> {
+    const stamp = only && proposalId(only.stamp, new Uint8Array(0)).slice(0, 4);
+    const rows =
+      stamp === undefined
+        ? this.#sql.exec('SELECT data FROM answers ORDER BY batch')
+        : this.#sql.exec('SELECT data FROM answers WHERE instr(data, ?) > 0 ORDER BY batch', stamp);
+    for (const [data] of rows.raw()) yield* readAnswers(blob(data));
+    const { from = 0, to = Number.MAX_SAFE_INTEGER } = only ?? {};
+    yield* this.#carried(Math.max(sweptRevision(this.#sql), from - 1), to);
   }
 
   /** Answers that the versions of `after < revision <= to` carry. */
@@ -91,8 +94,12 @@ export class SqlStorage extends SqlReads implements Storage {
     }
   }
 
-  write(changes: Changes): void {
-    writeVersions(this.#sql, changes.versions);
+  write(changes: Changes, reuse = false): void {
+    const swept = sweptRevision(this.#sql);
+    const reusable = reuse ? changes.scalars.compacted : 0;
+    const { spares, to } = spareVersions(this.#sql, swept, reusable, changes.versions.length);
+    this.#writeAnswers([...this.#carried(swept, to), ...changes.answers], changes.scalars.time);
+    writeVersions(this.#sql, changes.versions, spares);
     this.#writeLive(changes.live);
     this.#writeTerms(changes.terms);
     for (const { at, key, present } of changes.expiries) {
@@ -102,21 +109,25 @@ export class SqlStorage extends SqlReads implements Storage {
     const work = changes.work.map(({ id, loop, item }) => [id, loop, item]);
     insertWork(this.#sql, work);
     for (const id of changes.done) this.#sql.exec('DELETE FROM work WHERE id = ?', id);
-    this.#writeAnswers(changes.answers, changes.scalars.time);
-    this.#writeScalars(changes.scalars);
+    this.#writeScalars(changes.scalars, to);
   }
 
-  /** Looks at most at {@link SWEEP} revisions: a version up to the compaction point makes the one before it unreadable. */
-  sweep({ compacted, time }: Scalars): void {
-    if (this.#swept >= compacted) return;
-    const to = Math.min(compacted, this.#swept + SWEEP);
-    const dead = `SELECT previous FROM versions WHERE revision > ?1 AND revision <= ?2 AND previous > 0
-      UNION ALL SELECT revision FROM versions WHERE revision > ?1 AND revision <= ?2 AND deleted = 1`;
-    this.#writeAnswers([...this.#carried(this.#swept, to)], time);
-    this.#sql.exec(`DELETE FROM version_parts WHERE revision IN (${dead})`, this.#swept, to);
-    this.#sql.exec(`DELETE FROM versions WHERE revision IN (${dead})`, this.#swept, to);
-    this.#swept = to;
-    this.#sql.exec('UPDATE scalars SET swept = ?', to);
+  sweep(scalars: Scalars): boolean {
+    const { compacted, time } = scalars;
+    if (this.#sweptFor === compacted) return false;
+    const swept = sweptRevision(this.#sql);
+    const rows = unswept(this.#sql, swept, compacted, STEP_ROWS);
+    const sizes = rows.map(({ bytes }) => bytes);
+    const { count, more } = planDeletion(sizes, keepsSpares(scalars));
+    const to = rows[count - 1]?.revision;
+    if (to !== undefined) {
+      this.#writeAnswers([...this.#carried(swept, to)], time);
+      deleteDead(this.#sql, swept, to);
+    }
+    if (more) return true;
+    this.#sql.exec('DELETE FROM answers WHERE newest < ?', time - PROPOSAL_WINDOW_MS);
+    this.#sweptFor = compacted;
+    return false;
   }
 
   #writeLive(live: Changes['live']): void {
@@ -153,26 +164,26 @@ export class SqlStorage extends SqlReads implements Storage {
     this.#sql.exec(`DELETE FROM answers WHERE batch IN (${oldest}) AND newest < ?`, horizon);
   }
 
-  #writeScalars(scalars: Scalars): void {
+  #writeScalars(scalars: Scalars, swept: Revision): void {
     const { applied, revision, compacted, policy, time, nextWork, logFloor, level, digest } = scalars;
     this.#sql.exec(
       WRITE_SCALARS,
       ...[applied, revision, compacted, policy, time, nextWork, logFloor, level, digest],
       scalarsChecksum(scalars),
-      this.#swept,
+      swept,
     );
   }
 }
 
 /** Writes versions whose revisions have no rows yet. */
-export function writeVersions(sql: Sql, versions: readonly Version[]): void {
+export function writeVersions(sql: Sql, versions: readonly Version[], spares: readonly Revision[] = []): void {
   const rows = versions.map((version) => {
     const { revision, key, previous, deleted, expires, proposal, made, record } = version;
     const id = proposal === '' ? null : proposalBytes(proposal, made);
     const sum = rowChecksum(version);
     return [revision, key, previous, deleted ? 1 : 0, expires, id, firstPart(record), sum];
   });
-  insertVersions(sql, rows);
+  insertVersions(sql, rows, spares);
   for (const { revision, record } of versions) {
     for (const [part, bytes] of furtherParts(record)) {
       sql.exec('INSERT INTO version_parts (revision, part, record) VALUES (?, ?, ?)', revision, part, bytes);

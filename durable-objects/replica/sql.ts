@@ -30,6 +30,23 @@ export function bulkInsert(head: string, columns: number): (sql: Sql, rows: read
   };
 }
 
+/** Writes new rows over the spare ones, which are named by their first column, and inserts the rest. No spare remains. */
+export function reusingInsert(
+  table: string,
+  columns: readonly string[],
+): (sql: Sql, rows: readonly SqlValue[][], spares: readonly number[]) => void {
+  const insert = bulkInsert(`INSERT INTO ${table} (${columns.join(', ')})`, columns.length);
+  const update = `UPDATE ${table} SET ${columns.map((name) => `${name} = ?`).join(', ')} WHERE ${columns[0]} = ?`;
+  const remove = `DELETE FROM ${table} WHERE ${columns[0]} = ?`;
+  return (sql, rows, spares) => {
+    for (const [at, spare] of spares.entries()) {
+      if (at < rows.length) sql.exec(update, ...rows[at]!, spare);
+      else sql.exec(remove, spare);
+    }
+    insert(sql, rows.slice(spares.length));
+  };
+}
+
 /** The first row of a query. */
 export function firstRow(sql: Sql, query: string, ...bindings: (string | number)[]): unknown[] | undefined {
   for (const row of sql.exec(query, ...bindings).raw()) return row;

@@ -13,7 +13,7 @@ const CALL_SPACING_MS = 10;
 /** Messages that may wait for a peer; more are dropped, as a network would. */
 const MAX_WAITING = 512;
 /** Bytes of entries in one call. */
-const MAX_CALL_BYTES = 8 << 20;
+const MAX_CALL_BYTES = 1 << 20;
 
 /** How long those wait who need not know at once; what comes meanwhile goes with it. */
 const LATER_MS = 25;

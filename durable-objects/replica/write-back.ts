@@ -1,47 +1,92 @@
+import type { MemoryBudget, Reservation } from '../../src/util/memory-budget.ts';
 import type { Core } from './core.ts';
+import { keepsSpares } from './spare-rows.ts';
+
+/** Longer than the time between two compactions, whose flush then is the only one. */
+const LATEST_MS = 80_000;
+/** How long a flush that is needed waits for an append, whose sync it can share. Also the pause between deletion steps. */
+const SOON_MS = 100;
+/** These bound memory, the length of a flush and the replay after a restart. */
+const MAX_BYTES = 1 << 20;
+const MAX_ENTRIES = 512;
+/** The bound while half of the isolate's budget is in use. */
+const PRESSED_BYTES = 64 << 10;
 
 /**
- * Applied changes stay in memory for so long, and go to disk with an append where one comes along: many together touch far
- * fewer pages than each alone, and the log already has them. A restart applies them again.
+ * Writes applied changes to the state tables, then frees what compaction has made obsolete. The log is the durable copy, so
+ * changes can wait: a key's `live` row and the scalars are billed once per flush. A replica never hibernates with any.
  */
-const FLUSH_MS = 100;
-/** More bytes of applied changes than this do not wait. */
-const FLUSH_BYTES = 2 << 20;
-/** Log entries that are dropped at once. */
-const TRUNCATE_BATCH = 2_000;
-
-/** Writes what was applied to disk, later and together, and then drops the log entries that it came from. */
 export class WriteBack {
   readonly #core: Core;
+  readonly #memory: MemoryBudget | undefined;
+  readonly #charged: Reservation | undefined;
   #dueAt: number | undefined;
+  /** The compaction whose space has been freed. */
+  #freed: { compacted: number; logFloor: number } | undefined;
+  /** The previous instance may have stopped while it was freeing space. */
+  #neverRan = true;
 
-  constructor(core: Core) {
+  constructor(core: Core, memory?: MemoryBudget) {
     this.#core = core;
+    this.#memory = memory;
+    this.#charged = memory?.charge(0);
+    this.#freed = { ...core.state().scalars };
   }
 
-  /** When to write; undefined while all is written. Begins to count at the first call after a change. */
+  /** When to flush; undefined while there is nothing to do. Counts from the first call after a change. */
   deadline(now: number): number | undefined {
-    if (this.#core.state().unflushed) this.#dueAt ??= now + FLUSH_MS;
+    const delay = this.#delay();
+    this.#dueAt = delay === undefined ? undefined : Math.min(this.#dueAt ?? Number.POSITIVE_INFINITY, now + delay);
     return this.#dueAt;
   }
 
   get isDue(): boolean {
-    return (
-      (this.#dueAt ?? Number.POSITIVE_INFINITY) <= this.#core.now() || this.#core.state().unflushedBytes > FLUSH_BYTES
-    );
+    return (this.#dueAt ?? Number.POSITIVE_INFINITY) <= this.#core.now() || this.#isFull();
   }
 
-  /**
-   * Writes all of it, and drops log entries after that and outside of its transaction, which would keep a copy of every
-   * page that they were on.
-   */
+  /** Call after each batch of entries: a replay or a large value must not pile up until the next append. */
+  applied(): void {
+    const state = this.#core.state();
+    if (state.unflushedBytes > 2 * MAX_BYTES) this.flush();
+    else this.#charge();
+  }
+
+  /** The log is truncated outside of the flush's transaction, which would keep a copy of every page that it frees. */
   flush(): void {
     const { log, transfer } = this.#core;
     const state = this.#core.state();
     this.#dueAt = undefined;
+    this.#neverRan = false;
     state.pinned = transfer.pinned;
-    state.flush();
-    const { logFloor, applied } = state.scalars;
-    log.truncate(Math.min(logFloor, applied, transfer.floor), TRUNCATE_BATCH);
+    const moreVersions = state.sweep();
+    const { compacted, logFloor, applied } = state.scalars;
+    const moreEntries = log.truncate(Math.min(logFloor, applied, transfer.floor), keepsSpares(state.scalars));
+    if (moreVersions || moreEntries) this.#freed = undefined;
+    else if (!state.pinned) this.#freed = { compacted, logFloor };
+    this.#charge();
+  }
+
+  stop(): void {
+    this.#charged?.release();
+  }
+
+  #charge(): void {
+    const state = this.#core.state();
+    this.#charged?.resize(state.unflushedBytes + state.outcomeBytes + this.#core.node.unappliedBytes);
+  }
+
+  #delay(): number | undefined {
+    const { unflushed, scalars } = this.#core.state();
+    if (this.#core.node.isQuiescent && (unflushed || this.#neverRan)) return 0;
+    const freed = this.#freed?.compacted === scalars.compacted && this.#freed.logFloor === scalars.logFloor;
+    if (!freed || this.#isFull()) return SOON_MS;
+    return unflushed ? LATEST_MS : undefined;
+  }
+
+  #isFull(): boolean {
+    const { unflushedBytes, unflushedEntries } = this.#core.state();
+    if (unflushedBytes > MAX_BYTES || unflushedEntries >= MAX_ENTRIES) return true;
+    const memory = this.#memory;
+    return unflushedBytes > PRESSED_BYTES && memory !== undefined && memory.usage.reserved > memory.limit / 2;
   }
 }

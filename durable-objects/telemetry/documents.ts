@@ -27,7 +27,8 @@ export class Documents {
   }
 
   delete(name: string, firstPart = 0): void {
-    let part = firstPart;
-    while (this.#kv.delete(`${name}/${part}`)) part++;
+    // A delete is billed as a write, which costs a thousand reads.
+    for (let part = firstPart; this.#kv.get(`${name}/${part}`) !== undefined; part++)
+      this.#kv.delete(`${name}/${part}`);
   }
 }

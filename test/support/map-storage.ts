@@ -118,12 +118,13 @@ export class MapStorage implements Storage {
     for (const id of changes.done) this.#work.delete(id);
   }
 
-  sweep({ compacted }: Scalars): void {
+  sweep({ compacted }: Scalars): boolean {
     for (; this.#swept < compacted; this.#swept++) {
       const version = this.#versions.get(this.#swept + 1);
       if (version === undefined) continue;
       this.#versions.delete(version.previous);
       if (version.deleted) this.#versions.delete(version.revision);
     }
+    return false;
   }
 }
