@@ -59,8 +59,8 @@ export class Driver extends RealDriver {
 export class RaftLog extends RealRaftLog {
   readonly #witness = watching.witness();
 
-  constructor(...all: ConstructorParameters<typeof RealRaftLog>) {
-    super(...all);
+  constructor(...[sql, voters, limits]: ConstructorParameters<typeof RealRaftLog>) {
+    super(sql, voters, limits, watching.witness().special().memory);
     this.#witness.opened(this);
   }
 

@@ -5,6 +5,7 @@ import type { Driver } from '../../durable-objects/replica/driver.ts';
 import type { RaftLog } from '../../durable-objects/replica/raft-log.ts';
 import { BASE_LEVEL } from '../../src/protocol/commands.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
+import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { Change } from '../support/history/index.ts';
 import { type Witness, watching } from './observed.ts';
 import type { ReplicaObject } from './replica-object.ts';
@@ -67,6 +68,8 @@ export class Observer {
   /** The committed history. */
   readonly changes = new Map<number, Change>();
   readonly #world: World;
+  /** Shared by the replicas of one run. A small one keeps their caches evicting. */
+  readonly #memory: MemoryBudget;
   readonly #knewNext: (id: number) => boolean;
   readonly #seen = new Map<ReplicaObject, Seen>();
   readonly #leaders = new Map<number, string>();
@@ -83,6 +86,7 @@ export class Observer {
   /** `knewNext`: whether the code of a replica has ever known the next feature level. */
   constructor(world: World, knewNext: (id: number) => boolean) {
     this.#world = world;
+    this.#memory = new MemoryBudget(world.pick([256 << 10, 48 << 20]));
     this.#knewNext = knewNext;
     watching.witness = () => this.#whose().witness;
   }
@@ -126,7 +130,7 @@ export class Observer {
     const batches = new Map<number, number>();
     let before: Membership | undefined;
     return {
-      special: () => ({ format: object.format, chunkBytes: CHUNK_BYTES }),
+      special: () => ({ format: object.format, chunkBytes: CHUNK_BYTES, memory: this.#memory }),
       created: (driver) => {
         seen.driver = driver;
       },
