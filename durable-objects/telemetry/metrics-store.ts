@@ -1,10 +1,5 @@
-import {
-  addSamples,
-  MAX_SERIES,
-  type MetricsReport,
-  type MetricsTotals,
-  type Sample,
-} from '../../src/protocol/telemetry.ts';
+import { MAX_METRICS_BYTES, SeriesLimit, seriesBytes } from '../../src/protocol/series-limit.ts';
+import { addSamples, type MetricsReport, type MetricsTotals, type Sample } from '../../src/protocol/telemetry.ts';
 import type { Documents } from './documents.ts';
 
 /** The platform does not announce the end of an isolate, so its gauges expire. */
@@ -31,6 +26,7 @@ export class MetricsStore {
     if (state.isolates.some((last) => last.isolate === isolate && last.sequence >= sequence)) return;
     const others = state.isolates.filter((last) => last.isolate !== isolate);
     state.isolates = [...others, { isolate, sequence, at: now, gauges }].slice(-MAX_ISOLATES);
+    dropOldestGauges(state);
     this.#save(state, increments);
   }
 
@@ -56,8 +52,18 @@ export class MetricsStore {
   }
 
   #save(state: State, increments: Sample[]): void {
-    const byMetric = Map.groupBy(addSamples(state.counters, increments), ([metric]) => metric);
-    const counters = [...byMetric.values()].flatMap((series) => series.slice(0, MAX_SERIES));
+    const limit = new SeriesLimit();
+    const counters = addSamples(state.counters, increments).filter(([metric, labels, { length }]) =>
+      limit.admit(metric, labels, length),
+    );
     this.#documents.put('metrics', { ...state, counters });
+  }
+}
+
+function dropOldestGauges({ isolates }: State): void {
+  let bytes = 0;
+  for (const last of isolates.toReversed()) {
+    for (const [metric, labels] of last.gauges) bytes += seriesBytes(metric, labels, 1);
+    if (bytes > MAX_METRICS_BYTES) last.gauges = [];
   }
 }

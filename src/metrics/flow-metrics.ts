@@ -11,6 +11,7 @@ export interface LevelSeats {
   current: number;
 }
 
+const MAX_CACHED_FLOWS = 200;
 const seconds = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30];
 const seats = [1, 2, 4, 8, 16, 32, 64, 100];
 const lengths = [0, 10, 25, 50, 100, 250, 500, 1000];
@@ -54,7 +55,7 @@ export class FlowMetrics {
     upper: limit('upper_limit_seats', 'Most seats of a level, borrowed ones included.'),
   };
 
-  /** The counts of a flow schema at its level; the same object each time. */
+  /** The counts of a flow schema at its level. */
   of(schema: string, level: string): FlowCounts {
     const key = `${schema}\0${level}`;
     const known = this.#flows.get(key);
@@ -74,6 +75,7 @@ export class FlowMetrics {
       watchBegan: this.#runs.cell([...labels, 'watch']),
       estimated: this.#estimates.cell(labels),
     };
+    if (this.#flows.size >= MAX_CACHED_FLOWS) this.#flows.clear();
     this.#flows.set(key, made);
     return made;
   }

@@ -2,6 +2,7 @@ import type { RequestInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
 import { versionInfo } from '../api/version.ts';
 import type { AuditLevel } from '../config/audit/policy.ts';
+import { SeriesLimit } from '../protocol/series-limit.ts';
 import { AUDIT_ERRORS, type MetricsTotals, type Sample } from '../protocol/telemetry.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
@@ -134,6 +135,8 @@ export class Metrics {
 
   constructor(startedAt: Date) {
     this.#startedAt = startedAt;
+    const limit = new SeriesLimit();
+    for (const family of this.#families()) family.limit = limit;
     this.#inFlight.set(['mutating'], 0);
     this.#inFlight.set(['readOnly'], 0);
   }

@@ -1,6 +1,7 @@
 /** A small Prometheus registry: counters, gauges and histograms, rendered in text format 0.0.4. */
 
-import { addSamples, MAX_SERIES, type Sample } from '../protocol/telemetry.ts';
+import type { SeriesLimit } from '../protocol/series-limit.ts';
+import { addSamples, type Sample } from '../protocol/telemetry.ts';
 
 /** How isolates' values combine: counters are summed over all isolates ever, gauges over live ones, limits not at all. */
 export type Kind = 'counter' | 'gauge' | 'limit';
@@ -8,6 +9,8 @@ export type Kind = 'counter' | 'gauge' | 'limit';
 export interface Family {
   readonly name: string;
   readonly kind: Kind;
+  /** Shared by the families that accumulate; absent in one that is built for a single response. */
+  limit?: SeriesLimit;
   /** This isolate's values. */
   samples(): Sample[];
   render(out: string[], samples: readonly Sample[]): void;
@@ -24,6 +27,7 @@ function number(value: number): string {
 
 /** One number per set of label values. */
 export class Series implements Family {
+  limit?: SeriesLimit;
   readonly #head: string;
   readonly name: string;
   readonly kind: Kind;
@@ -43,19 +47,23 @@ export class Series implements Family {
 
   /** Adds to the number under these label values, given in the order of the labels. */
   add(values: readonly string[], amount = 1): void {
-    const key = keyOf(values);
-    if (this.#values.size >= MAX_SERIES && !this.#values.has(key)) return;
-    this.#values.set(key, (this.#values.get(key) ?? 0) + amount);
+    this.#add(keyOf(values), amount);
   }
 
   /** {@link add} for one set of label values, whose key is made only once. */
   cell(values: readonly string[]): (amount?: number) => void {
     const key = keyOf(values);
-    return (amount = 1) => void this.#values.set(key, (this.#values.get(key) ?? 0) + amount);
+    return (amount = 1) => this.#add(key, amount);
+  }
+
+  #add(key: string, amount: number): void {
+    const value = this.#values.get(key);
+    if (value !== undefined || admits(this, key, 1)) this.#values.set(key, (value ?? 0) + amount);
   }
 
   set(values: readonly string[], value: number): void {
-    this.#values.set(keyOf(values), value);
+    const key = keyOf(values);
+    if (this.#values.has(key) || admits(this, key, 1)) this.#values.set(key, value);
   }
 
   get(values: readonly string[]): number {
@@ -82,6 +90,7 @@ interface Buckets {
 
 /** Observations per set of label values, counted in buckets. */
 export class Histogram implements Family {
+  limit?: SeriesLimit;
   readonly #head: string;
   readonly name: string;
   readonly kind = 'counter';
@@ -113,7 +122,7 @@ export class Histogram implements Family {
     const known = this.#values.get(key);
     if (known !== undefined) return known;
     const made = { counts: this.#bounds.map(() => 0), sum: 0, count: 0 };
-    if (this.#values.size < MAX_SERIES) this.#values.set(key, made);
+    if (admits(this, key, made.counts.length + 2)) this.#values.set(key, made);
     return made;
   }
 
@@ -158,6 +167,7 @@ interface Recent {
 
 /** Observations per set of label values, with quantiles of the latest. */
 export class Summary implements Family {
+  limit?: SeriesLimit;
   readonly #head: string;
   readonly name: string;
   readonly kind = 'counter';
@@ -176,6 +186,7 @@ export class Summary implements Family {
     const key = keyOf(values);
     let recent = this.#values.get(key);
     if (recent === undefined) {
+      if (!admits(this, key, REMEMBERED)) return;
       recent = { values: [], sum: 0, count: 0 };
       this.#values.set(key, recent);
     }
@@ -205,6 +216,9 @@ export class Summary implements Family {
     }
   }
 }
+
+const admits = ({ limit, name }: Family, key: string, values: number): boolean =>
+  limit?.admit(name, key, values) ?? true;
 
 const braces = (labels: string) => (labels === '' ? '' : `{${labels}}`);
 

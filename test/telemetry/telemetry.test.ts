@@ -4,6 +4,7 @@ import { Documents } from '../../durable-objects/telemetry/documents.ts';
 import { MetricsStore } from '../../durable-objects/telemetry/metrics-store.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';
 import { MetricsReporter } from '../../src/metrics/reporter.ts';
+import { MAX_METRICS_BYTES } from '../../src/protocol/series-limit.ts';
 import { MAX_SERIES, type MetricsReport } from '../../src/protocol/telemetry.ts';
 import { infoOf } from '../authn/support.ts';
 
@@ -70,6 +71,27 @@ describe('metrics of several isolates', () => {
     await b.scrape();
     await a.scrape();
     expect((await b.scrape()).match(/^authenticated_user_requests/gm)).toHaveLength(MAX_SERIES);
+  });
+
+  it('are limited in bytes, in each isolate and in their sum', () => {
+    const rows = new Map<string, unknown>();
+    const store = new MetricsStore(documentsOver(rows));
+    for (const isolate of 'abcdefgh') {
+      const metrics = new Metrics(new Date());
+      for (let i = 0; i < 500; i++) {
+        const name = `${i}`.padEnd(8_000, isolate);
+        metrics.authenticated(name);
+        metrics.flows.of(name, 'level').executing(1);
+        metrics.flows.of(name, 'level').waited(1);
+        metrics.flows.limits(name, { nominal: 1, lower: 1, upper: 1, current: 1 });
+        metrics.longRunning(infoOf({ resource: name }), 'GET');
+      }
+      const [increments, gauges] = [metrics.samples('counter'), metrics.samples('gauge')];
+      expect(JSON.stringify([increments, gauges, metrics.samples('limit')]).length).toBeLessThan(MAX_METRICS_BYTES);
+      store.report({ isolate, sequence: 1, increments, gauges }, 0);
+    }
+    expect([...rows.values()].join('').length).toBeLessThan(MAX_METRICS_BYTES);
+    expect(store.totals(0).samples).toContainEqual(['authentication_attempts', 'success', [4_000]]);
   });
 });
 
