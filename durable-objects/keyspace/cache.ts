@@ -1,7 +1,10 @@
+import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { Version } from './storage.ts';
 
 /** Memory that a record takes besides its bytes, roughly. */
-export const RECORD_OVERHEAD = 200;
+export const RECORD_OVERHEAD = 400;
+
+export type CacheBudget = Pick<MemoryBudget, 'cache'>;
 
 /** Live records in memory, in two generations: what was not used while a generation filled up is forgotten. */
 export class RecordCache {
@@ -9,9 +12,12 @@ export class RecordCache {
   #young = new Map<string, Version>();
   #old = new Map<string, Version>();
   #youngBytes = 0;
+  #oldBytes = 0;
+  readonly #account: CacheAccount | undefined;
 
   /** At most about `bytes` are kept. */
-  constructor(bytes: number) {
+  constructor(bytes: number, budget?: CacheBudget) {
+    this.#account = budget?.cache(() => this.#evict());
     this.#bytes = bytes;
   }
 
@@ -26,8 +32,19 @@ export class RecordCache {
   set(version: Version): void {
     this.#young.set(version.key, version);
     this.#youngBytes += version.record.length + RECORD_OVERHEAD;
-    if (this.#youngBytes <= this.#bytes / 2) return;
+    if (this.#youngBytes > this.#bytes / 2) this.#rotate();
+    this.#account?.update(this.#youngBytes + this.#oldBytes);
+  }
+
+  #evict(): number {
+    if (this.#oldBytes === 0) this.#rotate();
+    this.#rotate();
+    return this.#oldBytes;
+  }
+
+  #rotate(): void {
     this.#old = this.#young;
+    this.#oldBytes = this.#youngBytes;
     this.#young = new Map();
     this.#youngBytes = 0;
   }

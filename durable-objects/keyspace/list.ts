@@ -1,11 +1,12 @@
 import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
 import type { PolicyPage } from '../../src/protocol/messages.ts';
 import { bareRecord } from '../../src/protocol/records.ts';
-import { matches } from '../../src/protocol/selector-match.ts';
+import { isBefore, predecessor, successor } from './key-order.ts';
+import { metaOfRef, sizeOfRef } from './snapshots.ts';
 import type { StateMachine } from './state.ts';
-import { type LiveKey, type Range, rangeOf, type Version } from './storage.ts';
+import { type Range, type RecordRef, rangeOf } from './storage.ts';
 
-/** Bytes of records after which a page ends. */
+/** The largest page, in bytes of records. */
 export const PAGE_BYTES = 4 << 20;
 
 export interface ListQuery {
@@ -14,50 +15,138 @@ export interface ListQuery {
   after: string | undefined;
   /** 0: no limit. */
   limit: number;
-  /** Undefined: the present state. */
+  /** Between the compaction point and the present. Undefined: the present state. */
   revision: Revision | undefined;
   selector: Selector | undefined;
   term: string | undefined;
   keysOnly: boolean;
+  withTags?: boolean;
   maxBytes?: number | undefined;
 }
 
 export interface Page {
   /** Stored forms. */
   records: Uint8Array[];
+  /** The next page starts after this key. */
   lastKey: string | undefined;
   more: boolean;
+  /** The page ended at the work limit and may be empty. Let other work run before reading the next. */
+  paused: boolean;
   remaining: number | undefined;
 }
 
-/**
- * One page of the records that a query selects, in key order. `query.revision` must lie between the compaction point and
- * the present revision. `pageBytes` bounds the page, which holds at least one record when any matches.
- */
-export function listPage(state: StateMachine, query: ListQuery, pageBytes = PAGE_BYTES): Page {
-  const range = rangeOf(query.prefix);
-  if (query.after !== undefined && query.after >= range.from) range.from = `${query.after}\0`;
-  const now = query.revision === undefined || query.revision >= state.scalars.revision;
-  const page: Page = { records: [], lastKey: undefined, more: false, remaining: undefined };
-  const maxBytes = Math.min(query.maxBytes ?? pageBytes, pageBytes);
-  let bytes = 0;
-  const found: Iterable<LiveKey & Partial<Version>> =
-    now && onlyKeys(query) ? state.keys(range) : selected(state, query, range, now);
-  for (const { key, revision, record: stored } of found) {
-    if ((query.limit > 0 && page.records.length >= query.limit) || (bytes >= maxBytes && page.records.length > 0)) {
-      page.more = true;
-      break;
+/** One page of a list. It first selects the records in bounded steps, and then loads them. */
+export class PageReader {
+  readonly revision: Revision;
+  readonly #state: StateMachine;
+  readonly #query: ListQuery;
+  readonly #maxBytes: number;
+  /** The keys not yet examined. */
+  readonly #range: Range;
+  readonly #refs: RecordRef[] = [];
+  #bytes = 0;
+  #isFull = false;
+  #lastKey: string | undefined;
+  #remaining: number | undefined;
+
+  constructor(state: StateMachine, query: ListQuery, pageBytes = PAGE_BYTES) {
+    this.revision = query.revision ?? state.scalars.revision;
+    this.#state = state;
+    this.#query = query;
+    this.#maxBytes = Math.min(query.maxBytes ?? pageBytes, pageBytes);
+    this.#range = rangeOf(query.prefix);
+    this.#lastKey = query.after;
+    if (query.after !== undefined && !isBefore(query.after, this.#range.from))
+      this.#range.from = successor(query.after);
+  }
+
+  /** Size of the records selected so far. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get length(): number {
+    return this.#refs.length;
+  }
+
+  /** Selects the page and counts what follows it. Between steps it yields, and the state may change. */
+  *select(maxSteps = Number.POSITIVE_INFINITY): Generator<void> {
+    for (let steps = 1; ; steps++) {
+      this.step();
+      if (this.#isFull || this.#isAtLimit || !this.#hasMore || steps >= maxSteps) break;
+      yield;
     }
-    const record = query.keysOnly || stored === undefined ? bareRecord(key, revision) : stored;
-    bytes += record.length;
-    page.records.push(record);
-    page.lastKey = key;
+    if (!this.#hasMore || !this.#isAtLimit || !this.#selectsAll) return;
+    const rest = { from: successor(this.#lastKey!), end: this.#range.end };
+    this.#remaining = (yield* this.#state.snapshots.count(this.revision, rest)) || undefined;
+    if (this.#remaining === undefined) this.#range.from = rest.end;
   }
-  if (page.more && query.selector === undefined && query.term === undefined) {
-    range.from = `${page.lastKey}\0`;
-    page.remaining = now ? state.count(range) : size(state.scanAt(query.revision!, range));
+
+  step(): void {
+    const range = this.#range;
+    if (!this.#hasMore) return;
+    const next = this.#selectNext();
+    if (next === undefined) this.#isFull = true;
+    else if (next !== range.from) {
+      if (next !== range.end) this.#lastKey = predecessor(next);
+      range.from = next;
+    }
+    if (this.#hasMore || this.#query.after !== undefined) this.#state.notePaged(this.revision);
   }
-  return page;
+
+  load(): Page {
+    const records = this.#state.snapshots.load(this.#refs);
+    const { after, keysOnly, prefix } = this.#query;
+    const more = this.#hasMore;
+    if (this.#isCacheable && !more && !keysOnly && after === undefined) {
+      const entries = () => this.#refs.map(({ key, revision }, i) => ({ key, revision, record: records[i]! }));
+      this.#state.ranges.remember(rangeOf(prefix), entries);
+    }
+    return { records, lastKey: this.#lastKey, more, paused: more && !this.#isFull, remaining: this.#remaining };
+  }
+
+  #selectNext(): string | undefined {
+    const take = (ref: RecordRef) => this.#take(ref);
+    const cached = this.#isCacheable ? this.#state.ranges.get(this.#range) : undefined;
+    if (cached === undefined) return this.#state.snapshots.select(this.revision, this.#range, this.#query, take);
+    return cached.every(take) ? this.#range.end : undefined;
+  }
+
+  #take(found: RecordRef): boolean {
+    if (this.#isAtLimit) return false;
+    const { key, revision, checksum } = found;
+    const { keysOnly, withTags } = this.#query;
+    const record = keysOnly ? bareRecord(key, revision, withTags ? metaOfRef(found).tag : undefined) : found.record;
+    const size = record?.length ?? sizeOfRef(found);
+    if (this.#refs.length > 0 && this.#bytes + size > this.#maxBytes) return false;
+    this.#refs.push({ key, revision, checksum, record });
+    this.#bytes += size;
+    this.#lastKey = key;
+    return true;
+  }
+
+  get #hasMore(): boolean {
+    return isBefore(this.#range.from, this.#range.end);
+  }
+
+  get #isAtLimit(): boolean {
+    return this.#query.limit > 0 && this.#refs.length >= this.#query.limit;
+  }
+
+  get #selectsAll(): boolean {
+    return this.#query.selector === undefined && this.#query.term === undefined;
+  }
+
+  get #isCacheable(): boolean {
+    return this.#selectsAll && this.revision === this.#state.scalars.revision;
+  }
+}
+
+/** The page that one step finds, without `remaining`. Only its first record may exceed `pageBytes`. */
+export function listPage(state: StateMachine, query: ListQuery, pageBytes = PAGE_BYTES): Page {
+  const reader = new PageReader(state, query, pageBytes);
+  reader.step();
+  return reader.load();
 }
 
 /** The policy records that changed after a revision, as they are now; at least one, where any did. */
@@ -74,19 +163,4 @@ export function policyPage(state: StateMachine, after: Revision, pageBytes = PAG
     if (bytes >= pageBytes) return { revision, more: revision < policy, changed };
   }
   return { revision: policy, more: false, changed };
-}
-
-/** Whether no record needs to be read. */
-const onlyKeys = ({ keysOnly, selector, term }: ListQuery) => keysOnly && selector === undefined && term === undefined;
-
-function* selected(state: StateMachine, query: ListQuery, range: Range, now: boolean): Iterable<Version> {
-  const { revision, term, selector } = query;
-  const versions = now ? state.scan(range, term) : state.scanAt(revision!, range, term);
-  for (const version of versions) if (matches(version.record, selector)) yield version;
-}
-
-function size(versions: Iterable<Version>): number {
-  let count = 0;
-  for (const _ of versions) count++;
-  return count;
 }

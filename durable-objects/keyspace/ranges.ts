@@ -1,10 +1,13 @@
-import { RECORD_OVERHEAD } from './cache.ts';
-import { lowerBound } from './search.ts';
+import type { CacheAccount } from '../../src/util/memory-budget.ts';
+import { type CacheBudget, RECORD_OVERHEAD } from './cache.ts';
+import { positionOf } from './key-order.ts';
 import type { Range, Version } from './storage.ts';
+
+type Entry = Pick<Version, 'key' | 'revision' | 'record'>;
 
 interface CachedRange extends Range {
   /** All live versions in the range, in key order. */
-  versions: Version[];
+  versions: Entry[];
   bytes: number;
 }
 
@@ -14,33 +17,35 @@ const MAX_RANGES = 16;
 /** Whole ranges of live versions that were lately listed, kept up to date by every write. */
 export class RangeCache {
   readonly #bytes: number;
+  readonly #account: CacheAccount | undefined;
   /** Last used last. */
   #ranges: CachedRange[] = [];
 
   /** At most about `bytes` are kept. */
-  constructor(bytes: number) {
+  constructor(bytes: number, budget?: CacheBudget) {
+    this.#account = budget?.cache(() => {
+      this.#ranges.shift();
+      return this.#size();
+    });
     this.#bytes = bytes;
   }
 
   /** The live versions from `range.from` on, when some remembered range that ends where this one does covers it. */
-  get({ from, end }: Range): Iterable<Version> | undefined {
+  get({ from, end }: Range): readonly Entry[] | undefined {
     const at = this.#ranges.findIndex((range) => range.end === end && range.from <= from);
     const found = this.#ranges[at];
     if (found === undefined) return undefined;
     if (at < this.#ranges.length - 1) this.#ranges.push(...this.#ranges.splice(at, 1));
-    return found.from === from ? found.versions : found.versions.slice(position(found.versions, from));
+    return found.from === from ? found.versions : found.versions.slice(positionOf(found.versions, from));
   }
 
-  /** Passes a complete scan of a range through, and remembers it once it is consumed to its end, if it is not too large. */
-  *remember({ from, end }: Range, scan: Iterable<Version>): Iterable<Version> {
-    const range: CachedRange = { from, end, versions: [], bytes: RECORD_OVERHEAD };
-    for (const version of scan) {
-      range.bytes += sizeOf(version);
-      if (range.bytes <= this.#bytes) range.versions.push(version);
-      yield version;
-    }
-    if (range.bytes > this.#bytes) return;
-    this.#ranges.push(range);
+  /** Caches all live records of a range, unless they are cached already or too large. */
+  remember(range: Range, entries: () => Entry[]): void {
+    if (this.get(range) !== undefined) return;
+    const versions = entries();
+    const bytes = versions.reduce((sum, version) => sum + sizeOf(version), RECORD_OVERHEAD);
+    if (bytes > this.#bytes) return;
+    this.#ranges.push({ ...range, versions, bytes });
     this.#trim();
   }
 
@@ -50,7 +55,7 @@ export class RangeCache {
     for (const range of this.#ranges) {
       if (key < range.from || key >= range.end) continue;
       const { versions } = range;
-      const at = position(versions, key);
+      const at = positionOf(versions, key);
       const known = versions[at]?.key === key ? versions[at] : undefined;
       if (known !== undefined) range.bytes -= sizeOf(known);
       if (!deleted) range.bytes += sizeOf(version);
@@ -60,16 +65,16 @@ export class RangeCache {
   }
 
   #trim(): void {
-    let bytes = this.#ranges.reduce((sum, range) => sum + range.bytes, 0);
+    let bytes = this.#size();
     while (bytes > this.#bytes || this.#ranges.length > MAX_RANGES) bytes -= this.#ranges.shift()!.bytes;
+    this.#account?.update(bytes);
+  }
+
+  #size(): number {
+    return this.#ranges.reduce((sum, range) => sum + range.bytes, 0);
   }
 }
 
-function sizeOf({ record }: Version): number {
+function sizeOf({ record }: Entry): number {
   return record.length + RECORD_OVERHEAD;
-}
-
-/** Index of the first version at or above a key. */
-function position(versions: readonly Version[], key: string): number {
-  return lowerBound(versions, (version) => version.key < key);
 }

@@ -1,23 +1,28 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
-import { RECORD_OVERHEAD } from './cache.ts';
+import type { CacheAccount } from '../../src/util/memory-budget.ts';
+import { type CacheBudget, RECORD_OVERHEAD } from './cache.ts';
 import { lowerBound } from './search.ts';
 import type { Range, Version } from './storage.ts';
 
 /** The newest versions, in revision order without gaps: for watchers that lag a little. */
 export class Recent {
   readonly #limit: number;
-  readonly #versions: Version[] = [];
+  readonly #account: CacheAccount | undefined;
+  /** Trimming replaces the array, because the budget may evict during an iteration. */
+  #versions: Version[] = [];
   #bytes = 0;
 
   /** At most about twice `bytes` are kept. */
-  constructor(bytes: number) {
+  constructor(bytes: number, budget?: CacheBudget) {
+    this.#account = budget?.cache(() => this.#trim(this.#bytes / 2));
     this.#limit = bytes;
   }
 
   push(version: Version): void {
     this.#versions.push(version);
     this.#bytes += version.record.length + RECORD_OVERHEAD;
-    if (this.#bytes > 2 * this.#limit) this.#trim();
+    if (this.#bytes > 2 * this.#limit) this.#trim(this.#limit);
+    this.#account?.update(this.#bytes);
   }
 
   get(revision: Revision): Version | undefined {
@@ -27,22 +32,21 @@ export class Recent {
   /** Versions after a revision in a range of keys; undefined when some may be missing. */
   after(revision: Revision, range: Range): Iterable<Version> | undefined {
     const first = this.#versions[0];
-    return first !== undefined && revision + 1 >= first.revision ? this.#after(revision, range) : undefined;
+    return first !== undefined && revision + 1 >= first.revision ? after(this.#versions, revision, range) : undefined;
   }
 
-  *#after(revision: Revision, { from, end }: Range): Iterable<Version> {
-    for (let i = position(this.#versions, revision + 1); i < this.#versions.length; i++) {
-      const version = this.#versions[i]!;
-      if (version.key >= from && version.key < end) yield version;
-    }
-  }
-
-  #trim(): void {
+  #trim(bytes: number): number {
     let drop = 0;
-    for (; this.#bytes > this.#limit && drop < this.#versions.length - 1; drop++) {
-      this.#bytes -= this.#versions[drop]!.record.length + RECORD_OVERHEAD;
-    }
-    this.#versions.splice(0, drop);
+    for (; this.#bytes > bytes; drop++) this.#bytes -= this.#versions[drop]!.record.length + RECORD_OVERHEAD;
+    this.#versions = this.#versions.slice(drop);
+    return this.#bytes;
+  }
+}
+
+function* after(versions: readonly Version[], revision: Revision, { from, end }: Range): Iterable<Version> {
+  for (let i = position(versions, revision + 1); i < versions.length; i++) {
+    const version = versions[i]!;
+    if (version.key >= from && version.key < end) yield version;
   }
 }
 

@@ -11,18 +11,21 @@ import {
   FORMAT,
   type Format,
 } from '../../src/protocol/commands.ts';
-import type { Condition, Revision, WorkItem } from '../../src/protocol/keyspace.ts';
+import type { Condition, Revision, Selector, WorkItem } from '../../src/protocol/keyspace.ts';
 import { isPolicyKey } from '../../src/protocol/keyspace.ts';
 import { createRevisionOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
-import { RecordCache } from './cache.ts';
+import { type CacheBudget, RecordCache } from './cache.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { checksum, minus, plus, shareOf } from './checksum.ts';
 import { KeyFilter } from './key-filter.ts';
+import { inRange } from './key-order.ts';
 import { type Answer, type Answered, Outcomes, type StampRange } from './outcomes.ts';
 import { PolicyLog } from './policy-log.ts';
 import { RangeCache } from './ranges.ts';
 import { Recent } from './recent.ts';
-import type { LiveKey, Range, Scalars, Storage, Version, WorkRow } from './storage.ts';
+import { type SelectedVersion, selectedHistory } from './selected-history.ts';
+import { Snapshots } from './snapshots.ts';
+import { EVERYTHING, type Range, type Scalars, type Storage, type Version, type WorkRow } from './storage.ts';
 import { Unwritten } from './unwritten.ts';
 
 /** What became of a proposal. */
@@ -54,10 +57,13 @@ export class StateMachine {
   #unwritten = new Unwritten();
   #unflushed = false;
   #nextExpiry: number | undefined;
-  readonly #cache = new RecordCache(CACHE_BYTES);
+  readonly #cache: RecordCache;
   readonly #filter = new KeyFilter();
-  readonly #ranges = new RangeCache(RANGES_BYTES);
-  readonly #recent = new Recent(RECENT_BYTES);
+  readonly ranges: RangeCache;
+  readonly snapshots: Snapshots;
+  #oldestPaged: Revision | undefined;
+  #isIndexed: boolean;
+  readonly #recent: Recent;
   readonly #outcomes = new Outcomes((range) => this.#answers(range));
   #fresh: Change[] = [];
   #wroteWork = false;
@@ -73,7 +79,16 @@ export class StateMachine {
    * `transaction` runs writes as a whole: reads may find that they need what is unwritten on disk, and a disk may fill in
    * the midst of it. Throws RangeError when the group has gone on to a feature level that `format` does not know.
    */
-  constructor(storage: Storage, format = FORMAT, transaction = (write: () => void) => write()) {
+  constructor(storage: Storage, format = FORMAT, transaction = (write: () => void) => write(), budget?: CacheBudget) {
+    this.#cache = new RecordCache(CACHE_BYTES, budget);
+    this.ranges = new RangeCache(RANGES_BYTES, budget);
+    this.#recent = new Recent(RECENT_BYTES, budget);
+    this.snapshots = new Snapshots(
+      storage,
+      () => ({ stored: this.#stored, versions: this.#unwritten.versions }),
+      budget,
+    );
+    this.#isIndexed = storage.isIndexed(EVERYTHING);
     this.#storage = storage;
     this.#format = format;
     this.#transaction = transaction;
@@ -206,59 +221,39 @@ export class StateMachine {
     return this.#unwritten.version(revision) ?? this.#recent.get(revision) ?? this.#storage.version(revision);
   }
 
-  /** Live versions in key order. */
-  scan(range: Range, term?: string): Iterable<Version> {
-    const known = term === undefined ? this.#ranges.get(range) : undefined;
-    if (known !== undefined) return known;
-    this.#flushFor(range);
-    const stored = this.#storage.scan(range, term);
-    return term === undefined ? this.#ranges.remember(range, stored) : stored;
+  /** Notes that a list of several pages or steps still reads a revision. */
+  notePaged(revision: Revision): void {
+    this.#oldestPaged = Math.min(this.#oldestPaged ?? revision, revision);
   }
 
-  /** The state at a revision at or after the compaction point, in key order. */
-  *scanAt(revision: Revision, range: Range, term?: string): Iterable<Version> {
-    this.#flushFor(range);
-    if (revision >= this.#scalars.revision) {
-      yield* this.#storage.scan(range, term);
-      return;
-    }
-    const changed = this.#storage.stateBefore(revision, range);
-    const before: Version[] = [];
-    for (const [, then] of [...changed].sort(([a], [b]) => (a < b ? -1 : 1))) {
-      const version = then === 0 ? undefined : this.version(then);
-      if (version !== undefined && (term === undefined || termsOf(version.record).includes(term))) before.push(version);
-    }
-    let next = 0;
-    for (const live of this.#storage.scan(range, term)) {
-      if (changed.has(live.key)) continue;
-      for (; next < before.length && before[next]!.key < live.key; next++) yield before[next]!;
-      yield live;
-    }
-    yield* before.slice(next);
+  /** The lowest revision noted since the last call. */
+  takeOldestPaged(): Revision | undefined {
+    const oldest = this.#oldestPaged;
+    this.#oldestPaged = undefined;
+    return oldest;
   }
 
-  /** The live keys of a range in order, with their revisions. */
-  keys(range: Range): Iterable<LiveKey> {
-    this.#flushFor(range);
-    return this.#storage.keys(range);
+  /** Whether {@link buildIndex} has nothing left to do. Until then, lists of the remaining keys scan. */
+  get isIndexed(): boolean {
+    return this.#isIndexed;
   }
 
-  /** Number of live keys in a range. */
-  count(range: Range): number {
-    this.#flushFor(range);
-    return this.#storage.count(range);
+  buildIndex(): void {
+    this.#transaction(() => this.#storage.buildIndex());
+    this.#isIndexed = this.#storage.isIndexed(EVERYTHING);
   }
 
   /** History after a revision in a range of keys, in revision order. */
-  *history(after: Revision, range: Range): Iterable<Version> {
+  *history(after: Revision, range: Range, selector?: Selector): Iterable<SelectedVersion> {
     const recent = this.#recent.after(after, range);
     if (recent !== undefined) {
       yield* recent;
       return;
     }
     if (after >= this.#scalars.revision) return;
-    this.flush();
-    yield* this.#storage.history(after, range);
+    if (selector === undefined) yield* this.#storage.history(after, range);
+    else yield* selectedHistory(this.#storage, after, this.#stored, range, selector);
+    yield* this.#unwritten.versions.filter(({ revision, key }) => revision > after && inRange(key, range));
   }
 
   /** Whether nothing in a range of keys has changed after a revision; false where that cannot be told at once. */
@@ -284,8 +279,9 @@ export class StateMachine {
     });
   }
 
-  #flushFor(range: Range): void {
-    if (this.#unwritten.touches(range)) this.flush();
+  /** The revision of the last flush. */
+  get #stored(): Revision {
+    return this.#scalars.revision - this.#unwritten.versions.length;
   }
 
   #batch(command: BatchCommand): Outcome {
@@ -403,7 +399,7 @@ export class StateMachine {
       this.policyLog.push({ key, revision });
     }
     this.#fresh.push({ version, replaced });
-    this.#ranges.apply(version);
+    this.ranges.apply(version);
     if (version.deleted) {
       this.#cache.delete(key);
       this.#filter.delete();
@@ -443,6 +439,7 @@ export class StateMachine {
   #compact(revision: Revision, logFloor: number): void {
     this.#scalars.compacted = Math.max(this.#scalars.compacted, Math.min(revision, this.#scalars.revision));
     this.#scalars.logFloor = Math.max(this.#scalars.logFloor, logFloor);
+    this.snapshots.dropBelow(this.#scalars.compacted);
   }
 }
 

@@ -1,5 +1,6 @@
 import { BASE_LEVEL } from '../../src/protocol/commands.ts';
 import type { Revision, WorkItem } from '../../src/protocol/keyspace.ts';
+import type { Lookup } from './index-terms.ts';
 import type { Answered, StampRange } from './outcomes.ts';
 
 /** One put or delete of one key: an entry of the history. */
@@ -66,6 +67,28 @@ export const EVERYTHING: Range = { from: '', end: '\u{10ffff}' };
 /** A key, and the revision of its live version. */
 export type LiveKey = Pick<Version, 'key' | 'revision'>;
 
+/** What is known of a record before it is loaded. */
+export interface RecordRef extends LiveKey {
+  size?: number | undefined;
+  /** CRC-32 of the record. */
+  checksum?: number | undefined;
+  /** Encoded metadata. */
+  meta?: Uint8Array | undefined;
+  /** Present if the record is already in memory. */
+  record?: Uint8Array | undefined;
+}
+
+/** Rows that one query of a list reads. */
+export const BATCH_ROWS = 64;
+
+/** The keys from the start of a range up to `end`, in order. */
+export interface KeyBatch {
+  keys: string[];
+  end: string;
+}
+
+export type KeyChange = Pick<Version, 'revision' | 'key' | 'previous' | 'deleted'>;
+
 export interface WorkRow {
   id: number;
   loop: WorkItem['loop'];
@@ -103,18 +126,33 @@ export interface Storage {
   /** The live version of a key. */
   newest(key: string): Version | undefined;
   version(revision: Revision): Version | undefined;
-  /** Live versions in key order; `term`: only those indexed under it. */
-  scan(range: Range, term?: string): Iterable<Version>;
+  /** Live versions in key order. */
+  scan(range: Range): Iterable<Version>;
   /** Live keys in order, with their revisions; at most `limit`. */
   keys(range: Range, limit?: number): Iterable<LiveKey>;
-  /** Number of live keys. */
-  count(range: Range): number;
+  /** Counts live keys from the start of a range up to `end`, which it chooses so that they are at most `limit`. */
+  count(range: Range, limit: number): { count: number; end: string };
+  /** The first {@link BATCH_ROWS} live records of a range. */
+  refs(range: Range, withMeta: boolean): RecordRef[];
+  /** The live records among `keys`, in that order, with their metadata where the store keeps a copy. */
+  refsOf(keys: readonly string[]): RecordRef[];
+  /** Completes a ref from its version. */
+  describe(revision: Revision, withMeta: boolean): Pick<RecordRef, 'size' | 'meta'>;
+  records(refs: readonly RecordRef[]): Uint8Array[];
+  /** Whether the label index covers a range. */
+  isIndexed(range: Range): boolean;
+  /** Extends the label index by a bounded amount. */
+  buildIndex(): void;
+  /** Returns a function that reads a lookup's first keys in a range. It is valid until the next write. */
+  indexReader(): (lookup: Lookup, range: Range) => KeyBatch;
   /** Keys indexed under a term. */
   termKeys(term: string): Iterable<string>;
   /** History in revision order, revisions above `after`, keys in the range. */
   history(after: Revision, range: Range): Iterable<Version>;
-  /** For each key in the range that changed after a revision, the revision of its live version then (0: absent). */
-  stateBefore(after: Revision, range: Range): Map<string, Revision>;
+  /** History of `after < revision <= through` in revision order, without records. */
+  changes(after: Revision, through: Revision, range: Range): KeyChange[];
+  /** {@link Version.proposal} without loading the record; empty for a version that is gone. */
+  proposalAt(revision: Revision): string;
   /** Expiries in order of time, those due at `time` only. */
   due(time: number, limit: number): Expiry[];
   /** The earliest expiry. */

@@ -19,11 +19,13 @@ import type { Core } from './core.ts';
 import { DamagedError } from './damage.ts';
 import type { Host } from './host.ts';
 import { Housekeeping } from './housekeeping.ts';
+import { IndexBuilder } from './index-builder.ts';
 import { LeaderSearch, outranks } from './leader-search.ts';
 import { Membership } from './members.ts';
 import { PreferredLeader } from './preferred-leader.ts';
 import { conditionKeys, Proposals } from './proposals.ts';
 import type { RaftLog } from './raft-log.ts';
+import { ReadServer } from './read-server.ts';
 import { Reading } from './reading.ts';
 import { Refusal } from './refusal.ts';
 import { type Report, Reports } from './reports.ts';
@@ -47,6 +49,8 @@ export class Driver {
   readonly #log: RaftLog;
   readonly #node: RawNode;
   readonly reading: Reading;
+  readonly readServer: ReadServer;
+  readonly #indexBuilder: IndexBuilder;
   readonly membership: Membership;
   readonly transfer: StateTransfer;
   readonly seats = new SeatLedger(() => this.#host.now());
@@ -93,6 +97,9 @@ export class Driver {
     this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
     const core = this.#core();
     this.reading = new Reading(core);
+    const state = () => (this.#stopped ? undefined : this.state);
+    this.readServer = new ReadServer(host, { state, leader: () => this.leader });
+    this.#indexBuilder = new IndexBuilder(core);
     this.membership = new Membership(core);
     this.#housekeeping = new Housekeeping(core, limits);
     this.#writeBack = new WriteBack(core, host.memory);
@@ -188,6 +195,7 @@ export class Driver {
     const now = this.#host.now();
     if (stalledMs > 0) this.#node.reportStall(stalledMs, now);
     this.#node.tick(now);
+    this.#indexBuilder.tick(now);
     this.reading.tick(now);
     if (this.#writeBack.isDue) this.#writeBack.flush();
     if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
@@ -303,7 +311,7 @@ export class Driver {
   }
 
   #stateOf(storage: Storage): StateMachine {
-    return new StateMachine(storage, this.#format, (write) => this.#host.transaction(write));
+    return new StateMachine(storage, this.#format, (write) => this.#host.transaction(write), this.#host.memory);
   }
 
   #transferOwner(): TransferOwner {
@@ -443,6 +451,7 @@ export class Driver {
     const now = this.#host.now();
     let next = earliest(this.#node.nextDeadline(), this.#writeBack.deadline(now));
     next = earliest(next, earliest(this.reading.deadline, this.#search.deadline));
+    next = earliest(next, this.#indexBuilder.deadline);
     if (this.#node.isLeader && !this.#node.isQuiescent)
       next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));
     this.#host.setTimer(next);

@@ -5,16 +5,12 @@ import {
   answerWriter,
   decodeGet,
   decodeList,
-  encodeGetAnswer,
-  encodeListAnswer,
-  encodePolicyAnswer,
   encodeProposeAnswer,
   encodeWorkAnswer,
 } from '../../src/protocol/messages.ts';
 import { decodeSeatRequest, writeGrants } from '../../src/protocol/seats.ts';
-import { listPage, policyPage } from '../keyspace/list.ts';
 import type { Outcome } from '../keyspace/state.ts';
-import { rangeOf, type Version } from '../keyspace/storage.ts';
+import type { Version } from '../keyspace/storage.ts';
 import type { Driver } from './driver.ts';
 import { Refusal } from './refusal.ts';
 import { decodeRowRequest, encodeRow, encodeVersion } from './repair.ts';
@@ -25,20 +21,7 @@ type Operation = (driver: Driver, body: Uint8Array, suspect: number) => Promise<
 
 const recordOf = (version: Version | undefined) => version?.record;
 
-function get({ state, leader }: Driver, keys: string[]): Uint8Array {
-  const records = keys.map((key) => recordOf(state.get(key)));
-  return encodeGetAnswer(leader, state.scalars.revision, state.scalars.policy, records);
-}
-
-function list({ state, leader }: Driver, { consistency, known, ...query }: ReturnType<typeof decodeList>): Uint8Array {
-  const revision = consistency.type === 'exact' ? consistency.revision : undefined;
-  const same = known !== undefined && state.isUnchanged(known, rangeOf(query.prefix));
-  const page = same ? undefined : listPage(state, { ...query, revision });
-  return encodeListAnswer(leader, revision ?? state.scalars.revision, state.scalars.policy, page);
-}
-
-const policy = ({ state, leader }: Driver, body: Uint8Array): Uint8Array =>
-  encodePolicyAnswer(leader, policyPage(state, new Reader(body).f64()));
+const policy = ({ readServer }: Driver, body: Uint8Array) => readServer.policy(new Reader(body).f64());
 
 /** Returns the request if the applied state can serve it without waiting. */
 function applied<T extends { consistency: Consistency }>({ state }: Driver, request: T): T {
@@ -58,7 +41,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
       await driver.reading.readable(consistency, suspect);
       if (consistency.type === 'turn') await driver.reading.turnOn(keys[0] ?? '');
       else if (consistency.type === 'linearizable') for (const key of keys) driver.reading.turnDone(key);
-      return get(driver, keys);
+      return driver.readServer.get(keys);
     },
   ],
   [
@@ -66,7 +49,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     async (driver, body, suspect) => {
       const request = decodeList(body);
       await driver.reading.readable(request.consistency, suspect);
-      return list(driver, request);
+      return driver.readServer.list(request);
     },
   ],
   [
@@ -77,8 +60,8 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     },
   ],
   // Passive reads leave Raft alone, so that an idle group stays idle.
-  ['peekget', async (driver, body) => get(driver, applied(driver, decodeGet(body)).keys)],
-  ['peeklist', async (driver, body) => list(driver, applied(driver, decodeList(body)))],
+  ['peekget', async (driver, body) => driver.readServer.get(applied(driver, decodeGet(body)).keys)],
+  ['peeklist', async (driver, body) => driver.readServer.list(applied(driver, decodeList(body)))],
   ['peekpolicy', async (driver, body) => policy(driver, body)],
   [
     'propose',

@@ -10,7 +10,8 @@ import type { Entry } from '../raft/types.ts';
 import { damage, forgetDamage, type Place } from './damage.ts';
 import { entryChecksum, writeEntries } from './raft-log.ts';
 import { firstRow, type Sql } from './sql.ts';
-import { rebuildLive, writeVersions } from './sql-storage.ts';
+import { rebuildLive } from './sql-live.ts';
+import { writeVersions } from './sql-storage.ts';
 
 /** What a peer is asked for: the version of a revision, or the entry at an index. */
 export interface RowRequest {

@@ -1,10 +1,23 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
+import { metaBytesOf } from '../../src/protocol/records.ts';
 import { checksum } from '../keyspace/checksum.ts';
-import type { LiveKey, Range, Version } from '../keyspace/storage.ts';
+import type { Lookup } from '../keyspace/index-terms.ts';
+import { isBefore, successor } from '../keyspace/key-order.ts';
+import {
+  BATCH_ROWS,
+  EVERYTHING,
+  type KeyBatch,
+  type KeyChange,
+  type LiveKey,
+  type Range,
+  type RecordRef,
+  type Version,
+} from '../keyspace/storage.ts';
 import { DamagedError, verify } from './damage.ts';
 import { liveChecksum, rowChecksum } from './row-checksums.ts';
-import { blob, firstRow, joinParts, type Sql } from './sql.ts';
+import { blob, firstRow, joinParts, PART_BYTES, type Sql } from './sql.ts';
 import { readProposal } from './sql-answers.ts';
+import { postingsReader } from './sql-postings.ts';
 
 const COLUMNS = 'v.revision, v.key, v.previous, v.deleted, v.expires, v.proposal, v.record, v.checksum';
 const LIVE = `${COLUMNS}, l.key, l.revision, l.checksum`;
@@ -13,6 +26,21 @@ const VERSION = `SELECT ${COLUMNS} FROM versions v WHERE v.revision = ?`;
 const HISTORY = `SELECT ${COLUMNS} FROM versions v WHERE v.revision > ? AND v.key >= ? AND v.key < ? ORDER BY v.revision`;
 const SCAN = `${JOINED} WHERE l.key >= ? AND l.key < ? ORDER BY l.key`;
 const PARTS = 'SELECT record FROM version_parts WHERE revision = ? ORDER BY part';
+const REF = 'l.key, l.revision, l.checksum, l.size, l.record_checksum';
+const META_REF = `${REF}, l.meta_checksum, l.meta`;
+const BATCH = `key >= ? AND key < ? ORDER BY key LIMIT ${BATCH_ROWS}`;
+const REFS = `SELECT ${REF} FROM live l WHERE ${BATCH}`;
+const META_REFS = `SELECT ${META_REF} FROM live l WHERE ${BATCH}`;
+const TERM_KEYS = `SELECT key FROM terms WHERE term = ? AND ${BATCH}`;
+/** CROSS JOIN and LEFT JOIN keep the array in the outer loop, so rows come in its order. */
+const REFS_OF = `SELECT ${META_REF} FROM json_each(?) j CROSS JOIN live l ON l.key = j.value`;
+const RECORDS = 'SELECT v.record FROM json_each(?) j LEFT JOIN versions v ON v.revision = j.value';
+const SIZE = 'SELECT length(record) FROM versions WHERE revision = ?';
+const SIZE_AND_START = 'SELECT length(record), substr(record, 1, 1024) FROM versions WHERE revision = ?';
+const LONG_START = 'SELECT substr(record, 1, 16384) FROM versions WHERE revision = ?';
+const PARTS_SIZE = 'SELECT total(length(record)) FROM version_parts WHERE revision = ?';
+const CHANGES = `SELECT revision, key, previous, deleted FROM versions
+  WHERE revision > ? AND revision <= ? AND key >= ? AND key < ? ORDER BY revision`;
 
 /** Reads records and history from a replica's SQLite. Throws DamagedError for a row with a wrong checksum. */
 export class SqlReads {
@@ -36,18 +64,8 @@ export class SqlReads {
     return row && this.#version(row);
   }
 
-  *scan({ from, end }: Range, term?: string): Iterable<Version> {
-    const rows =
-      term === undefined
-        ? this.#sql.exec(SCAN, from, end)
-        : this.#sql.exec(
-            `SELECT ${LIVE} FROM terms t JOIN live l ON l.key = t.key LEFT JOIN versions v ON v.revision = l.revision
-             WHERE t.term = ? AND t.key >= ? AND t.key < ? ORDER BY t.key`,
-            term,
-            from,
-            end,
-          );
-    for (const row of rows.raw()) {
+  *scan({ from, end }: Range): Iterable<Version> {
+    for (const row of this.#sql.exec(SCAN, from, end).raw()) {
       const [key, revision, stored] = row.slice(-3) as [string, number, unknown];
       verify('live', 0, stored, liveChecksum(key, revision));
       yield liveVersion(row[0] === null ? undefined : this.#version(row), key, revision);
@@ -63,8 +81,70 @@ export class SqlReads {
     }
   }
 
-  count({ from, end }: Range): number {
-    return Number(firstRow(this.#sql, 'SELECT count(*) FROM live WHERE key >= ? AND key < ?', from, end)?.[0]);
+  count({ from, end }: Range, limit: number): { count: number; end: string } {
+    const keys = 'FROM live WHERE key >= ? AND key < ?';
+    const next = firstRow(this.#sql, `SELECT key ${keys} ORDER BY key LIMIT 1 OFFSET ?`, from, end, limit);
+    if (next !== undefined) return { count: limit, end: next[0] as string };
+    return { count: Number(firstRow(this.#sql, `SELECT count(*) ${keys}`, from, end)?.[0]), end };
+  }
+
+  refs({ from, end }: Range, withMeta: boolean): RecordRef[] {
+    return Array.from(this.#sql.exec(withMeta ? META_REFS : REFS, from, end).raw(), refOf);
+  }
+
+  refsOf(keys: readonly string[]): RecordRef[] {
+    return this.#rowsFor(REFS_OF, keys).map(refOf);
+  }
+
+  /** No checksum covers this part of a row alone: only malformed metadata, or loading the record, reveals damage. */
+  describe(revision: Revision, withMeta: boolean): Pick<RecordRef, 'size' | 'meta'> {
+    const [row] = this.#sql.exec(withMeta ? SIZE_AND_START : SIZE, revision).raw();
+    if (row === undefined) throw missing(revision);
+    let size = row[0] as number;
+    if (size >= PART_BYTES) size += Number(firstRow(this.#sql, PARTS_SIZE, revision)?.[0]);
+    if (!withMeta) return { size };
+    const longer = () => firstRow(this.#sql, LONG_START, revision)?.[0];
+    return { size, meta: metaIn(row[1]) ?? metaIn(longer()) ?? metaBytesOf(this.version(revision)!.record).slice() };
+  }
+
+  /** Where the ref has the record's checksum, reads one column instead of the whole row. */
+  records(refs: readonly RecordRef[]): Uint8Array[] {
+    const revisions = refs.filter((ref) => ref.checksum !== undefined).map(({ revision }) => revision);
+    const rows = this.#rowsFor(RECORDS, revisions).values();
+    return refs.map(({ key, revision, checksum: expected }) => {
+      if (expected === undefined) return liveVersion(this.version(revision), key, revision).record;
+      const record = joinParts(this.#sql, blob(rows.next().value?.[0]), PARTS, revision);
+      if (checksum(record) === expected) return record;
+      // This throws if the version is the damaged one.
+      liveVersion(this.version(revision), key, revision);
+      throw new DamagedError('live', 0, `${key} has the wrong record checksum`);
+    });
+  }
+
+  isIndexed({ end }: Range): boolean {
+    return !isBefore(indexedTo(this.#sql) ?? '', end);
+  }
+
+  indexReader(): (lookup: Lookup, range: Range) => KeyBatch {
+    let readPostings: ReturnType<typeof postingsReader> | undefined;
+    return ({ index, term }, range) => {
+      if (index === 'terms') return this.#termBatch(term, range);
+      readPostings ??= postingsReader(this.#sql);
+      return readPostings(term, range);
+    };
+  }
+
+  #termBatch(term: string, { from, end }: Range): KeyBatch {
+    const keys = Array.from(this.#sql.exec(TERM_KEYS, term, from, end).raw(), ([key]) => key as string);
+    return { keys, end: keys.length < BATCH_ROWS ? end : successor(keys.at(-1)!) };
+  }
+
+  /** Runs a query over a JSON array of ids, a batch at a time because a parameter's size is limited. */
+  #rowsFor(query: string, ids: readonly (string | number)[]): unknown[][] {
+    const rows: unknown[][] = [];
+    for (let at = 0; at < ids.length; at += BATCH_ROWS)
+      rows.push(...this.#sql.exec(query, JSON.stringify(ids.slice(at, at + BATCH_ROWS))).raw());
+    return rows;
   }
 
   *termKeys(term: string): Iterable<string> {
@@ -75,13 +155,16 @@ export class SqlReads {
     for (const row of this.#sql.exec(HISTORY, after, from, end).raw()) yield this.#version(row);
   }
 
-  stateBefore(after: Revision, { from, end }: Range): Map<string, Revision> {
-    const query = `SELECT key, previous, min(revision) FROM versions
-      WHERE revision > ? AND key >= ? AND key < ? GROUP BY key`;
-    const state = new Map<string, Revision>();
-    for (const [key, previous] of this.#sql.exec(query, after, from, end).raw())
-      state.set(key as string, previous as number);
-    return state;
+  changes(after: Revision, through: Revision, { from, end }: Range): KeyChange[] {
+    return Array.from(this.#sql.exec(CHANGES, after, through, from, end).raw(), (row) => {
+      const [revision, key, previous, deleted] = row as [number, string, number, number];
+      return { revision, key, previous, deleted: deleted === 1 };
+    });
+  }
+
+  proposalAt(revision: Revision): string {
+    const [row] = this.#sql.exec('SELECT proposal FROM versions WHERE revision = ?', revision).raw();
+    return row?.[0] ? readProposal(blob(row[0])).id : '';
   }
 
   #version(row: unknown[]): Version {
@@ -104,9 +187,36 @@ export class SqlReads {
   }
 }
 
+/** The label index covers the keys below this one. Null: it is out of date and must be cleared first. */
+export function indexedTo(sql: Sql): string | null {
+  const [row] = sql.exec('SELECT indexed_to FROM scalars').raw();
+  return row === undefined ? EVERYTHING.end : (row[0] as string | null);
+}
+
+function refOf(row: unknown[]): RecordRef {
+  const [key, revision, stored, size, recordChecksum] = row as [string, number, unknown, number | null, number | null];
+  const keyChecksum = liveChecksum(key, revision);
+  verify('live', 0, stored, keyChecksum);
+  const meta = row[6] ? blob(row[6]) : undefined;
+  if (meta !== undefined) verify('live', 0, row[5], checksum(meta, keyChecksum));
+  return { key, revision, size: size ?? undefined, checksum: recordChecksum ?? undefined, meta };
+}
+
+/** The metadata in the first bytes of a record; undefined if it is longer. */
+function metaIn(start: unknown): Uint8Array | undefined {
+  try {
+    return metaBytesOf(blob(start));
+  } catch (error) {
+    if (error instanceof RangeError) return undefined;
+    throw error;
+  }
+}
+
+const missing = (revision: Revision): DamagedError => new DamagedError('versions', revision, 'the row is missing');
+
 /** Checks what the live index led to. */
 function liveVersion(version: Version | undefined, key: string, revision: Revision): Version {
-  if (version === undefined) throw new DamagedError('versions', revision, 'the row is missing');
+  if (version === undefined) throw missing(revision);
   if (version.key !== key || version.deleted) throw new DamagedError('live', 0, `${key} is not at ${revision}`);
   return version;
 }

@@ -9,6 +9,7 @@ export const STATE_TABLES = [
   'version_parts',
   'live',
   'terms',
+  'postings',
   'expiries',
   'work',
   'answers',
@@ -27,6 +28,8 @@ export class SqlStaging implements Staging {
   }
 
   open(): Storage {
+    // An older release leaves behind the staged tables that it does not know.
+    if (this.#definition(`${STAGED}scalars`) === undefined) this.discard();
     for (const table of STATE_TABLES) {
       if (this.#definition(STAGED + table) !== undefined) continue;
       this.#sql.exec(staged(this.#definition(table)!));

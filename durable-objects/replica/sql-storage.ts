@@ -13,21 +13,21 @@ import {
   type WorkRow,
 } from '../keyspace/storage.ts';
 import { verify } from './damage.ts';
-import { liveChecksum, rowChecksum } from './row-checksums.ts';
+import { rowChecksum } from './row-checksums.ts';
 import { keepsSpares, planDeletion, STEP_ROWS } from './spare-rows.ts';
 import { blob, bulkInsert, firstPart, firstRow, furtherParts, reusingInsert, type Sql } from './sql.ts';
 import { answersBytes, proposalBytes, readAnswers, readProposal } from './sql-answers.ts';
-import { SqlReads } from './sql-reads.ts';
+import { buildIndex, writeLive } from './sql-live.ts';
+import { indexedTo, SqlReads } from './sql-reads.ts';
 import { deleteDead, spareVersions, sweptRevision, unswept } from './sql-sweep.ts';
 
 const VERSION_COLUMNS = ['revision', 'key', 'previous', 'deleted', 'expires', 'proposal', 'record', 'checksum'];
 const insertVersions = reusingInsert('versions', VERSION_COLUMNS);
-const insertLive = bulkInsert('INSERT OR REPLACE INTO live (key, revision, checksum)', 3);
 const insertTerms = bulkInsert('INSERT OR IGNORE INTO terms (term, key)', 2);
 const insertWork = bulkInsert('INSERT INTO work (id, loop, item)', 3);
 const SCALARS = 'applied, revision, compacted, policy, time, next_work, log_floor, level';
-const WRITE_SCALARS = `INSERT OR REPLACE INTO scalars (one, ${SCALARS}, digest, checksum, swept)
-  VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
+const WRITE_SCALARS = `INSERT OR REPLACE INTO scalars (one, indexed_to, ${SCALARS}, digest, checksum, swept)
+  VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
 
 /** The state machine's store in a replica's SQLite (`migrations/`). */
 export class SqlStorage extends SqlReads implements Storage {
@@ -99,8 +99,8 @@ export class SqlStorage extends SqlReads implements Storage {
     const reusable = reuse ? changes.scalars.compacted : 0;
     const { spares, to } = spareVersions(this.#sql, swept, reusable, changes.versions.length);
     this.#writeAnswers([...this.#carried(swept, to), ...changes.answers], changes.scalars.time);
+    writeLive(this.#sql, this, changes.live);
     writeVersions(this.#sql, changes.versions, spares);
-    this.#writeLive(changes.live);
     this.#writeTerms(changes.terms);
     for (const { at, key, present } of changes.expiries) {
       if (present) this.#sql.exec('INSERT OR IGNORE INTO expiries (at, key) VALUES (?, ?)', at, key);
@@ -130,13 +130,8 @@ export class SqlStorage extends SqlReads implements Storage {
     return false;
   }
 
-  #writeLive(live: Changes['live']): void {
-    const rows: [string, number, number][] = [];
-    for (const [key, { deleted, revision }] of live) {
-      if (deleted) this.#sql.exec('DELETE FROM live WHERE key = ?', key);
-      else rows.push([key, revision, liveChecksum(key, revision)]);
-    }
-    insertLive(this.#sql, rows);
+  buildIndex(): void {
+    buildIndex(this.#sql, this);
   }
 
   #writeTerms(terms: Changes['terms']): void {
@@ -168,6 +163,7 @@ export class SqlStorage extends SqlReads implements Storage {
     const { applied, revision, compacted, policy, time, nextWork, logFloor, level, digest } = scalars;
     this.#sql.exec(
       WRITE_SCALARS,
+      indexedTo(this.#sql),
       ...[applied, revision, compacted, policy, time, nextWork, logFloor, level, digest],
       scalarsChecksum(scalars),
       swept,
@@ -189,17 +185,6 @@ export function writeVersions(sql: Sql, versions: readonly Version[], spares: re
       sql.exec('INSERT INTO version_parts (revision, part, record) VALUES (?, ?, ?)', revision, part, bytes);
     }
   }
-}
-
-/** Makes the index of live keys anew from the versions. */
-export function rebuildLive(sql: Sql): void {
-  const newest = 'SELECT key, max(revision) AS newest, deleted FROM versions GROUP BY key';
-  const rows = Array.from(sql.exec(`SELECT key, newest FROM (${newest}) WHERE deleted = 0`).raw(), (row) => {
-    const [key, revision] = row as [string, number];
-    return [key, revision, liveChecksum(key, revision)];
-  });
-  sql.exec('DELETE FROM live');
-  insertLive(sql, rows);
 }
 
 function scalarsChecksum(scalars: Scalars): number {

@@ -1,4 +1,5 @@
 import { termsOf } from '../../src/protocol/records.ts';
+import { concatBytes } from '../../src/util/bytes.ts';
 import type { Answered } from '../keyspace/outcomes.ts';
 import { type Changes, FIRST_SCALARS, type Storage, type Version, type WorkRow } from '../keyspace/storage.ts';
 import { type Position, START, type StateChunk, type StateHead, type StateRequest, type VersionRow } from './chunks.ts';
@@ -108,7 +109,7 @@ export class StateSink {
     if (offset + version.record.length < length) return;
     this.#add(changes, {
       ...version,
-      record: this.#slices.length === 1 ? version.record : joined(this.#slices, length),
+      record: this.#slices.length === 1 ? version.record : concatBytes(this.#slices),
     });
     this.#slices = [];
   }
@@ -143,14 +144,4 @@ function setTerm(changes: Draft, term: string, key: string, present: boolean): v
   const keys = changes.terms.get(term) ?? new Map<string, boolean>();
   keys.set(key, present);
   changes.terms.set(term, keys);
-}
-
-function joined(slices: readonly Uint8Array[], length: number): Uint8Array {
-  const whole = new Uint8Array(length);
-  let at = 0;
-  for (const slice of slices) {
-    whole.set(slice, at);
-    at += slice.length;
-  }
-  return whole;
 }

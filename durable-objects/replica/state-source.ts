@@ -114,10 +114,13 @@ function rowOf(version: Version, slice: Uint8Array, offset: number): Uint8Array 
 /** The outbox, and the answers that no version carries. */
 function restOf(storage: Storage): Uint8Array[] {
   const rest: Uint8Array[] = [];
+  const { compacted } = storage.scalars();
+  const isCarried = (id: string, { first, made }: { first: number; made: number }) =>
+    made > 0 && (first > compacted || storage.proposalAt(first) === id);
   for (const row of storage.work(Number.MAX_SAFE_INTEGER)) rest.push(encodeRow({ type: 'work', row }));
   for (const answered of storage.answers()) {
     const { id, answer } = answered;
-    if (answer.type === 'done' && storage.version(answer.first)?.proposal === id) continue;
+    if (answer.type === 'done' && isCarried(id, answer)) continue;
     rest.push(encodeRow({ type: 'answer', answered }));
   }
   return rest;

@@ -33,6 +33,7 @@ import {
   decodeWorkAnswer,
   encodeGet,
   encodeList,
+  type ListResponse,
   type Status,
 } from '../protocol/messages.ts';
 import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
@@ -43,6 +44,7 @@ import { ShardMembers } from './members.ts';
 import { locateReplicas } from './nearest.ts';
 import { majorityPolicyRevision, readPassively } from './passive.ts';
 import { Remembering } from './recent-records.ts';
+import { resumedPage } from './resumed-page.ts';
 import { type Route, routeTo } from './route.ts';
 import { claimSeats } from './seats.ts';
 import { ShardedKeyspace } from './sharded.ts';
@@ -171,7 +173,11 @@ export class Client implements Keyspace {
     return this.#seen(decodeGetAnswer(payload));
   }
 
-  async list(request: ListRequest): Promise<ListPage> {
+  list(request: ListRequest): Promise<ListPage> {
+    return resumedPage(request, (part) => this.#list(part));
+  }
+
+  async #list(request: ListRequest): Promise<ListResponse> {
     const encode = (consistency: Consistency) => encodeList({ ...request, consistency });
     const page = decodeListAnswer(await this.#read('list', encode, request.consistency));
     return request.consistency.type === 'exact' ? page : this.#seen(page);

@@ -144,7 +144,7 @@ export interface ListRequest {
   after?: string;
   /** Most records wanted; 0 means no limit (a page may still end at about 4 MiB of values). */
   limit: number;
-  /** The page ends with the record that reaches this size. At most 4 MiB; older replicas always use 4 MiB. */
+  /** Only a page's first record may exceed this size. At most 4 MiB; older replicas always use 4 MiB. */
   maxBytes?: number;
   consistency: Consistency;
   selector?: Selector;
@@ -163,9 +163,9 @@ export interface ListPage {
   /** The revision of the snapshot; ask for the next page with `exact` and this. */
   revision: Revision;
   policyRevision: Revision;
-  /** Whether matching records follow the last one. */
+  /** Whether matching records may follow the last one. If so, the page is not empty. */
   more: boolean;
-  /** Records after this page under the prefix (selector not applied); only counted when there is no selector. */
+  /** Records after this page. Counted only if it ended at its limit, and without a selector or term. */
   remaining?: number;
   /** The page is the one that was `known`; its records are left out. */
   unchanged?: true;

@@ -125,6 +125,8 @@ export function decodeGetAnswer(payload: Uint8Array): GetResult {
   return { records: repeat(reader, readOptional), revision, policyRevision };
 }
 
+const [RESUMABLE, WITH_TAGS] = [1, 2];
+
 /** Encodes a list. */
 export function encodeList(request: ListRequest): Uint8Array {
   const writer = new Writer(256);
@@ -138,6 +140,7 @@ export function encodeList(request: ListRequest): Uint8Array {
   return writer
     .f64(request.known ?? 0)
     .varint(Math.ceil(request.maxBytes ?? 0))
+    .u8(RESUMABLE | (request.withTags ? WITH_TAGS : 0))
     .finish();
 }
 
@@ -151,12 +154,15 @@ export interface ListQuery {
   selector: Selector | undefined;
   known: Revision | undefined;
   maxBytes: number | undefined;
+  withTags: boolean;
+  /** The Worker understands {@link ListResponse.resumeAfter}. */
+  resumable: boolean;
 }
 
 /** Decodes a list. */
 export function decodeList(bytes: Uint8Array): ListQuery {
   const reader = new Reader(bytes);
-  return {
+  const query = {
     consistency: readConsistency(reader),
     prefix: reader.string(),
     after: reader.string() || undefined,
@@ -167,6 +173,8 @@ export function decodeList(bytes: Uint8Array): ListQuery {
     known: reader.f64() || undefined,
     maxBytes: reader.done ? undefined : reader.varint() || undefined,
   };
+  const flags = reader.done ? 0 : reader.u8();
+  return { ...query, resumable: (flags & RESUMABLE) !== 0, withTags: (flags & WITH_TAGS) !== 0 };
 }
 
 const [LAST, MORE, UNCHANGED] = [0, 1, 2];
@@ -176,7 +184,9 @@ export function encodeListAnswer(
   leader: number,
   revision: Revision,
   policy: Revision,
-  page: { records: readonly Uint8Array[]; more: boolean; remaining: number | undefined } | undefined,
+  page:
+    | { records: readonly Uint8Array[]; more: boolean; remaining: number | undefined; lastKey?: string | undefined }
+    | undefined,
 ): Uint8Array {
   const writer = answerWriter(leader, sizeOf(page?.records ?? []))
     .f64(revision)
@@ -185,11 +195,17 @@ export function encodeListAnswer(
   writer.u8(page.more ? MORE : LAST);
   writer.varint(page.remaining === undefined ? 0 : page.remaining + 1).varint(page.records.length);
   for (const record of page.records) writer.bytes(record);
+  if (page.more && page.records.length === 0) writer.string(page.lastKey ?? '');
   return writer.finish();
 }
 
+export interface ListResponse extends ListPage {
+  /** The scan was interrupted before it found a record, and continues after this key. */
+  resumeAfter?: string;
+}
+
 /** Decodes a page. */
-export function decodeListAnswer(payload: Uint8Array): ListPage {
+export function decodeListAnswer(payload: Uint8Array): ListResponse {
   const reader = new Reader(payload);
   const revision = reader.f64();
   const policyRevision = reader.f64();
@@ -198,7 +214,8 @@ export function decodeListAnswer(payload: Uint8Array): ListPage {
   const more = kind === MORE;
   const remaining = reader.varint();
   const records = repeat(reader, () => decodeRecord(reader.bytes()));
-  const page = { records, revision, policyRevision, more };
+  const page: ListResponse = { records, revision, policyRevision, more };
+  if (!reader.done && records.length === 0) page.resumeAfter = reader.string();
   return remaining === 0 ? page : { ...page, remaining: remaining - 1 };
 }
 

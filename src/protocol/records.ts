@@ -2,7 +2,8 @@
  * The stored form of a record, which is its wire form too, so that replicas copy bytes and never re-encode:
  *
  *     createRevision f64 | modRevision f64 | key string | meta bytes | value (the rest)
- *     meta = storageVersion string, schema, typeMetaEnd, resourceVersionAt varints, terms, labels, fields, version varint
+ *     meta = storageVersion string, schema, typeMetaEnd, resourceVersionAt varints, terms, labels, fields, version varint,
+ *            optionally a count and that many sizes, all varints
  *
  * What follows the two revisions is the *body*, made by the Worker; the revisions are stamped at apply. The version says
  * how the value is encoded; the layout before it is fixed, so replicas store and filter records of any version. The first
@@ -23,6 +24,7 @@ export function encodeBody(key: string, meta: RecordMeta, value: Uint8Array): Ui
   const inner = new Writer(256).string(tag.storageVersion).varint(tag.schema).varint(tag.typeMetaEnd);
   inner.varint(tag.resourceVersionAt).strings(meta.terms).stringMap(meta.labels).stringMap(meta.fields);
   inner.varint(RECORD_VERSION);
+  if (tag.sizes !== undefined) for (const value of [tag.sizes.length, ...tag.sizes]) inner.varint(value);
   return new Writer(key.length + inner.length + value.length + 16)
     .string(key)
     .bytes(inner.finish())
@@ -54,9 +56,18 @@ export function createRevisionOf(record: Uint8Array): Revision {
 
 /** Reads the labels and fields of a stored record, without its value. */
 export function metaOf(record: Uint8Array): RecordMeta {
+  return decodeMeta(metaBytesOf(record));
+}
+
+/** A view of a stored record's encoded metadata. */
+export function metaBytesOf(record: Uint8Array): Uint8Array {
   const reader = new Reader(record, HEADER);
   reader.skip();
-  return new MetaView(reader.bytes());
+  return reader.bytes();
+}
+
+export function decodeMeta(bytes: Uint8Array): RecordMeta {
+  return new MetaView(bytes);
 }
 
 /** Reads only the index terms of a stored record. */
@@ -64,9 +75,9 @@ export function termsOf(record: Uint8Array): string[] {
   return record.length === 0 ? [] : metaOf(record).terms;
 }
 
-/** The stored form of a record of which only the key and the mod revision are told. */
-export function bareRecord(key: string, modRevision: Revision): Uint8Array {
-  return stampRecord(encodeBody(key, PLAIN_META, new Uint8Array(0)), 0, modRevision);
+/** The stored form of a record with only a key, a mod revision and a tag. */
+export function bareRecord(key: string, modRevision: Revision, tag: ValueTag = PLAIN_META.tag): Uint8Array {
+  return stampRecord(encodeBody(key, { ...PLAIN_META, tag }, new Uint8Array(0)), 0, modRevision);
 }
 
 /**
@@ -78,7 +89,7 @@ export function decodeRecord(record: Uint8Array): StoredRecord {
   const reader = new Reader(record, HEADER);
   const key = reader.string();
   const meta = new MetaView(reader.bytes());
-  const version = meta.version();
+  const version = meta.version;
   if (version > RECORD_VERSION)
     throw new RangeError(
       `${key} has record version ${version}, this release reads up to ${RECORD_VERSION}: deploy a newer one`,
@@ -91,6 +102,7 @@ class MetaView implements RecordMeta {
   readonly tag: ValueTag;
   readonly #bytes: Uint8Array;
   readonly #termsAt: number;
+  readonly #version: number;
   #terms: string[] | undefined;
   #maps: { labels: Record<string, string>; fields: Record<string, string> } | undefined;
 
@@ -104,13 +116,16 @@ class MetaView implements RecordMeta {
     };
     this.#bytes = bytes;
     this.#termsAt = reader.at;
-  }
-
-  version(): number {
-    const reader = new Reader(this.#bytes, this.#termsAt);
     for (let terms = reader.varint(); terms > 0; terms--) reader.skip();
     for (let maps = 2; maps > 0; maps--) for (let strings = 2 * reader.varint(); strings > 0; strings--) reader.skip();
-    return reader.done ? 1 : reader.varint();
+    this.#version = reader.done ? 1 : reader.varint();
+    if (reader.done || this.#version > RECORD_VERSION) return;
+    this.tag.sizes = [];
+    for (let count = reader.varint(); count > 0; count--) this.tag.sizes.push(reader.varint());
+  }
+
+  get version(): number {
+    return this.#version;
   }
 
   /** Apart from the terms, which every write asks for alone. */

@@ -1,10 +1,13 @@
-import type { Requirement, Selector } from './keyspace.ts';
+import type { RecordMeta, Requirement, Selector } from './keyspace.ts';
 import { metaOf } from './records.ts';
 
 /** Whether a stored record matches a selector; its value is not looked at. */
 export function matches(record: Uint8Array, selector: Selector | undefined): boolean {
   if (selector === undefined || (selector.labels.length === 0 && selector.fields.length === 0)) return true;
-  const meta = metaOf(record);
+  return matchesMeta(metaOf(record), selector);
+}
+
+export function matchesMeta(meta: RecordMeta, selector: Selector): boolean {
   return (
     selector.labels.every((requirement) => holds(requirement, own(meta.labels, requirement.key))) &&
     selector.fields.every((requirement) => holds(requirement, own(meta.fields, requirement.key) ?? ''))

@@ -59,7 +59,7 @@ function readAll(sql: Sql) {
     terms: entries.map(({ index }) => new RaftLog(sql, []).term(index)),
     scalars: storage.scalars(),
     live: Array.from(storage.scan(ALL), short),
-    byTerm: Array.from(storage.scan(ALL, 't:1'), short),
+    byTerm: storage.records(storage.refsOf([...storage.termKeys('t:1')])).map((record) => checksum(record)),
     one: KEYS.map((key) => short(storage.newest(key))),
     history: Array.from(storage.history(0, ALL), short),
   };

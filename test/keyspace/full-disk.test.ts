@@ -5,6 +5,7 @@ import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
 import { encodeEntry, encodeProposal, KIND, proposalId } from '../../src/protocol/commands.ts';
 import type { Operation } from '../../src/protocol/keyspace.ts';
 import { memorySql, transactionSync } from '../support/sqlite.ts';
+import { liveKeys } from '../support/whole-page.ts';
 
 const RANGE = { from: '/registry/events/', end: '/registry/events0' };
 const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 2 };
@@ -30,7 +31,7 @@ function filling(room: number): { sql: Sql; transaction: (write: () => void) => 
 
 function entries(): Uint8Array[] {
   return ['a', 'b', 'a'].map((name, i) => {
-    const meta = { labels: {}, fields: {}, terms: [`t:${name}`], tag };
+    const meta = { labels: { name }, fields: {}, terms: [`t:${name}`], tag };
     const operations: Operation[] = [
       { type: 'put', key: RANGE.from + name, value: new Uint8Array([i]), meta, ttlSeconds: 60 },
     ];
@@ -46,7 +47,7 @@ describe('a disk that fills while a read writes out what it needs', () => {
     let state = open();
     for (const [i, entry] of entries().entries()) state.apply(i + 1, entry);
     try {
-      state.count(RANGE);
+      state.work(1);
     } catch {
       // Built anew from disk, as a replica whose disk failed.
       empty();
@@ -55,7 +56,7 @@ describe('a disk that fills while a read writes out what it needs', () => {
       for (const [i, entry] of entries().entries()) state.apply(i + 1, entry);
     }
     empty();
-    expect(state.count(RANGE)).toBe(2);
-    expect([...open().keys(RANGE)].map(({ revision }) => revision)).toEqual([3, 2]);
+    state.flush();
+    expect(liveKeys(open()).map(({ revision }) => revision)).toEqual([3, 2]);
   });
 });

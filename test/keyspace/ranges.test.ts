@@ -18,7 +18,7 @@ const step = fc.oneof(
     deleted: fc.boolean(),
     size: fc.nat(300),
   }),
-  fc.record({ type: fc.constant('list' as const), range: fc.constantFrom(...RANGES), limit: fc.nat(6) }),
+  fc.record({ type: fc.constant('list' as const), range: fc.constantFrom(...RANGES) }),
 );
 
 describe('RangeCache', () => {
@@ -50,12 +50,8 @@ describe('RangeCache', () => {
             const { from, end } = each.range;
             const keys = [...live.keys()].filter((key) => key >= from && key < end).sort();
             const stored = keys.map((key) => live.get(key)!);
-            const listed: Version[] = [];
-            for (const version of cache.get(each.range) ?? cache.remember(each.range, stored)) {
-              if (listed.length === each.limit) break;
-              listed.push(version);
-            }
-            expect(listed).toEqual(stored.slice(0, each.limit));
+            cache.remember(each.range, () => [...stored]);
+            expect(cache.get(each.range) ?? stored).toEqual(stored);
           }
         }
       }),
@@ -63,7 +59,7 @@ describe('RangeCache', () => {
     );
   });
 
-  it('remembers complete scans only, up to its size', () => {
+  it('remembers ranges up to its size', () => {
     const cache = new RangeCache(1000);
     const version = (key: string, size: number): Version => {
       return {
@@ -79,11 +75,9 @@ describe('RangeCache', () => {
       };
     };
     const range = { from: '/a/', end: '/a0' };
-    for (const _ of cache.remember(range, [version('/a/1', 10), version('/a/2', 10)])) break;
+    cache.remember(range, () => [version('/a/1', 900)]);
     expect(cache.get(range)).toBeUndefined();
-    expect([...cache.remember(range, [version('/a/1', 900)])]).toHaveLength(1);
-    expect(cache.get(range)).toBeUndefined();
-    expect([...cache.remember(range, [version('/a/1', 10)])]).toHaveLength(1);
+    cache.remember(range, () => [version('/a/1', 10)]);
     expect(cache.get(range)).toHaveLength(1);
     cache.apply(version('/a/2', 900));
     expect(cache.get(range)).toBeUndefined();

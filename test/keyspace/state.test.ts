@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { listPage } from '../../durable-objects/keyspace/list.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../durable-objects/keyspace/storage.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
@@ -9,6 +8,7 @@ import type { Batch, Condition } from '../../src/protocol/keyspace.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { MapStorage } from '../support/map-storage.ts';
 import { memorySql } from '../support/sqlite.ts';
+import { wholePage } from '../support/whole-page.ts';
 
 const PREFIX = '/registry/pods/';
 const KEYS = ['a/x', 'a/y', 'b/x', 'c/z'].map((name) => PREFIX + name);
@@ -141,17 +141,17 @@ function compare(naive: Naive, subject: Subject): void {
   const query = { prefix: PREFIX, after: undefined, limit: 0, selector: undefined, term: undefined, keysOnly: false };
   for (let revision = naive.compacted; revision <= naive.revision; revision++) {
     const expected = [...naive.states[revision]!].sort(([a], [b]) => (a < b ? -1 : 1));
-    const page = listPage(state, { ...query, revision });
+    const page = wholePage(state, { ...query, revision });
     const found = page.records.map(decodeRecord);
     expect(found.map((r) => [r.key, { value: r.value[0], mod: r.modRevision, create: r.createRevision }])).toEqual(
       expected,
     );
-    const first = listPage(state, { ...query, revision, limit: 1 });
+    const first = wholePage(state, { ...query, revision, limit: 1 });
     expect(first.records.length + (first.remaining ?? 0)).toBe(expected.length);
-    const one = listPage(state, { ...query, revision, term: 't:1' }).records.map((r) => decodeRecord(r).key);
+    const one = wholePage(state, { ...query, revision, term: 't:1' }).records.map((r) => decodeRecord(r).key);
     expect(one).toEqual(expected.filter(([, { value }]) => value % 3 === 1).map(([k]) => k));
     const labels = [{ op: 'in' as const, key: 'v', values: ['2'] }];
-    const two = listPage(state, { ...query, revision, selector: { labels, fields: [] } }).records;
+    const two = wholePage(state, { ...query, revision, selector: { labels, fields: [] } }).records;
     expect(two.map((r) => decodeRecord(r).key)).toEqual(
       expected.filter(([, { value }]) => value % 3 === 2).map(([k]) => k),
     );

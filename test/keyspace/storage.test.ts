@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { listPage } from '../../durable-objects/keyspace/list.ts';
 import { Retention } from '../../durable-objects/keyspace/retention.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../durable-objects/keyspace/storage.ts';
@@ -18,6 +17,7 @@ import type { Operation } from '../../src/protocol/keyspace.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { MapStorage } from '../support/map-storage.ts';
 import { memorySql } from '../support/sqlite.ts';
+import { wholePage } from '../support/whole-page.ts';
 
 const PREFIX = '/registry/events/';
 const KEYS = ['a/1', 'a/2', 'a0', 'b/1'].map((name) => PREFIX + name);
@@ -142,13 +142,14 @@ function contents(storage: Storage, time: number) {
     newest: KEYS.map((key) => storage.newest(key)),
     scan: [...storage.scan(range)],
     inner: [...storage.scan(inner)],
-    terms: ['t:1', 't:2'].map((each) => [[...storage.scan(range, each)], [...storage.termKeys(each)].sort()]),
-    counts: [storage.count(range), storage.count(inner)],
+    terms: ['t:1', 't:2'].map((each) => [
+      storage.indexReader()({ index: 'terms', term: each }, inner),
+      [...storage.termKeys(each)].sort(),
+    ]),
+    counts: [storage.count(range, 2), storage.count(inner, 2)],
     history: [...storage.history(compacted, range)],
     innerHistory: [...storage.history(compacted, inner)],
-    before: Array.from({ length: revision - compacted + 1 }, (_, i) => {
-      return [...storage.stateBefore(compacted + i, range)].sort(([a], [b]) => (a < b ? -1 : 1));
-    }),
+    changes: storage.changes(compacted, revision - 1, range),
     due: [storage.due(time, 1), storage.due(time + 3_000, 10), storage.nextExpiry()],
     work: storage.work(10),
     answers: [...new Set(answers)].sort(),
@@ -183,7 +184,7 @@ describe('lists of keys alone', () => {
         const then = twins.first.scalars.revision;
         for (const each of after) if (each.type !== 'compact') twins.run(each);
         for (const revision of [undefined, then]) {
-          const list = (keysOnly: boolean) => listPage(twins.first, { ...query, revision, keysOnly });
+          const list = (keysOnly: boolean) => wholePage(twins.first, { ...query, revision, keysOnly });
           const told = list(false).records.map(decodeRecord);
           expect(list(true).records.map(decodeRecord)).toMatchObject(
             told.map(({ key, modRevision }) => ({ key, modRevision, value: new Uint8Array(0) })),
@@ -215,11 +216,11 @@ describe('pages at a fixed revision', () => {
             keysOnly: false,
           };
           const { revision } = twins.first.scalars;
-          const whole = listPage(twins.first, { ...query, revision }).records.map(decodeRecord);
+          const whole = wholePage(twins.first, { ...query, revision }).records.map(decodeRecord);
           const paged: typeof whole = [];
           let after: string | undefined;
           for (const writes of between) {
-            const page = listPage(twins.first, { ...query, revision, limit, after });
+            const page = wholePage(twins.first, { ...query, revision, limit, after });
             paged.push(...page.records.map(decodeRecord));
             expect(page.more).toBe(paged.length < whole.length);
             if (page.more) expect(page.remaining).toBe(whole.length - paged.length);

@@ -10,6 +10,7 @@ import {
   settleUnknown,
   Truth,
 } from '../support/history/index.ts';
+import { liveKeys } from '../support/whole-page.ts';
 import { Adversary, FAULT_NAMES } from './adversary.ts';
 import { type Plan, type Record, SimulatedClient } from './client.ts';
 import { Death, DiskError } from './disk.ts';
@@ -278,7 +279,7 @@ class Simulation {
       const { state } = this.#observer.driverOf(object)!;
       const { revision } = state.scalars;
       const expected = truth.state(revision, () => true).map(({ key, revision: at }) => `${key}@${at}`);
-      const found = Array.from(state.scan({ from: '/', end: '0' }), ({ key, revision: at }) => `${key}@${at}`);
+      const found = Array.from(liveKeys(state), ({ key, revision: at }) => `${key}@${at}`);
       if (found.join() !== expected.join()) {
         const odd = found.filter((entry) => !expected.includes(entry));
         const lost = expected.filter((entry) => !found.includes(entry));

@@ -1,17 +1,24 @@
+import type { Lookup } from '../../durable-objects/keyspace/index-terms.ts';
+import { compareKeys, inRange, isBefore } from '../../durable-objects/keyspace/key-order.ts';
 import type { Answered } from '../../durable-objects/keyspace/outcomes.ts';
+import { lowerBound } from '../../durable-objects/keyspace/search.ts';
 import {
+  BATCH_ROWS,
   type Changes,
   type Expiry,
   FIRST_SCALARS,
-  type LiveKey,
+  type KeyBatch,
+  type KeyChange,
   type Range,
+  type RecordRef,
   type Scalars,
   type Storage,
   type Version,
   type WorkRow,
 } from '../../durable-objects/keyspace/storage.ts';
+import { metaBytesOf } from '../../src/protocol/records.ts';
 
-/** The state machine's store in maps. */
+/** The state machine's store in maps. Lookups by label name every key, so that selectors scan. */
 export class MapStorage implements Storage {
   #scalars: Scalars = { ...FIRST_SCALARS };
   readonly #live = new Map<string, Version>();
@@ -35,18 +42,52 @@ export class MapStorage implements Storage {
     return this.#versions.get(revision);
   }
 
-  *scan(range: Range, term?: string): Iterable<Version> {
-    this.#keys ??= [...this.#live.keys()].sort();
-    const keys = term === undefined ? this.#keys : [...this.termKeys(term)].sort();
-    for (const key of keys) if (key >= range.from && key < range.end) yield this.#live.get(key)!;
+  scan(range: Range): Version[] {
+    return this.keys(range);
   }
 
-  keys(range: Range, limit = Number.POSITIVE_INFINITY): Iterable<LiveKey> {
-    return [...this.scan(range)].slice(0, limit);
+  keys(range: Range, limit = Number.POSITIVE_INFINITY): Version[] {
+    this.#keys ??= [...this.#live.keys()].sort(compareKeys);
+    const from = lowerBound(this.#keys, (key) => isBefore(key, range.from));
+    const end = lowerBound(this.#keys, (key) => isBefore(key, range.end));
+    return this.refsOf(this.#keys.slice(from, Math.min(end, from + limit)));
   }
 
-  count(range: Range): number {
-    return [...this.scan(range)].length;
+  count(range: Range, limit: number): { count: number; end: string } {
+    const keys = this.keys(range, limit + 1);
+    return { count: Math.min(keys.length, limit), end: keys[limit]?.key ?? range.end };
+  }
+
+  refs(range: Range): RecordRef[] {
+    return this.keys(range, BATCH_ROWS);
+  }
+
+  refsOf(keys: readonly string[]): Version[] {
+    return keys.flatMap((key) => this.#live.get(key) ?? []);
+  }
+
+  describe(revision: number): Pick<RecordRef, 'size' | 'meta'> {
+    const { record } = this.#versions.get(revision)!;
+    return { size: record.length, meta: metaBytesOf(record) };
+  }
+
+  records(refs: readonly RecordRef[]): Uint8Array[] {
+    return refs.map(({ revision }) => this.#versions.get(revision)!.record);
+  }
+
+  isIndexed(): boolean {
+    return true;
+  }
+
+  buildIndex(): void {
+    throw new Error('MapStorage has no index to build');
+  }
+
+  indexReader(): (lookup: Lookup, range: Range) => KeyBatch {
+    return ({ index, term }, range) => {
+      const all = index === 'terms' ? this.termKeys(term) : this.#live.keys();
+      return { keys: [...all].filter((key) => inRange(key, range)).sort(compareKeys), end: range.end };
+    };
   }
 
   termKeys(term: string): Iterable<string> {
@@ -59,12 +100,14 @@ export class MapStorage implements Storage {
     }
   }
 
-  stateBefore(after: number, range: Range): Map<string, number> {
-    const state = new Map<string, number>();
-    for (const version of this.history(after, range)) {
-      if (!state.has(version.key)) state.set(version.key, version.previous);
-    }
-    return state;
+  changes(after: number, through: number, range: Range): KeyChange[] {
+    return [...this.history(after, range)]
+      .filter(({ revision }) => revision <= through)
+      .map(({ revision, key, previous, deleted }) => ({ revision, key, previous, deleted }));
+  }
+
+  proposalAt(revision: number): string {
+    return this.#versions.get(revision)?.proposal ?? '';
   }
 
   due(time: number, limit: number): Expiry[] {

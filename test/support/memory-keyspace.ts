@@ -1,4 +1,4 @@
-import { listPage, policyPage } from '../../durable-objects/keyspace/list.ts';
+import { policyPage } from '../../durable-objects/keyspace/list.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
 import { type Cursor, Hub } from '../../durable-objects/keyspace/watch.ts';
@@ -33,6 +33,7 @@ import { decodeAnswer, decodePolicyAnswer, encodePolicyAnswer } from '../../src/
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { decodeFrame } from '../../src/protocol/watch.ts';
 import { MapStorage } from './map-storage.ts';
+import { wholePage } from './whole-page.ts';
 
 const MAX_VALUE = 3 << 20;
 
@@ -75,7 +76,9 @@ class Memory implements MemoryKeyspace {
   async list(request: ListRequest): Promise<ListPage> {
     this.#check(request.consistency);
     const revision = request.consistency.type === 'exact' ? request.consistency.revision : undefined;
-    const page = listPage(this.#state, {
+    this.#state.flush();
+    const page = wholePage(this.#state, {
+      withTags: request.withTags ?? false,
       maxBytes: request.maxBytes,
       prefix: request.prefix,
       after: request.after,

@@ -10,6 +10,7 @@ import { SqlStorage } from '../../../durable-objects/replica/sql-storage.ts';
 import { encodeProposal, proposalId } from '../../../src/protocol/commands.ts';
 import type { Operation } from '../../../src/protocol/keyspace.ts';
 import { emptySql, memorySql, transactionSync } from '../../support/sqlite.ts';
+import { liveKeys } from '../../support/whole-page.ts';
 
 /** Small, so that a replica is soon too far behind for the log. */
 const LOG_LIMITS = { entries: 1_000, bytes: 4 << 20 };
@@ -148,7 +149,7 @@ export class Group {
   }
 
   keys(id: number): string[] {
-    return Array.from(this.driver(id).state.scan({ from: '', end: '\u{10ffff}' }), ({ key }) => key);
+    return Array.from(liveKeys(this.driver(id).state), ({ key }) => key);
   }
 
   /** What a driver that was stopped still tries leads nowhere. */

@@ -1,0 +1,105 @@
+import type { Revision } from '../../src/protocol/keyspace.ts';
+import { encodeGetAnswer, encodeListAnswer, encodePolicyAnswer, type ListQuery } from '../../src/protocol/messages.ts';
+import { MemoryExhaustedError } from '../../src/util/memory-budget.ts';
+import { RECORD_OVERHEAD } from '../keyspace/cache.ts';
+import { PageReader, policyPage } from '../keyspace/list.ts';
+import type { StateMachine } from '../keyspace/state.ts';
+import { rangeOf } from '../keyspace/storage.ts';
+import type { Host } from './host.ts';
+import { Refusal } from './refusal.ts';
+
+/** Smaller responses are built without a reservation. */
+const SMALL_BYTES = 32 << 10;
+/** The records, the response and the socket's frame. */
+const COPIES = 3;
+/** The platform's limit for a message. */
+const MAX_RESPONSE_BYTES = 32 << 20;
+const MEMORY_WAIT_MS = 5_000;
+/** A longer scan responds with its position, well before the Worker's attempt times out. */
+const STEPS_PER_RESPONSE = 8;
+
+export interface ReadSource {
+  /** Undefined once the replica has stopped. */
+  state(): StateMachine | undefined;
+  leader(): number;
+}
+
+/** Builds the responses to reads under the isolate's memory budget, yielding to other requests. */
+export class ReadServer {
+  readonly #host: Pick<Host, 'memory' | 'yieldTask'>;
+  readonly #source: ReadSource;
+
+  constructor(host: Pick<Host, 'memory' | 'yieldTask'>, source: ReadSource) {
+    this.#host = host;
+    this.#source = source;
+  }
+
+  get(keys: readonly string[]): Uint8Array | Promise<Uint8Array> {
+    const state = this.#state();
+    const records: (Uint8Array | undefined)[] = [];
+    let bytes = 0;
+    for (const key of keys) {
+      const record = state.get(key)?.record;
+      bytes += record?.length ?? 0;
+      if (bytes > MAX_RESPONSE_BYTES) throw new Refusal('tooLarge');
+      if (bytes <= SMALL_BYTES) records.push(record);
+    }
+    if (bytes <= SMALL_BYTES) return this.#encodeGet(records);
+    return this.#withMemory(bytes, () => this.#encodeGet(keys.map((key) => this.#state().get(key)?.record)));
+  }
+
+  async list({ consistency, known, resumable, ...query }: ListQuery): Promise<Uint8Array> {
+    const state = this.#state();
+    const revision = consistency.type === 'exact' ? consistency.revision : state.scalars.revision;
+    if (known !== undefined && state.isUnchanged(known, rangeOf(query.prefix)))
+      return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, undefined);
+    const reader = new PageReader(state, { ...query, revision });
+    this.#requireSnapshot(state, revision);
+    for (const _ of reader.select(resumable ? STEPS_PER_RESPONSE : undefined)) {
+      const selected = this.#host.memory?.charge(reader.length * RECORD_OVERHEAD);
+      await this.#host.yieldTask();
+      selected?.release();
+      this.#requireSnapshot(state, revision);
+    }
+    return this.#withMemory(reader.bytes, () => {
+      this.#requireSnapshot(state, revision);
+      return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, reader.load());
+    });
+  }
+
+  policy(after: Revision): Promise<Uint8Array> {
+    let bytes = 0;
+    for (const record of policyPage(this.#state(), after).changed?.values() ?? []) bytes += record?.length ?? 0;
+    return this.#withMemory(bytes, () => encodePolicyAnswer(this.#source.leader(), policyPage(this.#state(), after)));
+  }
+
+  #encodeGet(records: readonly (Uint8Array | undefined)[]): Uint8Array {
+    const { revision, policy } = this.#state().scalars;
+    return encodeGetAnswer(this.#source.leader(), revision, policy, records);
+  }
+
+  /** Holds the reservation until the next task, by which time the runtime has taken the response. */
+  async #withMemory(bytes: number, build: () => Uint8Array): Promise<Uint8Array> {
+    const { memory } = this.#host;
+    if (memory === undefined || bytes <= SMALL_BYTES) return build();
+    const { release } = await memory.reserve(COPIES * bytes, { kind: 'storage', waitMs: MEMORY_WAIT_MS }).catch(refuse);
+    this.#host.yieldTask().then(release, release);
+    return build();
+  }
+
+  #state(): StateMachine {
+    const state = this.#source.state();
+    if (state === undefined) throw new Refusal('unavailable');
+    return state;
+  }
+
+  /** During any wait the state may be compacted, or replaced by a transfer. */
+  #requireSnapshot(state: StateMachine, revision: Revision): void {
+    if (this.#state() !== state) throw new Refusal('unavailable');
+    if (revision < state.scalars.compacted) throw new Refusal('compacted', state.scalars.compacted);
+  }
+}
+
+function refuse(error: unknown): never {
+  throw error instanceof MemoryExhaustedError ? new Refusal('overloaded') : error;
+}
