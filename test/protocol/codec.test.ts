@@ -117,7 +117,16 @@ describe('binary codec', () => {
   it('keeps lists and their selectors', () => {
     fc.assert(
       fc.property(text, selector, fc.nat(), revision, fc.boolean(), (prefix, chosen, limit, at, keysOnly) => {
-        const request = { prefix, selector: chosen, limit, keysOnly, after: 'a', term: 't', maxBytes: limit + 1, withTags: keysOnly };
+        const request = {
+          prefix,
+          selector: chosen,
+          limit,
+          keysOnly,
+          after: 'a',
+          term: 't',
+          maxBytes: limit + 1,
+          withTags: keysOnly,
+        };
         const consistency = { type: 'exact' as const, revision: at };
         const known = at || undefined;
         expect(decodeList(encodeList({ ...request, consistency, ...(known && { known }) }))).toEqual({
