@@ -18,8 +18,12 @@ export class Telemetry extends TelemetryObject {
   }
 }
 
+/** Kept, because each `import()` costs several promise jobs. */
+let deployment: typeof import('./deployment/index.ts') | undefined;
+
 export default {
   async fetch(request, env): Promise<Response> {
-    return (await import('./deployment/index.ts')).serve(request, env);
+    deployment ??= await import('./deployment/index.ts');
+    return deployment.serve(request, env);
   },
 } satisfies ExportedHandler<Bindings>;
