@@ -5,6 +5,7 @@ import type { ListPage, Selector } from '../protocol/keyspace.ts';
 import type { TokenBucket } from '../util/token-bucket.ts';
 import { keys, parseRecord, readStored } from './stored.ts';
 import type { TokenIdentity } from './token.ts';
+import { equalText } from './token-table.ts';
 import type { TokenDeps } from './types.ts';
 
 const SECRET_TYPE = 'bootstrap.kubernetes.io/token';
@@ -19,12 +20,6 @@ function field(data: JsonObject, key: string): string {
   } catch {
     return '';
   }
-}
-
-function equalText(a: string, b: string): boolean {
-  let difference = a.length ^ b.length;
-  for (let i = 0; i < a.length; i++) difference |= a.charCodeAt(i) ^ b.charCodeAt(i % Math.max(b.length, 1));
-  return difference === 0;
 }
 
 const caches = new WeakMap<Config, { budget: TokenBucket; page?: ListPage; accepted?: boolean }>();

@@ -1,10 +1,12 @@
 import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import type { Config } from '../config/index.ts';
 import type { Consistency, StoredRecord } from '../protocol/keyspace.ts';
 import { unauthorized } from '../status/status.ts';
 import { ExpiringCache } from '../util/cache.ts';
 import { type ServiceAccountKey, serviceAccountKeys } from './service-account-keys.ts';
+import { digest } from './static-token.ts';
 import { keys, parseRecord } from './stored.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
 import type { TokenDeps } from './types.ts';
@@ -82,6 +84,25 @@ async function verifiedPayload(token: string, candidates: readonly ServiceAccoun
   throw new TokenFault(
     candidates.length === 0 ? 'invalid signature, no keys found' : 'go-jose/go-jose: error in cryptographic primitive',
   );
+}
+
+/** By the token's digest. A configuration's keys never change; times, audiences and objects are checked on every use. */
+const signed = new WeakMap<Config, ExpiringCache<Claims>>();
+
+/** Undefined for a token of another issuer. Throws TokenFault for a bad signature. */
+async function signedClaims(token: string, { config, now }: TokenDeps): Promise<Claims | undefined> {
+  const cache = signed.get(config) ?? new ExpiringCache<Claims>(2_000, 3_600_000);
+  signed.set(config, cache);
+  const id = await digest(token);
+  const cached = cache.get(id, now().getTime());
+  if (cached !== undefined) return cached;
+  const claimed = unverified(token);
+  if (claimed?.issuer !== config.serviceAccountIssuer) return undefined;
+  const all = await serviceAccountKeys(config);
+  const named = claimed.kid === undefined ? all : all.filter((k) => k.kid === claimed.kid);
+  const claims = readClaims(await verifiedPayload(token, named));
+  cache.set(id, claims, now().getTime());
+  return claims;
 }
 
 function checkTimes(claims: Claims, now: number): void {
@@ -184,11 +205,8 @@ export async function serviceAccountToken(
   audiences: readonly string[],
   deps: TokenDeps,
 ): Promise<TokenIdentity | undefined> {
-  const claimed = unverified(token);
-  if (claimed?.issuer !== deps.config.serviceAccountIssuer) return undefined;
-  const all = await serviceAccountKeys(deps.config);
-  const named = claimed.kid === undefined ? all : all.filter((k) => k.kid === claimed.kid);
-  const claims = readClaims(await verifiedPayload(token, named));
+  const claims = await signedClaims(token, deps);
+  if (claims === undefined) return undefined;
   const own = claims.audiences.length === 0 ? [deps.config.serviceAccountIssuer] : claims.audiences;
   const good = audiences.filter((a) => own.includes(a));
   if (good.length === 0) {

@@ -1,8 +1,9 @@
 import { decodeJwt, SignJWT } from 'jose';
-import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { authenticate } from '../../src/authn/index.ts';
 import { serveConfiguration, serveKeys } from '../../src/authn/issuer.ts';
 import { serviceAccountKeys } from '../../src/authn/service-account-keys.ts';
+import { TokenTable } from '../../src/authn/token-table.ts';
 import { parseTokenFile } from '../../src/config/authn/token-file.ts';
 import type { Config } from '../../src/config/index.ts';
 import { issueServiceAccountToken } from '../../src/registry/auth/token-request.ts';
@@ -46,6 +47,21 @@ describe('the Authorization header', () => {
       'the provided Authorization header contains extra space before the bearer token, and is ignored',
     ]);
   });
+});
+
+test('tokens with equal hashes are told apart', () => {
+  using _constantHash = vi.spyOn(Math, 'imul').mockReturnValue(0);
+  const table = new TokenTable([
+    ['ab', 1],
+    ['ac', 2],
+  ]);
+  expect(['ab', 'ac', 'ad', 'a', 'abab'].map((token) => table.get(token))).toEqual([
+    1,
+    2,
+    undefined,
+    undefined,
+    undefined,
+  ]);
 });
 
 test('token files are CSV, and the last of several entries for a token counts', () => {
@@ -148,6 +164,16 @@ describe('service account tokens', () => {
     expect((await ask(token, new Date(now.getTime() + 650_000))).user.name).toContain('robot');
     expect((await statusOf(ask(token, new Date(now.getTime() + 661_000)))).code).toBe(401);
     expect((await statusOf(ask(token, new Date(now.getTime() - 61_000)))).code).toBe(401);
+  });
+
+  test('have their signature verified once for each configuration', async () => {
+    const token = await tokenOf({});
+    using verify = vi.spyOn(crypto.subtle, 'verify');
+    expect(await ask(token)).toEqual(await ask(token));
+    expect(verify).toHaveBeenCalledTimes(1);
+    expect((await statusOf(ask(`${token.slice(0, -8)}AAAAAAAA`))).code).toBe(401);
+    const rotated = makeDeps(await makeConfig(), keyspace);
+    expect((await statusOf(authenticate(withToken(`Bearer ${token}`), rotated))).code).toBe(401);
   });
 
   test('are worth nothing for an account made anew', async () => {
