@@ -15,6 +15,7 @@ export function builtinRow(groupVersion: string, resource: string): Resource {
 
 const namespaces = builtinRow('v1', 'namespaces');
 const accounts = builtinRow('v1', 'serviceaccounts');
+const nodes = builtinRow('v1', 'nodes');
 const priorityClasses = builtinRow('scheduling.k8s.io/v1', 'priorityclasses');
 
 type Read = Promise<{ records: (StoredRecord | undefined)[] }>;
@@ -37,17 +38,26 @@ function readAtLeader(ctx: RequestContext, key: string): Read {
 
 const isKeyName = (name: string): boolean => name !== '' && !name.includes('/') && name !== '.' && name !== '..';
 
-/** Starts at once the three reads that the plugins make for a new pod, each of which is a round trip to the leader. */
+/** Starts at once the reads that the plugins make for a new pod, each of which would be a round trip to the leader. */
 export function prefetchForPod(ctx: RequestContext, namespace: string, pod: KubeObject): void {
-  const account = text(mapOf(pod.spec).serviceAccountName) || 'default';
-  const priority = text(mapOf(pod.spec).priorityClassName);
-  if (![namespace, account, priority || 'default'].every(isKeyName)) return;
-  const keys = [
-    `${namespaces.storage!.prefix}/${namespace}`,
-    `${accounts.storage!.prefix}/${namespace}/${account}`,
-    `${priorityClasses.storage!.prefix}/${priority}`,
+  if (!isKeyName(namespace)) return;
+  const spec = mapOf(pod.spec);
+  const priority = text(spec.priorityClassName);
+  const named: [resource: Resource, scope: string, name: string][] = [
+    [namespaces, '', namespace],
+    [accounts, `${namespace}/`, text(spec.serviceAccountName) || 'default'],
+    [priorityClasses, '', priority],
+    [nodes, '', text(spec.nodeName)],
   ];
-  const reads = new Map(keys.map((key) => [key, readAtLeader(ctx, key)]));
+  const keys = named
+    .filter(([, , name]) => isKeyName(name))
+    .map(([{ storage }, scope, name]) => `${storage!.prefix}/${scope}${name}`);
+  const all = ctx.keyspace.get(keys, { type: 'leader' });
+  const reads = new Map<string, Read>(
+    keys.map((key, i) => [key, all.then(({ records }) => ({ records: [records[i]] }))]),
+  );
+  const classes = `${priorityClasses.storage!.prefix}/`;
+  if (priority === '') reads.set(classes, readAtLeader(ctx, classes));
   for (const read of reads.values()) read.catch(() => undefined);
   prefetched.set(ctx, reads);
 }
