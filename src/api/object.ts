@@ -115,18 +115,31 @@ function isOmitted(value: JsonValue | undefined): boolean {
 /** The tree as Go's JSON shows it, without the lists and maps that are left out there; shares what has none. */
 export function omitEmpty<T extends JsonValue>(value: T): T {
   if (typeof value !== 'object' || value === null) return value;
-  let out: JsonValue[] | JsonObject | undefined;
+  // `for…in` would make a string of each index.
+  if (Array.isArray(value)) return omitEmptyInItems(value) as T;
+  let out: JsonObject | undefined;
   const members = value as JsonObject;
   for (const key in members) {
     const member = members[key];
     if (typeof member !== 'object' || member === null) continue;
     const left = isOmitted(member) ? undefined : omitEmpty(member);
     if (left === member) continue;
-    out ??= Array.isArray(value) ? [...value] : { ...members };
-    if (left === undefined) delete (out as JsonObject)[key];
-    else setKey(out as JsonObject, key, left);
+    out ??= { ...members };
+    if (left === undefined) delete out[key];
+    else setKey(out, key, left);
   }
   return (out ?? value) as T;
+}
+
+function omitEmptyInItems(items: JsonValue[]): JsonValue[] {
+  let out: JsonValue[] | undefined;
+  for (let i = 0; i < items.length; i++) {
+    const left = omitEmpty(items[i]!);
+    if (left === items[i]) continue;
+    out ??= [...items];
+    out[i] = left;
+  }
+  return out ?? items;
 }
 
 /** The value with plain numbers in place of {@link WrittenNumber}s; shares what has none. */
@@ -150,6 +163,7 @@ export function membersInOrder(object: JsonObject): JsonObject {
 
 /** A copy that shares nothing with its source. */
 export function deepCopy<T extends JsonValue>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value;
   if (value instanceof EmptyList) return EmptyList.from(value.map(deepCopy)) as unknown as T;
   if (Array.isArray(value)) return value.map((v) => deepCopy(v)) as unknown as T;
   if (!isObject(value) || value instanceof WrittenNumber) return value;

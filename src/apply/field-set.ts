@@ -21,6 +21,7 @@ export const EMPTY_SET: FieldSet = Object.freeze({});
 export const LEAF = EMPTY_SET;
 
 export function isEmptySet(set: FieldSet): boolean {
+  if (set === EMPTY_SET) return true;
   for (const _ in set) return false;
   return true;
 }
@@ -164,17 +165,18 @@ const sortedElements = (node: FieldSet): string[] =>
 export function canonical(set: FieldSet): FieldSet {
   let previous = '';
   let inOrder = true;
-  let same = true;
-  const children: MutableFieldSet = {};
+  let copy: MutableFieldSet | undefined;
   for (const element in set) {
     if (previous !== '' && inOrder && compareElements(previous, element) > 0) inOrder = false;
     previous = element;
     const child = set[element] as FieldSet;
-    const sorted = isEmptySet(child) ? child : canonical(child);
-    if (sorted !== child) same = false;
-    children[element] = sorted;
+    const sorted = child === LEAF ? child : canonical(child);
+    if (sorted === child) continue;
+    copy ??= { ...set };
+    copy[element] = sorted;
   }
-  if (inOrder) return same ? set : children;
+  const children = copy ?? set;
+  if (inOrder) return children;
   const out: MutableFieldSet = {};
   if (children['.'] !== undefined) out['.'] = LEAF;
   for (const element of sortedElements(children)) out[element] = children[element] as FieldSet;
@@ -190,9 +192,28 @@ export function compareElements(a: string, b: string): number {
   if (kind !== b.charAt(0)) return KINDS.indexOf(kind) - KINDS.indexOf(b.charAt(0));
   if (kind === 'f') return a < b ? -1 : 1;
   if (kind === 'i') return Number(a.slice(2)) - Number(b.slice(2));
+  const order = compareWithinString(a, b);
+  if (order !== undefined) return order;
   const left = JSON.parse(a.slice(2)) as JsonValue;
   const right = JSON.parse(b.slice(2)) as JsonValue;
   return kind === 'v' ? compareScalars(left, right) : compareKeys(left as JsonObject, right as JsonObject);
+}
+
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+
+/** Orders two JSON texts without parsing them, if they first differ inside a string and before any escape. */
+function compareWithinString(a: string, b: string): number | undefined {
+  let inString = false;
+  for (let i = 0; i < a.length; i++) {
+    const left = a.charCodeAt(i);
+    const right = b.charCodeAt(i);
+    if (left === BACKSLASH || right === BACKSLASH) break;
+    if (left === right) inString = inString !== (left === QUOTE);
+    else if (!inString) break;
+    else return left === QUOTE || (right !== QUOTE && left < right) ? -1 : 1;
+  }
+  return undefined;
 }
 
 function compareKeys(a: JsonObject, b: JsonObject): number {

@@ -15,6 +15,8 @@ export interface ListType {
 /** A declared field of a struct. `default` completes the keys of list elements. */
 export interface StructField {
   type: FieldType;
+  /** `f:NAME`. A key that is built anew has to be hashed and interned at each use. */
+  pathElement: string;
   default?: JsonValue;
 }
 
@@ -163,6 +165,7 @@ function mapOf(node: Node, preserve: boolean): MapType {
     const property = node.properties?.[name] ?? {};
     fields.set(name, {
       type: convert(property, preserve),
+      pathElement: `f:${name}`,
       ...(property.default === undefined ? {} : { default: property.default }),
     });
   }

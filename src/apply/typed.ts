@@ -21,6 +21,8 @@ export function typeOfKey(type: MapType, key: string): FieldType {
   return type.fields.get(key)?.type ?? type.element ?? deducedType;
 }
 
+const elementOfKey = (type: MapType, key: string): string => type.fields.get(key)?.pathElement ?? `f:${key}`;
+
 // ---- the set of a value
 
 /** Every leaf and list item that a value mentions (TypedValue.ToFieldSet of structured-merge-diff). */
@@ -50,7 +52,7 @@ function mapNode(type: MapType, value: JsonValue): FieldSet | undefined {
     const member = child === null || isEmptyMap(child) || !type.fields.has(key);
     if (node === undefined && !member) continue;
     out ??= {};
-    out[`f:${key}`] = member || node === undefined ? asMember(node) : node;
+    out[elementOfKey(type, key)] = member || node === undefined ? asMember(node) : node;
   }
   return out;
 }
@@ -110,21 +112,37 @@ export function compare(type: FieldType, before: JsonValue, after: JsonValue): C
 
 function diffOf(type: FieldType, before: JsonValue | undefined, after: JsonValue | undefined): Diff | undefined {
   if (before === after) return undefined;
+  if (before === undefined) return { added: everyPath(type, after!) };
+  if (after === undefined) return { removed: everyPath(type, before) };
   const from = formOf(type, before);
   const to = formOf(type, after);
-  if (after === undefined) return diffAs(from, type, before, after);
   const diff = diffAs(to, type, before, after);
-  if (before === undefined || from === to) return diff;
+  if (from === to) return diff;
   const other = diffAs(from, type, before, after);
   return joinDiffs(other, diff);
 }
 
-function diffAs(
-  form: Form,
-  type: FieldType,
-  before: JsonValue | undefined,
-  after: JsonValue | undefined,
-): Diff | undefined {
+/** The paths of a value that appears or disappears: its own and all below it. */
+function everyPath(type: FieldType, value: JsonValue): FieldSet {
+  const { list, map } = type;
+  let out: MutableFieldSet | undefined;
+  if (Array.isArray(value) && list?.atomic === false) {
+    for (const [element, items] of itemsByElement(list, value)) {
+      out ??= { '.': LEAF };
+      out[element] = items.length > 1 ? LEAF : everyPath(list.element, items[0]!);
+    }
+  } else if (isObject(value) && map?.atomic === false) {
+    for (const key in value) {
+      const child = value[key];
+      if (child === undefined) continue;
+      out ??= { '.': LEAF };
+      out[elementOfKey(map, key)] = everyPath(typeOfKey(map, key), child);
+    }
+  }
+  return out ?? LEAF;
+}
+
+function diffAs(form: Form, type: FieldType, before: JsonValue, after: JsonValue): Diff | undefined {
   switch (form) {
     case 'scalar':
       return leafDiff(before, after);
@@ -135,15 +153,13 @@ function diffAs(
   }
 }
 
-function leafDiff(before: JsonValue | undefined, after: JsonValue | undefined): Diff | undefined {
-  if (before === undefined) return ADDED;
-  if (after === undefined) return REMOVED;
+function leafDiff(before: JsonValue, after: JsonValue): Diff | undefined {
   return deepEqual(before, after) ? undefined : MODIFIED;
 }
 
 const NOTHING: JsonObject = Object.freeze({});
 
-function mapDiff(type: MapType, before: JsonValue | undefined, after: JsonValue | undefined): Diff | undefined {
+function mapDiff(type: MapType, before: JsonValue, after: JsonValue): Diff | undefined {
   const left = isObject(before) ? before : NOTHING;
   const right = isObject(after) ? after : NOTHING;
   const keys = Object.keys(right);
@@ -153,13 +169,13 @@ function mapDiff(type: MapType, before: JsonValue | undefined, after: JsonValue 
   for (const key of keys) {
     const mine = right[key];
     const theirs = Object.hasOwn(left, key) ? left[key] : undefined;
-    out = addBelow(out, `f:${key}`, diffOf(typeOfKey(type, key), theirs, mine));
+    if (mine !== theirs) out = addBelow(out, elementOfKey(type, key), diffOf(typeOfKey(type, key), theirs, mine));
   }
   for (const key of old) {
     if (Object.hasOwn(right, key) && right[key] !== undefined) continue;
-    out = addBelow(out, `f:${key}`, diffOf(typeOfKey(type, key), left[key], undefined));
+    out = addBelow(out, elementOfKey(type, key), diffOf(typeOfKey(type, key), left[key], undefined));
   }
-  return withSelf(out, before, after);
+  return out;
 }
 
 /** Adds the differences of a child below its path element. */
@@ -173,17 +189,6 @@ function addBelow(out: Diff | undefined, element: string, child: Diff | undefine
     mine[element] = node;
     diff[part] = mine;
   }
-  return diff;
-}
-
-/** A map or list that appears or disappears is itself a difference. */
-function withSelf(
-  diff: Diff | undefined,
-  before: JsonValue | undefined,
-  after: JsonValue | undefined,
-): Diff | undefined {
-  if (before === undefined) return { ...diff, added: asMember(diff?.added) };
-  if (after === undefined) return { ...diff, removed: asMember(diff?.removed) };
   return diff;
 }
 
@@ -213,7 +218,7 @@ function itemsByElement(type: ListType, list: JsonValue[] | undefined): Map<stri
   return out;
 }
 
-function listDiff(type: ListType, before: JsonValue | undefined, after: JsonValue | undefined): Diff | undefined {
+function listDiff(type: ListType, before: JsonValue, after: JsonValue): Diff | undefined {
   const left = Array.isArray(before) ? before : undefined;
   const right = Array.isArray(after) ? after : undefined;
   if (type.atomic || ((left?.length ?? 0) === 0 && (right?.length ?? 0) === 0)) return leafDiff(before, after);
@@ -222,7 +227,7 @@ function listDiff(type: ListType, before: JsonValue | undefined, after: JsonValu
   let out: Diff | undefined;
   for (const [element, items] of now) out = addBelow(out, element, itemDiff(type, old.get(element) ?? [], items));
   for (const [element, items] of old) if (!now.has(element)) out = addBelow(out, element, itemDiff(type, items, []));
-  return withSelf(out, before, after);
+  return out;
 }
 
 /** Repeated items are compared as a whole: they are owned by their path element only. */
@@ -261,7 +266,7 @@ function removeFromMap(type: MapType, value: JsonValue, items: FieldSet): JsonVa
   let left = false;
   for (const key of Object.keys(value)) {
     const child = value[key];
-    const node = items[`f:${key}`];
+    const node = items[elementOfKey(type, key)];
     if (child === undefined || (node !== undefined && isMember(node))) continue;
     const rest = node === undefined ? child : (removeItems(typeOfKey(type, key), child, node) ?? null);
     setKey(out, key, rest);

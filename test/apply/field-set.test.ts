@@ -4,11 +4,13 @@ import type { JsonValue } from '../../src/api/object.ts';
 import type { FieldSet } from '../../src/apply/field-set.ts';
 import {
   canonical,
+  compareElements,
   difference,
   eachPath,
   hasPath,
   intersection,
   isEmptySet,
+  keyElement,
   parseFieldSet,
   pathText,
   recursiveDifference,
@@ -113,5 +115,18 @@ test('reading makes keys canonical, drops unknown kinds and needless marks', () 
 test('paths are shown as upstream shows them', () => {
   expect(pathText(['f:spec', 'f:containers', 'k:{"containerPort":93,"protocol":"TCP"}', 'v:"x"', 'i:3'])).toBe(
     '.spec.containers[containerPort=93,protocol="TCP"][="x"][3]',
+  );
+});
+
+test('list keys are ordered by their values, not by their JSON text', () => {
+  const name = fc.string({ unit: fc.constantFrom(...'ab !"\\<\né'), maxLength: 3 });
+  const key = fc.record({ name, port: fc.nat(120) });
+  const element = (item: Record<string, JsonValue>) => keyElement(['name', 'port'], (field) => item[field]);
+  fc.assert(
+    fc.property(key, key, (a, b) => {
+      const order = Number(a.name > b.name) - Number(a.name < b.name) || Math.sign(a.port - b.port);
+      expect(compareElements(element(a), element(b))).toBe(order);
+    }),
+    { numRuns: 2_000 },
   );
 });
