@@ -232,8 +232,8 @@ export class Line {
     const committed = settledElsewhere<Revision | undefined>();
     committed.resolve(base);
     const group = new Group(committed.promise);
-    const stop = this.#clock.timeout(GATHER_MS, () => group.ripen());
-    void group.ripe.then(stop);
+    // With nobody waiting, the end of this turn ripens the group at once.
+    if (this.#waiting.length > 0) void group.ripe.then(this.#clock.timeout(GATHER_MS, () => group.ripen()));
     this.#open = group;
     void group.settled.then(() => this.#settled(group));
     return group;

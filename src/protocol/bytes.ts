@@ -5,8 +5,12 @@
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-/** Above this length the native decoder beats building the string by code units. */
+/** Above this length the native encoder beats copying code units. */
 const SHORT_STRING = 96;
+/** From this length on V8 concatenates into ropes, which are slow to compare and take 20 bytes a character. */
+const ROPE_LENGTH = 13;
+const doubleBytes = new Uint8Array(8);
+const double = new DataView(doubleBytes.buffer);
 
 /** Text with a character for each byte. */
 export function latin1(bytes: Uint8Array): string {
@@ -22,8 +26,6 @@ export function latin1(bytes: Uint8Array): string {
 /** Appends primitives to a growing buffer. */
 export class Writer {
   #buffer: Uint8Array;
-  /** Made when the first double is written. */
-  #view: DataView | undefined;
   #length = 0;
 
   /** `capacity` is a guess of the final size in bytes; the buffer doubles when it was too small. */
@@ -43,7 +45,6 @@ export class Writer {
       const grown = new Uint8Array(Math.max(needed, this.#buffer.length * 2));
       grown.set(this.#buffer.subarray(0, at));
       this.#buffer = grown;
-      this.#view = undefined;
     }
     this.#length = needed;
     return at;
@@ -66,10 +67,8 @@ export class Writer {
   }
 
   f64(value: number): this {
-    const at = this.#reserve(8);
-    this.#view ??= new DataView(this.#buffer.buffer);
-    this.#view.setFloat64(at, value);
-    return this;
+    double.setFloat64(0, value);
+    return this.raw(doubleBytes);
   }
 
   string(value: string): this {
@@ -125,7 +124,6 @@ export class Writer {
 /** Reads what a {@link Writer} wrote. Every method throws RangeError on truncated input. */
 export class Reader {
   readonly #bytes: Uint8Array;
-  #view: DataView | undefined;
   at: number;
 
   constructor(bytes: Uint8Array, at = 0) {
@@ -164,15 +162,15 @@ export class Reader {
 
   f64(): number {
     const at = this.#take(8);
-    this.#view ??= new DataView(this.#bytes.buffer, this.#bytes.byteOffset, this.#bytes.length);
-    return this.#view.getFloat64(at);
+    for (let i = 0; i < 8; i++) doubleBytes[i] = this.#bytes[at + i]!;
+    return double.getFloat64(0);
   }
 
   string(): string {
     const length = this.varint();
     const at = this.#take(length);
     const bytes = this.#bytes;
-    if (length < SHORT_STRING) {
+    if (length < ROPE_LENGTH) {
       let text = '';
       for (let i = at; i < at + length; i++) {
         const byte = bytes[i] as number;

@@ -29,7 +29,7 @@ export class Frames {
 }
 
 /** Messages that one event gives rise to are written by promise jobs in a row: after them is soon enough. */
-const afterJobs = (work: () => void) => queueMicrotask(() => queueMicrotask(work));
+const afterJobs = (work: () => void): void => void Promise.resolve().then().then(work);
 
 /** Sends frames; what is written before `soon` runs its work shares one. */
 export class FrameSender {

@@ -1,7 +1,6 @@
 import { deepCopy, isObject, type KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { requireFormat } from '../codec/body.ts';
-import { objectJson } from '../codec/stored.ts';
 import type { Decoded } from '../codec/typed.ts';
 import { contentType, readBody, readObject } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -16,7 +15,7 @@ import { allocatorOf } from './allocation.ts';
 import { createObject } from './create.ts';
 import { finishDefinition, settleDefinitions } from './definitions.ts';
 import { applyPatch, patchKind } from './patch.ts';
-import { canSplice, formOf, presenterOf, respond, toObject } from './present.ts';
+import { encodeRecord, formOf, presenterOf, respond, toObject } from './present.ts';
 import { updateObject } from './update.ts';
 
 /** Reads the object of a create or update, with its defaults. */
@@ -30,7 +29,7 @@ async function readDefaulted(ctx: RequestContext, resource: Resource, subresourc
   return whole;
 }
 
-/** Answers with what a write left, by copying the stored bytes where they are what the client wants. */
+/** Answers with what a write left, from the stored bytes where its form allows that. */
 export function answerWritten(
   ctx: RequestContext,
   resource: Resource,
@@ -38,10 +37,8 @@ export function answerWritten(
   { object, record }: Written,
   status: number,
 ): Response {
-  const plain = form.mediaType === 'application/json' && form.as === undefined && !form.pretty;
-  if (plain && record !== undefined && canSplice(resource, record)) {
-    return respond(ctx, objectJson(record), form.contentType, status);
-  }
+  const encoded = record && encodeRecord(resource, form, record);
+  if (encoded !== undefined) return respond(ctx, encoded, form.contentType, status);
   if (record !== undefined && resource.custom !== undefined) {
     return respond(ctx, presenterOf(ctx, resource, form).object(toObject(resource, record)), form.contentType, status);
   }
