@@ -150,9 +150,9 @@ export class AuditRecord {
     return new Response(body, response);
   }
 
-  /** A streamed body is too large to record. */
+  /** A body that was never whole is not recorded. */
   #streamed(code: number, { error }: BodyOutcome): void {
-    if (this.covers('RequestResponse')) this.annotate('audit.k8s.io/truncated', 'true');
+    if (this.covers('RequestResponse') && this.#answer === undefined) this.annotate('audit.k8s.io/truncated', 'true');
     if (error === undefined) return;
     const message = `the response was aborted: ${error.message}`;
     this.#event.responseStatus = { metadata: {}, status: 'Failure', message, code };

@@ -8,5 +8,8 @@ export const audit: Filter = (deps) => async (c, next) => {
   record?.latency.took('authentication', now.getTime() - received.getTime());
   c.set('audit', record);
   await next();
-  if (record !== undefined) c.res = record.answer(c.res, c.error, isLasting(c.get('info')), deps.now);
+  if (record === undefined) return;
+  const response = record.answer(c.res, c.error, isLasting(c.get('info')), deps.now);
+  // Assigning copies a response, after which the outer stages could not tell that it is streamed.
+  if (response !== c.res) c.res = response;
 };

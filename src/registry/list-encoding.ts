@@ -8,6 +8,7 @@ import { isMetadataAsStored } from '../printers/partial.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
 import { encoder, encodeText } from '../request/encode.ts';
 import type { Negotiated } from '../request/negotiate.ts';
+import { concatBytes } from '../util/bytes.ts';
 import { canSplice, type Presenter, toObject } from './present.ts';
 
 /** For a list with items, head, items and tail concatenate to what {@link whole} gives. */
@@ -71,11 +72,7 @@ function protobufEncoding(resource: Resource, form: Negotiated, presenter: Prese
     whole(records, metadata) {
       const items = encoding.items(records, true);
       const { head, tail } = encoding.frame(metadata, items.length);
-      const body = new Uint8Array(head.length + items.length + tail.length);
-      body.set(head);
-      body.set(items, head.length);
-      body.set(tail, head.length + items.length);
-      return body;
+      return concatBytes([head, items, tail]);
     },
     frame: (metadata, itemBytes) => encodeListFrame(...presenter.listTree([], metadata), itemBytes),
     items(records) {

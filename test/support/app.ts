@@ -8,6 +8,7 @@ import { Metrics } from '../../src/metrics/metrics.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import { forgetPolicy } from '../../src/policy/bundle.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
+import type { AppDeps } from '../../src/routes/deps.ts';
 import { memoryKeyspace } from './memory-keyspace.ts';
 
 /** Who a test acts as unless it says otherwise: an administrator. */
@@ -40,6 +41,7 @@ export async function testApp(
   namespaces: string[] = ['default'],
   outbound?: Outbound,
   settings: object = {},
+  deps: Partial<AppDeps> = {},
 ): Promise<TestApp> {
   const uid = `test-${++count}`;
   const config = parseConfig(JSON.stringify({ tenant: { uid, name: 'default', replicas: [1] }, ...settings }));
@@ -54,6 +56,7 @@ export async function testApp(
     loopback: ADMIN,
     documents: documentCache(),
     ...(outbound && { outbound }),
+    ...deps,
   });
   const call: TestApp['call'] = async (method, path, body, headers = {}) => {
     const init: RequestInit = { method, headers: { accept: 'application/json', 'user-agent': 'test/1', ...headers } };

@@ -2,10 +2,24 @@ import type { KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { decodeStored, encodeStored } from '../../codec/stored.ts';
 import type { RequestContext } from '../../context/context.ts';
-import type { Batch, Keyspace, Operation, StoredRecord, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
+import { pageMemory } from '../../keyspace/pages.ts';
+import type {
+  Batch,
+  Keyspace,
+  ListPage,
+  Operation,
+  StoredRecord,
+  WatchEvent,
+  WatchStream,
+} from '../../protocol/keyspace.ts';
+import { endsOnce } from '../../request/ends-once.ts';
 import { convertCustom } from '../../resources/conversion-webhook.ts';
 import { pruneToVersion, settleStored } from '../../resources/custom.ts';
 import { recordMeta } from '../../resources/meta.ts';
+import { isolateMemory, type Reservation } from '../../util/memory-budget.ts';
+
+/** During a webhook call a page also exists as objects, as the request and as the response. */
+const CONVERSION_COPIES = 6;
 
 type Put = Extract<Operation, { type: 'put' }>;
 
@@ -21,10 +35,7 @@ export function convertingKeyspace(ctx: RequestContext, resource: Resource): Key
       const result = await keyspace.get(keys, consistency);
       return { ...result, records: await converter.read(result.records) };
     },
-    list: async (request) => {
-      const page = await keyspace.list(request);
-      return { ...page, records: await converter.read(page.records) };
-    },
+    list: (request) => converter.page(() => keyspace.list(request)),
     propose: async (batch, policyRevision) => {
       const stored = await converter.write(batch);
       const result = await keyspace.propose(stored, policyRevision);
@@ -56,6 +67,28 @@ class RecordConverter {
   #isForeign(record: StoredRecord | undefined): record is StoredRecord {
     if (record === undefined || record.value.byteLength === 0 || !record.key.startsWith(this.#prefix)) return false;
     return record.meta.tag.storageVersion !== this.#resource.groupVersion;
+  }
+
+  /** Reads and converts a page. If there is no memory for that, the page is dropped and read again after queueing. */
+  async page(list: () => Promise<ListPage>): Promise<ListPage> {
+    const outcome = await list().then<ListPage | number>((page) => {
+      if (!page.records.some((record) => this.#isForeign(record))) return page;
+      const bytes = CONVERSION_COPIES * pageMemory(page);
+      const memory = isolateMemory.tryReserve(bytes);
+      return memory === undefined ? bytes : this.#convertPage(memory, page);
+    });
+    if (typeof outcome !== 'number') return outcome;
+    return this.#convertPage(await isolateMemory.reserve(outcome, { signal: this.#ctx.request.signal }), list());
+  }
+
+  async #convertPage(memory: Reservation, reading: ListPage | Promise<ListPage>): Promise<ListPage> {
+    const release = endsOnce(this.#ctx.request.signal, memory.release);
+    try {
+      const page = await reading;
+      return { ...page, records: await this.read(page.records) };
+    } finally {
+      release();
+    }
   }
 
   /** Records in the version of the request. */
