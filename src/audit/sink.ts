@@ -1,6 +1,7 @@
 import { stringifyJson } from '../codec/json.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { within } from '../protocol/within.ts';
+import { isolateMemory } from '../util/memory-budget.ts';
 import { Settlement } from '../util/settled-elsewhere.ts';
 import type { AuditEvent } from './event.ts';
 
@@ -82,6 +83,7 @@ export class AuditSink {
   #open: Batch | undefined;
   #size = 0;
   #bytes = 0;
+  readonly #memory = isolateMemory.charge(0);
   #bypassUntil = 0;
 
   constructor(backend: AuditBackend, batching: Batching, runtime: SinkRuntime, counts: SinkCounts) {
@@ -104,6 +106,7 @@ export class AuditSink {
     batch.bytes += text.length;
     this.#size++;
     this.#bytes += text.length;
+    this.#memory.resize(this.#bytes);
     if (batch.events.length >= this.#batching.maxSize || batch.bytes >= MAX_BATCH_BYTES) this.#close(batch);
   }
 
@@ -177,6 +180,7 @@ export class AuditSink {
     this.#batches.splice(at, 1);
     this.#size -= batch.events.length;
     this.#bytes -= batch.bytes;
+    this.#memory.resize(this.#bytes);
     batch.done.resolve();
     return true;
   }

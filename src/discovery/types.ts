@@ -10,6 +10,8 @@ export interface DiscoveryRequest {
   /** Path below the tenant. */
   path: string;
   method: string;
+  /** Without it, no document is streamed. */
+  signal?: AbortSignal;
   headers: ClientHeaders;
   query: URLSearchParams;
   /** Address that the client has used, `host:port`. */

@@ -28,7 +28,7 @@ export const observation: Stage<
   afterBody(c.res, (streamed) => {
     landed();
     const info = c.res.status < 400 ? c.get('info') : measuredInfo(c.get('info'), c.get('policy'));
-    const bytes = streamed?.bytes ?? c.get('bytes');
+    const bytes = c.get('bytes') ?? streamed?.bytes;
     const seconds = (Date.now() - started) / 1000;
     const dryRun = c.get('url').searchParams.getAll('dryRun');
     deps.metrics.observe({ info, method, code: c.res.status, seconds, dryRun, ...(bytes !== undefined && { bytes }) });

@@ -11,11 +11,11 @@ import type { RequestContext } from '../context/context.ts';
 import { toPartialObjectMetadata, toPartialObjectMetadataList, toTable } from '../printers/index.ts';
 import { checkTransform } from '../printers/partial.ts';
 import type { EncodedAnswer, StoredRecord } from '../protocol/keyspace.ts';
+import { bufferedResponse } from '../request/buffered-response.ts';
 import { encoder, encodeTree } from '../request/encode.ts';
 import { GzipSource } from '../request/gzip-source.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
 import { type BodySource, StreamedResponse } from '../request/streamed-response.ts';
-import { WholeResponse } from '../request/whole-response.ts';
 import { readCustom } from '../resources/custom.ts';
 import { badRequest } from '../status/status.ts';
 
@@ -175,13 +175,14 @@ export function respondEncoded(
   status = 200,
 ): Response {
   const { body } = encoded;
+  const kind = ctx.info.verb === 'list' ? 'page' : 'request';
   ctx.answered?.(body, contentType);
   const headers = { 'Content-Type': contentType };
   if (body.byteLength < GZIP_THRESHOLD || !acceptsGzip(ctx)) {
-    return new WholeResponse(body, { status, headers });
+    return bufferedResponse(body, { status, headers }, ctx.request, kind);
   }
   encoded.gzip ??= gzipSync(body, { level: 1 });
-  return new WholeResponse(encoded.gzip, gzipped(contentType, status));
+  return bufferedResponse(encoded.gzip, gzipped(contentType, status), ctx.request, kind);
 }
 
 /** Answers with one object of a resource in the form that the client asked for. */

@@ -1,4 +1,4 @@
-/** What a write holds of the isolate's memory budget while it decodes, admits and stores an object. */
+/** What a request holds of the isolate's memory budget while it works on one object. */
 import type { GetResult, Keyspace } from '../protocol/keyspace.ts';
 import { isolateMemory, type Reservation } from '../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
@@ -24,7 +24,8 @@ interface Held {
 const held = new WeakMap<ClientRequest, Held>();
 
 /** Estimates the memory for processing an object. Commas separate the nodes of JSON, and 0x0a those of YAML and protobuf. */
-function memoryFor(encoded: Uint8Array): number {
+function memoryFor({ method }: ClientRequest, encoded: Uint8Array): number {
+  if (method === 'GET') return 2 * encoded.length;
   let nodes = 0;
   if (encoded.length >= LARGE_BYTES)
     for (const separator of [COMMA, NEWLINE])
@@ -46,14 +47,14 @@ export function releaseMemory(request: ClientRequest): void {
 /** Queues until the body can be processed. Throws `MemoryExhaustedError`. */
 export async function reserveForBody(request: ClientRequest, body: Uint8Array): Promise<void> {
   if (body.length <= UNCOUNTED_BYTES || growIfLarge(request, body)) return;
-  const reservation = await isolateMemory.reserve(memoryFor(body), { signal: request.signal });
+  const reservation = await isolateMemory.reserve(memoryFor(request, body), { signal: request.signal });
   hold(request, reservation, body.length >= LARGE_BYTES);
 }
 
 function growIfLarge(request: ClientRequest, encoded: Uint8Array): boolean {
   const current = held.get(request);
   if (!current?.large) return false;
-  current.reservation.resize(Math.max(current.reservation.bytes, memoryFor(encoded)));
+  current.reservation.resize(Math.max(current.reservation.bytes, memoryFor(request, encoded)));
   return true;
 }
 
@@ -64,7 +65,7 @@ function admit(request: ClientRequest, result: GetResult): GetResult | number {
     if (record !== undefined && record.value.length >= (largest?.length ?? LARGE_BYTES)) largest = record.value;
   if (largest === undefined || growIfLarge(request, largest)) return result;
   releaseMemory(request);
-  const bytes = memoryFor(largest);
+  const bytes = memoryFor(request, largest);
   const reservation = isolateMemory.tryReserve(bytes);
   if (reservation === undefined) return bytes;
   hold(request, reservation, true);

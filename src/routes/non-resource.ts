@@ -87,12 +87,13 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
   if (describer !== undefined) return serveAggregated(ctx, describer);
   const dump = dumpOf(info.path, url.searchParams, deps.flowControl.levels(ctx.tenant, policy.bundle.flows).all);
   if (dump !== undefined) return dump;
-  const { method, headers } = request;
+  const { method, headers, signal } = request;
   const answer = answerDiscovery(
     {
       path: info.path,
       method,
       headers,
+      signal,
       query: url.searchParams,
       host: url.host,
       ...(ctx.answered && { answered: ctx.answered }),

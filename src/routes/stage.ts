@@ -18,7 +18,7 @@ import { serveNonResource } from './non-resource.ts';
 
 export type Env = { Variables: RequestVariables & FilterVariables };
 
-const SINGLE_WRITES: ReadonlySet<string> = new Set(['create', 'update', 'patch', 'delete']);
+const OBJECT_VERBS: ReadonlySet<string> = new Set(['get', 'create', 'update', 'patch', 'delete']);
 
 export const dispatch: Filter<AppDeps> = (deps) => {
   const plugins = enabledPlugins(deps.config);
@@ -69,7 +69,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     auditId: c.get('auditId'),
     info,
     user: c.get('user'),
-    keyspace: SINGLE_WRITES.has(info.verb) && info.isResourceRequest ? reservingReads(request, keyspace) : keyspace,
+    keyspace: OBJECT_VERBS.has(info.verb) && info.isResourceRequest ? reservingReads(request, keyspace) : keyspace,
     policy,
     config,
     plugins,

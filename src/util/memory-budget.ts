@@ -140,8 +140,8 @@ export class MemoryBudget {
   }
 
   /** Counts memory that is already in use, so that caches and new work give way. */
-  charge(bytes: number): Reservation {
-    return this.#open(bytes, undefined, LEASE_MS);
+  charge(bytes: number, kind?: WorkKind): Reservation {
+    return this.#open(bytes, kind, LEASE_MS);
   }
 
   /** Registers a cache. `evictOldest` drops at least one entry and returns the bytes that remain; it must do no I/O. */

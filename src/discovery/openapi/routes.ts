@@ -1,6 +1,7 @@
 import type { AggregatedDocuments } from '../../aggregation/documents.ts';
 import { mergeSwagger } from '../../aggregation/swagger.ts';
 import type { JsonObject } from '../../api/object.ts';
+import { bufferedResponse } from '../../request/buffered-response.ts';
 import type { ClientHeaders } from '../../request/client-request.ts';
 import { type Catalog, derived, type GroupVersionRows } from '../catalog.ts';
 import { sha512 } from '../document.ts';
@@ -14,6 +15,8 @@ import { withOwnKinds, writeV3 } from './v3.ts';
 /** What the answers depend on. */
 interface OpenApiRequest {
   path: string;
+  method: string;
+  signal?: AbortSignal;
   headers: ClientHeaders;
   query: URLSearchParams;
   now: Date;
@@ -259,5 +262,5 @@ function send(request: OpenApiRequest, document: OpenApiDocument, encoding: Enco
   headers.set('Content-Type', encoding.contentType);
   document.since ??= request.now;
   headers.set('Last-Modified', document.since.toUTCString());
-  return new Response(bodyOf(document, encoding), { headers });
+  return bufferedResponse(bodyOf(document, encoding), { headers }, request, 'static');
 }
