@@ -43,6 +43,7 @@ test('a port that is taken ends the start with a sentence', async () => {
 test.each([
   ['an argument that it does not know', ['--prot', '1'], 'Unknown argument --prot'],
   ['a control loop that does not exist', ['--control-loops', 'namespace,gc'], '"gc"'],
+  ['a quota with an unknown unit', ['--quota-backend-bytes', '2GB'], 'with a suffix such as 500Mi'],
   ['an address that is none', ['--advertise-address', 'here'], 'here is no IP address'],
   [
     'a data folder that is a file',
