@@ -263,18 +263,15 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       this.ctx.storage.transactionSync(() => migrate(sql, MIGRATIONS));
       this.#damaged = damage(sql).length > 0;
       if (this.#damaged) this.ctx.waitUntil(this.#repair(identity).catch((error) => this.#fail(error)));
-      else
-        this.#run(
-          identity,
-          new RaftLog(sql, Object.keys(identity.founders ?? {}).map(Number), undefined, isolateMemory),
-        );
+      else this.#run(identity);
     } catch (error) {
       this.#fail(error);
     }
   }
 
-  #run(identity: Identity, log: RaftLog): void {
+  #run(identity: Identity): void {
     const { sql } = this.ctx.storage;
+    const log = new RaftLog(sql, Object.keys(identity.founders ?? {}).map(Number), undefined, isolateMemory);
     const life: Life = { over: false };
     const settings = new Settings(this.env.GUNWALE_CONFIG);
     const limits = settings.retention(() => this.#running?.driver.state);

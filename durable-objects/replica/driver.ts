@@ -194,6 +194,8 @@ export class Driver {
   tick(stalledMs = 0): void {
     const now = this.#host.now();
     if (stalledMs > 0) this.#node.reportStall(stalledMs, now);
+    // First, because a heartbeat that is due at the same time would prevent it.
+    if (now >= this.#quietAt()) this.#rest(now);
     this.#node.tick(now);
     this.#indexBuilder.tick(now);
     this.reading.tick(now);
@@ -201,7 +203,6 @@ export class Driver {
     if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
     const level = this.#reports.level(this.#log.members, this.#host.id, this.#format.level);
     if (this.#node.isLeader) this.#housekeeping.raiseLevel(level, now);
-    if (now >= this.#quietAt()) this.#rest(now);
     if (this.#search.orphaned(now)) this.#host.orphaned();
     this.#search.tick(now);
     this.turn();
@@ -442,6 +443,7 @@ export class Driver {
 
   #rest(now: number): void {
     this.#triedRestAt = now;
+    this.#keepHouse(now);
     const waiting = this.#proposals.pending || this.reading.pending;
     if (!waiting) this.#node.quiesce();
   }

@@ -1,4 +1,11 @@
-import { encodeCompact, encodeExpire, encodeLevel, KIND } from '../../src/protocol/commands.ts';
+import {
+  encodeCompact,
+  encodeExpire,
+  encodeLevel,
+  KIND,
+  PROPOSAL_WINDOW_MS,
+  stampOf,
+} from '../../src/protocol/commands.ts';
 import { Retention, type RetentionLimits } from '../keyspace/retention.ts';
 import type { Core } from './core.ts';
 import { SPARE_BYTES } from './spare-rows.ts';
@@ -35,9 +42,16 @@ export class Housekeeping {
     if (revision > compacted) this.inherited();
   }
 
-  /** The history on disk is another's, or was made before a restart: when is not known, only that it was by then. */
+  /**
+   * The history on disk is another's, or was made before a restart, so only upper bounds of its times are known. The stamp of
+   * a proposal gives one for the older half: a group that is evicted between writes would otherwise never compact.
+   */
   inherited(): void {
-    const { time, revision } = this.#core.state().scalars;
+    const state = this.#core.state();
+    const { time, revision, compacted } = state.scalars;
+    const middle = state.version(Math.ceil((compacted + revision) / 2));
+    if (middle?.proposal)
+      this.#retention.note(Math.min(time, stampOf(middle.proposal) + PROPOSAL_WINDOW_MS), middle.revision, 0);
     this.#retention.note(time, revision, 0);
   }
 

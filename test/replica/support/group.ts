@@ -1,3 +1,4 @@
+import type { RetentionLimits } from '../../../durable-objects/keyspace/retention.ts';
 import { decodeFrame, encodeFrame } from '../../../durable-objects/raft/codec.ts';
 import type { Message } from '../../../durable-objects/raft/types.ts';
 import { Driver } from '../../../durable-objects/replica/driver.ts';
@@ -9,12 +10,18 @@ import { SqlStaging } from '../../../durable-objects/replica/sql-staging.ts';
 import { SqlStorage } from '../../../durable-objects/replica/sql-storage.ts';
 import { encodeProposal, proposalId } from '../../../src/protocol/commands.ts';
 import type { Operation } from '../../../src/protocol/keyspace.ts';
+import type { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { emptySql, memorySql, transactionSync } from '../../support/sqlite.ts';
 import { liveKeys } from '../../support/whole-page.ts';
 
 /** Small, so that a replica is soon too far behind for the log. */
 const LOG_LIMITS = { entries: 1_000, bytes: 4 << 20 };
 const NO_SINK = { send: () => undefined, end: () => undefined, wake: () => undefined };
+
+interface Options {
+  retention?: RetentionLimits;
+  memory?: MemoryBudget;
+}
 
 export interface Member {
   id: number;
@@ -39,8 +46,10 @@ export class Group {
   /** What is done to chunks of state on their way. */
   tamper: (chunk: Uint8Array) => Uint8Array = (chunk) => chunk;
   #proposals = 0;
+  readonly #options: Options;
 
-  constructor(voters: readonly number[]) {
+  constructor(voters: readonly number[], options: Options = {}) {
+    this.#options = options;
     for (const id of voters) this.add(id, voters);
   }
 
@@ -72,9 +81,9 @@ export class Group {
   start(id: number, voters: readonly number[] = []): void {
     const member = this.member(id);
     const { sql } = member;
-    const log = new RaftLog(sql, voters, LOG_LIMITS);
+    const log = new RaftLog(sql, voters, LOG_LIMITS, this.#options.memory);
     const staging = new SqlStaging(sql);
-    member.driver = new Driver(this.#host(member), log, new SqlStorage(sql), NO_SINK, undefined, staging);
+    member.driver = new Driver(this.#host(member), log, new SqlStorage(sql), NO_SINK, this.#options.retention, staging);
   }
 
   stop(id: number): void {
@@ -159,6 +168,7 @@ export class Group {
     const over = () => member.life !== life;
     return {
       id,
+      memory: this.#options.memory,
       now: () => this.now,
       random: () => (id % 10) / 10,
       send: (messages) => {

@@ -1,0 +1,146 @@
+import { describe, expect, it } from 'vitest';
+import { RETENTION } from '../../durable-objects/keyspace/retention.ts';
+import { SPARE_BYTES } from '../../durable-objects/replica/spare-rows.ts';
+import { firstRow } from '../../durable-objects/replica/sql.ts';
+import { MemoryBudget } from '../../src/util/memory-budget.ts';
+import { Group } from './support/group.ts';
+
+const IDS = [1, 2, 3];
+const SHORT = { ...RETENTION, ms: 20_000 };
+const ROWS = 'SELECT total_changes()';
+const SIZE = 'SELECT (page_count - freelist_count) * 4096 FROM pragma_page_count, pragma_freelist_count';
+
+const highest = (group: Group, query: string): number =>
+  Math.max(...IDS.map((id) => Number(firstRow(group.member(id).sql, query)![0])));
+
+async function elected(options: ConstructorParameters<typeof Group>[1] = {}): Promise<Group> {
+  const group = new Group(IDS, options);
+  await group.elect();
+  return group;
+}
+
+/** Renews leases with these periods in seconds. Returns the number of renewals. */
+async function renew(group: Group, periods: readonly number[], seconds: number): Promise<number> {
+  let renewals = 0;
+  for (let second = 0; second < seconds; second++) {
+    const end = group.now + 1_000;
+    for (const [lease, period] of periods.entries()) {
+      if ((second + lease) % period !== 0) continue;
+      expect(await group.put(`/registry/leases/${lease}`, 900)).toBe('done');
+      renewals++;
+    }
+    while (group.now < end) await group.pass(Math.min(250, end - group.now));
+  }
+  return renewals;
+}
+
+async function restart(group: Group): Promise<void> {
+  for (const id of IDS) group.stop(id);
+  for (const id of IDS) group.start(id);
+  await group.elect();
+}
+
+const asleep = (group: Group) => group.until(() => IDS.every((id) => group.driver(id).asleep));
+
+describe('rows written per renewal and replica', { timeout: 120_000 }, () => {
+  // Metric reports add up to 0.25, and the total must stay within 3.
+  it.each([
+    ['an idle cluster with default history', RETENTION, [2, 2, 10, 10, 10], 2.2],
+    ['an idle cluster with 20 s of history', SHORT, [2, 2, 10, 10, 10], 2.5],
+    ['one lease, with the group quiescent between renewals', RETENTION, [10], 4.5],
+  ])('%s', async (_, retention, periods, bound) => {
+    const group = await elected({ retention });
+    await renew(group, periods, 450);
+    const [rows, size] = [highest(group, ROWS), highest(group, SIZE)];
+    const renewals = await renew(group, periods, 360);
+    expect((highest(group, ROWS) - rows) / renewals).toBeLessThanOrEqual(bound);
+    expect(highest(group, SIZE)).toBeLessThan(size * 1.2);
+    const { revision, compacted } = group.leader!.state.scalars;
+    const historySeconds = ((revision - compacted) / renewals) * 360;
+    expect(historySeconds).toBeGreaterThanOrEqual(retention.ms / 1000);
+    expect(historySeconds).toBeLessThan(retention.ms / 1000 + 80);
+  });
+});
+
+describe('space', { timeout: 120_000 }, () => {
+  async function churned(): Promise<Group> {
+    const group = await elected({ retention: SHORT });
+    for (let i = 0; i < 12; i++) await group.put('/large', 2 << 20);
+    await group.put('/large');
+    expect(highest(group, SIZE)).toBeGreaterThan(24 << 20);
+    return group;
+  }
+
+  it('is freed by one alarm, in as many steps as it takes', async () => {
+    const group = await churned();
+    await asleep(group);
+    await group.pass(30_000);
+    await group.leader!.wake();
+    await asleep(group);
+    expect(highest(group, 'SELECT count(*) FROM versions')).toBe(1);
+    expect(highest(group, SIZE)).toBeLessThan(200 << 10);
+  });
+
+  it('is freed except for the spare rows while leases are renewed', async () => {
+    const group = await churned();
+    await renew(group, [2], 50);
+    expect(highest(group, SIZE)).toBeLessThan(2 * SPARE_BYTES);
+  });
+
+  it('is freed although the group is evicted after every write', async () => {
+    const group = await elected();
+    for (let minute = 0; minute < 60; minute++) {
+      await group.put('/rare');
+      await asleep(group);
+      await group.pass(60_000);
+      await restart(group);
+    }
+    const { revision, compacted } = group.leader!.state.scalars;
+    expect(revision - compacted).toBeGreaterThanOrEqual(5);
+    expect(revision - compacted).toBeLessThan(30);
+  });
+});
+
+describe('write-back', { timeout: 120_000 }, () => {
+  it('is replayed after a crash, and complete before hibernation', async () => {
+    const group = await elected();
+    await renew(group, [2], 10);
+    for (const id of IDS) group.stop(id);
+    for (const id of IDS) group.start(id);
+    expect([group.driver(1).replaying, group.keys(1)]).toEqual([true, []]);
+    await group.driver(1).replay();
+    expect([group.driver(1).replaying, group.driver(1).state.scalars.revision]).toEqual([false, 5]);
+    await group.pass(4_000);
+    await group.until(() => group.leader?.asleep === true, 10_000);
+    await asleep(group);
+    group.stop(2);
+    group.start(2);
+    expect([group.driver(2).replaying, group.driver(2).state.scalars.revision]).toEqual([false, 5]);
+  });
+
+  it('charges the budget, and flushes early when that is short', async () => {
+    const memory = new MemoryBudget(48 << 20);
+    const group = await elected({ memory });
+    await group.put('/a', 300_000);
+    await renew(group, [], 1);
+    expect(memory.usage.reserved).toBeGreaterThan(900_000);
+    const other = memory.charge(30 << 20);
+    await renew(group, [], 1);
+    other.release();
+    expect(memory.usage.reserved).toBeLessThan(10_000);
+  });
+
+  it('keeps only recent outcomes in memory, and still applies a late retry once', async () => {
+    const group = await elected({ retention: SHORT });
+    const leader = group.leader!;
+    const proposal = group.proposal('/once');
+    const first = await leader.propose(proposal, 0);
+    // The outcome is unflushed, then on its version, then in the table of answers.
+    for (const seconds of [8, 25, 60]) {
+      await renew(group, [1], seconds);
+      expect(leader.state.outcomeBytes).toBeLessThan(1_000);
+      expect(await leader.propose(proposal, 0)).toEqual(first);
+      leader.state.flush();
+    }
+  });
+});
