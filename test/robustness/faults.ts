@@ -37,12 +37,16 @@ export class Faults {
       [2, { kind: 'kill two', harmless: false, run: () => this.#kill([one, other]) }],
       [2, { kind: 'stop two', harmless: false, run: () => this.#stop([one, other], ms) }],
       [2, { kind: 'stop one, kill another', harmless: false, run: () => this.#stopAndKill(one, other, ms) }],
-      [1, { kind: 'kill all three', harmless: false, run: () => this.#kill(REPLICAS) }],
+      [1, { kind: 'kill all three', harmless: false, run: () => this.killReplicas() }],
       [2, { kind: 'kill the API', harmless: false, run: () => this.#kill(['api']) }],
       [1, { kind: 'stop the API', harmless: false, run: () => this.#stop(['api'], ms) }],
     ]);
     this.counts.set(kind, (this.counts.get(kind) ?? 0) + 1);
     return { kind, harmless, run };
+  }
+
+  killReplicas(): Promise<void> {
+    return this.#kill(REPLICAS);
   }
 
   /** Resolves when every process runs. */
