@@ -1,3 +1,4 @@
+import { MAX_QUOTA_BYTES } from '../../src/protocol/replica-settings.ts';
 import type { Isolate } from './isolate.ts';
 import type { Network } from './network.ts';
 import type { Operator } from './operator.ts';
@@ -107,6 +108,28 @@ const FAULTS: Weighted<(field: Field) => unknown> = [
       world.after(world.between(100, 3_000), undefined, () => {
         disk.mood.room = Number.POSITIVE_INFINITY;
       });
+    },
+  ],
+  [
+    'quota is reached',
+    3,
+    ({ world, objects }) => {
+      // Sizes differ between replicas, so a retry may be rejected after its first attempt was accepted.
+      for (const object of objects.filter(() => world.chance(0.7))) {
+        object.databaseSize = MAX_QUOTA_BYTES * world.pick([1, 1.2]);
+        world.after(world.between(500, 6_000), undefined, () => {
+          object.databaseSize = 0;
+        });
+      }
+    },
+  ],
+  [
+    'index is rebuilt',
+    3,
+    ({ world, objects }) => {
+      const object = world.pick(objects);
+      object.indexLost = true;
+      object.crash('restarts without its index');
     },
   ],
   [

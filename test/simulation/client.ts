@@ -6,8 +6,11 @@ import {
   type Consistency,
   FutureRevisionError,
   type ListPage,
+  type ListRequest,
+  NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
+  type Selector,
   type StoredRecord,
   UnavailableError,
   type Operation as Write,
@@ -21,6 +24,8 @@ import type { Actor, World } from './world.ts';
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const TAG = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
 export const PODS = '/registry/pods/';
+/** A record's node is named after its colour. Selectors for this prefix use the node, the others the label. */
+const BY_NODE = `${PODS}a/`;
 const NAMESPACES = ['a', 'b'];
 const NAMES = 6;
 const EVENTS = '/registry/events/';
@@ -32,6 +37,8 @@ export interface Record {
   operations: Operation[];
   lists: Listing[];
   watches: Watching[];
+  /** Values of writes that were rejected as certainly not applied. */
+  rejected: Set<string>;
   /** Requests to the keyspace; the run ends when there were enough. */
   begun: number;
 }
@@ -59,7 +66,7 @@ const ACTIONS: Weighted<(client: SimulatedClient) => Promise<void>> = [
   ['batch', 8, (client) => client.batch()],
   ['list', 5, (client) => client.list({ type: 'linearizable' })],
   ['relaxed list', 2, (client) => client.list({ type: 'any' })],
-  ['paged list', 2, (client) => client.pagedList()],
+  ['paged list', 3, (client) => client.pagedList()],
   ['event', 3, (client) => client.event()],
   ['lock', 4, (client) => client.lock()],
   ['policy', 0.5, (client) => client.policy()],
@@ -130,7 +137,8 @@ export class SimulatedClient {
     const value = `${this.name}-${++this.#values}`;
     const usual = COLORS[key.charCodeAt(key.length - 1) % COLORS.length]!;
     const labels = { color: this.world.chance(0.3) ? this.world.pick(COLORS) : usual };
-    const meta = { labels, fields: { 'metadata.name': key }, terms: [`color:${labels.color}`], tag: TAG };
+    const fields = { 'metadata.name': key, 'spec.nodeName': labels.color };
+    const meta = { labels, fields, terms: [`node:${labels.color}`], tag: TAG };
     return { type: 'put', key, value: encoder.encode(value), meta, ...extra };
   }
 
@@ -234,7 +242,12 @@ export class SimulatedClient {
     try {
       result = await this.keyspace.propose(batch, underPolicy);
     } catch (error) {
-      if (error instanceof OverloadedError || error instanceof UnavailableError) return;
+      if ([OverloadedError, UnavailableError, NoSpaceError].some((type) => error instanceof type)) {
+        this.world.count(`refused: ${(error as Error).constructor.name}`);
+        for (const write of operations)
+          if (write.type === 'put') this.#record.rejected.add(decoder.decode(write.value));
+        return;
+      }
       if (!(error instanceof OutcomeUnknownError)) throw error;
       this.world.count('outcome: unknown');
       for (const operation of operations) this.#noteWrite(operation, conditions, start, { type: 'unknown' });
@@ -289,27 +302,32 @@ export class SimulatedClient {
 
   /** A list in pages of one state. */
   async pagedList(): Promise<void> {
-    const start = this.world.now;
+    const { world } = this;
+    const start = world.now;
+    const prefix = world.pick([PODS, BY_NODE]);
+    const color = world.chance(0.5) ? world.pick(COLORS) : undefined;
+    const request = {
+      ...asked(prefix, color),
+      ...world.pick([{ limit: 3 }, { limit: 0, maxBytes: world.pick([1, 400]) }]),
+    };
     const records: StoredRecord[] = [];
     let page: ListPage | undefined = await this.#answered(
-      this.keyspace.list({ prefix: PODS, limit: 3, consistency: { type: 'linearizable' } }),
+      this.keyspace.list({ ...request, consistency: { type: 'linearizable' } }),
     );
     const revision = page?.revision;
-    for (; page !== undefined; page = await this.#nextPage(page)) {
+    for (; page !== undefined; page = await this.#nextPage(request, page)) {
       records.push(...page.records);
       if (!page.more) {
-        this.#listed({ prefix: PODS }, revision!, records, start, true);
+        this.#listed({ prefix, color }, revision!, records, start, true);
         return;
       }
       await this.#sleep(this.world.between(0, 30));
     }
   }
 
-  #nextPage({ revision, records }: ListPage): Promise<ListPage | undefined> {
+  #nextPage(request: Omit<ListRequest, 'consistency'>, { revision, records }: ListPage): Promise<ListPage | undefined> {
     const after = records.at(-1)!.key;
-    return this.#answered(
-      this.keyspace.list({ prefix: PODS, after, limit: 3, consistency: { type: 'exact', revision } }),
-    );
+    return this.#answered(this.keyspace.list({ ...request, after, consistency: { type: 'exact', revision } }));
   }
 
   #listed(
@@ -362,8 +380,10 @@ export class SimulatedClient {
 const PODS_OF = (key: string) => ({ prefix: key });
 
 /** The selector of a list or watch for one colour. */
-export function asked(prefix: string, color: string | undefined) {
+export function asked(prefix: string, color: string | undefined): { prefix: string; selector?: Selector } {
   if (color === undefined) return { prefix };
+  if (prefix === BY_NODE)
+    return { prefix, selector: { labels: [], fields: [{ op: 'in', key: 'spec.nodeName', values: [color] }] } };
   return { prefix, selector: { labels: [{ op: 'in' as const, key: 'color', values: [color] }], fields: [] } };
 }
 

@@ -3,6 +3,12 @@ import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import type { Actor, World } from './world.ts';
 
 const WRITES = /^\s*(INSERT|UPDATE|DELETE|REPLACE|CREATE|ALTER|DROP)/i;
+/** Statements whose runs are counted, to show that the seeds reach them. */
+export const COUNTED_WRITES: Record<string, string> = {
+  'UPDATE log SET': 'storage: log row reused',
+  'UPDATE versions SET': 'storage: version row reused',
+  'DELETE FROM versions': 'storage: versions swept',
+};
 /** Open units after which a sync takes all of them in. */
 const MANY_UNITS = 60;
 /** Writes after which SQLite commits them: so many at most are done again after a crash. */
@@ -59,7 +65,7 @@ export class Disk {
   readonly #world: World;
   readonly #path: string;
   #database: DatabaseSync;
-  readonly #statements = new Map<string, { statement: StatementSync; writes: boolean }>();
+  readonly #statements = new Map<string, { statement: StatementSync; writes: boolean; counted?: string }>();
   /** Not yet durable, oldest first; those below `#durable` are but cannot be released by themselves. */
   #units: Unit[] = [];
   #durable = 0;
@@ -94,11 +100,13 @@ export class Disk {
     if (known === undefined) {
       const statement = this.#database.prepare(query);
       statement.setReturnArrays(true);
-      known = { statement, writes: WRITES.test(query) };
+      const counted = Object.entries(COUNTED_WRITES).find(([start]) => query.startsWith(start))?.[1];
+      known = { statement, writes: WRITES.test(query), counted };
       this.#statements.set(query, known);
     }
     if (known.writes) {
       before();
+      if (known.counted !== undefined) this.#world.count(known.counted);
       if (this.mood.room-- <= 0) throw new DiskError('database or disk is full: SQLITE_FULL');
       this.#openUnit();
       this.#write({ statement: known.statement, bindings });
@@ -106,6 +114,15 @@ export class Disk {
     }
     const rows = known.statement.all(...bindings) as unknown as Row[];
     return { raw: () => rows };
+  }
+
+  /** Leaves the label index as writes of the first release do: out of date, and marked as such. */
+  loseIndex(): void {
+    const exec = (query: string) => [...this.exec(query, [], () => undefined).raw()];
+    if (exec("SELECT 1 FROM sqlite_master WHERE name = 'postings'").length === 0) return;
+    exec('UPDATE scalars SET indexed_to = NULL');
+    exec('DELETE FROM postings');
+    exec('UPDATE live SET size = NULL, record_checksum = NULL, meta_checksum = NULL, meta = NULL WHERE revision % 2');
   }
 
   /** Runs `write` as a whole: what it threw is undone. */

@@ -68,6 +68,10 @@ export class ReplicaObject implements Server {
   /** Neither calls nor messages reach it while it is down. */
   down = false;
   skew = 0;
+  /** What its database reports as its size. */
+  databaseSize = 0;
+  /** Its next start finds the label index invalid, as after a rollback. */
+  indexLost = false;
   readonly #around: Surroundings;
   readonly #newDisk: () => Disk;
   #off = false;
@@ -254,6 +258,8 @@ export class ReplicaObject implements Server {
     world.current = life;
     try {
       this.#around.observer.starting(this);
+      if (this.indexLost) this.disk.loseIndex();
+      this.indexLost = false;
       life.replica = new Replica(this.#context(life) as never, this.#environment(life) as never);
     } catch (error) {
       world.tell(() => `${this.name}: does not start: ${String(error)}`);
@@ -301,6 +307,9 @@ export class ReplicaObject implements Server {
       if (!life.alive) throw new Death();
     };
     const sql = {
+      get databaseSize() {
+        return life.object.databaseSize;
+      },
       exec: (query: string, ...bindings: Parameters<Disk['exec']>[1]) => {
         alive();
         return this.disk.exec(query, bindings, () => this.#beforeWrite(life));

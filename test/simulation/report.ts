@@ -1,10 +1,13 @@
 import { crc32 } from 'node:zlib';
 import { FAULT_NAMES } from './adversary.ts';
+import { COUNTED_WRITES } from './disk.ts';
 import type { Outcome } from './run.ts';
 
 /** What a run of many seeds must have seen at least once; beside each fault of the adversary. */
 const EXPECTED = [
   ...FAULT_NAMES.map((name) => `fault: ${name}`),
+  ...Object.values(COUNTED_WRITES),
+  'refused: NoSpaceError',
   'fault: message lost',
   'fault: message lost in a partition',
   'fault: message duplicated',

@@ -81,7 +81,7 @@ export function play(options: Options): Outcome {
 }
 
 class Simulation {
-  readonly record: Record = { operations: [], lists: [], watches: [], begun: 0 };
+  readonly record: Record = { operations: [], lists: [], watches: [], rejected: new Set(), begun: 0 };
   readonly #world: World;
   readonly #observer: Observer;
   readonly #network: Network;
@@ -115,7 +115,8 @@ class Simulation {
     if (world.chance(0.6)) weather.duplication = world.pick([0.005, 0.05]);
     if (world.chance(0.5)) weather.delay = world.pick([0.001, 0.01]);
     if (world.chance(0.5)) weather.interruption = world.pick([0.05, 0.25]);
-    this.#plan = { operations, pause: world.pick([1, 5, 30]), quietUntil: 0, working: 0 };
+    // Only a slow run lasts long enough for compaction, which row reuse and state transfers need.
+    this.#plan = { operations, pause: world.pick([1, 5, 30, 1_000]), quietUntil: 0, working: 0 };
     // Enough users that much is under way at once and shares messages, as with a busy server.
     const isolates = Array.from({ length: 2 + Math.floor(world.random() * 4) }, (_, at) => {
       return new Isolate(`isolate-${at}`, world, this.#network, this.#shard, seed % 8 === 1);
@@ -152,7 +153,7 @@ class Simulation {
       world,
       network: this.#network,
       observer: this.#observer,
-      config: configuration(world.pick([1, 10, 60]), seed % 4 === 2),
+      config: configuration(world.pick([1, 1, 10, 60]), seed % 4 === 2),
       at: (name: string) => this.#shard.at(name),
       sleepy: () => sleepy,
       alarms: () => (world.chance(0.3) ? [world.between(0, 500), world.between(0, 5_000)] : [world.between(0, 500)]),
@@ -252,7 +253,7 @@ class Simulation {
   }
 
   #checkHistory(final: number): void {
-    const { operations, lists, watches } = this.record;
+    const { operations, lists, watches, rejected } = this.record;
     const truth = new Truth([...this.#observer.changes.values()]);
     for (let revision = 1; revision <= truth.last; revision++) {
       if (truth.at(revision) === undefined) throw new Violation(`revision ${revision} was never committed`);
@@ -260,6 +261,9 @@ class Simulation {
     this.#checkStates(truth);
     const faults = [
       ...exactlyOnce(operations, truth).map((fault) => `exactly once: ${fault}`),
+      ...truth.steps
+        .filter(({ value }) => rejected.has(value))
+        .map(({ value }) => `rejected write: ${value} is stored`),
       ...answersAgree(operations, truth).map((fault) => `answers: ${fault}`),
       ...revisionsRise(operations).map((fault) => `revisions: ${fault}`),
       ...listsShowOneState(lists, operations, truth).map((fault) => `lists: ${fault}`),
