@@ -46,6 +46,11 @@ export class Retention {
     }
   }
 
+  /** Drops the marks of compacted history. A follower never calls {@link take}. */
+  forget(compacted: Revision): void {
+    while (this.#marks.length > 0 && this.#marks[0]!.revision <= compacted) this.#marks.shift();
+  }
+
   /** A paged read is at `revision`. The time limit still applies to it, as clients expect of a continue token. */
   hold(time: number, revision: Revision): void {
     const mark = this.#marks.find((next) => next.revision > revision);

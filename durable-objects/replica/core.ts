@@ -16,8 +16,6 @@ export interface Core {
   findLeader(suspect: number): Promise<void>;
   /** Puts a command into the log of a leader. */
   propose(kind: number, payload: Uint8Array, now: number): void;
-  /** A paged read is at this revision: a burst of writes does not compact it early. */
-  hold(revision: number): void;
   /** Somebody asks for something: the replica stays awake. */
   touch(now: number): void;
   /** A turn of the core in the next macrotask: all that arrives before it shares it. */

@@ -152,12 +152,18 @@ export class Driver {
   /** What goes to peers with every frame of messages. */
   report(): Report {
     const { confirmed } = this.#reports;
-    return { level: this.#format.level, checkpoint: this.state.checkpoints.latest, confirmed };
+    return {
+      level: this.#format.level,
+      checkpoint: this.state.checkpoints.latest,
+      confirmed,
+      paged: this.#housekeeping.holdPaged(),
+    };
   }
 
   /** Takes in a peer's report. A replica whose state is not that of the others stops. */
   heard(peer: number, report: Report): void {
     this.#node.setElectionTimeout(this.roundTrips.timeouts.election);
+    this.#housekeeping.hold(report.paged);
     if (this.#preferred.heard(peer, this.#host.now())) this.#turnSoon();
     const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
     if (verdict?.type === 'outvoted')
@@ -345,7 +351,6 @@ export class Driver {
       state: () => this.state,
       findLeader: (suspect) => this.#findLeader(suspect),
       propose: (kind, payload, now) => void this.#node.propose(this.#encode(kind, payload), now),
-      hold: (revision) => this.#housekeeping.hold(this.#logTime(), revision),
       touch: (now) => {
         this.#activeAt = now;
       },

@@ -57,7 +57,8 @@ export class Housekeeping {
 
   /** Notes that history has grown by so many bytes. */
   grown(bytes: number): void {
-    const { time, revision } = this.#core.state().scalars;
+    const { time, revision, compacted } = this.#core.state().scalars;
+    this.#retention.forget(compacted);
     this.#retention.note(time, revision, bytes);
   }
 
@@ -95,6 +96,7 @@ export class Housekeeping {
       return;
     }
     const { compacted, logFloor } = this.#core.state().scalars;
+    this.holdPaged();
     const floor = this.#unneeded();
     const superfluous = floor - logFloor >= (log.bytes > LOG_SLACK_BYTES ? 1 : LOG_SLACK);
     if (!superfluous && !this.#retention.isDue(time)) return;
@@ -103,9 +105,17 @@ export class Housekeeping {
     this.#core.propose(KIND.compact, encodeCompact(target, floor), now);
   }
 
+  /** Holds the oldest revision that lists here have read since the last call, and returns it for the peers. */
+  holdPaged(): number | undefined {
+    const revision = this.#core.state().takeOldestPaged();
+    this.hold(revision);
+    return revision;
+  }
+
   /** See {@link Retention.hold}. */
-  hold(time: number, revision: number): void {
-    this.#retention.hold(time, revision);
+  hold(revision: number | undefined): void {
+    if (revision !== undefined)
+      this.#retention.hold(Math.max(this.#core.now(), this.#core.state().scalars.time), revision);
   }
 
   /** Proposes the feature level that all members know, where it is higher than the one in force. */

@@ -3,12 +3,15 @@ import type { Bindings } from '../../src/protocol/bindings.ts';
 import { Channel, type Keep } from '../../src/protocol/channel.ts';
 import type { Identity } from '../../src/protocol/join.ts';
 import { isOverloaded, logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { isolateMemory } from '../../src/util/memory-budget.ts';
 import type { CallDepth } from './call-depth.ts';
 
 /** An unused connection is closed after this long, or as soon as the replica quiesces. */
 const IDLE_MS = 5_000;
 /** Time without calls to an overloaded peer. Raft cannot give up on a member, so calls resume afterwards. */
 const OVERLOAD_PAUSE_MS = 1_000;
+/** Smaller frames are not charged to the memory budget. */
+const LARGE_FRAME_BYTES = 64 << 10;
 
 interface Peer {
   channel: Channel;
@@ -46,6 +49,14 @@ export class Peers {
    * the socket is open frames go as requests, so that none waits for the handshake.
    */
   post(id: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const response = this.#post(id, frame, timeoutMs);
+    // The socket or the call holds a second copy.
+    return frame.length < LARGE_FRAME_BYTES
+      ? response
+      : response.finally(isolateMemory.charge(2 * frame.length).release);
+  }
+
+  #post(id: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const operation = `raft?from=${this.#identity.id}`;
     const { channel, failing } = this.#peer(id);
     if (channel.isOpen) return this.#guarded(id, () => channel.call(operation, frame, timeoutMs));

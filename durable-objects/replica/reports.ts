@@ -11,6 +11,8 @@ export interface Report {
   confirmed: Checkpoint | undefined;
   /** The sender's measure of the round trip to the receiver. Followers make too few calls to measure it themselves. */
   roundTripMs?: number | undefined;
+  /** The oldest revision that a paged list has read there since the last frame. */
+  paged?: number | undefined;
 }
 
 const NONE: Checkpoint = { index: 0, digest: 0 };
@@ -19,10 +21,13 @@ const NONE: Checkpoint = { index: 0, digest: 0 };
 const KEPT = 64;
 
 /** Encodes a report. Later versions may only add to its end. */
-export function encodeReport({ level, checkpoint, confirmed, roundTripMs }: Report): Uint8Array {
+export function encodeReport({ level, checkpoint, confirmed, roundTripMs, paged }: Report): Uint8Array {
   const writer = new Writer(48).varint(level);
   for (const { index, digest } of [checkpoint ?? NONE, confirmed ?? NONE]) writer.varint(index).varint(digest);
-  return writer.varint(roundTripMs === undefined ? 0 : roundTripMs + 1).finish();
+  return writer
+    .varint(roundTripMs === undefined ? 0 : roundTripMs + 1)
+    .varint(paged ?? 0)
+    .finish();
 }
 
 /** Decodes a report of this or any later version. Throws RangeError. */
@@ -35,7 +40,8 @@ export function decodeReport(bytes: Uint8Array): Report {
   };
   const [checkpoint, confirmed] = [read(), read()];
   const roundTrip = reader.done ? 0 : reader.varint();
-  return { level, checkpoint, confirmed, roundTripMs: roundTrip === 0 ? undefined : roundTrip - 1 };
+  const paged = reader.done ? undefined : reader.varint() || undefined;
+  return { level, checkpoint, confirmed, paged, roundTripMs: roundTrip === 0 ? undefined : roundTrip - 1 };
 }
 
 interface Peer {

@@ -207,6 +207,7 @@ const isSameReport = (a: Report, b: Report): boolean =>
   a.level === b.level &&
   a.checkpoint === b.checkpoint &&
   a.confirmed === b.confirmed &&
+  a.paged === b.paged &&
   a.roundTripMs === b.roundTripMs;
 
 /** Whether a leader says the same to all, and needs a majority to answer. */

@@ -72,7 +72,9 @@ export class WriteBack {
 
   #charge(): void {
     const state = this.#core.state();
-    this.#charged?.resize(state.unflushedBytes + state.outcomeBytes + this.#core.node.unappliedBytes);
+    const { unappliedBytes, isLeader } = this.#core.node;
+    // A leader also holds the requests that its entries were copied from.
+    this.#charged?.resize(state.unflushedBytes + state.outcomeBytes + unappliedBytes * (isLeader ? 2 : 1));
   }
 
   #delay(): number | undefined {

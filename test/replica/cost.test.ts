@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RETENTION } from '../../durable-objects/keyspace/retention.ts';
+import { decodeReport, encodeReport } from '../../durable-objects/replica/reports.ts';
 import { SPARE_BYTES } from '../../durable-objects/replica/spare-rows.ts';
 import { firstRow } from '../../durable-objects/replica/sql.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
@@ -85,6 +86,17 @@ describe('space', { timeout: 120_000 }, () => {
     const group = await churned();
     await renew(group, [2], 50);
     expect(highest(group, SIZE)).toBeLessThan(2 * SPARE_BYTES);
+  });
+
+  it('is not freed early under a list that a follower serves', async () => {
+    const group = await elected({ retention: { ...RETENTION, bytes: 1_000 } });
+    await renew(group, [1], 3);
+    group.driver(2).state.notePaged(1);
+    group.leader!.heard(2, decodeReport(encodeReport(group.driver(2).report())));
+    await renew(group, [1], 20);
+    expect(group.leader!.state.scalars.compacted).toBe(0);
+    await renew(group, [1], 20);
+    expect(group.leader!.state.scalars.compacted).toBeGreaterThan(20);
   });
 
   it('is freed although the group is evicted after every write', async () => {
