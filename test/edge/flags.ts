@@ -32,7 +32,7 @@ export function parseRigFlags(args: string[]): RigOptions {
   return { ...options, data: resolve(options.data), settings: settingsOf(start) };
 }
 
-function integer(min: number, max: number): (text: string) => number {
+export function integer(min: number, max: number): (text: string) => number {
   return (text) => {
     if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
     throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
