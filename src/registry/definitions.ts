@@ -4,16 +4,15 @@ import { builtins, type Resource } from '../api/resource.ts';
 import { formatTime } from '../api/time.ts';
 import type { RequestContext } from '../context/context.ts';
 import { CLEANUP_FINALIZER, establish, withConditions } from '../extensions/establish.ts';
+import { recordsOf } from '../keyspace/pages.ts';
+import { isEmpty, visitPage } from '../keyspace/single-page.ts';
 import { currentPolicy } from '../policy/bundle.ts';
-import type { StoredRecord } from '../protocol/keyspace.ts';
+import type { ListRequest, Selector } from '../protocol/keyspace.ts';
 import { managed } from '../resources/managers.ts';
-import type { Scope } from '../resources/scope.ts';
-import { StatusError } from '../status/status.ts';
-import { deleteObject } from './delete.ts';
+import { readConfirmed, type Scope } from '../resources/scope.ts';
+import { deleteRecords, unlessGone } from './delete.ts';
 import { toObject } from './present.ts';
 import { updateObject } from './update.ts';
-
-const PARALLEL = 32;
 
 const definitions = (): Resource => builtins.get('apiextensions.k8s.io/v1')!.get('customresourcedefinitions')!;
 
@@ -26,48 +25,28 @@ const scopeOf = (ctx: RequestContext, name: string): Scope => ({
   options: { dryRun: false },
 });
 
-/** Definitions that are read at a time. */
-const READ_AT_ONCE = 64;
-
 /**
  * The definitions of a group, which their keys tell (`plural.group`): the policy knows all keys, and those of other groups,
- * of which a tenant may have a thousand, are not read.
+ * of which a tenant may have a thousand, are not read. The bulk of each is dropped, since a group may not fit in memory.
  */
 async function definitionsOf(ctx: RequestContext, group: string): Promise<KubeObject[]> {
   const row = definitions();
   const prefix = `${row.storage!.prefix}/`;
   const { compiled } = await currentPolicy(ctx.tenant, ctx.keyspace);
   const isOfGroup = (key: string) => key.startsWith(prefix) && key.slice(key.indexOf('.', prefix.length) + 1) === group;
-  const keys = [...compiled.keys()].filter(isOfGroup);
+  const values = [...compiled.keys()].filter(isOfGroup).map((key) => key.slice(prefix.length));
+  if (values.length === 0) return [];
+  const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values }] };
+  const request: ListRequest = { prefix, selector, limit: 0, consistency: { type: 'linearizable' } };
   const out: KubeObject[] = [];
-  for (let at = 0; at < keys.length; at += READ_AT_ONCE) {
-    const { records } = await ctx.keyspace.get(keys.slice(at, at + READ_AT_ONCE), { type: 'linearizable' });
-    out.push(...records.flatMap((record) => (record === undefined ? [] : [toObject(row, record)])));
+  for await (const record of recordsOf(ctx.keyspace, request, { signal: ctx.request.signal })) {
+    const definition = toObject(row, record);
+    delete mapOf(definition.spec).versions;
+    delete definition.metadata.annotations?.['kubectl.kubernetes.io/last-applied-configuration'];
+    // Parsed strings may be slices of the whole text, which a copy does not keep alive.
+    out.push(structuredClone(definition));
   }
   return out;
-}
-
-/** Goes over all records of a prefix, page by page. */
-async function eachPage(
-  ctx: RequestContext,
-  prefix: string,
-  visit: (records: StoredRecord[]) => Promise<void>,
-): Promise<void> {
-  let after = '';
-  for (;;) {
-    const page = await ctx.keyspace.list({ prefix, after, limit: 0, consistency: { type: 'linearizable' } });
-    await visit(page.records);
-    const last = page.records.at(-1);
-    if (!page.more || last === undefined) return;
-    after = last.key;
-  }
-}
-
-/** Does what may find its object gone: others end definitions and their objects too. */
-async function unlessGone(change: Promise<unknown>): Promise<void> {
-  await change.catch((error: unknown) => {
-    if (!(error instanceof StatusError) || error.status.reason !== 'NotFound') throw error;
-  });
 }
 
 const groupOf = (definition: KubeObject) => (isObject(definition.spec) ? definition.spec.group : undefined);
@@ -155,35 +134,37 @@ function rowOf(definition: KubeObject): Resource {
   };
 }
 
-function deleteRecord(ctx: RequestContext, row: Resource, record: StoredRecord): Promise<void> {
-  const { name = '', namespace = '' } = toObject(row, record).metadata;
-  const options = { dryRun: false };
-  const scope: Scope = { ctx, resource: row, subresource: '', namespace, name, options, deletion: 'own' };
-  return unlessGone(deleteObject(scope, options, record));
-}
-
-async function deleteAll(ctx: RequestContext, row: Resource, prefix: string): Promise<void> {
-  await eachPage(ctx, prefix, async (records) => {
-    for (let at = 0; at < records.length; at += PARALLEL) {
-      await Promise.all(records.slice(at, at + PARALLEL).map((record) => deleteRecord(ctx, row, record)));
-    }
-  });
+async function terminatingDefinition(ctx: RequestContext, name: string): Promise<KubeObject | undefined> {
+  const record = await readConfirmed(ctx, `${definitions().storage!.prefix}/${name}`);
+  const definition = record && toObject(definitions(), record);
+  return definition?.metadata.deletionTimestamp === undefined ? undefined : definition;
 }
 
 /**
- * Deletes the objects of a definition that is going, and lets it go when none is left; objects with finalizers keep it
- * until they are gone themselves.
+ * Deletes one page of the objects of a definition that is being deleted. Returns the key after which the next page starts,
+ * for the control loop to go on.
  */
+export async function emptyDefinition(ctx: RequestContext, name: string, after = ''): Promise<string | undefined> {
+  const definition = await terminatingDefinition(ctx, name);
+  if (definition === undefined) return undefined;
+  const resource = rowOf(definition);
+  const next = await visitPage(ctx.keyspace, { prefix: `${resource.storage!.prefix}/`, after }, (records) =>
+    deleteRecords({ ctx, resource, options: { dryRun: false }, deletion: 'own' }, records, true),
+  );
+  await releaseIfEmpty(ctx, definition);
+  return next;
+}
+
+/** Lets a definition that is being deleted go once its last object is gone. */
 export async function finishDefinition(ctx: RequestContext, name: string): Promise<void> {
-  const key = `${definitions().storage!.prefix}/${name}`;
-  const [record] = (await ctx.keyspace.get([key], { type: 'linearizable' })).records;
-  const definition = record && toObject(definitions(), record);
-  if (definition?.metadata.deletionTimestamp === undefined) return;
-  const row = rowOf(definition);
-  const prefix = `${row.storage!.prefix}/`;
-  await deleteAll(ctx, row, prefix);
-  const left = await ctx.keyspace.list({ prefix, limit: 1, consistency: { type: 'linearizable' }, keysOnly: true });
-  if (left.records.length > 0) return tellProgress(ctx, name);
+  const definition = await terminatingDefinition(ctx, name);
+  if (definition !== undefined) await releaseIfEmpty(ctx, definition);
+}
+
+async function releaseIfEmpty(ctx: RequestContext, definition: KubeObject): Promise<void> {
+  const { name = '' } = definition.metadata;
+  if (!(await isEmpty(ctx.keyspace, { prefix: `${rowOf(definition).storage!.prefix}/` })))
+    return tellProgress(ctx, name);
   const released = updateObject(
     { ...scopeOf(ctx, name), subresource: '' },
     {

@@ -1,7 +1,8 @@
 import { admit, validate } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
-import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import { deepCopy, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
+import { writeInParallel } from '../keyspace/parallel-writes.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Operation, StoredRecord } from '../protocol/keyspace.ts';
 import type { DeleteOptions } from '../request/options.ts';
@@ -115,15 +116,21 @@ function decide(scope: Scope, options: DeleteOptions, object: KubeObject): Step 
 
 /**
  * Deletes an object, or marks it and leaves it to its finalizers and grace period. `known`: a record of it that was
- * read before, to begin with. Throws 404, and 409 for preconditions that do not hold.
+ * read before, to begin with; `isConfirmed` if a quorum confirmed it during this request. Throws 404, and 409 for
+ * preconditions that do not hold.
  */
-export async function deleteObject(scope: Scope, options: DeleteOptions, known?: StoredRecord): Promise<Deleted> {
+export async function deleteObject(
+  scope: Scope,
+  options: DeleteOptions,
+  known?: StoredRecord,
+  isConfirmed = false,
+): Promise<Deleted> {
   const { ctx, resource } = scope;
   const key = keyOf(resource, scope.namespace, scope.name);
   let record = known ?? (await ctx.keyspace.get([key], { type: 'leader', remembered: true })).records[0];
   let confirmed = false;
   for (;;) {
-    const act = () => attempt(scope, options, key, record, confirmed);
+    const act = () => attempt(scope, options, key, record, confirmed || isConfirmed);
     const outcome = await byPolicy(ctx, act).catch(async (error: unknown) => {
       if (confirmed || !(error instanceof StatusError)) throw error;
       const current = await readConfirmed(ctx, key);
@@ -134,6 +141,27 @@ export async function deleteObject(scope: Scope, options: DeleteOptions, known?:
     record = outcome.retry;
     confirmed = true;
   }
+}
+
+/** Deletes listed objects, of which some may be gone by now. `confirmed`: the list was linearizable. */
+export function deleteRecords(
+  common: Pick<Scope, 'ctx' | 'resource' | 'deletion'> & { options: DeleteOptions },
+  records: readonly StoredRecord[],
+  confirmed: boolean,
+): Promise<void> {
+  const remove = (record: StoredRecord): Promise<void> => {
+    const { 'metadata.name': name = '', 'metadata.namespace': namespace = '' } = record.meta.fields;
+    const scope: Scope = { ...common, subresource: '', namespace, name };
+    return unlessGone(deleteObject(scope, { ...common.options }, record, confirmed));
+  };
+  return writeInParallel(records, ({ value }) => value.length, remove);
+}
+
+/** Awaits a change, and ignores that its object was not found. */
+export async function unlessGone(change: Promise<unknown>): Promise<void> {
+  await change.catch((error: unknown) => {
+    if (!(error instanceof StatusError) || error.status.reason !== 'NotFound') throw error;
+  });
 }
 
 /** The options of a delete as admission sees them: with what the object made of them. */
@@ -154,7 +182,7 @@ async function attempt(
   const { ctx, resource } = scope;
   if (record === undefined) throw notFound(subject(scope), scope.name);
   const old = toObject(resource, record);
-  const object = toObject(resource, record);
+  const object = deepCopy(old);
   requirePreconditions(scope, options, object);
   const step = decide(scope, options, object);
   const named = attributesOf(scope, 'DELETE', undefined, old);

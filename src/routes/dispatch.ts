@@ -15,7 +15,8 @@ import { inNamespaceOf, isReview, serveReview } from '../registry/auth/access-re
 import { issueServiceAccountToken } from '../registry/auth/token-request.ts';
 import { serveComponentStatus, serveComponentStatuses } from '../registry/component-statuses.ts';
 import { convertingKeyspace } from '../registry/conversion/keyspace.ts';
-import { serveDelete, serveDeleteCollection } from '../registry/deletes.ts';
+import { serveDeleteCollection } from '../registry/delete-collection.ts';
+import { serveDelete } from '../registry/deletes.ts';
 import { serveCreate, servePatch, serveUpdate } from '../registry/handlers.ts';
 import { serveList } from '../registry/list.ts';
 import { formOf, respondObject } from '../registry/present.ts';
