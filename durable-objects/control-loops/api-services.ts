@@ -8,8 +8,9 @@ import {
 import type { KubeObject } from '../../src/api/object.ts';
 import { builtins, type Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
+import { recordsOf } from '../../src/keyspace/pages.ts';
 import { OutboundError } from '../../src/outbound/index.ts';
-import { ServiceError } from '../../src/outbound/service.ts';
+import { endpointSlicesOf, ServiceError } from '../../src/outbound/service.ts';
 import {
   type Finding,
   failedDiscovery,
@@ -31,7 +32,6 @@ const TIMEOUT_MS = 5_000;
 const ATTEMPTS = 5;
 const SERVICE_PREFIX = 'apiservice:';
 const SERVICES = '/registry/services/specs/';
-const SLICES = '/registry/endpointslices/';
 
 const row = (): Resource => builtins.get('apiregistration.k8s.io/v1')!.get('apiservices')!;
 const pathTo = (name: string, subresource = '') => pathOf(row(), '', name, subresource);
@@ -94,13 +94,10 @@ export class ApiServices {
   }
 
   async #checkService(term: string): Promise<Outcome> {
-    const { records } = await this.#connection.keyspace.list({
-      prefix: `${row().storage!.prefix}/`,
-      limit: 0,
-      consistency: { type: 'linearizable' },
-      term,
-    });
-    const outcomes = await Promise.all(records.map((record) => this.#check(decodeStored(record).metadata.name ?? '')));
+    const prefix = `${row().storage!.prefix}/`;
+    const request = { prefix, term, limit: 0, keysOnly: true, consistency: { type: 'linearizable' } } as const;
+    const records = await Array.fromAsync(recordsOf(this.#connection.keyspace, request));
+    const outcomes = await Promise.all(records.map(({ key }) => this.#check(key.slice(prefix.length))));
     if (outcomes.includes('later')) return 'later';
     return outcomes.find((outcome) => outcome !== 'done') ?? 'done';
   }
@@ -134,10 +131,7 @@ export class ApiServices {
     if (routes[`${namespace}/${name}`] ?? routes[`${namespace}/${name}:${port}`]) return undefined;
     const consistency = { type: 'linearizable' } as const;
     const { records } = await keyspace.get([`${SERVICES}${namespace}/${name}`], consistency);
-    const slices = await keyspace.list({ prefix: `${SLICES}${namespace}/`, limit: 0, consistency });
-    const own = slices.records
-      .map(decodeStored)
-      .filter(({ metadata }) => metadata.labels?.['kubernetes.io/service-name'] === name);
+    const own = await endpointSlicesOf(keyspace, service, consistency);
     return serviceFault(service, records[0] && decodeStored(records[0]), own);
   }
 

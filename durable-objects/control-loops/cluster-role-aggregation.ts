@@ -1,7 +1,9 @@
-import { objects, texts } from '../../src/api/fields.ts';
+import { objects } from '../../src/api/fields.ts';
+import { requirementsOf } from '../../src/api/label-selector.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../src/api/object.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
-import type { Requirement } from '../../src/protocol/keyspace.ts';
+import { recordsOf } from '../../src/keyspace/pages.ts';
+import type { ListRequest, Requirement } from '../../src/protocol/keyspace.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
@@ -10,26 +12,6 @@ const PATH = '/apis/rbac.authorization.k8s.io/v1/clusterroles';
 const MANAGER = 'clusterrole-aggregation-controller';
 /** Roles may aggregate aggregated roles (view into edit into admin): so many turns at most. */
 const MAX_TURNS = 10;
-
-const operators: Record<string, (key: string, values: string[]) => Requirement> = {
-  In: (key, values) => ({ op: 'in', key, values }),
-  NotIn: (key, values) => ({ op: 'notIn', key, values }),
-  Exists: (key) => ({ op: 'exists', key }),
-  DoesNotExist: (key) => ({ op: 'notExists', key }),
-};
-
-/** The requirements of a LabelSelector; undefined for one that cannot be read. */
-function requirementsOf(selector: JsonObject): Requirement[] | undefined {
-  const labels = isObject(selector.matchLabels) ? selector.matchLabels : {};
-  const out: Requirement[] = Object.entries(labels).map(([key, value]) => ({ op: 'in', key, values: [String(value)] }));
-  const expressions = objects(selector.matchExpressions);
-  for (const { key, operator, values } of expressions) {
-    const make = typeof operator === 'string' && Object.hasOwn(operators, operator) ? operators[operator] : undefined;
-    if (make === undefined || typeof key !== 'string') return undefined;
-    out.push(make(key, texts(values)));
-  }
-  return out;
-}
 
 function selectorsOf(role: KubeObject): JsonObject[] {
   const rule = isObject(role.aggregationRule) ? role.aggregationRule : {};
@@ -52,31 +34,29 @@ export class ClusterRoleAggregation {
   async handle(): Promise<Outcome> {
     for (let turn = 0; turn < MAX_TURNS; turn++) {
       let changed = false;
-      for (const role of await this.#list([])) if (await this.#update(role)) changed = true;
+      const aggregated: KubeObject[] = [];
+      for await (const role of this.#list([])) if (selectorsOf(role).length > 0) aggregated.push(role);
+      for (const role of aggregated) if (await this.#update(role)) changed = true;
       if (!changed) return 'done';
     }
     return 'later';
   }
 
-  async #list(labels: Requirement[]): Promise<KubeObject[]> {
-    const page = await this.#connection.keyspace.list({
-      prefix: PREFIX,
-      limit: 0,
-      consistency: { type: 'linearizable' },
-      selector: { labels, fields: [] },
-    });
-    return page.records.map(decodeStored);
+  async *#list(labels: Requirement[]): AsyncGenerator<KubeObject, void> {
+    const selector = { labels, fields: [] };
+    const request: ListRequest = { prefix: PREFIX, limit: 0, consistency: { type: 'linearizable' }, selector };
+    for await (const record of recordsOf(this.#connection.keyspace, request)) yield decodeStored(record);
   }
 
   async #update(role: KubeObject): Promise<boolean> {
-    const selectors = selectorsOf(role);
-    if (selectors.length === 0) return false;
     const rules: JsonValue[] = [];
-    for (const selector of selectors) {
+    for (const selector of selectorsOf(role)) {
       const labels = requirementsOf(selector);
       if (labels === undefined) return false;
-      const selected = (await this.#list(labels)).filter((r) => r.metadata.name !== role.metadata.name);
-      for (const rule of selected.flatMap(rulesOf)) if (!rules.some((r) => deepEqual(r, rule))) rules.push(rule);
+      for await (const other of this.#list(labels)) {
+        if (other.metadata.name === role.metadata.name) continue;
+        for (const rule of rulesOf(other)) if (!rules.some((r) => deepEqual(r, rule))) rules.push(rule);
+      }
     }
     if (deepEqual(rules, rulesOf(role))) return false;
     const { name = '' } = role.metadata;

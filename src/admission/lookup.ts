@@ -3,7 +3,8 @@ import type { KubeObject } from '../api/object.ts';
 import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
 import type { RequestContext } from '../context/context.ts';
-import type { RecordMeta, StoredRecord } from '../protocol/keyspace.ts';
+import { recordsOf } from '../keyspace/pages.ts';
+import type { ListRequest, RecordMeta, Selector, StoredRecord } from '../protocol/keyspace.ts';
 import { keyOf } from '../resources/keys.ts';
 
 /** The row of a built-in resource that a plugin looks at. */
@@ -23,6 +24,11 @@ type Read = Promise<{ records: (StoredRecord | undefined)[] }>;
 /** Reads started ahead of the plugins, by key or prefix. Each is used once. */
 const prefetched = new WeakMap<RequestContext, Map<string, Read>>();
 
+function recordsAtLeader(ctx: RequestContext, prefix: string, selector?: Selector): AsyncIterable<StoredRecord> {
+  const request: ListRequest = { prefix, limit: 0, consistency: { type: 'leader' }, ...(selector && { selector }) };
+  return recordsOf(ctx.keyspace, request, { signal: ctx.request.signal, snapshot: false });
+}
+
 /** Reads a key, or everything under a prefix that ends in a slash. */
 function readAtLeader(ctx: RequestContext, key: string): Read {
   const started = prefetched.get(ctx)?.get(key);
@@ -31,7 +37,7 @@ function readAtLeader(ctx: RequestContext, key: string): Read {
   return (
     started ??
     (key.endsWith('/')
-      ? ctx.keyspace.list({ prefix: key, limit: 0, consistency })
+      ? Array.fromAsync(recordsAtLeader(ctx, key)).then((records) => ({ records }))
       : ctx.keyspace.get([key], consistency))
   );
 }
@@ -94,9 +100,21 @@ async function recordOf(
   );
 }
 
+const prefixOf = (resource: Resource, namespace: string): string =>
+  `${resource.storage!.prefix}/${namespace === '' ? '' : `${namespace}/`}`;
+
 /** Every object of a resource that a plugin's decision rests on, in one namespace or at the cluster scope. */
 export async function lookUpAll(ctx: RequestContext, resource: Resource, namespace = ''): Promise<KubeObject[]> {
-  const prefix = `${resource.storage!.prefix}/${namespace === '' ? '' : `${namespace}/`}`;
-  const { records } = await readAtLeader(ctx, prefix);
+  const { records } = await readAtLeader(ctx, prefixOf(resource, namespace));
   return records.map((record) => decodeStored(record!));
+}
+
+/** As {@link lookUpAll}, for a collection that may not fit in memory. */
+export async function* lookUpEach(
+  ctx: RequestContext,
+  resource: Resource,
+  namespace: string,
+  selector?: Selector,
+): AsyncGenerator<KubeObject, void> {
+  for await (const record of recordsAtLeader(ctx, prefixOf(resource, namespace), selector)) yield decodeStored(record);
 }

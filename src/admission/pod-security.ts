@@ -15,7 +15,7 @@ import {
 import type { Attributes, Plugin } from '../context/context.ts';
 import { internalError, invalid, type StatusCause } from '../status/status.ts';
 import { refusal } from './chain.ts';
-import { builtinRow, lookUpAll, namespaceLabels } from './lookup.ts';
+import { builtinRow, lookUpEach, namespaceLabels } from './lookup.ts';
 import type { Pod } from './pod-security/faults.ts';
 import { details, reasons, violations } from './pod-security/registry.ts';
 import { lastingContainersOf, templateOf, workloads } from './pods.ts';
@@ -147,19 +147,30 @@ function exemptionWarning(attributes: Attributes, { metadata }: KubeObject, poli
   return `namespace ${name} is exempt from Pod Security, and the policy (${told.join(', ')}) will be ignored`;
 }
 
-/** Pods without those of an exempt class; the first of each controller before its others. */
-function prioritized(attributes: Attributes, all: readonly KubeObject[]): KubeObject[] {
+interface CheckedPod {
+  name: string;
+  /** Undefined if the pod complies. */
+  why: string | undefined;
+}
+
+/** Checks up to `MAX_PODS` of a namespace's pods that are not exempt, the first of each controller before its others. */
+async function checkPods(attributes: Attributes, demand: Demand): Promise<{ checked: CheckedPod[]; total: number }> {
   const seen = new Set<string>();
-  const first: KubeObject[] = [];
-  const more: KubeObject[] = [];
-  for (const pod of all) {
-    if (hasExemptClass(attributes, mapOf(pod.spec))) continue;
-    const owner = pod.metadata.ownerReferences?.find(({ controller }) => controller === true)?.uid;
-    if (owner !== undefined && seen.has(owner)) more.push(pod);
-    else first.push(pod);
-    if (owner !== undefined) seen.add(owner);
+  const first: CheckedPod[] = [];
+  const more: CheckedPod[] = [];
+  let total = 0;
+  for await (const { metadata, spec } of lookUpEach(attributes.ctx, pods, attributes.name)) {
+    if (hasExemptClass(attributes, mapOf(spec))) continue;
+    total++;
+    const owner = metadata.ownerReferences?.find(({ controller }) => controller === true)?.uid;
+    const group = owner !== undefined && seen.has(owner) ? more : first;
+    if (group.length === MAX_PODS) continue;
+    // Parsed strings may be slices of the pod's whole text, which a copy does not keep alive.
+    if (owner !== undefined) seen.add(structuredClone(owner));
+    const faults = violations(demand, { metadata, spec: mapOf(spec) });
+    group.push(structuredClone({ name: metadata.name ?? '', why: faults.length === 0 ? undefined : reasons(faults) }));
   }
-  return [...first, ...more];
+  return { checked: [...first, ...more].slice(0, MAX_PODS), total };
 }
 
 const others = (count: number) =>
@@ -167,26 +178,22 @@ const others = (count: number) =>
 
 /** What the pods that a namespace has do beyond what it now asks of new ones. */
 async function namespaceWarnings(attributes: Attributes, demand: Demand): Promise<string[]> {
-  const { ctx, name } = attributes;
-  const all = prioritized(attributes, await lookUpAll(ctx, pods, name));
-  const checked = all.slice(0, MAX_PODS);
-  const found = new Map<string, string[]>();
-  for (const pod of checked) {
-    const faults = violations(demand, { metadata: pod.metadata, spec: mapOf(pod.spec) });
-    if (faults.length === 0) continue;
-    const why = reasons(faults);
-    found.set(why, [...(found.get(why) ?? []), pod.metadata.name ?? '']);
-  }
+  const { name } = attributes;
+  const { checked, total } = await checkPods(attributes, demand);
+  const found = Map.groupBy(checked, ({ why }) => why);
+  found.delete(undefined);
   const warnings: string[] = [];
-  if (checked.length < all.length) {
-    const part = `the first ${checked.length} of ${all.length} existing pods`;
+  if (checked.length < total) {
+    const part = `the first ${checked.length} of ${total} existing pods`;
     warnings.push(`new PodSecurity enforce level only checked against ${part}`);
   }
   if (found.size > 0) {
     const level = `the new PodSecurity enforce level ${JSON.stringify(show(demand))}`;
     warnings.push(`existing pods in namespace ${JSON.stringify(name)} violate ${level}`);
   }
-  const told = [...found].map(([why, names]) => `${names.sort()[0]}${others(names.length)}: ${why}`);
+  const told = [...found].map(
+    ([why, same]) => `${same.map((pod) => pod.name).sort()[0]}${others(same.length)}: ${why}`,
+  );
   return [...warnings, ...told.sort()];
 }
 

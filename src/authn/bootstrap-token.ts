@@ -22,6 +22,9 @@ function field(data: JsonObject, key: string): string {
   }
 }
 
+/** Some hundred tokens. If there are more, each is read by its key. */
+const CACHED_BYTES = 512 << 10;
+
 const caches = new WeakMap<Config, { budget: TokenBucket; page?: ListPage; accepted?: boolean }>();
 
 /** A token's Secret from a rate-limited passive list, so that guessing tokens does not wake the replicas. */
@@ -34,7 +37,8 @@ async function cachedSecret(key: string, deps: TokenDeps): Promise<KubeObject | 
   if (cache.accepted || cache.budget.take(deps.now().getTime()) || cache.page === undefined) {
     cache.accepted = false;
     const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'type', values: [SECRET_TYPE] }] };
-    cache.page = await keyspace.list({ prefix: keys.secret('kube-system', ''), selector, limit: 500, consistency });
+    const prefix = keys.secret('kube-system', '');
+    cache.page = await keyspace.list({ prefix, selector, limit: 0, maxBytes: CACHED_BYTES, consistency });
   }
   const { records } = cache.page.more ? await keyspace.get([key], consistency) : cache.page;
   return parseRecord(records.find((record) => record?.key === key));

@@ -1,5 +1,6 @@
 import { mapOf, objects, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
+import { recordsOf } from '../keyspace/pages.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 
 /** Kinds of objects that a node may be related to. */
@@ -25,14 +26,17 @@ async function readOne(keyspace: Keyspace, key: string): Promise<KubeObject | un
 }
 
 /** The pods of a namespace, or of all, that are bound to the node, without mirror pods, which refer to nothing. */
-async function podsOf(keyspace: Keyspace, node: string, namespace?: string): Promise<KubeObject[]> {
-  const { records } = await keyspace.list({
+async function* podsOf(keyspace: Keyspace, node: string, namespace?: string): AsyncGenerator<KubeObject, void> {
+  const records = recordsOf(keyspace, {
     prefix: namespace === undefined ? '/registry/pods/' : `/registry/pods/${namespace}/`,
     term: `node:${node}`,
     limit: 0,
     consistency: { type: 'linearizable' },
   });
-  return records.map((r) => read(r.value)).filter((pod) => pod.metadata.annotations?.[MIRROR] === undefined);
+  for await (const { value } of records) {
+    const pod = read(value);
+    if (pod.metadata.annotations?.[MIRROR] === undefined) yield pod;
+  }
 }
 
 function containersOf(pod: KubeObject): JsonObject[] {
@@ -105,8 +109,10 @@ const includes = (names: Iterable<string>, name: string): boolean => {
 /** Objects of the pod's namespace that the pod names. */
 const named =
   (names: (pod: KubeObject) => Iterable<string>): Related =>
-  async (keyspace, node, namespace, name) =>
-    (await podsOf(keyspace, node, namespace)).some((pod) => includes(names(pod), name));
+  async (keyspace, node, namespace, name) => {
+    for await (const pod of podsOf(keyspace, node, namespace)) if (includes(names(pod), name)) return true;
+    return false;
+  };
 
 /** Objects that say themselves which node they belong to. */
 const ofNode =
@@ -142,10 +148,10 @@ function* volumeSecrets({ spec }: KubeObject): Generator<string> {
 
 /** Secrets, of any namespace, that the volumes of claims on the node need. */
 async function isVolumeSecret(keyspace: Keyspace, node: string, namespace: string, name: string): Promise<boolean> {
-  const claims = (await podsOf(keyspace, node)).flatMap((pod) =>
-    [...claimNames(pod)].filter(Boolean).map((claim) => `${pod.metadata.namespace}/${claim}`),
-  );
-  for (const key of new Set(claims)) {
+  const claims = new Set<string>();
+  for await (const pod of podsOf(keyspace, node))
+    for (const claim of claimNames(pod)) if (claim !== '') claims.add(`${pod.metadata.namespace}/${claim}`);
+  for (const key of claims) {
     const claim = await readOne(keyspace, `/registry/persistentvolumeclaims/${key}`);
     const volumeName = text(mapOf(claim?.spec).volumeName);
     const bound = volumeName === '' ? undefined : await readOne(keyspace, `/registry/persistentvolumes/${volumeName}`);

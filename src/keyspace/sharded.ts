@@ -20,6 +20,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { MAIN, Placement, prefixesOf, type ShardSpec } from './shards.ts';
 import { type Floor, openNamespace, SideShard } from './side-shard.ts';
+import { isEmpty } from './single-page.ts';
 import type { KeyspaceView } from './view.ts';
 
 const NAMESPACES = '/registry/namespaces/';
@@ -207,9 +208,7 @@ export class ShardedKeyspace implements Keyspace {
     const { ifTerm: term, ...always } = item;
     if (term === undefined) return item;
     if (shard === HOME) return item.loop === 'garbage-collector' ? always : item;
-    const consistency = { type: 'linearizable' } as const;
-    const page = await this.#main.list({ prefix: '/registry/', term, limit: 1, keysOnly: true, consistency });
-    return page.records.length > 0 ? always : item;
+    return (await isEmpty(this.#main, { prefix: '/registry/', term })) ? item : always;
   }
 
   async #proposePart({ shard, batch }: Part, fences: Condition[], policyRevision?: Revision): Promise<ProposeResult> {

@@ -14,7 +14,8 @@ const CLOSED = '/shard/closed-namespaces/';
 /** How long a namespace stays known as closed: far longer than a write can be under way that was begun before. */
 const CLOSED_SECONDS = 3600;
 const ATTEMPTS = 10;
-const SWEEP = 100;
+/** Keys deleted by one proposal, whose response carries the deleted records. */
+const SWEEP_BYTES = 1 << 10;
 
 /**
  * The newest policy floor of a shard that an isolate knows: `policy` is a policy revision of `main`, `revision` the
@@ -122,7 +123,8 @@ export class SideShard {
     for (;;) {
       const page = await this.#inner.list({
         prefix,
-        limit: SWEEP,
+        limit: 0,
+        maxBytes: SWEEP_BYTES,
         consistency: { type: 'linearizable' },
         keysOnly: true,
       });

@@ -1,7 +1,8 @@
 import { int, mapOf, objects, text, texts } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { decodeStored } from '../codec/stored.ts';
-import type { Keyspace } from '../protocol/keyspace.ts';
+import { recordsOf } from '../keyspace/pages.ts';
+import type { Consistency, Keyspace, Selector } from '../protocol/keyspace.ts';
 
 /** Where a Service is reached. */
 export interface ServiceAddress {
@@ -52,12 +53,19 @@ async function readyEndpoints(
   name: string,
   portName: string,
 ): Promise<ServiceAddress[]> {
-  const prefix = `${SLICES}${namespace}/`;
-  const { records } = await keyspace.list({ prefix, limit: 0, consistency: { type: 'leader' } });
-  const slices = records.map((record) => decodeStored(record));
-  return slices
-    .filter((slice) => slice.metadata.labels?.[SERVICE_LABEL] === name)
-    .flatMap((s) => addresses(s, portName));
+  const slices = await endpointSlicesOf(keyspace, { namespace, name }, { type: 'leader' });
+  return slices.flatMap((slice) => addresses(slice, portName));
+}
+
+/** The EndpointSlices of one Service. */
+export function endpointSlicesOf(
+  keyspace: Pick<Keyspace, 'list'>,
+  { namespace, name }: { namespace: string; name: string },
+  consistency: Consistency,
+): Promise<KubeObject[]> {
+  const selector: Selector = { labels: [{ op: 'in', key: SERVICE_LABEL, values: [name] }], fields: [] };
+  const request = { prefix: `${SLICES}${namespace}/`, selector, limit: 0, consistency };
+  return Array.fromAsync(recordsOf(keyspace, request, { snapshot: false }), (record) => decodeStored(record));
 }
 
 function addresses(slice: KubeObject & JsonObject, portName: string): ServiceAddress[] {

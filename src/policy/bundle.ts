@@ -2,10 +2,12 @@ import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { PAGE_BYTES, requestAfter } from '../keyspace/pages.ts';
 import { passiveOf } from '../keyspace/view.ts';
 import {
   isPolicyKey,
   type Keyspace,
+  type ListRequest,
   type Operation,
   PLAIN_META,
   POLICY_PREFIXES,
@@ -138,27 +140,35 @@ async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 's
   return { part: 'rbac', share: rbacEntry(object) };
 }
 
-/** Every record of one prefix, page by page; the policy revision is the first page's, so never too new. */
-async function listAll(keyspace: Keyspace, prefix: string) {
-  const first = await keyspace.list({ prefix, limit: 0, consistency: { type: 'linearizable' } });
-  const records = [...first.records];
-  let page = first;
-  while (page.more) {
-    const after = page.records.at(-1)!.key;
-    page = await keyspace.list({ prefix, limit: 0, consistency: { type: 'exact', revision: first.revision }, after });
-    records.push(...page.records);
-  }
-  return { records, policyRevision: first.policyRevision };
+/**
+ * Compiles one prefix page by page; the policy revision is the first page's, so never too new. It does not queue for memory,
+ * because requests wait for the policy while they hold pages.
+ */
+async function compileAll(keyspace: Keyspace, prefix: string, previous: PolicyBundle | undefined) {
+  const entries: [string, Compiled][] = [];
+  let request: ListRequest | undefined = {
+    prefix,
+    limit: 0,
+    maxBytes: PAGE_BYTES,
+    consistency: { type: 'linearizable' },
+  };
+  let policyRevision: Revision | undefined;
+  do {
+    const page = await keyspace.list(request);
+    policyRevision ??= page.policyRevision;
+    for (const record of page.records) {
+      const known = previous?.compiled.get(record.key);
+      entries.push([record.key, known?.modRevision === record.modRevision ? known : await compile(record)]);
+    }
+    request = requestAfter(request, page);
+  } while (request !== undefined);
+  return { entries, policyRevision };
 }
 
 /** Reads the whole policy. What is known from `previous` is not compiled again. */
 async function loadAll(keyspace: Keyspace, previous: PolicyBundle | undefined): Promise<PolicyBundle> {
-  const lists = await Promise.all(POLICY_PREFIXES.map((prefix) => listAll(keyspace, prefix)));
-  const compiled = new Map<string, Compiled>();
-  for (const record of lists.flatMap(({ records }) => records)) {
-    const known = previous?.compiled.get(record.key);
-    compiled.set(record.key, known?.modRevision === record.modRevision ? known : await compile(record));
-  }
+  const lists = await Promise.all(POLICY_PREFIXES.map((prefix) => compileAll(keyspace, prefix, previous)));
+  const compiled = new Map(lists.flatMap(({ entries }) => entries));
   return build(Math.min(...lists.map(({ policyRevision }) => policyRevision)), compiled);
 }
 

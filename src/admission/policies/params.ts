@@ -1,10 +1,10 @@
 import { convert } from '../../api/conversion.ts';
 import { mapOf, text } from '../../api/fields.ts';
+import { requirementsOf } from '../../api/label-selector.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
-import { lookUp, lookUpAll } from '../lookup.ts';
-import { labelTest } from '../matching/selectors.ts';
+import { lookUp, lookUpEach } from '../lookup.ts';
 
 /** Params of policies (k8s.io/apiserver, pkg/admission/plugin/policy/generic). */
 
@@ -57,9 +57,9 @@ export async function paramsOf(
   const name = text(paramRef.name);
   let found: (KubeObject | undefined)[];
   if (name === '') {
-    const isSelected = labelTest(paramRef.selector);
-    const all = await lookUpAll(ctx, row, namespace);
-    found = all.filter(({ metadata }) => isSelected?.(mapOf(metadata.labels as JsonValue)) ?? true);
+    const labels = requirementsOf(mapOf(paramRef.selector));
+    if (labels === undefined) throw new ConfigurationError('the selector of paramRef is not valid');
+    found = await Array.fromAsync(lookUpEach(ctx, row, namespace, { labels, fields: [] }));
   } else found = [await lookUp(ctx, row, namespace, name)].filter((object) => object !== undefined);
   if (found.length === 0 && paramRef.parameterNotFoundAction === 'Deny') {
     throw new ConfigurationError('no params found for policy binding with `Deny` parameterNotFoundAction');

@@ -16,7 +16,7 @@ import {
   specOf,
 } from './fields.ts';
 import { allocatePorts, nodePortsOf } from './node-ports.ts';
-import { candidates, formatAddress, isUsable, parseAddress, parseRange, type Range } from './ranges.ts';
+import { formatAddress, isUsable, parseAddress, parseRange, type Range } from './ranges.ts';
 
 /** The range that a cluster's services get addresses from when it is not configured. */
 const DEFAULT_RANGE = '10.0.0.0/24';
@@ -67,16 +67,8 @@ async function takeNamed(allocation: Allocation, service: KubeObject, ranges: Ra
 async function takeAny(allocation: Allocation, service: KubeObject, { own, others }: Ranges): Promise<string> {
   // A dry run shows the address of the network itself.
   if (allocation.dryRun) return formatAddress(own.first, own.family);
-  const taken = await allocation.takenAddresses();
-  const freeIn = (range: Range): string | undefined => {
-    for (const value of candidates(range)) {
-      const address = formatAddress(value, range.family);
-      if (!taken.has(address)) return address;
-    }
-    return undefined;
-  };
-  let address = freeIn(own);
-  if (address === undefined) for (const range of await others()) address ??= freeIn(range);
+  let address = await allocation.freeAddress(own);
+  if (address === undefined) for (const range of await others()) address ??= await allocation.freeAddress(range);
   if (address === undefined) {
     const name = JSON.stringify(service.metadata.name ?? '');
     throw internalError(`failed to allocate a serviceIP for Service ${name}: range is full`);

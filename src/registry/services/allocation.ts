@@ -2,18 +2,22 @@ import type { KubeObject } from '../../api/object.ts';
 import { builtins } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
 import { encodeStored } from '../../codec/stored.ts';
+import { recordsOf } from '../../keyspace/pages.ts';
 import type { Condition, Operation } from '../../protocol/keyspace.ts';
 import { keyOf } from '../../resources/keys.ts';
 import { recordMeta } from '../../resources/meta.ts';
 import { readConfirmed, type Scope } from '../../resources/scope.ts';
 import { invalid, type StatusError } from '../../status/status.ts';
 import { validateCreate } from '../../validation/index.ts';
-import type { Family } from './ranges.ts';
+import { candidates, type Family, formatAddress, type Range } from './ranges.ts';
 
 /** Key prefix of the node ports that are taken, a record each. */
 const NODE_PORT_PREFIX = '/registry/ranges/nodeports/';
 const addresses = builtins.get('networking.k8s.io/v1')!.get('ipaddresses')!;
 const encoder = new TextEncoder();
+/** Addresses checked by the first read, and by each later one. */
+const FIRST_PROBE = 16;
+const LATER_PROBE = 256;
 
 /** Where the IPAddress of a cluster address is stored. */
 export const addressKey = (address: string): string => keyOf(addresses, '', address);
@@ -85,19 +89,29 @@ export class Allocation {
     return (await readConfirmed(this.#scope.ctx, key)) !== undefined;
   }
 
-  takenAddresses(): Promise<Set<string>> {
-    return this.#taken(`${addresses.storage!.prefix}/`);
+  /** Probes the range, so that the cost does not grow with the number of Services until the range is nearly full. */
+  async freeAddress(range: Range): Promise<string | undefined> {
+    const rest = candidates(range);
+    for (let count = FIRST_PROBE; ; count = LATER_PROBE) {
+      const values = Array.from({ length: count }, () => rest.next()).filter(({ done }) => !done);
+      const probed = values.map(({ value }) => formatAddress(value, range.family));
+      if (probed.length === 0) return undefined;
+      const { records } = await this.#scope.ctx.keyspace.get(probed.map(addressKey), { type: 'linearizable' });
+      const free = probed.find((_, i) => records[i] === undefined);
+      if (free !== undefined) return free;
+    }
   }
 
-  takenPorts(): Promise<Set<string>> {
-    return this.#taken(NODE_PORT_PREFIX);
-  }
-
-  /** What is taken, by the last part of the key. */
-  async #taken(prefix: string): Promise<Set<string>> {
-    const consistency = { type: 'linearizable' } as const;
-    const { records } = await this.#scope.ctx.keyspace.list({ prefix, limit: 0, consistency, keysOnly: true });
-    return new Set(records.map(({ key }) => key.slice(prefix.length)));
+  async takenPorts(): Promise<Set<string>> {
+    const { keyspace, request } = this.#scope.ctx;
+    const query = {
+      prefix: NODE_PORT_PREFIX,
+      limit: 0,
+      keysOnly: true,
+      consistency: { type: 'linearizable' },
+    } as const;
+    const records = recordsOf(keyspace, query, { signal: request.signal });
+    return new Set(await Array.fromAsync(records, ({ key }) => key.slice(NODE_PORT_PREFIX.length)));
   }
 
   companions() {

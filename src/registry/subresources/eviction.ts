@@ -5,6 +5,7 @@ import { builtins, type Resource } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
 import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
+import { recordsOf } from '../../keyspace/pages.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { type DeleteOptions, type RawDeleteOptions, validDeleteOptions, writeOptions } from '../../request/options.ts';
 import { expectedOf } from '../../resources/endpoint.ts';
@@ -49,14 +50,19 @@ function isUncounted(pod: KubeObject): boolean {
 const isReady = (pod: KubeObject) =>
   objectsAt(objectAt(pod, 'status'), 'conditions').some((c) => c.type === 'Ready' && c.status === 'True');
 
+/** At most two of the budgets that select a pod: a second one is already an error. */
 async function budgetsOf(ctx: RequestContext, pdbs: Resource, pod: KubeObject): Promise<KubeObject[]> {
   const labels = pod.metadata.labels ?? {};
   if (Object.keys(labels).length === 0) return [];
   const prefix = `${pdbs.storage!.prefix}/${ctx.info.namespace}/`;
-  const { records } = await ctx.keyspace.list({ prefix, limit: 0, consistency: { type: 'linearizable' } });
-  return records
-    .map((record) => toObject(pdbs, record))
-    .filter((pdb) => matchesLabelSelector(objectAt(pdb, 'spec').selector, labels));
+  const request = { prefix, limit: 0, consistency: { type: 'linearizable' } } as const;
+  const budgets: KubeObject[] = [];
+  for await (const record of recordsOf(ctx.keyspace, request, { signal: ctx.request.signal })) {
+    const pdb = toObject(pdbs, record);
+    if (matchesLabelSelector(objectAt(pdb, 'spec').selector, labels)) budgets.push(pdb);
+    if (budgets.length > 1) break;
+  }
+  return budgets;
 }
 
 const ALLOWED = 'DisruptionAllowed';
