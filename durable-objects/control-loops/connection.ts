@@ -3,6 +3,7 @@ import type { Resource } from '../../src/api/resource.ts';
 import type { Config } from '../../src/config/index.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
+import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
 
 /** What the control loops need of the process that they live in. */
 export interface LoopConnection {
@@ -52,40 +53,52 @@ export class ApiClient {
     this.#agent = agent;
   }
 
-  async #call(method: string, path: string, body?: JsonObject, contentType = 'application/json'): Promise<KubeObject> {
-    const headers: Record<string, string> = { Accept: 'application/json', 'User-Agent': this.#agent };
-    if (body !== undefined) headers['Content-Type'] = contentType;
+  async #send(method: string, path: string, body?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
+    const type = body && { 'Content-Type': 'application/json' };
+    const headers = { Accept: 'application/json', 'User-Agent': this.#agent, ...type, ...more };
     const request = new Request(`https://loopback${path}`, {
       method,
       headers,
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     });
     const response = await this.#connection.api(request);
-    const text = await response.text();
-    if (response.ok) return JSON.parse(text) as KubeObject;
-    const status = readStatus(text);
+    if (response.ok) return response;
+    const status = readStatus(await response.text());
     throw new ApiError(response.status, status.reason, status.message);
   }
 
   get(path: string): Promise<KubeObject> {
-    return this.#call('GET', path);
+    return this.#send('GET', path).then(parseBody);
   }
   create(path: string, object: JsonObject): Promise<KubeObject> {
-    return this.#call('POST', path, object);
+    return this.#send('POST', path, object).then(parseBody);
   }
   update(path: string, object: JsonObject): Promise<KubeObject> {
-    return this.#call('PUT', path, object);
+    return this.#send('PUT', path, object).then(parseBody);
   }
-  mergePatch(path: string, patch: JsonObject): Promise<KubeObject> {
-    return this.#call('PATCH', path, patch, 'application/merge-patch+json');
+  mergePatch(path: string, patch: JsonObject): Promise<void> {
+    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(discardBody);
   }
-  apply(path: string, object: JsonObject): Promise<KubeObject> {
-    return this.#call('PATCH', path, object, 'application/apply-patch+yaml');
+  apply(path: string, object: JsonObject): Promise<void> {
+    return this.#send('PATCH', path, object, { 'Content-Type': 'application/apply-patch+yaml' }).then(discardBody);
   }
-  delete(path: string, options: JsonObject): Promise<KubeObject> {
-    return this.#call('DELETE', path, { kind: 'DeleteOptions', apiVersion: 'v1', ...options });
+  delete(path: string, options: JsonObject): Promise<void> {
+    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }).then(discardBody);
+  }
+
+  /** Deletes the page that follows a key, of a collection or of a definition's objects. Returns the next such key. */
+  async deletePage(path: string, options: JsonObject, after: string): Promise<string | undefined> {
+    const cursor = { [DELETE_CURSOR]: encodeURIComponent(after) };
+    const { headers } = await this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }, cursor);
+    const next = headers.get(DELETE_CURSOR);
+    return next === null ? undefined : decodeURIComponent(next);
   }
 }
+
+const DELETE_OPTIONS = { kind: 'DeleteOptions', apiVersion: 'v1' };
+
+const parseBody = async (response: Response): Promise<KubeObject> => JSON.parse(await response.text());
+const discardBody = async (response: Response): Promise<void> => response.body?.cancel();
 
 function readStatus(text: string): { reason: string; message: string } {
   try {

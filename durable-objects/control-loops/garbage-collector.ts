@@ -1,39 +1,16 @@
-import type { JsonObject, KubeObject, OwnerReference } from '../../src/api/object.ts';
-import type { Resource } from '../../src/api/resource.ts';
-import { keyOf } from '../../src/resources/keys.ts';
-import { ApiClient, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
-import { type Located, Resources } from './locate.ts';
+import { deepEqual, type JsonObject, type OwnerReference } from '../../src/api/object.ts';
+import { writeInParallel } from '../../src/keyspace/parallel-writes.ts';
+import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';
+import { type Dependent, deletesDependents, FOREGROUND, Ownership, type Summary } from './ownership.ts';
+import type { Pause } from './task.ts';
 
-const FOREGROUND = 'foregroundDeletion';
 const ORPHAN = 'orphan';
-/** Dependents handled side by side. */
-const PARALLEL = 8;
-/** How often an item is decided anew at once after a lost race. */
-const TURNS = 4;
-/** How deep foreground deletion follows dependents of dependents before it waits for the next turn. */
-const MAX_DEPTH = 20;
-
-const finalizersOf = (object: KubeObject): string[] => object.metadata.finalizers ?? [];
-const ownersOf = (object: KubeObject): OwnerReference[] => object.metadata.ownerReferences ?? [];
-const isDeleting = (object: KubeObject): boolean => object.metadata.deletionTimestamp !== undefined;
-const deletesDependents = (object: KubeObject) => isDeleting(object) && finalizersOf(object).includes(FOREGROUND);
-
-/** The key of an owner, or undefined for a name that no object can have. */
-function possibleKey(row: Resource, namespace: string, name: string): string | undefined {
-  try {
-    return keyOf(row, row.namespaced ? namespace : '', name);
-  } catch {
-    return undefined;
-  }
-}
-
-/** What a dependent's owners are: there, gone, or waiting in the foreground for their dependents to go. */
-interface Owners {
-  solid: OwnerReference[];
-  dangling: OwnerReference[];
-  waiting: OwnerReference[];
-}
+/** Immediate attempts at an item while it loses races. */
+const ATTEMPTS = 4;
+/** Objects with dependents of their own take a page read each, so they are handled one at a time. */
+const PARENTS_PER_STEP = 16;
 
 /**
  * The garbage collector, one item of work at a time:
@@ -42,216 +19,134 @@ interface Owners {
  * Deletes carry the uid and resourceVersion that were looked at, so a lost race deletes nothing.
  */
 export class GarbageCollector {
-  readonly #connection: LoopConnection;
   readonly #api: ApiClient;
-  readonly #resources: Resources;
-  /** Whether this turn met someone else's write. */
+  readonly #ownership: Ownership;
+  readonly #pause: Pause;
+  /** Whether this attempt met someone else's write. */
   #raced = false;
+  #rejection: ApiError | undefined;
 
-  private constructor(connection: LoopConnection, resources: Resources) {
-    this.#connection = connection;
+  private constructor(connection: LoopConnection, resources: Resources, pause: Pause) {
     this.#api = new ApiClient(connection);
-    this.#resources = resources;
+    this.#ownership = new Ownership(connection.keyspace, resources, pause);
+    this.#pause = pause;
   }
 
   /** A collector that knows the resources served now. */
-  static async open(connection: LoopConnection): Promise<GarbageCollector> {
-    return new GarbageCollector(connection, await Resources.load(connection));
+  static async open(connection: LoopConnection, pause: Pause): Promise<GarbageCollector> {
+    return new GarbageCollector(connection, await Resources.load(connection), pause);
   }
 
   /** Handles one item of work; `later` when it has to wait for others. */
   async handle(item: string): Promise<Outcome> {
     const colon = item.indexOf(':');
-    const [what, subject] = [item.slice(0, colon), item.slice(colon + 1)];
-    for (let turn = 1; ; turn++) {
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       this.#raced = false;
-      const outcome = await this.#decide(what, subject);
-      if (outcome === 'done' || !this.#raced || turn === TURNS) return outcome;
+      const outcome = await this.#decide(item.slice(0, colon), item.slice(colon + 1));
+      if (this.#rejection !== undefined) throw this.#rejection;
+      if (!this.#raced) return outcome;
     }
+    return 'later';
   }
 
   async #decide(what: string, subject: string): Promise<Outcome> {
-    if (what === 'owner-deleted') return this.#collectAll(await this.#dependents(subject));
-    const found = await this.#read(subject);
-    if (found === undefined) return 'done';
-    if (what === 'check-owners') return this.#collect(found, 0);
-    return what === 'finalize' ? this.#finalize(found, 0) : 'done';
+    if (what === 'owner-deleted') await this.#ownership.eachPage(subject, (page) => this.#collect(page));
+    if (what === 'check-owners') await this.#collect(await this.#ownership.read([subject]));
+    if (what !== 'finalize') return 'done';
+    const [owner] = await this.#ownership.read([subject]);
+    if (!owner?.deleting) return 'done';
+    if (owner.finalizers.includes(ORPHAN)) return this.#orphan(owner);
+    return deletesDependents(owner) ? this.#awaitDependents(owner) : 'done';
   }
 
-  async #read(key: string): Promise<Located | undefined> {
-    const [record] = (await this.#connection.keyspace.get([key], { type: 'linearizable' })).records;
-    return record === undefined ? undefined : this.#resources.locate(record);
-  }
-
-  /** Everything that names the uid as an owner. */
-  async #dependents(uid: string): Promise<Located[]> {
-    const out: Located[] = [];
-    let after: string | undefined;
-    for (;;) {
-      const page = await this.#connection.keyspace.list({
-        prefix: '/registry/',
-        term: `owner:${uid}`,
-        limit: 500,
-        consistency: { type: 'linearizable' },
-        ...(after === undefined ? {} : { after }),
-      });
-      for (const record of page.records) {
-        const located = this.#resources.locate(record);
-        if (located !== undefined) out.push(located);
-      }
-      after = page.records.at(-1)?.key;
-      if (!page.more || after === undefined) return out;
+  /** Deletes the objects whose owners are all gone or waiting, and takes such owners off the references of the others. */
+  async #collect(objects: readonly Summary[]): Promise<void> {
+    const parents: Summary[] = [];
+    const collectOne = async ({ object, solid, awaited }: Dependent): Promise<void> => {
+      if (solid.length === object.owners.length) return;
+      if (solid.length > 0) await this.#setOwners(object, solid);
+      else if (awaited && (await this.#ownership.hasDependents(object.uid))) parents.push(object);
+      else await this.#delete(object, propagationOf(object));
+    };
+    const dependents = await this.#ownership.withOwners(objects.filter(({ deleting }) => !deleting));
+    await writeInParallel(dependents, ({ object }) => object.bytes, collectOne);
+    for (const [i, parent] of parents.entries()) {
+      if (i > 0 && i % PARENTS_PER_STEP === 0) await this.#pause();
+      await this.#deleteForeground(parent);
     }
   }
 
-  async #collectAll(found: readonly Located[], depth = 0): Promise<Outcome> {
-    let outcome: Outcome = 'done';
-    for (let at = 0; at < found.length; at += PARALLEL) {
-      const outcomes = await Promise.all(found.slice(at, at + PARALLEL).map((f) => this.#collect(f, depth)));
-      if (outcomes.includes('later')) outcome = 'later';
-    }
-    return outcome;
+  /** The delete makes a `finalize` item for the object's own dependents. One that already waits may close a cycle. */
+  async #deleteForeground(object: Summary): Promise<void> {
+    if (!(await this.#ownership.someDependent(object.uid, deletesDependents)))
+      return this.#delete(object, 'Foreground');
+    const unblocked = object.owners.map((ref) => ({ ...ref, blockOwnerDeletion: false }));
+    if (!(await this.#setOwners(object, unblocked))) return;
+    const [latest] = await this.#ownership.read([object.key]);
+    if (latest?.uid === object.uid && deepEqual(latest.owners, unblocked)) await this.#delete(latest, 'Foreground');
   }
 
-  /** Carries out one decision; a lost race is decided anew next turn. */
-  async #attempt(decide: () => Promise<Outcome>): Promise<Outcome> {
-    try {
-      return await decide();
-    } catch (error) {
-      if (!isConflict(error)) throw error;
-      this.#raced = true;
-      return 'later';
-    }
-  }
-
-  /** Deletes an object whose owners are all gone, or takes the gone ones off its references. */
-  async #collect(found: Located, depth: number): Promise<Outcome> {
-    const { object } = found;
-    if (deletesDependents(object)) return this.#finalize(found, depth);
-    if (isDeleting(object) || ownersOf(object).length === 0) return 'done';
-    const owners = await this.#classify(found);
-    if (owners === undefined) return 'done';
-    const { solid, dangling, waiting } = owners;
-    return this.#attempt(async () => {
-      if (solid.length > 0) {
-        if (dangling.length + waiting.length > 0) await this.#setOwners(found, solid);
-        return 'done';
-      }
-      if (waiting.length > 0) {
-        const dependents = await this.#dependents(object.metadata.uid ?? '');
-        if (dependents.length > 0) return this.#deleteForeground(found, dependents, depth);
-      }
-      const orphans = finalizersOf(object).includes(ORPHAN);
-      const foreground = finalizersOf(object).includes(FOREGROUND);
-      await this.#delete(found, orphans ? 'Orphan' : foreground ? 'Foreground' : 'Background');
-      return 'done';
-    });
-  }
-
-  /** An object that its owner waits for, and that has dependents itself, goes after them. */
-  async #deleteForeground(found: Located, dependents: readonly Located[], depth: number): Promise<Outcome> {
-    if (dependents.some((d) => deletesDependents(d.object))) {
-      const unblocked = ownersOf(found.object).map((ref) => ({ ...ref, blockOwnerDeletion: false }));
-      await this.#setOwners(found, unblocked);
-      const latest = await this.#read(found.key);
-      if (latest === undefined) return 'done';
-      await this.#delete(latest, 'Foreground');
-    } else {
-      await this.#delete(found, 'Foreground');
-    }
-    const deleting = depth < MAX_DEPTH ? await this.#read(found.key) : found;
-    if (deleting === undefined) return 'done';
-    return depth < MAX_DEPTH ? this.#finalize(deleting, depth + 1) : 'later';
-  }
-
-  /** Which owners exist, by a linearizable read of each; undefined when one is of a kind that is not served. */
-  async #classify({ object, namespace }: Located): Promise<Owners | undefined> {
-    const keys: string[] = [];
-    const known: OwnerReference[] = [];
-    const owners: Owners = { solid: [], dangling: [], waiting: [] };
-    for (const ref of ownersOf(object)) {
-      const row = this.#resources.ofKind(ref.apiVersion, ref.kind);
-      if (row === undefined || (row.namespaced && namespace === '')) return undefined;
-      const key = possibleKey(row, namespace, ref.name);
-      if (key === undefined) owners.dangling.push(ref);
-      else {
-        known.push(ref);
-        keys.push(key);
-      }
-    }
-    const { records } = await this.#connection.keyspace.get(keys, { type: 'linearizable' });
-    for (const [i, ref] of known.entries()) {
-      const record = records[i];
-      const owner = record === undefined ? undefined : this.#resources.locate(record)?.object;
-      if (owner === undefined || owner.metadata.uid !== ref.uid) owners.dangling.push(ref);
-      else if (deletesDependents(owner)) owners.waiting.push(ref);
-      else owners.solid.push(ref);
-    }
-    return owners;
-  }
-
-  /** An object that is being deleted and has a finalizer for its dependents. */
-  async #finalize(found: Located, depth: number): Promise<Outcome> {
-    const finalizers = finalizersOf(found.object);
-    if (!isDeleting(found.object)) return 'done';
-    return this.#attempt(async () => {
-      if (finalizers.includes(ORPHAN)) return this.#orphan(found);
-      if (finalizers.includes(FOREGROUND)) return this.#awaitDependents(found, depth);
-      return 'done';
-    });
-  }
-
-  async #orphan(found: Located): Promise<Outcome> {
-    const uid = found.object.metadata.uid ?? '';
-    for (const dependent of await this.#dependents(uid)) {
-      await this.#setOwners(
-        dependent,
-        ownersOf(dependent.object).filter((ref) => ref.uid !== uid),
-      );
-    }
-    await this.#removeFinalizer(found, ORPHAN);
+  async #orphan(owner: Summary): Promise<Outcome> {
+    const release = async (dependent: Summary): Promise<void> => {
+      const others = dependent.owners.filter(({ uid }) => uid !== owner.uid);
+      await this.#setOwners(dependent, others);
+    };
+    await this.#ownership.eachPage(owner.uid, (page) => writeInParallel(page, ({ bytes }) => bytes, release));
+    // A dependent that appeared behind the cursor would be deleted with the owner.
+    if (await this.#ownership.someDependent(owner.uid, () => true)) return 'later';
+    await this.#removeFinalizer(owner, ORPHAN);
     return 'done';
   }
 
-  async #blocking(uid: string): Promise<Located[]> {
-    const blocks = (ref: OwnerReference) => ref.uid === uid && ref.blockOwnerDeletion === true;
-    return (await this.#dependents(uid)).filter(({ object }) => ownersOf(object).some(blocks));
+  async #awaitDependents(owner: Summary): Promise<Outcome> {
+    const blocks = ({ owners }: Summary): boolean =>
+      owners.some((ref) => ref.uid === owner.uid && ref.blockOwnerDeletion === true);
+    await this.#ownership.eachPage(owner.uid, (page) => this.#collect(page.filter(blocks)));
+    if (await this.#ownership.someDependent(owner.uid, blocks)) return 'later';
+    await this.#removeFinalizer(owner, FOREGROUND);
+    return { unblocks: this.#ownership.ownerKeys(owner).map((key) => `finalize:${key}`) };
   }
 
-  async #awaitDependents(found: Located, depth: number): Promise<Outcome> {
-    const uid = found.object.metadata.uid ?? '';
-    const blocking = await this.#blocking(uid);
-    if (blocking.length > 0 && depth < MAX_DEPTH) await this.#collectAll(blocking, depth + 1);
-    if (blocking.length > 0 && (await this.#blocking(uid)).length > 0) return 'later';
-    await this.#removeFinalizer(found, FOREGROUND);
-    return 'done';
+  async #delete(
+    { resource, namespace, name, uid, resourceVersion }: Summary,
+    propagationPolicy: string,
+  ): Promise<void> {
+    const options = { preconditions: { uid, resourceVersion }, propagationPolicy };
+    await this.#succeeds(this.#api.delete(pathOf(resource, namespace, name), options));
   }
 
-  async #delete({ resource, namespace, name, object }: Located, propagationPolicy: string): Promise<void> {
-    const { uid = '', resourceVersion = '' } = object.metadata;
-    await unlessMissing(
-      this.#api.delete(pathOf(resource, namespace, name), {
-        preconditions: { uid, resourceVersion },
-        propagationPolicy,
-      }),
-    );
-  }
-
-  async #setOwners(found: Located, owners: readonly OwnerReference[]): Promise<void> {
-    await this.#patchMetadata(found, { ownerReferences: owners.length === 0 ? null : [...owners] });
+  #setOwners(object: Summary, owners: OwnerReference[]): Promise<boolean> {
+    return this.#patchMetadata(object, { ownerReferences: owners.length === 0 ? null : owners });
   }
 
   /** Removes a finalizer from the latest state, which others may be changing too. */
-  async #removeFinalizer(found: Located, finalizer: string): Promise<void> {
-    const latest = await this.#read(found.key);
-    if (latest === undefined || latest.object.metadata.uid !== found.object.metadata.uid) return;
-    const finalizers = finalizersOf(latest.object).filter((f) => f !== finalizer);
+  async #removeFinalizer({ key, uid }: Summary, finalizer: string): Promise<void> {
+    const [latest] = await this.#ownership.read([key]);
+    if (latest?.uid !== uid) return;
+    const finalizers = latest.finalizers.filter((f) => f !== finalizer);
     await this.#patchMetadata(latest, { finalizers: finalizers.length === 0 ? null : finalizers });
   }
 
-  async #patchMetadata({ resource, namespace, name, object }: Located, change: JsonObject): Promise<void> {
-    const { uid = '', resourceVersion = '' } = object.metadata;
+  #patchMetadata({ resource, namespace, name, uid, resourceVersion }: Summary, change: JsonObject): Promise<boolean> {
     const patch = { metadata: { uid, resourceVersion, ...change } };
-    await unlessMissing(this.#api.mergePatch(pathOf(resource, namespace, name), patch));
+    return this.#succeeds(this.#api.mergePatch(pathOf(resource, namespace, name), patch));
   }
+
+  /** Notes a conflict or rejection, so that one object does not hold up those after it. Server errors end the run. */
+  async #succeeds(write: Promise<void>): Promise<boolean> {
+    try {
+      await unlessMissing(write);
+      return true;
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.code === 429 || error.code >= 500) throw error;
+      if (isConflict(error)) this.#raced = true;
+      else this.#rejection ??= error;
+      return false;
+    }
+  }
+}
+
+function propagationOf({ finalizers }: Summary): string {
+  if (finalizers.includes(ORPHAN)) return 'Orphan';
+  return finalizers.includes(FOREGROUND) ? 'Foreground' : 'Background';
 }

@@ -15,16 +15,17 @@ import { fillNamespace } from './namespace-content.ts';
 import type { Outcome } from './outcome.ts';
 import { checkPolicyTypes } from './policy-types.ts';
 import { QuotaRecount } from './resource-quota.ts';
+import { type Pause, Task } from './task.ts';
+import { type Entry, type Row, WorkQueue } from './work-queue.ts';
 
-type Row = { id: number; loop: WorkItem['loop']; item: string };
-type Step = (item: string, connection: LoopConnection) => Promise<Outcome>;
+type Step = (item: string, connection: LoopConnection, pause: Pause) => Promise<Outcome>;
 /** A loop of the API server itself is never off. */
 type Loop = ({ loop: LoopName; own?: false } | { loop: string; own: true }) & { run: Step };
 
 /** What each kind of work is for: the loops that take it, in order. */
 const steps: Record<WorkItem['loop'], readonly Loop[]> = {
   namespace: [
-    { loop: 'namespace', run: (item, connection) => new NamespaceTermination(connection).handle(item) },
+    { loop: 'namespace', run: (item, connection, pause) => new NamespaceTermination(connection, pause).handle(item) },
     { loop: 'serviceaccount', run: (item, connection) => fillNamespace('serviceaccount', item, connection) },
     {
       loop: 'root-ca-cert-publisher',
@@ -34,13 +35,15 @@ const steps: Record<WorkItem['loop'], readonly Loop[]> = {
   'garbage-collector': [
     {
       loop: 'garbage-collector',
-      run: async (item, connection) => (await GarbageCollector.open(connection)).handle(item),
+      run: async (item, connection, pause) => (await GarbageCollector.open(connection, pause)).handle(item),
     },
   ],
   'clusterrole-aggregation': [
     { loop: 'clusterrole-aggregation', run: (_item, connection) => new ClusterRoleAggregation(connection).handle() },
   ],
-  resourcequota: [{ loop: 'resourcequota', run: (item, connection) => new QuotaRecount(connection).handle(item) }],
+  resourcequota: [
+    { loop: 'resourcequota', run: (item, connection, pause) => new QuotaRecount(connection, pause).handle(item) },
+  ],
   customresourcedefinition: [{ loop: 'customresourcedefinition', own: true, run: settleDefinition }],
   'validatingadmissionpolicy-status': [{ loop: 'validatingadmissionpolicy-status', run: checkPolicyTypes }],
   certificatesigningrequest: [
@@ -54,30 +57,14 @@ const steps: Record<WorkItem['loop'], readonly Loop[]> = {
 const isOn = ({ controlLoops }: Config, { loop, own }: Loop): boolean =>
   own === true || controlLoops === 'all' || (controlLoops !== 'none' && controlLoops.includes(loop));
 
-/** Outbox rows looked at in one turn. */
-const BATCH = 200;
 /** Items handled side by side. */
 const PARALLEL = 8;
-const FIRST_DELAY = 500;
-const MAX_DELAY = 5_000;
-/** After this many tries an item is looked at rarely. */
-const MANY_TRIES = 100;
-const RARE_DELAY = 60_000;
-/** A poke makes waiting items due when they last ran this long ago. */
-const IMPATIENCE = 1_000;
+const RETRY_MS = 5_000;
+/** A run continues from an alarm after this time or this many steps: the platform limits each invocation. */
+const RUN_MS = 20_000;
+const RUN_STEPS = 500;
 /** The alarm that takes up work left by a turn that never ended. */
 const BACKSTOP = 30_000;
-
-const delayOf = (tries: number) =>
-  tries > MANY_TRIES ? RARE_DELAY : Math.min(FIRST_DELAY * 2 ** Math.min(tries - 1, 10), MAX_DELAY);
-
-interface Waiting {
-  tries: number;
-  lastRun: number;
-  due: number;
-  /** Whether pokes leave it alone. */
-  isWell?: boolean;
-}
 
 /**
  * The controllers of one tenant that a cluster is broken without, as a Durable Object that is awake only while there
@@ -87,11 +74,12 @@ interface Waiting {
 export class ControlLoopsObject {
   readonly #ctx: DurableObjectState;
   readonly #connection: LoopConnection;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #queue = new WorkQueue();
   /** When the alarm is known to go off. */
   #alarm: number | undefined;
   #running = false;
   #poked = false;
+  #allowance = { until: 0, steps: 0 };
 
   constructor(ctx: DurableObjectState, connection: LoopConnection) {
     this.#ctx = ctx;
@@ -100,9 +88,7 @@ export class ControlLoopsObject {
 
   /** A poke: answered at once, the work follows. */
   async fetch(_request: Request): Promise<Response> {
-    const now = this.#now();
-    for (const waiting of this.#waiting.values())
-      if (!waiting.isWell && now - waiting.lastRun >= IMPATIENCE) waiting.due = now;
+    this.#queue.notify(this.#now());
     this.#ctx.waitUntil(this.#run());
     return new Response(null, { status: 202 });
   }
@@ -116,31 +102,35 @@ export class ControlLoopsObject {
     return this.#connection.now().getTime();
   }
 
-  /** Runs until nothing is due. Never throws: an alarm that fails six times is dropped by the platform. */
+  get #exhausted(): boolean {
+    return this.#allowance.steps <= 0 || this.#now() >= this.#allowance.until;
+  }
+
+  /** Runs while anything is due. Never throws: an alarm that fails six times is dropped by the platform. */
   async #run(): Promise<void> {
     this.#poked = true;
     if (this.#running) return;
     this.#running = true;
-    let failed = false;
+    this.#allowance = { until: this.#now() + RUN_MS, steps: RUN_STEPS };
+    let next = Infinity;
     try {
-      while (this.#poked) {
+      while (this.#poked && !this.#exhausted) {
         this.#poked = false;
-        while (await this.#turn());
+        if (await this.#pass()) this.#poked = true;
       }
+      next = this.#poked ? this.#now() : this.#queue.nextDue;
     } catch (error) {
-      failed = true;
+      next = this.#now() + RETRY_MS;
       logPlatformError('control loops', error);
     } finally {
       this.#running = false;
-      await this.#rearm(failed);
+      await this.#rearm(next);
     }
   }
 
   /** Sets the alarm to the next time that something is due. Where nothing is, it must not wake a shard that sleeps. */
-  async #rearm(failed: boolean): Promise<void> {
-    const dues = [...this.#waiting.values()].map((w) => w.due);
-    if (failed) dues.push(this.#now() + MAX_DELAY);
-    if (dues.length > 0) await this.#arm(Math.min(...dues));
+  async #rearm(next: number): Promise<void> {
+    if (next < Infinity) await this.#arm(next);
     else if (this.#alarm !== undefined) {
       this.#alarm = undefined;
       await this.#ctx.storage.deleteAlarm();
@@ -155,32 +145,37 @@ export class ControlLoopsObject {
     await this.#ctx.storage.setAlarm(this.#alarm);
   }
 
-  /** Takes the rows that are due; whether there were any. */
-  async #turn(): Promise<boolean> {
-    const rows = await this.#connection.keyspace.work(BATCH + this.#waiting.size);
-    const present = new Set(rows.map((r) => r.id));
-    for (const id of this.#waiting.keys()) if (!present.has(id)) this.#waiting.delete(id);
-    const now = this.#now();
-    const due = rows.filter(({ id }) => (this.#waiting.get(id)?.due ?? 0) <= now);
-    if (due.length === 0) return false;
-    await this.#arm(now + BACKSTOP);
+  /** Advances every due item by one step. Returns whether there was anything to do. */
+  async #pass(): Promise<boolean> {
+    const rows = await this.#connection.keyspace.work(this.#queue.window);
+    const finished = this.#queue.update(rows, this.#now());
+    const due = this.#queue.due(this.#now());
+    if (due.length + finished.length === 0) return false;
+    await this.#arm(this.#now() + BACKSTOP);
     await this.#connection.refresh?.();
-    const groups = [...Map.groupBy(due, ({ loop, item }) => `${loop} ${item}`).values()];
-    for (let at = 0; at < groups.length; at += PARALLEL) {
-      const slice = groups.slice(at, at + PARALLEL);
-      const outcomes = await Promise.all(slice.map(([first]) => this.#handle(first!)));
-      const finished = slice.flatMap((group, i) => this.#settle(group, outcomes[i]!, rows));
-      await this.#finish(finished);
-    }
+    const advanceRest = async (): Promise<void> => {
+      for (let entry = due.shift(); entry !== undefined; entry = this.#exhausted ? undefined : due.shift())
+        if (await this.#advance(entry)) finished.push(entry.id);
+    };
+    await Promise.all(Array.from({ length: PARALLEL }, advanceRest));
+    const operations: Operation[] = finished.map((id) => ({ type: 'done', id }));
+    if (operations.length > 0) await this.#connection.keyspace.propose({ conditions: [], operations });
     return true;
   }
 
-  async #handle({ loop, item }: Row): Promise<Outcome> {
+  /** Returns whether the item is finished. */
+  async #advance(entry: Entry): Promise<boolean> {
+    this.#allowance.steps--;
+    entry.task ??= new Task((pause) => this.#handle(entry, pause));
+    return this.#queue.settle(entry, await entry.task.advance(), this.#now());
+  }
+
+  async #handle({ loop, item }: Row, pause: Pause): Promise<Outcome> {
     let outcome: Outcome = 'done';
     for (const step of steps[loop]) {
       if (!isOn(this.#connection.config, step)) continue;
       try {
-        const made = await step.run(item, this.#connection);
+        const made = await step.run(item, this.#connection, pause);
         if (made !== 'done' && outcome !== 'later') outcome = made;
       } catch (error) {
         console.error(`control loop ${step.loop}: ${item}:`, error instanceof Error ? error.message : error);
@@ -188,35 +183,5 @@ export class ControlLoopsObject {
       }
     }
     return outcome;
-  }
-
-  /**
-   * Notes what became of the rows of one item, and gives those that are finished: where it is to be looked at again, one
-   * row of all that there are stands for it.
-   */
-  #settle(group: readonly Row[], outcome: Outcome, rows: readonly Row[]): readonly Row[] {
-    if (outcome === 'done') return group;
-    if (outcome === 'later') {
-      for (const row of group) this.#postpone(row);
-      return [];
-    }
-    const [first] = group;
-    const now = this.#now();
-    this.#waiting.set(first!.id, { tries: 0, lastRun: now, due: now + outcome.again, isWell: true });
-    return rows.filter(({ id, loop, item }) => id !== first!.id && loop === first!.loop && item === first!.item);
-  }
-
-  /** Takes finished rows out of the outbox. */
-  async #finish(rows: readonly Row[]): Promise<void> {
-    if (rows.length === 0) return;
-    const operations: Operation[] = rows.map(({ id }) => ({ type: 'done', id }));
-    await this.#connection.keyspace.propose({ conditions: [], operations });
-    for (const { id } of rows) this.#waiting.delete(id);
-  }
-
-  #postpone({ id }: Row): void {
-    const tries = (this.#waiting.get(id)?.tries ?? 0) + 1;
-    const now = this.#now();
-    this.#waiting.set(id, { tries, lastRun: now, due: now + delayOf(tries) });
   }
 }

@@ -1,7 +1,4 @@
-import type { KubeObject } from '../../src/api/object.ts';
 import { builtins, type Resource } from '../../src/api/resource.ts';
-import { decodeStored } from '../../src/codec/stored.ts';
-import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 import type { LoopConnection } from './connection.ts';
 
 /** Where a record belongs in the API. */
@@ -9,12 +6,6 @@ export interface Location {
   resource: Resource;
   namespace: string;
   name: string;
-}
-
-/** A record with its object and place. */
-export interface Located extends Location {
-  key: string;
-  object: KubeObject;
 }
 
 /** All resources by storage prefix and by kind: a snapshot of what is served. */
@@ -59,11 +50,5 @@ export class Resources {
         : { resource, namespace: '', name: first };
     }
     return undefined;
-  }
-
-  /** A record with its place, or undefined where its resource is not served. */
-  locate(record: StoredRecord): Located | undefined {
-    const location = this.ofKey(record.key);
-    return location === undefined ? undefined : { ...location, key: record.key, object: decodeStored(record) };
   }
 }

@@ -1,14 +1,17 @@
 import { isObject, type KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
+import { isEmpty, visitPage } from '../../src/keyspace/single-page.ts';
+import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 import { collectionPrefix } from '../../src/resources/keys.ts';
 import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import { type ContentReport, nextConditions } from './namespace-conditions.ts';
 import type { Outcome } from './outcome.ts';
+import { type Pause, pageByPage } from './task.ts';
 
 const FINALIZER = 'kubernetes';
-/** Collections looked at side by side. */
+/** Collections probed at a time. */
 const PARALLEL = 16;
 
 const path = (name: string, subresource = '') =>
@@ -16,6 +19,11 @@ const path = (name: string, subresource = '') =>
 
 const isPods = (row: Resource) => row.group === '' && row.resource === 'pods';
 const isTerminating = (namespace: KubeObject) => namespace.metadata.deletionTimestamp !== undefined;
+const prefixOf = (row: Resource, { metadata }: KubeObject): string => collectionPrefix(row, metadata.name ?? '', []);
+
+function increment(counts: Map<string, number>, name: string): void {
+  counts.set(name, (counts.get(name) ?? 0) + 1);
+}
 
 function finalizersOf(namespace: KubeObject): string[] {
   const finalizers = isObject(namespace.spec) ? namespace.spec.finalizers : undefined;
@@ -29,8 +37,10 @@ function finalizersOf(namespace: KubeObject): string[] {
 export class NamespaceTermination {
   readonly #connection: LoopConnection;
   readonly #api: ApiClient;
+  readonly #pause: Pause;
 
-  constructor(connection: LoopConnection) {
+  constructor(connection: LoopConnection, pause: Pause) {
+    this.#pause = pause;
     this.#connection = connection;
     this.#api = new ApiClient(connection);
   }
@@ -40,16 +50,16 @@ export class NamespaceTermination {
     const namespace = await unlessMissing(this.#api.get(path(name)));
     if (namespace === undefined || !isTerminating(namespace)) return 'done';
     if (!finalizersOf(namespace).includes(FINALIZER)) return 'done';
-    const report = await this.#empty(name);
+    const report = await this.#empty(namespace);
     await this.#updateConditions(namespace, report);
     if (report.remaining.size > 0 || report.faults.length > 0) return 'later';
-    return this.#finalize(name);
+    return this.#finalize(namespace);
   }
 
-  async #empty(namespace: string): Promise<ContentReport> {
+  async #empty(namespace: KubeObject): Promise<ContentReport> {
     const report: ContentReport = { remaining: new Map(), finalizers: new Map(), faults: [] };
     const resources = await Resources.load(this.#connection);
-    const rows = resources.all().filter((row) => row.namespaced && row.verbs.has('delete'));
+    const rows = resources.all().filter((row) => row.namespaced && row.verbs.has('deletecollection'));
     const pods = rows.filter(isPods);
     await this.#emptyAll(pods, namespace, report);
     if (report.remaining.size > 0) return report;
@@ -61,56 +71,45 @@ export class NamespaceTermination {
     return report;
   }
 
-  async #emptyAll(rows: readonly Resource[], namespace: string, report: ContentReport): Promise<void> {
+  async #emptyAll(rows: readonly Resource[], namespace: KubeObject, report: ContentReport): Promise<void> {
+    const { keyspace } = this.#connection;
     for (let at = 0; at < rows.length; at += PARALLEL) {
-      await Promise.all(rows.slice(at, at + PARALLEL).map((row) => this.#emptyOne(row, namespace, report)));
+      const some = rows.slice(at, at + PARALLEL);
+      const empty = await Promise.all(some.map((row) => isEmpty(keyspace, { prefix: prefixOf(row, namespace) })));
+      for (const row of some.filter((_, i) => !empty[i])) {
+        await this.#deleteContent(row, namespace, report);
+        await this.#countRemaining(row, namespace, report);
+      }
     }
   }
 
-  async #emptyOne(row: Resource, namespace: string, report: ContentReport): Promise<void> {
-    if ((await this.#content(row, namespace, 1)).length === 0) return;
+  async #deleteContent(row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
+    const collection = pathOf(row, namespace.metadata.name ?? '');
+    const deletePage = async (after: string): Promise<string | undefined> =>
+      (await this.#current(namespace)) && this.#api.deletePage(collection, { propagationPolicy: 'Background' }, after);
     try {
-      await unlessMissing(this.#deleteContent(row, namespace));
+      await unlessMissing(pageByPage(this.#pause, deletePage));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (!isConflict(error)) report.faults.push(error.message);
     }
-    const left = await this.#content(row, namespace, 0);
-    if (left.length === 0) return;
-    report.remaining.set(`${row.resource}.${row.group}`, left.length);
-    for (const finalizer of left.flatMap((object) => object.metadata.finalizers ?? [])) {
-      report.finalizers.set(finalizer, (report.finalizers.get(finalizer) ?? 0) + 1);
-    }
   }
 
-  async #deleteContent(row: Resource, namespace: string): Promise<void> {
-    const options = { propagationPolicy: 'Background' };
-    if (row.verbs.has('deletecollection')) {
-      await this.#api.delete(pathOf(row, namespace), options);
-      return;
-    }
-    for (const { metadata } of await this.#content(row, namespace, 0)) {
-      await unlessMissing(this.#api.delete(pathOf(row, namespace, metadata.name), options));
-    }
+  #countRemaining(row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
+    const count = (records: readonly StoredRecord[]): void => {
+      for (const record of records) {
+        increment(report.remaining, `${row.resource}.${row.group}`);
+        for (const finalizer of decodeStored(record).metadata.finalizers ?? []) increment(report.finalizers, finalizer);
+      }
+    };
+    const prefix = prefixOf(row, namespace);
+    return pageByPage(this.#pause, (after) => visitPage(this.#connection.keyspace, { prefix, after }, count));
   }
 
-  /** What a namespace holds of a resource, as a quorum confirms it; at most `limit` objects (0: all). */
-  async #content(row: Resource, namespace: string, limit: number): Promise<KubeObject[]> {
-    const prefix = collectionPrefix(row, namespace, []);
-    const out: KubeObject[] = [];
-    let after: string | undefined;
-    for (;;) {
-      const consistency = { type: 'linearizable' } as const;
-      const page = await this.#connection.keyspace.list({
-        prefix,
-        limit,
-        consistency,
-        ...(after === undefined ? {} : { after }),
-      });
-      out.push(...page.records.map(decodeStored));
-      after = page.records.at(-1)?.key;
-      if (!page.more || limit > 0 || after === undefined) return out;
-    }
+  /** Undefined once the namespace is gone. During a long deletion someone may finalize it and reuse its name. */
+  async #current({ metadata }: KubeObject): Promise<KubeObject | undefined> {
+    const current = await unlessMissing(this.#api.get(path(metadata.name ?? '')));
+    return current?.metadata.uid === metadata.uid ? current : undefined;
   }
 
   async #updateConditions(namespace: KubeObject, report: ContentReport): Promise<void> {
@@ -125,9 +124,10 @@ export class NamespaceTermination {
     );
   }
 
-  async #finalize(name: string): Promise<Outcome> {
-    const namespace = await unlessMissing(this.#api.get(path(name)));
-    if (namespace === undefined || !isTerminating(namespace)) return 'done';
+  async #finalize(emptied: KubeObject): Promise<Outcome> {
+    const namespace = await this.#current(emptied);
+    if (namespace === undefined) return 'done';
+    const { name = '' } = namespace.metadata;
     const spec = isObject(namespace.spec) ? namespace.spec : {};
     const finalizers = finalizersOf(namespace).filter((f) => f !== FINALIZER);
     try {

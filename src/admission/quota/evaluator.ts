@@ -19,6 +19,8 @@ export interface Write {
 
 /** How objects of one resource count for quotas. */
 export interface Evaluator {
+  /** Set if every object counts the same, so that a recount needs only keys. */
+  ignoresContent?: true;
   /** Whether such a write can make objects count for more. */
   handles: (write: Write) => boolean;
   /** Whether an entry of a quota counts these objects. */

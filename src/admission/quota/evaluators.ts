@@ -16,6 +16,7 @@ function counter(group: string, resource: string): Evaluator {
   return {
     handles: ({ operation, subresource }) => operation === 'CREATE' && subresource === '',
     counts: (name) => names.includes(name),
+    ignoresContent: true,
     inScope: () => false,
     usage: () => Object.fromEntries(names.map((name) => [name, '1'])),
   };

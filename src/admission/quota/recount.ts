@@ -2,6 +2,8 @@ import { mapOf } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { add, listOf, only, type ResourceList } from '../../api/resource-lists.ts';
+import { decodeStored } from '../../codec/stored.ts';
+import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { isInScopes } from './charge.ts';
 import { evaluatorOf } from './evaluators.ts';
 
@@ -11,22 +13,17 @@ export function countable(row: Resource, names: readonly string[]): boolean {
   return evaluator !== undefined && names.some(evaluator.counts);
 }
 
-/** What a quota's entries count to, given the objects of the resources that they count. */
-export function usageOf(
-  quota: KubeObject,
-  counted: readonly { row: Resource; objects: readonly KubeObject[] }[],
-  now: Date,
-): ResourceList {
-  const names = Object.keys(listOf(mapOf(quota.spec).hard));
-  let used: ResourceList = {};
-  for (const { row, objects } of counted) {
-    const evaluator = evaluatorOf(row);
-    if (evaluator === undefined) continue;
-    const own = names.filter(evaluator.counts);
-    used = add(used, Object.fromEntries(own.map((name) => [name, '0'])));
-    for (const object of objects) {
-      if (isInScopes(evaluator, quota, object)) used = add(used, only(evaluator.usage(object, now), own));
-    }
+/** Whether usage depends on the content of a resource's objects, and not only on their number. */
+export const needsValues = (row: Resource): boolean => evaluatorOf(row)?.ignoresContent !== true;
+
+/** What some records of a {@link countable} resource add to a quota's entries. */
+export function usageOf(quota: KubeObject, row: Resource, records: readonly StoredRecord[], now: Date): ResourceList {
+  const evaluator = evaluatorOf(row)!;
+  const names = Object.keys(listOf(mapOf(quota.spec).hard)).filter(evaluator.counts);
+  let used: ResourceList = Object.fromEntries(names.map((name) => [name, '0']));
+  for (const record of records) {
+    const object = evaluator.ignoresContent ? { metadata: {} } : decodeStored(record);
+    if (isInScopes(evaluator, quota, object)) used = add(used, only(evaluator.usage(object, now), names));
   }
-  return only(used, names);
+  return used;
 }

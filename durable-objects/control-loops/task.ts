@@ -1,0 +1,40 @@
+import type { Outcome } from './outcome.ts';
+
+/** Lets other items run. A handler awaits it between two pages, while it holds none, and never in parallel branches. */
+export type Pause = () => Promise<void>;
+
+/** One run of a handler, which proceeds from pause to pause. It lives in memory: after a restart the item starts over. */
+export class Task {
+  pauses = 0;
+  #step = Promise.withResolvers<Outcome | 'paused'>();
+  #resume: () => void;
+
+  constructor(handler: (pause: Pause) => Promise<Outcome>) {
+    this.#resume = () => {
+      handler(() => this.#pause()).then(
+        (outcome) => this.#step.resolve(outcome),
+        (error: unknown) => this.#step.reject(error),
+      );
+    };
+  }
+
+  /** Runs the handler up to its next pause or its end. */
+  advance(): Promise<Outcome | 'paused'> {
+    this.#step = Promise.withResolvers();
+    this.#resume();
+    return this.#step.promise;
+  }
+
+  #pause(): Promise<void> {
+    this.pauses++;
+    this.#step.resolve('paused');
+    return new Promise((resolve) => {
+      this.#resume = resolve;
+    });
+  }
+}
+
+/** Calls `page` with the cursor that its previous call returned, until there is none, and pauses in between. */
+export async function pageByPage(pause: Pause, page: (after: string) => Promise<string | undefined>): Promise<void> {
+  for (let after = await page(''); after !== undefined; after = await page(after)) await pause();
+}
