@@ -1,20 +1,30 @@
 /**
- * The watchers of a replica. A watcher is a cursor: one that has everything and has credit is *live* and shares every
- * encoded frame with the others of its group (same prefix, same selector); one that lags reads on from history as credit
- * comes back. Pure: frames leave through the function given.
+ * The watchers of a replica. A watcher is a cursor: one that has everything is *live* and shares every encoded frame with
+ * the others of its group (same prefix, same selector); one that lags reads on from history as credit and memory allow.
+ * Pure: frames leave through the sink.
  */
 import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
-import { restampRecord } from '../../src/protocol/records.ts';
-import { matches } from '../../src/protocol/selector-match.ts';
-import { type EventType, encodeEvent, encodeFrame, WATCH_WINDOW } from '../../src/protocol/watch.ts';
-import { listPage } from './list.ts';
+import { encodeFrame, FRAME_BYTES, WATCH_WINDOW } from '../../src/protocol/watch.ts';
 import type { Change, StateMachine } from './state.ts';
-import { type Range, rangeOf, type Version } from './storage.ts';
+import {
+  changeBytes,
+  eventsFrame,
+  eventType,
+  historyFrame,
+  type MatchedChange,
+  type Scope,
+  stateFrame,
+  takeFrame,
+} from './watch-frames.ts';
+import { WatchIndex } from './watch-index.ts';
 
-/** Bytes of events after which a frame is closed. */
-const FRAME_BYTES = 256 << 10;
-/** Versions of history that one feed looks at before it yields to others. */
-const FEED_VERSIONS = 20_000;
+/** Bytes that one pump reads for lagging watchers, and bytes of changes that may wait for it. */
+const PUMP_BYTES = 1 << 20;
+/** What a query costs besides the bytes it reads. */
+const QUERY_BYTES = 8 << 10;
+/** Idle watchers get a progress frame once in this much log time, so many per pump. */
+const PROGRESS_MS = 30_000;
+const PROGRESS_BATCH = 256;
 
 /** Where a watcher stands: reading the state of `revision` (keys above `after` are missing), or events above `revision`. */
 export type Cursor = { phase: 'state'; revision: Revision; after: string } | { phase: 'events'; revision: Revision };
@@ -24,12 +34,13 @@ export interface WatcherState {
   id: string;
   cursor: Cursor;
   credit: number;
+  /** It has everything, also what was committed after `cursor`, until {@link Hub.takeChanged} returns it again. */
+  live?: boolean;
 }
 
-interface Group {
-  prefix: string;
-  range: Range;
-  selector: Selector | undefined;
+interface Group extends Scope {
+  name: string;
+  terms: string[];
   members: number;
   live: Set<Watcher>;
 }
@@ -41,6 +52,7 @@ interface Watcher {
   credit: number;
   /** Revision that the watcher knows to be complete. */
   told: Revision;
+  wantsProgress: boolean;
 }
 
 /** What the hub asks its owner to do. */
@@ -50,36 +62,48 @@ export interface HubSink {
   end(id: string): void;
   /** Something could go out at once; call {@link Hub.pump} soon, which is asked for once until then. */
   wake(): void;
+  /** No memory is left for frames. The hub tries again at the next pump. */
+  readonly isFull?: boolean;
 }
 
 export class Hub {
   readonly #state: StateMachine;
   readonly #sink: HubSink;
   readonly #watchers = new Map<string, Watcher>();
-  readonly #groups = new Map<string, Map<string, Group>>();
+  readonly #groups = new Map<string, Group>();
+  readonly #index = new WatchIndex<Group>();
+  /** Lagging watchers that have credit, in the order of their turns. */
   readonly #ready = new Set<Watcher>();
+  readonly #changed = new Set<Watcher>();
   /** Changes that live watchers have not been sent: those of a moment share a frame. */
   #held: Change[] = [];
+  #heldBytes = 0;
+  /** Watchers that the current round of progress frames has yet to reach, and when the last round began. */
+  #round: Watcher[] = [];
+  #roundRevision = 0;
+  #roundPeriod: number;
   #woken = false;
 
   constructor(state: StateMachine, sink: HubSink) {
     this.#state = state;
     this.#sink = sink;
+    this.#roundPeriod = this.#period();
   }
 
   get size(): number {
     return this.#watchers.size;
   }
 
-  /** Adds a watcher and sends it what credit allows. `cursor.revision` must not lie ahead of the state. */
+  /** Adds a watcher and sends it its first frame. `cursor.revision` must not lie ahead of the state. */
   open(id: string, prefix: string, selector: Selector | undefined, cursor: Cursor, credit = WATCH_WINDOW): void {
-    this.close(id);
-    this.#release();
-    const group = this.#group(prefix, selector);
-    group.members++;
-    const watcher = { id, group, cursor, credit, told: cursor.phase === 'events' ? cursor.revision : 0 };
-    this.#watchers.set(id, watcher);
-    this.#feed(watcher);
+    this.#resume(this.#add({ prefix, selector }, { id, cursor, credit }));
+  }
+
+  /** Adds a watcher as it was saved before the replica was evicted. */
+  restore(scope: Scope, saved: WatcherState): void {
+    const watcher = this.#add(scope, saved);
+    if (saved.live) watcher.group.live.add(watcher);
+    else this.#schedule(watcher);
   }
 
   /** Forgets a watcher. */
@@ -88,12 +112,12 @@ export class Hub {
     if (watcher === undefined) return;
     this.#watchers.delete(id);
     this.#ready.delete(watcher);
+    this.#changed.delete(watcher);
     const { group } = watcher;
     group.live.delete(watcher);
-    const groups = this.#groups.get(group.prefix);
-    if (--group.members > 0 || groups === undefined) return;
-    groups.delete(selectorKey(group.selector));
-    if (groups.size === 0) this.#groups.delete(group.prefix);
+    if (--group.members > 0) return;
+    this.#groups.delete(group.name);
+    this.#index.delete(group, group.prefix, group.terms);
   }
 
   /** Gives bytes of credit back. */
@@ -101,40 +125,93 @@ export class Hub {
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return;
     watcher.credit = Math.min(watcher.credit + bytes, WATCH_WINDOW);
-    if (watcher.group.live.has(watcher)) return;
+    this.#changed.add(watcher);
+    if (isLive(watcher)) return;
     this.#release();
-    this.#feed(watcher);
+    this.#resume(watcher);
   }
 
-  /** Tells a watcher how far it is complete, when it has everything. */
+  /** Tells a watcher how far it is complete, as soon as it has everything. */
   progress(id: string): void {
     this.#release();
     const watcher = this.#watchers.get(id);
-    if (watcher?.group.live.has(watcher)) this.#tell(watcher);
+    if (watcher === undefined) return;
+    if (isLive(watcher)) this.#tell(watcher);
+    else watcher.wantsProgress = true;
   }
 
-  /** Tells every live watcher that was last told less than `revision`, so that none resumes below it. */
-  progressBelow(revision: Revision): void {
-    this.#release();
-    for (const watcher of this.#watchers.values()) {
-      if (watcher.told < revision && watcher.group.live.has(watcher)) this.#tell(watcher);
-    }
+  /** History now begins at `compacted`. Keeps live watchers in its newer half, so that they can resume after the next step. */
+  progressBelow(compacted: Revision): void {
+    if (this.#roundRevision < (compacted + this.#state.scalars.revision) / 2) this.#startRound();
   }
 
   /** Takes in what was just applied; call it directly after apply, with every version since the last call. */
   publish(changes: readonly Change[]): void {
-    if (this.#watchers.size === 0 || changes.length === 0) return;
-    this.#held.push(...changes);
+    if (changes.length === 0) return;
+    if (this.#period() !== this.#roundPeriod) this.#startRound();
+    if (this.#watchers.size === 0) return;
+    for (const change of changes) {
+      this.#held.push(change);
+      this.#heldBytes += changeBytes(change);
+    }
+    if (this.#heldBytes >= PUMP_BYTES) this.#release();
     this.#wake();
   }
 
-  /** Sends what is held, and feeds watchers that stopped only to let others run. */
+  /** Sends what is held, and a bounded part of what lagging and idle watchers are due. */
   pump(): void {
     this.#woken = false;
     this.#release();
-    const ready = [...this.#ready];
-    this.#ready.clear();
-    for (const watcher of ready) this.#feed(watcher);
+    let bytes = 0;
+    for (const watcher of this.#ready) {
+      if (bytes >= PUMP_BYTES || this.#sink.isFull) break;
+      bytes += this.#feed(watcher);
+    }
+    for (const watcher of this.#round.splice(0, PROGRESS_BATCH))
+      if (watcher.told < this.#roundRevision && isLive(watcher)) this.#tell(watcher);
+    if (this.#ready.size > 0 || this.#round.length > 0) this.#wake();
+  }
+
+  /** The watchers whose state has changed since the last call, to be saved before the replica sleeps. */
+  takeChanged(): WatcherState[] {
+    this.#release();
+    const states = Array.from(this.#changed, stateOf);
+    this.#changed.clear();
+    return states;
+  }
+
+  #add(scope: Scope, { id, cursor, credit }: WatcherState): Watcher {
+    this.close(id);
+    this.#release();
+    const group = this.#group(scope);
+    group.members++;
+    const told = cursor.phase === 'events' ? cursor.revision : 0;
+    const watcher = { id, group, cursor, credit, told, wantsProgress: false };
+    this.#watchers.set(id, watcher);
+    return watcher;
+  }
+
+  #group({ prefix, selector: given }: Scope): Group {
+    const selector = given !== undefined && given.labels.length + given.fields.length > 0 ? given : undefined;
+    const name = JSON.stringify([prefix, selector]);
+    let group = this.#groups.get(name);
+    if (group === undefined) {
+      group = { name, prefix, selector, terms: [], members: 0, live: new Set() };
+      group.terms = this.#index.add(group, prefix, selector);
+      this.#groups.set(name, group);
+    }
+    return group;
+  }
+
+  #period(): number {
+    return Math.floor(this.#state.scalars.time / PROGRESS_MS);
+  }
+
+  #startRound(): void {
+    this.#roundPeriod = this.#period();
+    this.#roundRevision = this.#state.scalars.revision;
+    this.#round = [...this.#watchers.values()];
+    if (this.#round.length > 0) this.#wake();
   }
 
   #wake(): void {
@@ -146,192 +223,115 @@ export class Hub {
   /** Sends what is held; whatever depends on which watchers are live, or changes that, comes after it. */
   #release(): void {
     if (this.#held.length === 0) return;
-    const changes = this.#held;
+    const touched = new Map<Group, MatchedChange[]>();
+    for (const change of this.#held) this.#match(change, touched);
     this.#held = [];
-    const touched = new Map<Group, Uint8Array[]>();
-    for (const change of changes) {
-      let shared: Uint8Array | undefined;
-      for (const group of this.#groupsOf(change.version.key)) {
-        if (group.live.size === 0) continue;
-        const type = eventType(change.version, change.replaced, group.selector);
-        if (type === undefined) continue;
-        const plain = group.selector === undefined;
-        const event = (plain ? shared : undefined) ?? eventOf(type, change.version, change.replaced);
-        if (plain) shared = event;
-        const batch = touched.get(group);
-        if (batch === undefined) touched.set(group, [event]);
-        else batch.push(event);
-      }
+    this.#heldBytes = 0;
+    for (const [group, changes] of touched) while (changes.length > 0) this.#deliver(group, changes);
+  }
+
+  #match(change: Change, touched: Map<Group, MatchedChange[]>): void {
+    const { version, replaced } = change;
+    const records = version.deleted ? [] : [version.record];
+    if (replaced !== undefined) records.push(replaced.record);
+    for (const group of this.#index.candidates(version.key, records)) {
+      const type = group.live.size > 0 ? eventType(change, group.selector) : undefined;
+      if (type === undefined) continue;
+      const changes = touched.get(group) ?? [];
+      changes.push({ version, replaced, type });
+      touched.set(group, changes);
     }
+  }
+
+  /** Sends the first frame of `pending`. Watchers that cannot take it continue from history. */
+  #deliver(group: Group, pending: MatchedChange[]): void {
+    const changes = takeFrame(pending);
     const before = changes[0]!.version.revision - 1;
-    const through = this.#state.scalars.revision;
-    for (const [group, events] of touched) this.#deliver(group, before, through, events);
-  }
-
-  /** Where each watcher stands, to be kept while the replica sleeps. */
-  cursors(): WatcherState[] {
-    this.#release();
-    return Array.from(this.#watchers.values(), (watcher) => this.#stateOf(watcher));
-  }
-
-  /** Where one watcher stands; undefined when it is not open. */
-  cursor(id: string): WatcherState | undefined {
-    this.#release();
-    const watcher = this.#watchers.get(id);
-    return watcher && this.#stateOf(watcher);
-  }
-
-  #stateOf(watcher: Watcher): WatcherState {
-    const { id, credit, cursor, group } = watcher;
-    const { revision } = this.#state.scalars;
-    return { id, credit, cursor: group.live.has(watcher) ? { phase: 'events', revision } : cursor };
-  }
-
-  #deliver(group: Group, before: Revision, through: Revision, events: readonly Uint8Array[]): void {
-    const frame = encodeFrame('events', through, events);
+    const through = pending.length > 0 ? changes.at(-1)!.version.revision : this.#state.scalars.revision;
+    let frame: Uint8Array | undefined;
     for (const watcher of group.live) {
-      if (watcher.credit > 0) {
-        this.#send(watcher, frame);
-        watcher.told = through;
+      if (watcher.credit > 0 && !this.#sink.isFull) {
+        frame ??= eventsFrame(changes, through);
+        this.#send(watcher, frame, through);
       } else {
         group.live.delete(watcher);
         watcher.cursor = { phase: 'events', revision: before };
+        this.#schedule(watcher);
       }
     }
   }
 
   #tell(watcher: Watcher): void {
     const { revision } = this.#state.scalars;
-    this.#send(watcher, encodeFrame('progress', revision));
-    watcher.told = revision;
+    watcher.wantsProgress = false;
+    this.#send(watcher, encodeFrame('progress', revision), revision);
   }
 
-  #send(watcher: Watcher, frame: Uint8Array): void {
+  #send(watcher: Watcher, frame: Uint8Array, told = watcher.told): void {
     watcher.credit -= frame.length;
+    watcher.told = told;
+    this.#changed.add(watcher);
     this.#sink.send(watcher.id, frame);
   }
 
-  /** Sends a lagging watcher what it misses, as far as credit allows. */
-  #feed(watcher: Watcher): void {
-    while (watcher.credit > 0) {
-      const { cursor } = watcher;
-      if (cursor.revision < this.#state.scalars.compacted) {
-        this.#send(watcher, encodeFrame('compacted', this.#state.scalars.compacted));
-        this.close(watcher.id);
-        this.#sink.end(watcher.id);
-        return;
-      }
-      if (cursor.phase === 'state') this.#feedState(watcher, cursor.revision, cursor.after);
-      else if (!this.#feedEvents(watcher, cursor.revision)) return;
-    }
+  /** Serves a lagging watcher at once unless others wait for their turn. */
+  #resume(watcher: Watcher): void {
+    const others = this.#ready.size - (this.#ready.has(watcher) ? 1 : 0);
+    if (others === 0 && watcher.credit > 0 && !this.#sink.isFull) this.#feed(watcher);
+    else this.#schedule(watcher);
   }
 
-  #feedState(watcher: Watcher, revision: Revision, after: string): void {
-    const { prefix, selector } = watcher.group;
-    const query = {
-      prefix,
-      after: after === '' ? undefined : after,
-      limit: 0,
-      revision,
-      selector,
-      term: undefined,
-      keysOnly: false,
-    };
-    const page = listPage(this.#state, query, FRAME_BYTES);
-    if (page.records.length > 0) {
-      const events = page.records.map((record) => encodeEvent('added', record));
-      this.#send(watcher, encodeFrame('state', revision, events));
+  #schedule(watcher: Watcher): void {
+    this.#changed.add(watcher);
+    if (watcher.credit <= 0 || isLive(watcher)) return;
+    this.#ready.add(watcher);
+    this.#wake();
+  }
+
+  /** Sends a lagging watcher its next frame. Returns the cost in bytes read. */
+  #feed(watcher: Watcher): number {
+    const { id, cursor } = watcher;
+    const { compacted, revision } = this.#state.scalars;
+    this.#ready.delete(watcher);
+    if (cursor.revision < compacted) {
+      this.#send(watcher, encodeFrame('compacted', compacted));
+      this.close(id);
+      this.#sink.end(id);
+      return QUERY_BYTES;
     }
-    if (page.more) watcher.cursor = { phase: 'state', revision, after: page.lastKey! };
+    const bytes = cursor.phase === 'state' ? this.#feedState(watcher, cursor) : this.#feedEvents(watcher, cursor);
+    if (watcher.cursor.phase === 'events' && watcher.cursor.revision === revision) {
+      watcher.group.live.add(watcher);
+      if (watcher.wantsProgress) this.#tell(watcher);
+    }
+    this.#schedule(watcher);
+    return QUERY_BYTES + bytes;
+  }
+
+  #feedState(watcher: Watcher, { revision, after }: Extract<Cursor, { phase: 'state' }>): number {
+    const { frame, next } = stateFrame(this.#state, watcher.group, revision, after);
+    if (frame !== undefined) this.#send(watcher, frame);
+    if (next !== undefined) watcher.cursor = { phase: 'state', revision, after: next };
     else {
       watcher.cursor = { phase: 'events', revision };
-      this.#send(watcher, encodeFrame('synced', revision));
-      watcher.told = revision;
+      this.#send(watcher, encodeFrame('synced', revision), revision);
     }
+    // A page that the selector left short has cost as much as a full one.
+    return Math.max(frame?.length ?? 0, next === undefined ? 0 : FRAME_BYTES);
   }
 
-  /** One frame of history; whether to go on. A watcher that has reached the present becomes live. */
-  #feedEvents(watcher: Watcher, after: Revision): boolean {
-    const { group } = watcher;
-    const events: Uint8Array[] = [];
-    let bytes = 0;
-    let seen = 0;
-    let through = this.#state.scalars.revision;
-    let complete = true;
-    for (const version of this.#state.history(after, group.range)) {
-      if (bytes >= FRAME_BYTES || seen >= FEED_VERSIONS) {
-        through = version.revision - 1;
-        complete = false;
-        break;
-      }
-      seen++;
-      const needed = version.deleted || group.selector !== undefined;
-      const replaced = needed && version.previous > 0 ? this.#state.version(version.previous) : undefined;
-      const type = eventType(version, replaced, group.selector);
-      if (type === undefined) continue;
-      const event = eventOf(type, version, replaced);
-      events.push(event);
-      bytes += event.length;
-    }
-    if (events.length > 0) {
-      this.#send(watcher, encodeFrame('events', through, events));
-      watcher.told = through;
-    }
+  #feedEvents(watcher: Watcher, { revision }: Cursor): number {
+    const { frame, through, scanned } = historyFrame(this.#state, watcher.group, revision);
+    if (frame !== undefined) this.#send(watcher, frame, through);
     watcher.cursor = { phase: 'events', revision: through };
-    if (complete) group.live.add(watcher);
-    else if (seen >= FEED_VERSIONS) {
-      this.#ready.add(watcher);
-      this.#wake();
-      return false;
-    }
-    return !complete;
-  }
-
-  #group(prefix: string, selector: Selector | undefined): Group {
-    const wanted = selector !== undefined && selector.labels.length + selector.fields.length > 0 ? selector : undefined;
-    let groups = this.#groups.get(prefix);
-    if (groups === undefined) {
-      groups = new Map();
-      this.#groups.set(prefix, groups);
-    }
-    const key = selectorKey(wanted);
-    let group = groups.get(key);
-    if (group === undefined) {
-      group = { prefix, range: rangeOf(prefix), selector: wanted, members: 0, live: new Set() };
-      groups.set(key, group);
-    }
-    return group;
-  }
-
-  *#groupsOf(key: string): Iterable<Group> {
-    for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) {
-      const groups = this.#groups.get(key.slice(0, end + 1));
-      if (groups !== undefined) yield* groups.values();
-    }
-    const groups = this.#groups.get(key);
-    if (groups !== undefined) yield* groups.values();
+    return scanned;
   }
 }
 
-function selectorKey(selector: Selector | undefined): string {
-  return selector === undefined ? '' : JSON.stringify(selector);
-}
+const isLive = (watcher: Watcher): boolean => watcher.group.live.has(watcher);
 
-/** What a version means to a watcher with a selector; undefined when it is none of its business. */
-function eventType(
-  version: Version,
-  replaced: Version | undefined,
-  selector: Selector | undefined,
-): EventType | undefined {
-  if (selector === undefined) return version.deleted ? 'deleted' : version.previous > 0 ? 'modified' : 'added';
-  const was = replaced !== undefined && matches(replaced.record, selector);
-  const is = !version.deleted && matches(version.record, selector);
-  if (was) return is ? 'modified' : 'deleted';
-  return is ? 'added' : undefined;
-}
-
-/** Encodes the event; what was deleted is shown as it last matched, under the new revision. */
-function eventOf(type: EventType, version: Version, replaced: Version | undefined): Uint8Array {
-  if (type !== 'deleted') return encodeEvent(type, version.record);
-  return encodeEvent(type, restampRecord(replaced!.record, version.revision));
+function stateOf(watcher: Watcher): WatcherState {
+  const { id, credit, cursor, told } = watcher;
+  const live = isLive(watcher);
+  return { id, credit, live, cursor: live ? { phase: 'events', revision: told } : cursor };
 }

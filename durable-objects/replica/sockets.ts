@@ -10,18 +10,18 @@ import {
   WATCH_WINDOW,
   type WatchSpec,
 } from '../../src/protocol/watch.ts';
+import { isolateMemory } from '../../src/util/memory-budget.ts';
+import { WatchLease, watchQuota } from '../../src/util/watch-quota.ts';
 import type { Cursor, Hub, HubSink, WatcherState } from '../keyspace/watch.ts';
 import type { Driver } from './driver.ts';
 import { Refusal } from './refusal.ts';
+import { SendBacklog } from './send-backlog.ts';
 import { blob, firstRow, type Sql } from './sql.ts';
 
 /** What of a watch survives the replica's sleep, in its socket's attachment (at most 16 KiB). */
-interface Attachment {
-  id: string;
+interface Attachment extends WatcherState {
   /** Absent: kept in SQL. */
   spec?: Uint8Array;
-  cursor: Cursor;
-  credit: number;
 }
 
 /** Longest spec that goes into the attachment. */
@@ -30,6 +30,9 @@ const GOING_AWAY = 1012;
 /** Least time between two frames of a live watch: under load, events share the cost of a message. */
 const FRAME_MS = 5;
 
+/** Measured heap of an idle watch with a selector of its own. */
+const watchBytes = (spec: Uint8Array): number => 1_200 + 8 * spec.length;
+
 /** The watch sockets of a replica: accepted for hibernation, known to the hub by an id. */
 export class WatchSockets implements HubSink {
   readonly #ctx: DurableObjectState;
@@ -37,6 +40,9 @@ export class WatchSockets implements HubSink {
   readonly #sockets = new Map<string, WebSocket>();
   readonly #ids = new Map<WebSocket, string>();
   readonly #specs = new Map<string, Uint8Array>();
+  readonly #backlog = new SendBacklog(isolateMemory);
+  readonly #lease = new WatchLease();
+  #bytes = 0;
   #driver: Driver | undefined;
   #pumpAt = 0;
   #pumps = 0;
@@ -49,6 +55,10 @@ export class WatchSockets implements HubSink {
   /** Timers that run for the hub. */
   get timers(): number {
     return this.#pumps;
+  }
+
+  get isFull(): boolean {
+    return this.#backlog.isFull;
   }
 
   /** Binds the driver and takes up the sockets that outlived a sleep. */
@@ -82,8 +92,7 @@ export class WatchSockets implements HubSink {
       if (control.type === 'credit') driver.hub.credit(id, control.bytes);
       else driver.hub.progress(id);
     }
-    const moved = this.#ids.get(socket);
-    if (moved !== undefined && driver.asleep) this.#save(moved);
+    if (driver.asleep) this.save();
   }
 
   /** Forgets a socket that is gone, and completes the closing handshake, which the Worker's request waits for. */
@@ -96,8 +105,12 @@ export class WatchSockets implements HubSink {
   }
 
   send(id: string, frame: Uint8Array): void {
+    const socket = this.#sockets.get(id);
+    if (socket === undefined) return;
+    this.#backlog.add(socket, frame.length);
+    if (this.#backlog.isLarge) this.wake();
     try {
-      this.#sockets.get(id)?.send(frame);
+      socket.send(frame);
     } catch {
       // A socket that is closing: its close event follows and takes it out of the hub.
     }
@@ -108,31 +121,32 @@ export class WatchSockets implements HubSink {
   }
 
   wake(): void {
+    if (this.#pumps > 0) return;
     const now = Date.now();
     this.#pumpAt = Math.max(now, this.#pumpAt + FRAME_MS);
     this.#pumps++;
     setTimeout(() => this.#pump(), this.#pumpAt - now);
   }
 
-  /** Keeps every cursor, so that the watches go on after a sleep. */
+  /** Keeps the cursors that moved, so that the watches go on after a sleep. */
   save(): void {
-    for (const watcher of this.#driver?.hub.cursors() ?? []) this.#attach(watcher);
+    for (const watcher of this.#driver?.hub.takeChanged() ?? []) this.#attach(watcher);
+    // Eviction follows without notice.
+    watchQuota.renew(this.#lease, 0);
   }
 
-  #save(id: string): void {
-    const watcher = this.#driver?.hub.cursor(id);
-    if (watcher !== undefined) this.#attach(watcher);
-  }
-
-  #attach({ id, cursor, credit }: WatcherState): void {
-    const spec = this.#specs.get(id);
+  #attach(watcher: WatcherState): void {
+    const spec = this.#specs.get(watcher.id);
     const attached = spec !== undefined && spec.length <= MAX_ATTACHED_SPEC ? { spec } : {};
-    this.#sockets.get(id)?.serializeAttachment({ id, cursor, credit, ...attached } satisfies Attachment);
+    this.#sockets.get(watcher.id)?.serializeAttachment({ ...watcher, ...attached } satisfies Attachment);
   }
 
   #pump(): void {
     this.#pumps--;
+    if (this.#backlog.isLarge) for (const stuck of this.#backlog.measure(Date.now())) this.gone(stuck);
     this.#driver?.hub.pump();
+    if (this.#backlog.isLarge) this.wake();
+    watchQuota.renew(this.#lease, this.#bytes);
     if (this.#driver?.asleep) this.save();
   }
 
@@ -153,12 +167,7 @@ export class WatchSockets implements HubSink {
       const cursor = await startOf(driver, spec);
       if (!this.#sockets.has(id)) return;
       this.#keepSpec(id, bytes);
-      socket.serializeAttachment({
-        id,
-        cursor,
-        credit: WATCH_WINDOW,
-        spec: bytes.length <= MAX_ATTACHED_SPEC ? bytes : undefined,
-      });
+      this.#attach({ id, cursor, credit: WATCH_WINDOW });
       socket.send(encodeFrame('started', cursor.revision));
       driver.hub.open(id, spec.prefix, spec.selector, cursor);
     } catch (error) {
@@ -169,12 +178,15 @@ export class WatchSockets implements HubSink {
   }
 
   #keepSpec(id: string, bytes: Uint8Array): void {
+    watchQuota.renew(this.#lease, this.#bytes);
+    if (!watchQuota.admits(watchBytes(bytes))) throw new Refusal('overloaded');
     this.#specs.set(id, bytes);
+    this.#bytes += watchBytes(bytes);
     if (bytes.length > MAX_ATTACHED_SPEC) this.#sql.exec('INSERT INTO watches (id, spec) VALUES (?, ?)', id, bytes);
   }
 
   #restore(hub: Hub, socket: WebSocket, attachment: Attachment): void {
-    const { id, cursor, credit } = attachment;
+    const { id, cursor } = attachment;
     const stored = attachment.spec ?? firstRow(this.#sql, 'SELECT spec FROM watches WHERE id = ?', id)?.[0];
     if (stored === undefined || cursor.revision > this.#driver!.state.scalars.revision) {
       socket.close(GOING_AWAY, 'watch is lost');
@@ -185,7 +197,8 @@ export class WatchSockets implements HubSink {
     this.#ids.set(socket, id);
     this.#sockets.set(id, socket);
     this.#specs.set(id, bytes);
-    hub.open(id, spec.prefix, spec.selector, cursor, credit);
+    this.#bytes += watchBytes(bytes);
+    hub.restore({ prefix: spec.prefix, selector: spec.selector }, attachment);
   }
 
   #close(id: string, code: number, reason: string): void {
@@ -200,6 +213,9 @@ export class WatchSockets implements HubSink {
     this.#ids.delete(socket);
     const spec = this.#specs.get(id);
     this.#specs.delete(id);
+    this.#backlog.delete(socket);
+    if (spec !== undefined) this.#bytes -= watchBytes(spec);
+    if (this.#lease.bytes > 0) watchQuota.renew(this.#lease, this.#bytes);
     if (spec !== undefined && spec.length <= MAX_ATTACHED_SPEC) return;
     try {
       this.#sql.exec('DELETE FROM watches WHERE id = ?', id);

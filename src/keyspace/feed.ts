@@ -1,33 +1,29 @@
 import type { Revision, Selector, WatchEvent, WatchStream } from '../protocol/keyspace.ts';
+import type { MemoryBudget } from '../util/memory-budget.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
+import { type ChangeEvent, FeedLog } from './feed-log.ts';
 import type { Surroundings } from './surroundings.ts';
 
-/** What a feed keeps for those who come a little late, and all feeds of a shard together. */
+/** Size of the log while every follower keeps up, and while one does not. */
 const RECENT_BYTES = 256 << 10;
-const RECENT_BYTES_ALTOGETHER = 8 << 20;
+const LAGGING_BYTES = 4 << 20;
 /** How long a feed may look for a replica that goes on with it. */
 const RESUME_MS = 30_000;
 const RETRY_MS = 200;
 /** A carrier that gave no sign for so long is gone without having said so. */
 const SILENCE_MS = 30_000;
+/** Followers woken to replace a carrier: more than one, since a request may have been cancelled. */
+const SUCCESSORS = 4;
 /**
- * A batch wakes those who take it, which costs more than the events in it: where they are many a feed lets some events come
- * together before the next batch, for so long for each of them and at most so long.
+ * Waking a request and writing to its client costs more than the events do. While batches follow each other closely, the
+ * feed pauses to collect more events: 1 ms at first, doubling up to so long for each woken follower.
  */
-const PAUSE_PER_FOLLOWER_MS = 0.1;
-const MAX_PAUSE_MS = 20;
+const PAUSE_PER_FOLLOWER_MS = 0.5;
+const MAX_PAUSE_MS = 50;
+/** A batch of this size is worth its writes. */
+const FULL_BATCH_BYTES = 64 << 10;
 /** So many followers of the same are many: see {@link Follower.take}. */
 const MANY = 8;
-/** What an event takes beside its record's value, roughly. */
-const EVENT_BYTES = 256;
-
-/** Events that came together; shared by all who follow the feed. */
-export interface Batch {
-  readonly events: WatchEvent[];
-  readonly bytes: number;
-  /** Revision of the last event. */
-  readonly last: Revision;
-}
 
 /** Why a feed gives nothing more. */
 export type FeedEnd = { type: 'lost' } | { type: 'compacted'; revision: Revision };
@@ -36,16 +32,10 @@ export type FeedEnd = { type: 'lost' } | { type: 'compacted'; revision: Revision
 export interface Follower {
   /** The only key that it wants; undefined: all of the feed. */
   readonly key: string | undefined;
-  /** It has everything that it wants up to here. */
-  readonly position: Revision;
-  /** Whether it takes more. */
-  readonly hasRoom: boolean;
-  /** Takes a batch; `many`: so do many others. Says whether that woke a request. */
-  take(batch: Batch, many: boolean): boolean;
-  /** It no longer follows: it had no room when others had. */
-  fellBehind(): void;
-  /** Looks what became of the feed: it ended, or nobody carries it any more. */
-  wake(): void;
+  /** Hands events to an idle follower; `many`: many others get them too. Returns whether that woke its request. */
+  take(events: ChangeEvent[], many: boolean): boolean;
+  /** Ends its wait. It has missed nothing up to `revision`. */
+  wake(revision: Revision): void;
 }
 
 /** Opens the stream from the replicas, in the request of the carrier. */
@@ -54,11 +44,6 @@ export type Open = (after: Revision) => Promise<WatchStream>;
 /** The revision that an event is of. */
 export const revisionOf = (event: WatchEvent): Revision =>
   'record' in event ? event.record.modRevision : event.revision;
-
-/** Bytes that the feeds of a shard keep. */
-export interface Budget {
-  bytes: number;
-}
 
 /** What a watch is about: a prefix that ends in `/`, or one whole key. */
 export interface Interest {
@@ -72,28 +57,30 @@ export type FeedSurroundings = Pick<Surroundings, 'now' | 'sleep'>;
 /**
  * One stream of events from the replicas for all watches of an isolate that want them: whatever the number of those who
  * follow, a replica sends it once and it is decoded once. The socket belongs to the request of one of them, its *carrier*;
- * when that is over another carries the feed on from where it stands. A follower that is slower than the others drops out
- * and reads on by itself; while all are slow, the feed waits, and with it the credit of the replica.
+ * when that is over another carries the feed on from where it stands. Followers have no queues: idle ones are handed each
+ * batch, and the others read the log later or drop out. While none is idle the feed waits, and with it the replica.
  */
 export class Feed {
   readonly interest: Interest;
   readonly #surroundings: FeedSurroundings;
-  readonly #budget: Budget;
-  readonly #ended: () => void;
-  readonly #followers = new Map<string | undefined, Set<Follower>>();
-  /** All from `floor` to `position` is in `recent`. */
-  #floor: Revision;
+  readonly #budget: MemoryBudget;
+  readonly #ended: (feed: Feed) => void;
+  /** Followers that have everything and wait for more, by key. */
+  readonly #idle = new Map<string | undefined, Set<Follower>>();
+  #idleCount = 0;
+  #followers = 0;
   #position: Revision;
-  #recent: Batch[] = [];
-  #recentBytes = 0;
+  /** Absent as long as a single follower takes each batch directly. */
+  #log: FeedLog | undefined;
+  #lastChange: Revision;
   #carrier: Follower | undefined;
   #stream: WatchStream | undefined;
   #heardAt = 0;
-  /** How many requests the last batch woke. */
-  #woken = 0;
-  #wantsProgress = false;
-  #roomMade: (() => void) | undefined;
-  #tellCarrier: (() => void) | undefined;
+  #pauseMs = 0;
+  #batchAt = 0;
+  #progress: 'wanted' | 'requested' | undefined;
+  #progressCount = 0;
+  #resume: (() => void) | undefined;
   #end: FeedEnd | undefined;
 
   /** `ended` is called when nobody follows any more, or the stream is over. */
@@ -101,12 +88,12 @@ export class Feed {
     interest: Interest,
     position: Revision,
     surroundings: FeedSurroundings,
-    budget: Budget,
-    ended: () => void,
+    budget: MemoryBudget,
+    ended: (feed: Feed) => void,
   ) {
     this.interest = interest;
-    this.#floor = position;
     this.#position = position;
+    this.#lastChange = position;
     this.#surroundings = surroundings;
     this.#budget = budget;
     this.#ended = ended;
@@ -116,9 +103,13 @@ export class Feed {
     return this.#end;
   }
 
-  /** Whether somebody who has everything up to a revision may follow. */
-  covers(revision: Revision): boolean {
-    return revision >= this.#floor;
+  get position(): Revision {
+    return this.#position;
+  }
+
+  /** How often the replica has reported progress. */
+  get progressCount(): number {
+    return this.#progressCount;
   }
 
   /** Whether somebody has to carry it. */
@@ -126,205 +117,191 @@ export class Feed {
     return this.#carrier === undefined && this.#end === undefined;
   }
 
-  follow(follower: Follower): void {
-    const same = this.#followers.get(follower.key);
-    if (same === undefined) this.#followers.set(follower.key, new Set([follower]));
-    else same.add(follower);
-    const missed = this.#recent.flatMap(({ events, last }) => (last > follower.position ? events : []));
-    const wanted = missed.filter((event) => isFor(event, follower.key));
-    if (wanted.length > 0) follower.take(batchOf(wanted), false);
+  /** Whether somebody who has everything up to a revision may follow. */
+  covers(revision: Revision): boolean {
+    return revision >= (this.#log?.floor ?? this.#lastChange);
+  }
+
+  /** The next events above a revision that the feed {@link covers}. */
+  after(revision: Revision, key: string | undefined): ChangeEvent[] | undefined {
+    return this.#log?.after(revision, key);
+  }
+
+  follow(): void {
+    this.#followers++;
+  }
+
+  /** A follower has everything up to {@link position} and waits. Called in its request. */
+  wait(follower: Follower): void {
+    this.#idle.set(follower.key, (this.#idle.get(follower.key) ?? new Set<Follower>()).add(follower));
+    this.#idleCount++;
+    if (follower === this.#carrier) this.#requestProgress();
+    this.#resume?.();
+    this.#resume = undefined;
   }
 
   /** Called in the request of the follower. */
   leave(follower: Follower): void {
-    this.#remove(follower);
-    if (this.#carrier === follower) {
-      this.#stream?.close();
-      this.#abandon();
-    }
-    if (this.#followers.size === 0) this.#finish({ type: 'lost' });
+    this.#stopWaiting(follower);
+    if (this.#carrier === follower) this.#stream?.close();
+    if (this.#carrier === follower || this.isOrphan) this.#abandon();
+    if (--this.#followers > 0) return;
+    this.#finish({ type: 'lost' });
+    this.#log?.trim(0);
   }
 
   /** Makes a follower the carrier, which calls this in its own request. */
-  carry(carrier: Follower, open: Open): void {
+  carry(carrier: Follower, source: Open | WatchStream): void {
     this.#carrier = carrier;
-    const position = Math.min(...this.#all().map((follower) => Math.max(follower.position, this.#position)));
-    if (position > this.#position) {
-      this.#forget();
-      this.#floor = position;
-      this.#position = position;
-    }
-    this.#run(carrier, open).catch(() => this.#carrier === carrier && this.#finish({ type: 'lost' }));
+    this.#heardAt = this.#surroundings.now();
+    this.#progress &&= 'wanted';
+    void this.#run(carrier, source);
   }
 
   /** A sign of life of the carrier; from any other follower, a look whether there was one lately. */
   beat(follower: Follower): void {
     const now = this.#surroundings.now();
-    if (follower === this.#carrier) this.#heardAt = now;
-    else if (this.#carrier !== undefined && now - this.#heardAt > SILENCE_MS) this.#abandon();
+    if (follower === this.#carrier) {
+      this.#heardAt = now;
+      this.#requestProgress();
+    } else if (this.#carrier !== undefined && now - this.#heardAt > SILENCE_MS) this.#abandon();
+    // This is how the follower of one key learns the position that other keys' events have brought.
+    if (this.isOrphan || follower.key !== undefined) this.#wake(follower);
   }
 
   /** Asks for a progress event, which comes to all. */
   progress(): void {
-    this.#wantsProgress = true;
-    this.#tellCarrier?.();
+    this.#progress = 'wanted';
+    if (this.#carrier !== undefined) this.#wake(this.#carrier);
   }
 
-  /** A follower that had none has room again. */
-  roomMade(): void {
-    this.#roomMade?.();
+  /** Only the carrier's request may use the stream. */
+  #requestProgress(): void {
+    if (this.#progress !== 'wanted' || this.#stream === undefined) return;
+    this.#progress = 'requested';
+    this.#stream.progress();
   }
 
-  #all(): Follower[] {
-    return [...this.#followers.values()].flatMap((same) => [...same]);
+  #stopWaiting(follower: Follower): boolean {
+    const same = this.#idle.get(follower.key);
+    if (!same?.delete(follower)) return false;
+    if (same.size === 0) this.#idle.delete(follower.key);
+    this.#idleCount--;
+    return true;
+  }
+
+  #wake(follower: Follower): void {
+    if (this.#stopWaiting(follower)) follower.wake(this.#position);
+  }
+
+  #wakeIdle(limit = Infinity): void {
+    let woken = 0;
+    for (const same of this.#idle.values()) {
+      for (const follower of same) {
+        if (woken++ === limit) return;
+        this.#wake(follower);
+      }
+    }
   }
 
   #abandon(): void {
     this.#carrier = undefined;
     this.#stream = undefined;
-    for (const follower of this.#all()) follower.wake();
-  }
-
-  #remove(follower: Follower): void {
-    const same = this.#followers.get(follower.key);
-    if (same?.delete(follower) && same.size === 0) this.#followers.delete(follower.key);
+    this.#resume?.();
+    this.#wakeIdle(SUCCESSORS);
   }
 
   /** Brings what the replicas send, for as long as `carrier` carries it. */
-  async #run(carrier: Follower, open: Open): Promise<void> {
-    const isOver = () => this.#carrier !== carrier || this.#end !== undefined;
-    this.#heardAt = this.#surroundings.now();
-    const stream = await this.#opened(open, isOver);
-    if (!isOver()) {
-      this.#stream = stream;
-      void this.#obey(stream, isOver);
+  async #run(carrier: Follower, source: Open | WatchStream): Promise<void> {
+    let stream: WatchStream | undefined;
+    try {
+      stream = typeof source === 'function' ? await this.#opened(carrier, source) : source;
+      if (this.#carrier === carrier) this.#stream ??= stream;
+      while (this.#stream === stream && this.#end === undefined) await this.#step(stream);
+    } catch {
+      // The followers' watches end, and their clients resume.
+      if (this.#carrier === carrier) this.#finish({ type: 'lost' });
     }
-    while (!isOver()) {
-      const events = await stream.next();
-      if (!isOver()) await this.#received(events, isOver);
-      const pause = Math.min(this.#woken * PAUSE_PER_FOLLOWER_MS, MAX_PAUSE_MS);
-      if (pause >= 1 && !isOver()) await this.#surroundings.sleep(pause);
-    }
-    stream.close();
-  }
-
-  async #received(events: WatchEvent[] | undefined, isOver: () => boolean): Promise<void> {
-    this.#heardAt = this.#surroundings.now();
-    const last = events?.at(-1);
-    if (events === undefined || last === undefined) this.#finish({ type: 'lost' });
-    else if (last.type === 'compacted') this.#finish({ type: 'compacted', revision: last.revision });
-    else await this.#bring(batchOf(events), isOver);
+    stream?.close();
   }
 
   /** Opens the stream; tries for a while where no replica can give it. */
-  async #opened(open: Open, isOver: () => boolean): Promise<WatchStream> {
+  async #opened(carrier: Follower, open: Open): Promise<WatchStream> {
     const { now, sleep } = this.#surroundings;
     const deadline = now() + RESUME_MS;
     for (;;) {
       try {
         return await open(this.#position);
       } catch (error) {
-        if (isOver() || now() >= deadline) throw error;
+        if (this.#carrier !== carrier || now() >= deadline) throw error;
       }
       await sleep(RETRY_MS);
     }
   }
 
-  /** Does to the stream what other requests ask for: only the carrier's may. */
-  async #obey(stream: WatchStream, isOver: () => boolean): Promise<void> {
-    while (!isOver()) {
-      if (this.#wantsProgress) stream.progress();
-      this.#wantsProgress = false;
-      const told = settledElsewhere();
-      this.#tellCarrier = told.resolve;
-      await told.promise;
-    }
-    stream.close();
+  /** Waits for an idle follower, or distributes one batch. Not `async`: a suspended function would retain the batch. */
+  #step(stream: WatchStream): Promise<void> {
+    this.#requestProgress();
+    if (this.#idleCount > 0)
+      return stream.next().then((events) => (this.#stream === stream ? this.#received(events) : undefined));
+    const { promise, resolve } = settledElsewhere();
+    this.#resume = resolve;
+    return promise;
   }
 
-  /** Gives a batch to the followers and waits until one of them takes more. */
-  async #bring(batch: Batch, isOver: () => boolean): Promise<void> {
-    this.#position = Math.max(this.#position, batch.last);
-    this.#keep(batch);
-    this.#woken = 0;
-    this.#give(undefined, batch);
-    if (this.#followers.size > (this.#followers.has(undefined) ? 1 : 0)) this.#giveByKey(batch);
-    while (!isOver() && !this.#hasRoom()) {
-      const made = settledElsewhere();
-      this.#roomMade = made.resolve;
-      await made.promise;
-    }
+  #received(events: WatchEvent[] = []): Promise<void> | undefined {
+    this.#heardAt = this.#surroundings.now();
+    const changes = events.filter(
+      (event): event is ChangeEvent => 'record' in event && event.record.modRevision > this.#position,
+    );
+    const woken = changes.length > 0 ? this.#distribute(changes) : 0;
+    const last = events.at(-1);
+    if (last === undefined || last.type === 'compacted') this.#finish(last ?? { type: 'lost' });
+    else if (changes.length < events.length) this.#progressed(revisionOf(last));
+    return this.#pause(woken, changes);
   }
 
-  #hasRoom(): boolean {
-    for (const same of this.#followers.values()) for (const { hasRoom } of same) if (hasRoom) return true;
-    return false;
+  #progressed(revision: Revision): void {
+    this.#position = Math.max(this.#position, revision);
+    this.#progressCount++;
+    if (this.#progress === 'requested') this.#progress = undefined;
+    this.#wakeIdle();
   }
 
-  #giveByKey({ events }: Batch): void {
-    const byKey = new Map<string, WatchEvent[]>();
-    for (const event of events) {
-      const keys = 'record' in event ? [event.record.key] : this.#followers.keys();
-      for (const key of keys) {
-        if (key === undefined || !this.#followers.has(key)) continue;
-        const same = byKey.get(key);
-        if (same === undefined) byKey.set(key, [event]);
-        else same.push(event);
-      }
-    }
-    for (const [key, wanted] of byKey) this.#give(key, batchOf(wanted));
+  /** Returns how many requests it woke. */
+  #distribute(changes: ChangeEvent[]): number {
+    const lagging = this.#idleCount < this.#followers;
+    if (lagging || this.#followers > 1) this.#log ??= new FeedLog(this.#lastChange, this.#budget);
+    this.#log?.append(changes, lagging ? LAGGING_BYTES : RECENT_BYTES);
+    this.#position = this.#lastChange = changes.at(-1)!.record.modRevision;
+    let woken = this.#give(undefined, changes);
+    if (this.#idle.size > (this.#idle.has(undefined) ? 1 : 0))
+      for (const [key, events] of Map.groupBy(changes, ({ record }) => record.key)) woken += this.#give(key, events);
+    return woken;
   }
 
-  #give(key: string | undefined, batch: Batch): void {
-    const same = this.#followers.get(key);
-    if (same === undefined) return;
-    const many = same.size >= MANY;
-    for (const follower of same) {
-      if (follower.hasRoom) {
-        if (follower.take(batch, many)) this.#woken++;
-      } else {
-        this.#remove(follower);
-        follower.fellBehind();
-      }
-    }
+  #give(key: string | undefined, events: ChangeEvent[]): number {
+    const same = this.#idle.get(key);
+    if (same === undefined) return 0;
+    const count = same.size;
+    for (const follower of same) if (follower.take(events, count >= MANY)) this.#wake(follower);
+    return count - same.size;
   }
 
-  #keep(batch: Batch): void {
-    this.#recent.push(batch);
-    this.#recentBytes += batch.bytes;
-    this.#budget.bytes += batch.bytes;
-    while (
-      this.#recentBytes > RECENT_BYTES ||
-      (this.#budget.bytes > RECENT_BYTES_ALTOGETHER && this.#recentBytes > 0)
-    ) {
-      const { bytes, last } = this.#recent.shift()!;
-      this.#recentBytes -= bytes;
-      this.#budget.bytes -= bytes;
-      this.#floor = last;
-    }
-  }
-
-  #forget(): void {
-    this.#budget.bytes -= this.#recentBytes;
-    this.#recentBytes = 0;
-    this.#recent = [];
+  #pause(woken: number, changes: ChangeEvent[]): Promise<void> | undefined {
+    const longest = Math.min(woken * PAUSE_PER_FOLLOWER_MS, MAX_PAUSE_MS);
+    const busy = this.#heardAt - this.#batchAt < this.#pauseMs + longest;
+    this.#batchAt = this.#heardAt;
+    this.#pauseMs = busy ? Math.min(2 * this.#pauseMs || 1, longest) : 0;
+    if (this.#pauseMs < 1) return undefined;
+    const bytes = changes.reduce((sum, { record }) => sum + record.value.length, 0);
+    return bytes < FULL_BATCH_BYTES ? this.#surroundings.sleep(this.#pauseMs) : undefined;
   }
 
   #finish(end: FeedEnd): void {
     if (this.#end !== undefined) return;
     this.#end = end;
-    this.#forget();
-    this.#ended();
-    this.#tellCarrier?.();
-    this.#roomMade?.();
-    for (const follower of this.#all()) follower.wake();
+    this.#ended(this);
+    this.#wakeIdle();
   }
 }
-
-function batchOf(events: WatchEvent[]): Batch {
-  const bytes = events.reduce((sum, e) => sum + EVENT_BYTES + ('record' in e ? e.record.value.length : 0), 0);
-  return { events, bytes, last: revisionOf(events.at(-1)!) };
-}
-
-const isFor = (event: WatchEvent, key: string | undefined): boolean =>
-  key === undefined || !('record' in event) || event.record.key === key;

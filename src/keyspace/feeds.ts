@@ -1,5 +1,6 @@
 import type { Revision, Selector } from '../protocol/keyspace.ts';
-import { type Budget, Feed, type FeedSurroundings, type Interest } from './feed.ts';
+import { isolateMemory, type MemoryBudget } from '../util/memory-budget.ts';
+import { Feed, type FeedSurroundings, type Interest } from './feed.ts';
 
 /** How many watches of single keys of one collection are worth a feed of the whole collection. */
 const SINGLE_KEYS = 8;
@@ -7,9 +8,13 @@ const SINGLE_KEYS = 8;
 /** The feeds of one shard in this isolate. */
 export class Feeds {
   readonly #feeds = new Map<string, Feed>();
-  readonly #budget: Budget = { bytes: 0 };
+  readonly budget: MemoryBudget;
   /** How many feeds there are of single keys, by collection. */
   readonly #singleKeys = new Map<string, number>();
+
+  constructor(budget: MemoryBudget = isolateMemory) {
+    this.budget = budget;
+  }
 
   get size(): number {
     return this.#feeds.size;
@@ -25,28 +30,31 @@ export class Feeds {
    * Begins a feed for those who have everything up to a revision; {@link find} found none. It is of a whole collection
    * where many watches of single keys would have one each.
    */
-  begin({ prefix, selector }: Interest, position: Revision, surroundings: FeedSurroundings): Feed {
-    const collection = collectionOf(prefix);
-    const single = selector === undefined && isKey(prefix) ? (this.#singleKeys.get(collection) ?? 0) + 1 : 0;
-    const interest = single > SINGLE_KEYS ? { prefix: collection } : { prefix, ...(selector && { selector }) };
-    const counted = single > 0 && single <= SINGLE_KEYS;
-    const name = nameOf(interest.prefix, selector);
-    const feed = new Feed(interest, position, surroundings, this.#budget, () => {
-      this.#feeds.delete(name);
-      if (counted) this.#count(collection, -1);
-    });
-    this.#feeds.set(name, feed);
-    if (counted) this.#count(collection, 1);
+  begin(wanted: Interest, position: Revision, surroundings: FeedSurroundings): Feed {
+    const collection = collectionOf(wanted.prefix);
+    const many = isSingleKey(wanted) && (this.#singleKeys.get(collection) ?? 0) >= SINGLE_KEYS;
+    const interest = many ? { prefix: collection } : wanted;
+    const feed = new Feed(interest, position, surroundings, this.budget, this.#ended);
+    this.#feeds.set(nameOf(interest.prefix, interest.selector), feed);
+    this.#count(interest, 1);
     return feed;
   }
 
-  #count(collection: string, change: number): void {
+  readonly #ended = ({ interest }: Feed): void => {
+    this.#feeds.delete(nameOf(interest.prefix, interest.selector));
+    this.#count(interest, -1);
+  };
+
+  #count(interest: Interest, change: number): void {
+    if (!isSingleKey(interest)) return;
+    const collection = collectionOf(interest.prefix);
     const count = (this.#singleKeys.get(collection) ?? 0) + change;
     if (count > 0) this.#singleKeys.set(collection, count);
     else this.#singleKeys.delete(collection);
   }
 }
 
+const isSingleKey = ({ prefix, selector }: Interest): boolean => selector === undefined && isKey(prefix);
 const isKey = (prefix: string): boolean => !prefix.endsWith('/');
 const collectionOf = (key: string): string => key.slice(0, key.lastIndexOf('/') + 1);
 const nameOf = (prefix: string, selector?: Selector): string =>

@@ -9,11 +9,11 @@ import {
   type WatchStream,
 } from '../protocol/keyspace.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
-import { type Batch, type Feed, type FeedEnd, type FeedSurroundings, type Follower, revisionOf } from './feed.ts';
+import { type Feed, type FeedEnd, type FeedSurroundings, type Follower, revisionOf } from './feed.ts';
+import { above, type ChangeEvent } from './feed-log.ts';
 import type { Feeds } from './feeds.ts';
+import { type Pages, pagesOf } from './pages.ts';
 
-/** Bytes that may wait for a reader while others read on. */
-const WAITING_BYTES = 1 << 20;
 /** How often a watch gives a sign of life, and looks for one. */
 const BEAT_MS = 10_000;
 /** Position of a watch that is still shown the state. */
@@ -44,7 +44,12 @@ export class SharedWatches implements Pick<Keyspace, 'watch'> {
   /** As {@link Keyspace.watch}. */
   async watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
     const watch = new SharedWatch(this.#source, this.#feeds, this.#surroundings, request, signal);
-    await watch.begin();
+    try {
+      await watch.begin();
+    } catch (error) {
+      watch.close();
+      throw error;
+    }
     return watch;
   }
 }
@@ -55,24 +60,23 @@ class SharedWatch implements WatchStream, Follower {
   readonly #surroundings: FeedSurroundings;
   readonly #request: WatchRequest;
   readonly #signal: AbortSignal;
-  readonly #events: AsyncGenerator<WatchEvent[], void>;
-  /** Feeds whose streams belong to this watch's request. */
-  readonly #carried = new Set<Feed>();
   key: string | undefined;
   #position: Revision = NOWHERE;
   /** Whether the position was the present a moment ago. */
   #isRecent = false;
-  #page: ListPage | undefined;
+  /** The rest of the initial state, where a list reads it. */
+  #pages: Pages | undefined;
   /** A stream of its own, for what no feed has. */
   #own: WatchStream | undefined;
   #feed: Feed | undefined;
-  #waiting: WatchEvent[][] = [];
-  #waitingBytes = 0;
+  /** Events that the reader is about to take. */
+  #handed: WatchEvent[] | undefined;
+  /** The last revision that the reader got from a feed, and the feed's count of progress reports by then. */
+  #reported: Revision = NOWHERE;
+  #progressCount = 0;
   #wantsProgress = false;
   #closed = false;
   #wakeReader: (() => void) | undefined;
-  /** The reader has dealt with all that it was given, and waits for the feed. */
-  #isReaderIdle = false;
   #passBy: ((events: WatchEvent[]) => boolean) | undefined;
   #beat: ReturnType<typeof setInterval> | undefined;
 
@@ -88,7 +92,6 @@ class SharedWatch implements WatchStream, Follower {
     this.#surroundings = surroundings;
     this.#request = request;
     this.#signal = signal;
-    this.#events = this.#run();
     signal.addEventListener('abort', () => this.close(), { once: true });
     if (signal.aborted) this.close();
   }
@@ -99,12 +102,16 @@ class SharedWatch implements WatchStream, Follower {
     if (start.type === 'after') this.#position = start.revision;
     if (this.#closed || this.#canFollow()) return;
     if (start.type === 'after' || this.#feeds.find(this.#request) === undefined) await this.#openOwn(start);
-    else if (start.type === 'initial') this.#page = await this.#list(start.consistency);
+    else if (start.type === 'initial') await this.#list(start.consistency);
     else this.#standAt((await this.#source.keyspace.get([], start.consistency)).revision);
   }
 
   async next(): Promise<WatchEvent[] | undefined> {
-    return (await this.#events.next()).value ?? undefined;
+    while (!this.#closed && this.#handed === undefined) await this.#advance();
+    const events = this.#handed;
+    this.#handed = undefined;
+    if (events?.at(-1)?.type === 'compacted') this.close();
+    return events;
   }
 
   offer(take: (events: WatchEvent[]) => boolean): void {
@@ -122,95 +129,56 @@ class SharedWatch implements WatchStream, Follower {
     this.#closed = true;
     clearInterval(this.#beat);
     this.#own?.close();
-    this.#feed?.leave(this);
-    for (const feed of this.#carried) feed.leave(this);
-    this.#waiting = [];
+    this.#pages?.close();
+    this.#leave();
+    this.#handed = undefined;
     this.#wakeReader?.();
   }
 
-  get position(): Revision {
-    return this.#position;
-  }
-
-  get hasRoom(): boolean {
-    return this.#waitingBytes < WAITING_BYTES;
-  }
-
-  take(batch: Batch, many: boolean): boolean {
-    const events = this.#isNew(batch.events[0]!) ? batch.events : batch.events.filter((event) => this.#isNew(event));
+  take(batch: ChangeEvent[], many: boolean): boolean {
+    const events = above(batch, this.#position);
     if (events.length === 0) return false;
-    this.#position = batch.last;
-    if (many && this.#isReaderIdle && this.#passBy?.(events)) return false;
-    this.#waiting.push(events);
-    this.#waitingBytes += batch.bytes;
-    this.wake();
+    this.#position = this.#reported = events.at(-1)!.record.modRevision;
+    if (many && this.#passBy?.(events)) return false;
+    this.#handed = events;
     return true;
   }
 
-  fellBehind(): void {
-    this.#feed = undefined;
-    this.#isRecent = false;
-  }
-
-  wake(): void {
-    this.#isReaderIdle = false;
+  wake(revision: Revision): void {
+    this.#position = Math.max(this.#position, revision);
     this.#wakeReader?.();
   }
 
-  /** Whether an event lies above the position: the feed may have begun before this watch. */
-  #isNew(event: WatchEvent): boolean {
-    return 'record' in event ? event.record.modRevision > this.#position : event.revision >= this.#position;
+  /** One step toward the next events. */
+  #advance(): Promise<void> | undefined {
+    if (this.#pages !== undefined) return this.#nextPage(this.#pages);
+    if (this.#feed !== undefined) return this.#follow(this.#feed);
+    return this.#canFollow() ? this.#follow(this.#join()) : this.#readOn();
   }
 
-  async *#run(): AsyncGenerator<WatchEvent[], void> {
-    if (this.#page !== undefined) yield* this.#state(this.#page);
-    this.#page = undefined;
-    while (!this.#closed) {
-      if (this.#canFollow()) yield* this.#follow();
-      else yield* this.#readOn();
-    }
-  }
-
-  /** The state page by page, then `synced`. */
-  async *#state(first: ListPage): AsyncGenerator<WatchEvent[], void> {
-    const { revision } = first;
-    this.#standAt(revision);
-    for (let page = first; ; ) {
-      const events = page.records.map((record): WatchEvent => ({ type: 'added', record }));
-      if (!page.more) {
-        yield [...events, { type: 'synced', revision }];
-        return;
-      }
-      yield events;
-      if (this.#closed) return;
-      const next = await this.#nextPage(revision, page.records.at(-1)!.key);
-      if (next === undefined) {
-        yield [{ type: 'compacted', revision }];
-        this.close();
-        return;
-      }
-      page = next;
-    }
-  }
-
-  async #nextPage(revision: Revision, after: string): Promise<ListPage | undefined> {
-    try {
-      return await this.#list({ type: 'exact', revision }, after);
-    } catch (error) {
-      if (error instanceof CompactedError) return undefined;
-      throw error;
-    }
-  }
-
-  #list(consistency: Consistency, after?: string): Promise<ListPage> {
+  async #list(consistency: Consistency): Promise<void> {
     const { prefix, selector } = this.#request;
-    return this.#source.lists.list({
-      prefix,
-      limit: 0,
-      consistency,
-      ...(selector && { selector }),
-      ...(after && { after }),
-    });
+    const request = { prefix, limit: 0, consistency, ...(selector && { selector }) };
+    this.#pages = pagesOf(this.#source.lists, request, { signal: this.#signal, budget: this.#feeds.budget });
+    await this.#nextPage(this.#pages);
+  }
+
+  async #nextPage(pages: Pages): Promise<void> {
+    try {
+      const { value: page } = await pages.next();
+      if (page === undefined) this.#pages = undefined;
+      else this.#handPage(page);
+    } catch (error) {
+      if (error instanceof CompactedError) this.#handed = [{ type: 'compacted', revision: error.compacted }];
+      else if (!this.#closed) throw error;
+    }
+  }
+
+  #handPage({ records, revision, more }: ListPage): void {
+    this.#standAt(revision);
+    const events = records.map((record): WatchEvent => ({ type: 'added', record }));
+    if (!more) events.push({ type: 'synced', revision });
+    if (events.length > 0) this.#handed = events;
   }
 
   /** Whether a feed has, or a new one will have, all that comes after the position. */
@@ -220,21 +188,34 @@ class SharedWatch implements WatchStream, Follower {
     return feed === undefined ? this.#isRecent : feed.covers(this.#position);
   }
 
-  /** What the feed brings, until it ends or goes on without this watch. */
-  async *#follow(): AsyncGenerator<WatchEvent[], void> {
-    const feed = this.#join();
-    while (!this.#closed) {
-      if (this.#waiting.length > 0) yield this.#taken();
-      else if (this.#feed !== feed) return;
-      else if (feed.end !== undefined) yield* this.#ended(feed.end);
-      else {
-        if (feed.isOrphan) this.#carry(feed);
-        const woken = settledElsewhere();
-        this.#wakeReader = woken.resolve;
-        this.#isReaderIdle = true;
-        await woken.promise;
-      }
+  /** Takes what the feed has, or waits for more. */
+  #follow(feed: Feed): Promise<void> | undefined {
+    const covered = feed.covers(this.#position);
+    const missed = covered ? feed.after(this.#position, this.key) : undefined;
+    if (missed !== undefined) this.take(missed, false);
+    else if (!covered) this.#leave();
+    else if (feed.end !== undefined) this.#ended(feed.end);
+    else {
+      if (feed.isOrphan) feed.carry(this, (revision) => this.#openFeed(feed, revision));
+      if (!this.#takeProgress(feed)) return this.#wait(feed);
     }
+    return undefined;
+  }
+
+  #takeProgress({ position: revision, progressCount }: Feed): boolean {
+    const isNews = revision > this.#reported || progressCount !== this.#progressCount;
+    if (!isNews || revision < this.#position) return false;
+    this.#position = this.#reported = revision;
+    this.#progressCount = progressCount;
+    this.#handed = [{ type: 'progress', revision }];
+    return true;
+  }
+
+  #wait(feed: Feed): Promise<void> {
+    const { promise, resolve } = settledElsewhere();
+    this.#wakeReader = resolve;
+    feed.wait(this);
+    return promise;
   }
 
   /** Follows the feed that there is, or a new one, which goes on with the watch's own stream where it can. */
@@ -246,41 +227,32 @@ class SharedWatch implements WatchStream, Follower {
     this.#own = undefined;
     this.#feed = feed;
     this.key = feed.interest.prefix === prefix ? undefined : prefix;
-    feed.follow(this);
-    if (known === undefined && this.key === undefined) this.#carry(feed, own);
+    this.#reported = this.#position;
+    this.#progressCount = feed.progressCount;
+    feed.follow();
+    if (own !== undefined && known === undefined && this.key === undefined) feed.carry(this, own);
     else own?.close();
-    this.#beat ??= setInterval(() => this.#giveSign(), BEAT_MS);
+    this.#beat ??= setInterval(() => this.#feed?.beat(this), BEAT_MS);
     if (this.#wantsProgress) feed.progress();
     this.#wantsProgress = false;
     return feed;
   }
 
-  #taken(): WatchEvent[] {
-    const batches = this.#waiting;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-    this.#feed?.roomMade();
-    return batches.length === 1 ? batches[0]! : batches.flat();
+  #leave(): void {
+    this.#feed?.leave(this);
+    this.#feed = undefined;
+    this.#isRecent = false;
   }
 
   /** The feed is over: so is this watch, unless only others lost their history with it. */
-  *#ended(end: FeedEnd): Generator<WatchEvent[], void> {
-    this.#feed = undefined;
-    if (end.type === 'compacted' && end.revision <= this.#position) return;
-    if (end.type === 'compacted') yield [end];
-    this.close();
+  #ended(end: FeedEnd): void {
+    this.#leave();
+    if (end.type === 'lost') this.close();
+    else if (end.revision > this.#position) this.#handed = [end];
   }
 
-  #carry(feed: Feed, own?: WatchStream): void {
-    this.#carried.add(feed);
-    const open = (revision: Revision) =>
-      this.#source.keyspace.watch({ ...feed.interest, start: { type: 'after', revision } }, this.#signal);
-    feed.carry(this, own === undefined ? open : async () => own);
-  }
-
-  #giveSign(): void {
-    this.#feed?.beat(this);
-    for (const feed of this.#carried) feed.beat(this);
+  #openFeed({ interest }: Feed, revision: Revision): Promise<WatchStream> {
+    return this.#source.keyspace.watch({ ...interest, start: { type: 'after', revision } }, this.#signal);
   }
 
   async #openOwn(start: WatchRequest['start']): Promise<void> {
@@ -291,20 +263,14 @@ class SharedWatch implements WatchStream, Follower {
   }
 
   /** Reads on by a stream of its own until a feed has what comes after. */
-  async *#readOn(): AsyncGenerator<WatchEvent[], void> {
-    if (this.#own === undefined) await this.#openOwn({ type: 'after', revision: this.#position });
-    const own = this.#own!;
-    while (!this.#closed && !this.#canFollow()) {
-      const events = await own.next();
-      if (events === undefined) {
-        this.close();
-        return;
-      }
-      for (const event of events) this.#passed(event);
-      if (!this.#isRecent && this.#position !== NOWHERE) own.progress();
-      yield events;
-      if (events.at(-1)?.type === 'compacted') this.close();
-    }
+  async #readOn(): Promise<void> {
+    const own = this.#own;
+    if (own === undefined) return this.#openOwn({ type: 'after', revision: this.#position });
+    const events = await own.next();
+    if (events === undefined) return this.close();
+    for (const event of events) this.#passed(event);
+    if (!this.#isRecent && this.#position !== NOWHERE) own.progress();
+    this.#handed = events;
   }
 
   /** Moves the position past an event of the own stream. Events before `synced` show the state and are in order of keys. */

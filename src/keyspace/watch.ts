@@ -6,34 +6,21 @@ import {
   type WatchRequest,
   type WatchStream,
 } from '../protocol/keyspace.ts';
-import { decodeAnswer, STATUSES } from '../protocol/messages.ts';
-import { isOverloaded, logPlatformError } from '../protocol/platform-errors.ts';
-import {
-  decodeFrame,
-  encodeControl,
-  encodeSpec,
-  PING,
-  WATCH_CLOSE,
-  WATCH_WINDOW,
-  type WatchFrame,
-  type WatchStart,
-} from '../protocol/watch.ts';
+import { isOverloaded } from '../protocol/platform-errors.ts';
+import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../protocol/watch.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { locateReplicas } from './nearest.ts';
 import type { Route } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
+import { WatchInbox } from './watch-inbox.ts';
+import { DialError, dialWatch, type SocketListener, type WatchSocket } from './watch-socket.ts';
 
 /** How long a first dial may try the replicas, and a lost watch to find another. */
 const OPEN_MS = 8_000;
 const RESUME_MS = 30_000;
-/** A replica that lives accepts the socket at once, and starts the watch after waiting up to 3 s for the revision. */
-const ACCEPT_MS = 1_500;
-const START_MS = 4_500;
 const MAX_BACKOFF_MS = 1_000;
-/** A replica that is silent for so long is asked whether it lives, and left when it is silent for twice that. */
-const PING_MS = 10_000;
 /** Credit is given back in portions, since each costs a message. */
-const CREDIT_PORTION = WATCH_WINDOW / 4;
+const CREDIT_PORTION = WATCH_WINDOW / 5;
 
 /**
  * Opens a watch on some replica that is as fresh as asked. Throws FutureRevisionError or UnavailableError; afterwards the
@@ -45,70 +32,82 @@ export async function openWatch(
   request: WatchRequest,
   signal: AbortSignal,
 ): Promise<WatchStream> {
-  const watch = new ReplicaWatch(route, surroundings, request);
-  signal.addEventListener('abort', () => watch.close(), { once: true });
-  if (signal.aborted) watch.close();
-  else await watch.connect(surroundings.now() + OPEN_MS * route.timeoutScale);
+  const watch = new ReplicaWatch(route, surroundings, request, signal);
+  try {
+    await watch.connect(surroundings.now() + OPEN_MS * route.timeoutScale);
+  } catch (error) {
+    watch.close();
+    throw error;
+  }
   return watch;
 }
 
-/** Why a dial failed. */
-class DialError extends Error {
-  readonly status: (typeof STATUSES)[number];
-  readonly revision: number;
-
-  constructor(status: (typeof STATUSES)[number], revision = 0) {
-    super(status);
-    this.status = status;
-    this.revision = revision;
-  }
-}
-
-class ReplicaWatch implements WatchStream {
+class ReplicaWatch implements WatchStream, SocketListener {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
   readonly #request: WatchRequest;
+  readonly #signal: AbortSignal;
+  readonly #inbox: WatchInbox;
+  /** What follows the last event that the reader was given. */
   #start: WatchStart;
-  #socket: WebSocket | undefined;
-  #frames: { events: WatchEvent[]; bytes: number }[] = [];
-  /** Bytes handed to the reader but not yet known to be consumed, and consumed but not yet given back. */
-  #delivered = 0;
+  #socket: WatchSocket | undefined;
+  /** Bytes that the reader was given and the replica has no credit for yet. */
   #owed = 0;
   #ended = false;
   #wantsProgress = false;
   #wakeReader: (() => void) | undefined;
-  #heardAt = 0;
-  #pinger: ReturnType<typeof setInterval> | undefined;
 
-  constructor(route: Route, surroundings: Surroundings, request: WatchRequest) {
+  constructor(route: Route, surroundings: Surroundings, request: WatchRequest, signal: AbortSignal) {
     this.#route = route;
     this.#surroundings = surroundings;
     this.#request = request;
     this.#start = request.start;
+    this.#signal = signal;
+    this.#inbox = new WatchInbox(route.memory.feeds.budget);
+    signal.addEventListener('abort', this.close);
+    if (signal.aborted) this.close();
   }
 
   async next(): Promise<WatchEvent[] | undefined> {
-    this.#giveCredit(this.#delivered);
-    this.#delivered = 0;
-    while (this.#frames.length === 0) {
-      if (this.#ended) return undefined;
-      const woken = settledElsewhere();
-      this.#wakeReader = woken.resolve;
-      await woken.promise;
-    }
-    const frames = this.#frames.splice(0);
-    for (const { bytes } of frames) this.#delivered += bytes;
-    return frames.length === 1 ? frames[0]!.events : frames.flatMap(({ events }) => events);
+    const inbox = this.#inbox;
+    inbox.consumed();
+    if (this.#owed >= CREDIT_PORTION && (!inbox.isBusy || inbox.tryExpect())) this.#giveCredit();
+    while (inbox.isEmpty && !this.#ended) await this.#more();
+    return this.#ended ? undefined : inbox.take().flatMap((frame) => this.#read(frame));
   }
 
   progress(): void {
-    if (this.#socket === undefined) this.#wantsProgress = true;
-    else this.#send(encodeControl({ type: 'progress' }));
+    this.#wantsProgress = true;
+    this.#socket?.send(encodeControl({ type: 'progress' }));
   }
 
-  close(): void {
-    this.#frames = [];
-    this.#end();
+  readonly close = (): void => {
+    this.#ended = true;
+    this.#signal.removeEventListener('abort', this.close);
+    this.#inbox.close();
+    this.lost();
+  };
+
+  started(socket: WatchSocket, revision: number): void {
+    this.#socket = socket;
+    this.#owed = 0;
+    if (this.#start.type === 'now') this.#start = { type: 'after', revision };
+    if (this.#start.type === 'initial') this.#start = { type: 'state', revision, after: '' };
+    if (this.#ended) this.lost();
+    else if (this.#wantsProgress) this.progress();
+  }
+
+  received(frame: Uint8Array): void {
+    this.#inbox.push(frame);
+    if (this.#inbox.hasGap) this.lost();
+    else this.#wakeReader?.();
+  }
+
+  /** The reader dials again when it has emptied the inbox, so a client that does not read causes no traffic. */
+  lost(): void {
+    this.#socket?.close();
+    this.#socket = undefined;
+    this.#wakeReader?.();
   }
 
   /** Dials replicas until one serves the watch. */
@@ -118,10 +117,16 @@ class ReplicaWatch implements WatchStream {
     let order = this.#route.spread(now(), random);
     for (let failures = 0; !this.#ended; failures++) {
       try {
-        await this.#dial(order[failures % order.length]!);
+        await dialWatch(
+          this.#route,
+          order[failures % order.length]!,
+          { ...this.#request, start: this.#start },
+          this,
+          now,
+        );
         return;
       } catch (error) {
-        if (isOverloaded(error)) {
+        if (isOverloaded(error) || (error instanceof DialError && error.status === 'overloaded')) {
           order.splice(failures-- % order.length, 1);
           if (order.length === 0) throw new OverloadedError('the shard is overloaded', { cause: error });
           continue;
@@ -148,145 +153,42 @@ class ReplicaWatch implements WatchStream {
     }
   }
 
-  async #dial(id: number): Promise<void> {
-    const abort = new AbortController();
-    let timer = setTimeout(() => abort.abort(), ACCEPT_MS * this.#route.timeoutScale);
-    try {
-      const response = await this.#route.link(id).upgrade('watch', abort.signal);
-      clearTimeout(timer);
-      const socket = response.webSocket;
-      if (socket === null) {
-        const bytes = new Uint8Array(await response.arrayBuffer());
-        throw new DialError(response.status === 200 ? decodeAnswer(bytes).status : 'unavailable');
-      }
-      timer = setTimeout(() => abort.abort(), START_MS * this.#route.timeoutScale);
-      await this.#establish(socket, abort.signal);
-    } catch (error) {
-      if (abort.signal.aborted || !(error instanceof DialError)) {
-        logPlatformError(`watch on replica ${this.#route.shard}/${id}`, error);
-        this.#route.failed(id, this.#surroundings.now());
-      }
-      throw error;
-    } finally {
-      clearTimeout(timer);
-    }
+  /** Waits for whatever keeps the inbox empty: a socket, memory for a window, or the replica. */
+  #more(): Promise<void> {
+    if (this.#socket === undefined || this.#inbox.hasGap) return this.#reconnect().catch(this.close);
+    if (this.#owed >= WATCH_WINDOW) return this.#inbox.expect().then(() => this.#giveCredit());
+    const { promise, resolve } = settledElsewhere();
+    this.#wakeReader = resolve;
+    return promise;
   }
 
-  /** Resolves when the replica says that the watch has started. */
-  #establish(socket: WebSocket, signal: AbortSignal): Promise<void> {
-    socket.binaryType = 'arraybuffer';
-    socket.accept();
-    return new Promise((resolve, reject) => {
-      let started = false;
-      let abandoned = false;
-      const lost = (error: DialError) => {
-        if (!started) reject(error);
-        else if (this.#socket === socket) this.#lost();
-      };
-      const giveUp = () => {
-        abandoned = true;
-        lost(new DialError('unavailable'));
-        closeQuietly(socket);
-      };
-      signal.addEventListener('abort', giveUp, { once: true });
-      socket.addEventListener('message', ({ data }) => {
-        // What was under way on a socket that was given up comes all the same; the watch goes on elsewhere by then.
-        if (abandoned) return;
-        this.#heardAt = this.#surroundings.now();
-        if (typeof data === 'string' || (started && this.#socket !== socket)) return;
-        const bytes = new Uint8Array(data as ArrayBuffer);
-        const frame = decodeFrame(bytes);
-        if (frame.type !== 'started') {
-          this.#take(frame, bytes.length);
-          return;
-        }
-        started = true;
-        signal.removeEventListener('abort', giveUp);
-        this.#started(socket, frame.revision);
-        resolve();
-      });
-      socket.addEventListener('close', ({ code, reason }) => {
-        lost(new DialError(STATUSES[code - WATCH_CLOSE] ?? 'unavailable', Number(reason) || 0));
-      });
-      socket.addEventListener('error', () => lost(new DialError('unavailable')));
-      socket.send(encodeSpec({ ...this.#request, start: this.#start }));
-    });
+  async #reconnect(): Promise<void> {
+    this.lost();
+    if (this.#inbox.hasGap) await this.#inbox.expect();
+    this.#inbox.hasGap = false;
+    await this.connect(this.#surroundings.now() + RESUME_MS);
   }
 
-  #started(socket: WebSocket, revision: number): void {
-    if (this.#ended) {
-      closeQuietly(socket);
-      return;
-    }
-    this.#socket = socket;
+  #giveCredit(): void {
+    this.#socket?.send(encodeControl({ type: 'credit', bytes: this.#owed }));
     this.#owed = 0;
-    if (this.#start.type === 'now') this.#start = { type: 'after', revision };
-    if (this.#start.type === 'initial') this.#start = { type: 'state', revision, after: '' };
-    if (this.#wantsProgress) this.progress();
-    this.#wantsProgress = false;
-    this.#pinger ??= setInterval(() => this.#ping(), PING_MS);
+    // If the replica has nothing more, its response frees the reserved window.
+    if (this.#inbox.isBusy && this.#start.type === 'after' && !this.#wantsProgress) this.progress();
   }
 
-  #ping(): void {
-    const silent = this.#surroundings.now() - this.#heardAt;
-    if (this.#socket === undefined || silent < PING_MS) return;
-    if (silent < 3 * PING_MS) this.#send(PING);
-    else this.#lost();
-  }
-
-  /** Queues what a frame says and moves the point from which a lost watch would go on. */
-  #take(frame: WatchFrame, bytes: number): void {
-    if (frame.type === 'started') return;
+  /** Decodes a frame and moves the point from which a lost watch would go on. */
+  #read(bytes: Uint8Array): WatchEvent[] {
+    const frame = decodeFrame(bytes);
+    this.#owed += bytes.length;
+    if (frame.type === 'started') return [];
     if (frame.type === 'state') {
       const last = frame.events.at(-1);
       if (last !== undefined && 'record' in last) {
         this.#start = { type: 'state', revision: frame.revision, after: last.record.key };
       }
     } else this.#start = { type: 'after', revision: frame.type === 'events' ? frame.through : frame.revision };
-    const events = 'events' in frame ? frame.events : [{ type: frame.type, revision: frame.revision }];
-    this.#frames.push({ events, bytes });
-    if (frame.type === 'compacted') this.#end();
-    this.#wakeReader?.();
-  }
-
-  #giveCredit(bytes: number): void {
-    this.#owed += bytes;
-    if (this.#owed < CREDIT_PORTION || this.#socket === undefined) return;
-    this.#send(encodeControl({ type: 'credit', bytes: this.#owed }));
-    this.#owed = 0;
-  }
-
-  #send(message: Uint8Array | string): void {
-    try {
-      this.#socket?.send(message);
-    } catch {
-      // The socket is closing: its close event follows.
-    }
-  }
-
-  /** The replica is gone: the watch goes on from where it stands on another. */
-  #lost(): void {
-    const socket = this.#socket;
-    this.#socket = undefined;
-    if (socket !== undefined) closeQuietly(socket);
-    if (this.#ended) return;
-    this.connect(this.#surroundings.now() + RESUME_MS).catch(() => this.#end());
-  }
-
-  #end(): void {
-    this.#ended = true;
-    clearInterval(this.#pinger);
-    const socket = this.#socket;
-    this.#socket = undefined;
-    if (socket !== undefined) closeQuietly(socket);
-    this.#wakeReader?.();
-  }
-}
-
-function closeQuietly(socket: WebSocket): void {
-  try {
-    socket.close(1000, 'done');
-  } catch {
-    // Closed already.
+    if (frame.type === 'progress') this.#wantsProgress = false;
+    if (frame.type === 'compacted') this.close();
+    return 'events' in frame ? frame.events : [{ type: frame.type, revision: frame.revision }];
   }
 }

@@ -12,6 +12,8 @@ import { readSelector, writeSelector } from './selectors.ts';
 
 /** Bytes that a replica may send ahead of the Worker's consumption. */
 export const WATCH_WINDOW = 1 << 20;
+/** Bytes of records at which a frame is full. */
+export const FRAME_BYTES = 256 << 10;
 /** A watch that cannot start is closed with this code plus the number of its status; the reason is a revision. */
 export const WATCH_CLOSE = 4000;
 /** Text messages by which the Worker learns that a silent replica still lives; they do not wake it. */
@@ -68,6 +70,20 @@ export function encodeFrame(
     at += event.length;
   }
   return frame;
+}
+
+/** An event with its record in stored form. */
+export interface StoredEvent {
+  type: EventType;
+  record: Uint8Array;
+}
+
+/** As {@link encodeFrame} over {@link encodeEvent}, but copies each record once. */
+export function encodeEvents(type: 'state' | 'events', revision: Revision, events: readonly StoredEvent[]): Uint8Array {
+  const writer = new Writer(events.reduce((size, { record }) => size + record.length + 8, FRAME_HEADER));
+  writer.raw(encodeFrame(type, revision));
+  for (const event of events) writer.u8(EVENTS.indexOf(event.type)).bytes(event.record);
+  return writer.finish();
 }
 
 /** Decodes a frame of the replica. Records are views of it. Throws RangeError on malformed input. */

@@ -1,7 +1,7 @@
 import { builtins, type Resource } from '../api/resource.ts';
 import { decodeStored } from '../codec/stored.ts';
 import type { RequestContext } from '../context/context.ts';
-import type { StoredRecord } from '../protocol/keyspace.ts';
+import type { StoredRecord, WatchEvent, WatchStream } from '../protocol/keyspace.ts';
 import { isCurrentDefinition } from '../resources/custom.ts';
 import { keyOf } from '../resources/keys.ts';
 
@@ -22,18 +22,28 @@ export async function definitionChange(
     { prefix, start: { type: 'initial', consistency: { type: 'linearizable' } } },
     signal,
   );
+  return firstChange(stream, resource);
+}
+
+/** Runs as long as the watch, so it must not hold the request's context. */
+async function firstChange(stream: WatchStream, resource: Resource): Promise<number | undefined> {
   const isCurrent = (record: StoredRecord) => isCurrentDefinition(resource, decodeStored(record));
-  let seen = false;
-  try {
-    for (let events = await stream.next(); events !== undefined; events = await stream.next()) {
-      for (const event of events) {
-        if (event.type === 'synced' && !seen) return event.revision;
-        if (!('record' in event)) continue;
-        seen = true;
-        if (event.type === 'deleted' || !isCurrent(event.record)) return event.record.modRevision;
-      }
+  let [seen, ended] = [false, false];
+  // A callback, because this function would retain the definition's bytes while it waits.
+  const changeIn = (events: WatchEvent[] | undefined): number | undefined => {
+    ended = events === undefined;
+    for (const event of events ?? []) {
+      if (event.type === 'synced' && !seen) return event.revision;
+      if (!('record' in event)) continue;
+      seen = true;
+      if (event.type === 'deleted' || !isCurrent(event.record)) return event.record.modRevision;
     }
     return undefined;
+  };
+  try {
+    let revision: number | undefined;
+    while (revision === undefined && !ended) revision = await stream.next().then(changeIn);
+    return revision;
   } finally {
     stream.close();
   }

@@ -69,7 +69,7 @@ export interface Presenter {
 }
 
 /** A presenter for one request. It keeps state: a watched Table names its columns in the first event only. */
-export function presenterOf(ctx: RequestContext, resource: Resource, form: Negotiated): Presenter {
+export function presenterOf(ctx: Pick<RequestContext, 'url' | 'now'>, resource: Resource, form: Negotiated): Presenter {
   const includeObject = ctx.url.searchParams.get('includeObject') ?? '';
   if (form.as?.kind === 'Table' && !['', 'None', 'Metadata', 'Object'].includes(includeObject)) {
     const why = `Invalid value: ${JSON.stringify(includeObject)}: must be 'Metadata', 'Object', 'None', or empty`;

@@ -40,22 +40,32 @@ const timedKeyspace = (keyspace: Keyspace, record: AuditRecord): Keyspace => ({
   propose: (batch, policyRevision) => timed(record, 'etcd', keyspace.propose(batch, policyRevision)),
 });
 
-function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): RequestContext {
-  const [tenant, info, policy, record] = [c.get('tenant'), c.get('info'), c.get('policy'), c.get('audit')];
-  const request = c.req.raw;
-  const { now, metrics, config, outbound = unreachable, sleep = pause } = deps;
+/** Apart from `contextOf`: a watch keeps these closures, and with them everything in their scope. */
+function streamMetrics(
+  { metrics, reporter }: AppDeps,
+  info: RequestContext['info'],
+  method: string,
+): Required<Pick<RequestContext, 'longRunning' | 'watchEvents'>> {
   const longRunning = () => {
-    const [ended, stopHeartbeat] = [metrics.longRunning(info, request.method), deps.reporter?.heartbeat()];
+    const [ended, stopHeartbeat] = [metrics.longRunning(info, method), reporter?.heartbeat()];
     return () => {
       ended();
       stopHeartbeat?.();
-      deps.reporter?.changed();
+      reporter?.changed();
     };
   };
   const watchEvents = (count: number) => {
     metrics.watchEvents(info.group, info.version, info.resource, count);
-    deps.reporter?.changed();
+    reporter?.changed();
   };
+  return { longRunning, watchEvents };
+}
+
+function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): RequestContext {
+  const [tenant, info, policy, record] = [c.get('tenant'), c.get('info'), c.get('policy'), c.get('audit')];
+  const request = c.req.raw;
+  const { now, metrics, config, outbound = unreachable, sleep = pause } = deps;
+  const { longRunning, watchEvents } = streamMetrics(deps, info, request.method);
   const listed: RequestContext['listed'] = (page, more) => deps.flowControl.listed(tenant, info, page, more);
   const keyspace = record === undefined ? policy.keyspace : timedKeyspace(policy.keyspace, record);
   const answered = (body: Uint8Array, contentType: string) => {

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import type { Route } from '../../src/keyspace/route.ts';
+import { newMemory, type Route } from '../../src/keyspace/route.ts';
 import { openWatch } from '../../src/keyspace/watch.ts';
 import { encodeFrame } from '../../src/protocol/watch.ts';
 
@@ -37,7 +37,7 @@ it('does not listen to a replica that it has given up, also when that answers la
   };
   const route = {
     members: [1, 2],
-    memory: { leader: 0, seen: 0, ahead: 0, avoid: new Map() },
+    memory: newMemory(),
     link: () => ({ upgrade, call: () => Promise.reject(new Error('no calls here')) }),
     spread: () => [1, 2],
     failed: () => undefined,

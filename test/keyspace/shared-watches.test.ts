@@ -70,6 +70,7 @@ class Reader {
 
   /** Reads all that comes from now on. */
   async start(): Promise<void> {
+    if (this.#reading) return;
     this.#reading = true;
     while (this.#reading) {
       const events = await this.stream.next();

@@ -86,7 +86,7 @@ it('ends every watch when the disk fails, also those that have not started', asy
     getWebSockets: () => [],
   } as unknown as DurableObjectState);
   // Nobody is as fresh as these watches want.
-  const driver = { readable: () => new Promise(() => undefined), hub: { close: () => undefined } };
+  const driver = { reading: { readable: () => new Promise(() => undefined) }, hub: { close: () => undefined } };
   sockets.start(driver as unknown as Driver);
   const closed: number[] = [];
   const start = { type: 'initial' as const, consistency: { type: 'linearizable' as const } };

@@ -1,0 +1,55 @@
+/** The part of an isolate's memory budget that open watches take while idle, in the Worker and in replicas. */
+import { isolateMemory, type MemoryBudget, type Reservation } from './memory-budget.ts';
+
+/** Watches last long, so they must leave room for requests. */
+const SHARE = 0.75;
+/** Cancelled requests and evicted objects release nothing. Their memory stops counting after this time. */
+const LEASE_MS = 150_000;
+
+/** Identifies a holder without keeping it alive. */
+export class WatchLease {
+  bytes = 0;
+  renewedAt = 0;
+}
+
+export class WatchQuota {
+  readonly #limit: number;
+  readonly #memory: Reservation;
+  /** Least recently renewed first. */
+  readonly #leases = new Set<WatchLease>();
+  #bytes = 0;
+
+  constructor(budget: MemoryBudget) {
+    this.#limit = budget.limit * SHARE;
+    this.#memory = budget.charge(0);
+  }
+
+  admits(bytes: number): boolean {
+    this.#expire();
+    return this.#bytes + bytes <= this.#limit;
+  }
+
+  /** Sets a holder's size, 0 to release it. Must be repeated every minute. */
+  renew(lease: WatchLease, bytes: number): void {
+    this.#drop(lease);
+    lease.bytes = bytes;
+    lease.renewedAt = Date.now();
+    this.#bytes += bytes;
+    if (bytes > 0) this.#leases.add(lease);
+    this.#expire();
+  }
+
+  #expire(): void {
+    for (const lease of this.#leases) {
+      if (Math.abs(Date.now() - lease.renewedAt) < LEASE_MS) break;
+      this.#drop(lease);
+    }
+    this.#memory.resize(this.#bytes);
+  }
+
+  #drop(lease: WatchLease): void {
+    if (this.#leases.delete(lease)) this.#bytes -= lease.bytes;
+  }
+}
+
+export const watchQuota: WatchQuota = new WatchQuota(isolateMemory);
