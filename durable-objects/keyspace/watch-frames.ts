@@ -10,7 +10,7 @@ import { rangeOf } from './storage.ts';
 /** Bytes of history read for one frame, also if the selector rejects all of it. */
 const SCAN_BYTES = 1 << 20;
 /** What reading a version costs besides its bytes. */
-const VERSION_BYTES = 256;
+const VERSION_BYTES = 1 << 10;
 
 export interface Scope {
   readonly prefix: string;
@@ -60,10 +60,10 @@ export function historyFrame(
 ): { frame: Uint8Array | undefined; through: Revision; scanned: number } {
   const changes: MatchedChange[] = [];
   let [bytes, scanned, through] = [0, 0, state.scalars.revision];
-  for (const version of state.history(after, rangeOf(prefix))) {
-    const needed = version.previous > 0 && (version.deleted || selector !== undefined);
+  for (const version of state.history(after, rangeOf(prefix), selector)) {
+    const needed = !version.rejected && version.previous > 0 && (version.deleted || selector !== undefined);
     const change = { version, replaced: needed ? state.version(version.previous) : undefined };
-    const type = eventType(change, selector);
+    const type = version.rejected ? undefined : eventType(change, selector);
     scanned += changeBytes(change);
     if (type !== undefined) {
       changes.push({ ...change, type });
@@ -89,6 +89,6 @@ export function stateFrame(
   const events = records.map((record): StoredEvent => ({ type: 'added', record }));
   return {
     frame: events.length > 0 ? encodeEvents('state', revision, events) : undefined,
-    next: more ? lastKey : undefined,
+    next: more ? (lastKey ?? after) : undefined,
   };
 }

@@ -4,7 +4,7 @@ import { Hub } from '../../durable-objects/keyspace/watch.ts';
 import type { Driver } from '../../durable-objects/replica/driver.ts';
 import { WatchSockets } from '../../durable-objects/replica/sockets.ts';
 import { encodeEntry, encodeProposal, KIND, proposalId } from '../../src/protocol/commands.ts';
-import { decodeFrame, encodeSpec } from '../../src/protocol/watch.ts';
+import { decodeFrame, encodeControl, encodeSpec, WATCH_WINDOW } from '../../src/protocol/watch.ts';
 import { MapStorage } from '../support/map-storage.ts';
 import { memorySql } from '../support/sqlite.ts';
 
@@ -44,14 +44,14 @@ class Sleeper {
   }
 
   /** Writes a key, and waits until its event has gone out. */
-  async put(key: string): Promise<void> {
+  async put(key: string, bytes = 10): Promise<void> {
     const meta = {
       labels: {},
       fields: {},
       terms: [],
       tag: { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 },
     };
-    const operations = [{ type: 'put' as const, key, value: new Uint8Array(10), meta }];
+    const operations = [{ type: 'put' as const, key, value: new Uint8Array(bytes), meta }];
     const index = this.#state.scalars.applied + 1;
     const payload = encodeProposal(
       proposalId(1_000 * index, new Uint8Array(8)),
@@ -74,6 +74,22 @@ it('goes on after an eviction right where a watch was, also when it moved while 
   await first.put('/registry/b');
   const second = new Sleeper(state, [socket]);
   await second.put('/registry/c');
+  expect(socket.events).toEqual(['/registry/a', '/registry/b', '/registry/c']);
+});
+
+it('remembers over an eviction that a watch ran out of credit', async () => {
+  const state = new StateMachine(new MapStorage());
+  const socket = new Socket();
+  const send = ({ sockets }: Sleeper, message: Uint8Array) =>
+    sockets.message(socket as unknown as WebSocket, message.slice().buffer);
+  const first = new Sleeper(state, []);
+  await send(first, encodeSpec({ prefix: '/registry/', start: { type: 'after', revision: 0 } }));
+  await first.put('/registry/a', WATCH_WINDOW);
+  await first.put('/registry/b');
+  const second = new Sleeper(state, [socket]);
+  await second.put('/registry/c');
+  expect(socket.events).toEqual(['/registry/a']);
+  await send(second, encodeControl({ type: 'credit', bytes: WATCH_WINDOW }));
   expect(socket.events).toEqual(['/registry/a', '/registry/b', '/registry/c']);
 });
 

@@ -1,0 +1,40 @@
+/** One watch per node of the largest cluster, all through one Worker isolate. */
+import { expect, onTestFinished, test } from 'vitest';
+import { CORE, named } from './api-support.ts';
+import { MEMORY_BOUND } from './memory-support.ts';
+import { startRig } from './rig.ts';
+import { WatchClient } from './watch-support.ts';
+
+const NODES = 5_000;
+const PODS = '/api/v1/pods';
+const ofNode = (node: number): string => `allowWatchBookmarks=true&fieldSelector=spec.nodeName%3Dnode-${node}`;
+
+test('5,000 per-node watches fit, an event reaches one, and further watches get 429', {
+  timeout: 600_000,
+}, async () => {
+  const rig = await startRig({ settings: { controlLoops: 'none' } });
+  const client = new WatchClient(rig);
+  onTestFinished(() => {
+    client.close();
+    return rig.stop();
+  });
+  await rig.json(`${CORE}/serviceaccounts`, { body: named('runner'), isolate: 0 });
+  const before = await rig.liveMemory();
+  const watches = (await client.openMany(NODES, PODS, ofNode)).map((watch) => watch.read());
+  expect(new Set(watches.map(({ status }) => status))).toEqual(new Set([200]));
+  await rig.resetCounts();
+  console.log('live bytes before and with the watches', JSON.stringify([before, await rig.liveMemory()]));
+
+  const last = (await client.openMany(800, PODS, (i) => ofNode(NODES + i))).at(-1);
+  expect(last).toMatchObject({ status: 429, retryAfter: expect.stringMatching(/^\d+$/) });
+  await rig.resetCounts();
+  expect(Math.max(...Object.values(await rig.liveMemory()))).toBeLessThan(MEMORY_BOUND);
+
+  const spec = { nodeName: 'node-7', serviceAccountName: 'runner', containers: [{ name: 'c', image: 'app' }] };
+  await rig.json(`${CORE}/pods`, { body: named('pod', { spec }), isolate: 0 });
+  await expect.poll(() => watches[7]!.events, { timeout: 60_000 }).toEqual(['ADDED pod']);
+  expect(watches.flatMap(({ events }) => events)).toHaveLength(1);
+  expect(watches.filter(({ stream }) => stream.closed)).toHaveLength(0);
+  const frames = await rig.trace({ kind: 'reply', operation: 'watch' });
+  expect(frames.filter(({ bytes = 0 }) => bytes > 100)).toHaveLength(1);
+});
