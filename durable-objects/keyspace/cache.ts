@@ -4,8 +4,6 @@ import type { Version } from './storage.ts';
 /** Memory that a record takes besides its bytes, roughly. */
 export const RECORD_OVERHEAD = 400;
 
-export type CacheBudget = Pick<MemoryBudget, 'cache'>;
-
 /** Live records in memory, in two generations: what was not used while a generation filled up is forgotten. */
 export class RecordCache {
   readonly #bytes: number;
@@ -16,7 +14,7 @@ export class RecordCache {
   readonly #account: CacheAccount | undefined;
 
   /** At most about `bytes` are kept. */
-  constructor(bytes: number, budget?: CacheBudget) {
+  constructor(bytes: number, budget?: MemoryBudget) {
     this.#account = budget?.cache(() => this.#evict());
     this.#bytes = bytes;
   }

@@ -1,7 +1,6 @@
 /** How the state at one revision differs from the stored live keys. */
 import type { Revision } from '../../src/protocol/keyspace.ts';
-import type { CacheAccount } from '../../src/util/memory-budget.ts';
-import type { CacheBudget } from './cache.ts';
+import type { MemoryBudget, Reservation } from '../../src/util/memory-budget.ts';
 import { byKey, inRange, positionOf, successor } from './key-order.ts';
 import type { Range, RecordRef, Storage, Version } from './storage.ts';
 
@@ -38,26 +37,30 @@ interface PastOverlay extends Overlay {
 }
 
 const OVERLAY_BYTES = 6 << 20;
+/** Overlays use what other work leaves of half the budget, but may always use the least share. */
+const BUDGET_SHARE = { least: 1 / 48, withOthers: 1 / 2 };
+/** Unused for this long, overlays give way to other work. */
+const GRACE_MS = 5_000;
 const MAX_OVERLAYS = 256;
 /** An overlay of this size is dropped instead of halved. */
-const MIN_DIFFERENCES = 64;
+const MIN_DIFFERENCES = 8;
 const REVISIONS_PER_STEP = 2_048;
 /** Approximate heap size of an overlay or a difference, without its key. */
 const OVERHEAD = 80;
 
 /**
  * Overlays of revisions behind the store, kept between pages so that each page reads only new history. When memory is
- * short an overlay covers fewer keys, and history is read again once the list has passed them.
+ * short an overlay covers fewer keys, and history is read again once the list has passed them. They count as
+ * work in flight: a cache could be evicted between any two steps, and the list would never finish.
  */
 export class PastOverlays {
-  readonly #maxBytes: number;
-  readonly #account: CacheAccount | undefined;
+  readonly #budget: MemoryBudget | undefined;
+  #memory: Reservation | undefined;
   /** Least recently used first. */
   readonly #overlays = new Set<PastOverlay>();
 
-  constructor(budget?: CacheBudget, maxBytes = OVERLAY_BYTES) {
-    this.#maxBytes = maxBytes;
-    this.#account = budget?.cache(() => this.#shrink());
+  constructor(budget?: MemoryBudget) {
+    this.#budget = budget;
   }
 
   /** The overlay for the start of `range` on a store at revision `stored`. Undefined if it takes another call. */
@@ -65,15 +68,24 @@ export class PastOverlays {
     const overlay = this.#use(revision, range);
     if (overlay.through < stored) extend(overlay, storage, Math.min(stored, overlay.through + REVISIONS_PER_STEP));
     const result = overlay.through === stored ? { ...overlay } : undefined;
-    let bytes = this.#bytes();
-    while (bytes > this.#maxBytes) bytes = this.#shrink();
-    this.#account?.update(bytes);
+    const allowed = this.#allowedBytes();
+    while (this.#bytes() > allowed) this.#shrink();
+    this.#memory ??= this.#budget?.charge(0);
+    this.#memory?.stalled(() => this.#overlays.clear(), GRACE_MS);
+    this.#memory?.resize(this.#bytes());
     return result;
   }
 
   dropBelow(compacted: Revision): void {
     for (const overlay of this.#overlays) if (overlay.revision < compacted) this.#overlays.delete(overlay);
-    this.#account?.update(this.#bytes());
+    this.#memory?.resize(this.#bytes());
+  }
+
+  #allowedBytes(): number {
+    if (this.#budget === undefined) return OVERLAY_BYTES;
+    const { limit, usage } = this.#budget;
+    const free = limit * BUDGET_SHARE.withOthers - usage.reserved + (this.#memory?.bytes ?? 0);
+    return Math.min(OVERLAY_BYTES, Math.max(free, limit * BUDGET_SHARE.least));
   }
 
   #use(revision: Revision, range: Range): PastOverlay {
@@ -87,7 +99,7 @@ export class PastOverlays {
     return overlay;
   }
 
-  #shrink(): number {
+  #shrink(): void {
     const largest = [...this.#overlays].reduce((a, b) => (b.bytes > a.bytes ? b : a));
     const { differences } = largest;
     if (differences.length <= MIN_DIFFERENCES) this.#dropOldest();
@@ -96,7 +108,6 @@ export class PastOverlays {
       largest.end = successor(largest.differences.at(-1)!.key);
       largest.bytes = sizeOf(largest.differences);
     }
-    return this.#bytes();
   }
 
   #dropOldest(): void {

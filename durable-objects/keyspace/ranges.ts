@@ -1,5 +1,5 @@
-import type { CacheAccount } from '../../src/util/memory-budget.ts';
-import { type CacheBudget, RECORD_OVERHEAD } from './cache.ts';
+import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
+import { RECORD_OVERHEAD } from './cache.ts';
 import { positionOf } from './key-order.ts';
 import type { Range, Version } from './storage.ts';
 
@@ -22,7 +22,7 @@ export class RangeCache {
   #ranges: CachedRange[] = [];
 
   /** At most about `bytes` are kept. */
-  constructor(bytes: number, budget?: CacheBudget) {
+  constructor(bytes: number, budget?: MemoryBudget) {
     this.#account = budget?.cache(() => {
       this.#ranges.shift();
       return this.#size();

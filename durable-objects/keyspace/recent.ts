@@ -1,6 +1,6 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
-import type { CacheAccount } from '../../src/util/memory-budget.ts';
-import { type CacheBudget, RECORD_OVERHEAD } from './cache.ts';
+import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
+import { RECORD_OVERHEAD } from './cache.ts';
 import { lowerBound } from './search.ts';
 import type { Range, Version } from './storage.ts';
 
@@ -13,7 +13,7 @@ export class Recent {
   #bytes = 0;
 
   /** At most about twice `bytes` are kept. */
-  constructor(bytes: number, budget?: CacheBudget) {
+  constructor(bytes: number, budget?: MemoryBudget) {
     this.#account = budget?.cache(() => this.#trim(this.#bytes / 2));
     this.#limit = bytes;
   }

@@ -2,7 +2,7 @@
 import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
 import { decodeMeta, metaOf } from '../../src/protocol/records.ts';
 import { matchesMeta } from '../../src/protocol/selector-match.ts';
-import type { CacheBudget } from './cache.ts';
+import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { candidatesOf, type Filter } from './candidates.ts';
 import { byKey, isBefore, positionOf, successor } from './key-order.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';
@@ -35,7 +35,7 @@ export class Snapshots {
   readonly #past: PastOverlays;
   #counts: Count[] = [];
 
-  constructor(storage: Storage, unflushed: Unflushed, budget?: CacheBudget) {
+  constructor(storage: Storage, unflushed: Unflushed, budget?: MemoryBudget) {
     this.#storage = storage;
     this.#unflushed = unflushed;
     this.#past = new PastOverlays(budget);

@@ -14,7 +14,8 @@ import {
 import type { Condition, Revision, Selector, WorkItem } from '../../src/protocol/keyspace.ts';
 import { isPolicyKey } from '../../src/protocol/keyspace.ts';
 import { createRevisionOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
-import { type CacheBudget, RecordCache } from './cache.ts';
+import type { MemoryBudget } from '../../src/util/memory-budget.ts';
+import { RecordCache } from './cache.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { checksum, minus, plus, shareOf } from './checksum.ts';
 import { KeyFilter } from './key-filter.ts';
@@ -79,7 +80,7 @@ export class StateMachine {
    * `transaction` runs writes as a whole: reads may find that they need what is unwritten on disk, and a disk may fill in
    * the midst of it. Throws RangeError when the group has gone on to a feature level that `format` does not know.
    */
-  constructor(storage: Storage, format = FORMAT, transaction = (write: () => void) => write(), budget?: CacheBudget) {
+  constructor(storage: Storage, format = FORMAT, transaction = (write: () => void) => write(), budget?: MemoryBudget) {
     this.#cache = new RecordCache(CACHE_BYTES, budget);
     this.ranges = new RangeCache(RANGES_BYTES, budget);
     this.#recent = new Recent(RECENT_BYTES, budget);

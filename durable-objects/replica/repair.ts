@@ -84,7 +84,7 @@ export async function repair(
       });
       return true;
     };
-    if (place === 'live') mended(() => rebuildLive(sql));
+    if (place === 'live') await repairLive(sql, id, transaction);
     else if (place === 'versions') {
       await ask({ place, id }, (row) => {
         const version = decodeVersion(row);
@@ -98,6 +98,17 @@ export async function repair(
     }
   }
   return damage(sql);
+}
+
+/** Yields between steps, since other objects share the isolate. A restart before the last step starts over. */
+async function repairLive(sql: Sql, id: number, transaction: (write: () => void) => void): Promise<void> {
+  for (let after: number | undefined = 0; ; await new Promise((resolve) => setTimeout(resolve, 0))) {
+    transaction(() => {
+      after = rebuildLive(sql, after!);
+      if (after === undefined) forgetDamage(sql, 'live', id);
+    });
+    if (after === undefined) return;
+  }
 }
 
 function replaceVersion(sql: Sql, version: Version): void {

@@ -1,5 +1,5 @@
 /** Writes what a replica derives from its versions for lists: the live keys and the label index. */
-import type { RecordMeta } from '../../src/protocol/keyspace.ts';
+import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
 import { decodeMeta, metaBytesOf, metaOf } from '../../src/protocol/records.ts';
 import { checksum } from '../keyspace/checksum.ts';
 import { labelTermsOf } from '../keyspace/index-terms.ts';
@@ -57,21 +57,24 @@ export function buildIndex(sql: Sql, reads: SqlReads): void {
   sql.exec('UPDATE scalars SET indexed_to = ?', end);
 }
 
-/** Derives the live keys from the versions again, and schedules a rebuild of the label index. */
-export function rebuildLive(sql: Sql): void {
-  sql.exec('DELETE FROM live');
-  sql.exec('UPDATE scalars SET indexed_to = NULL');
-  const query = `SELECT key, revision, deleted FROM versions WHERE revision > ? ORDER BY revision LIMIT ${REBUILD_ROWS}`;
-  for (let after: number | undefined = 0; after !== undefined; ) {
-    const rows = [...sql.exec(query, after).raw()] as [string, number, number][];
-    const kept: [string, number, number][] = [];
-    for (const [key, revision, deleted] of new Map(rows.map((row) => [row[0], row])).values()) {
-      if (deleted === 0) kept.push([key, revision, liveChecksum(key, revision)]);
-      else sql.exec('DELETE FROM live WHERE key = ?', key);
-    }
-    insertKeys(sql, kept);
-    after = rows.at(-1)?.[1];
+/**
+ * One step of deriving the live keys from the versions again. The first, with `after` 0, also schedules a rebuild of the
+ * label index. Returns the next step's `after`, or undefined at the end.
+ */
+export function rebuildLive(sql: Sql, after: Revision): Revision | undefined {
+  if (after === 0) {
+    sql.exec('DELETE FROM live');
+    sql.exec('UPDATE scalars SET indexed_to = NULL');
   }
+  const query = 'SELECT key, revision, deleted FROM versions WHERE revision > ? ORDER BY revision LIMIT ?';
+  const rows = [...sql.exec(query, after, REBUILD_ROWS).raw()] as [string, number, number][];
+  const kept: [string, number, number][] = [];
+  for (const [key, revision, deleted] of new Map(rows.map((row) => [row[0], row])).values()) {
+    if (deleted === 0) kept.push([key, revision, liveChecksum(key, revision)]);
+    else sql.exec('DELETE FROM live WHERE key = ?', key);
+  }
+  insertKeys(sql, kept);
+  return rows[REBUILD_ROWS - 1]?.[1];
 }
 
 function rowOf({ key, revision, record, checksum: recordChecksum }: Version): (string | number | Uint8Array | null)[] {

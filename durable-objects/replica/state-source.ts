@@ -1,3 +1,4 @@
+import { concatBytes } from '../../src/util/bytes.ts';
 import { EVERYTHING, type Storage, type Version } from '../keyspace/storage.ts';
 import type { Index, NodeId } from '../raft/types.ts';
 import { encodeChunk, encodeRow, type Position, type StateHead, type StateRequest } from './chunks.ts';
@@ -78,7 +79,7 @@ export class StateSource {
   #open(to: NodeId): Stream {
     const head = this.#host.head();
     const id = 1 + Math.floor(this.#host.random() * 2 ** 52);
-    const stream = { id, head, rest: restOf(this.#host.storage()), usedAt: 0 };
+    const stream = { id, head, rest: packed(restOf(this.#host.storage()), this.#chunkBytes / 16), usedAt: 0 };
     this.#streams.set(to, stream);
     return stream;
   }
@@ -112,16 +113,29 @@ function rowOf(version: Version, slice: Uint8Array, offset: number): Uint8Array 
 }
 
 /** The outbox, and the answers that no version carries. */
-function restOf(storage: Storage): Uint8Array[] {
-  const rest: Uint8Array[] = [];
+function* restOf(storage: Storage): Iterable<Uint8Array> {
   const { compacted } = storage.scalars();
   const isCarried = (id: string, { first, made }: { first: number; made: number }) =>
     made > 0 && (first > compacted || storage.proposalAt(first) === id);
-  for (const row of storage.work(Number.MAX_SAFE_INTEGER)) rest.push(encodeRow({ type: 'work', row }));
+  for (const row of storage.work(Number.MAX_SAFE_INTEGER)) yield encodeRow({ type: 'work', row });
   for (const answered of storage.answers()) {
     const { id, answer } = answered;
     if (answer.type === 'done' && isCarried(id, answer)) continue;
-    rest.push(encodeRow({ type: 'answer', answered }));
+    yield encodeRow({ type: 'answer', answered });
   }
-  return rest;
+}
+
+/** Joins rows into buffers of about `bytes`: a buffer for each would take several times their size. */
+function packed(rows: Iterable<Uint8Array>, bytes: number): Uint8Array[] {
+  const buffers: Uint8Array[] = [];
+  const pending: Uint8Array[] = [];
+  let size = 0;
+  for (const row of rows) {
+    pending.push(row);
+    size += row.length;
+    if (size < bytes) continue;
+    buffers.push(concatBytes(pending.splice(0)));
+    size = 0;
+  }
+  return [...buffers, ...pending];
 }

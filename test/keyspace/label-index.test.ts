@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { compareKeys } from '../../durable-objects/keyspace/key-order.ts';
 import { rangeOf } from '../../durable-objects/keyspace/storage.ts';
-import { DamagedError } from '../../durable-objects/replica/damage.ts';
-import { rebuildLive } from '../../durable-objects/replica/sql-live.ts';
+import { DamagedError, noteDamage } from '../../durable-objects/replica/damage.ts';
+import { repair } from '../../durable-objects/replica/repair.ts';
 import { postingOf } from '../../durable-objects/replica/sql-postings.ts';
 import type { Operation, Requirement, Selector } from '../../src/protocol/keyspace.ts';
 import { matches } from '../../src/protocol/selector-match.ts';
@@ -23,11 +23,22 @@ function operation(i: number, variant: number): Operation {
   return put(keyOf(i), { labels, fields: { 'spec.nodeName': node }, terms });
 }
 
+async function repairLive({ sql }: CountedStore): Promise<void> {
+  noteDamage(sql, new DamagedError('live', 0, 'test'));
+  expect(
+    await repair(
+      sql,
+      async () => false,
+      (write) => write(),
+    ),
+  ).toEqual([]);
+}
+
 const ACTIONS = {
   flush: (store: CountedStore) => store.state.flush(),
   wake: (store: CountedStore) => store.wake(new MemoryBudget(40_000)),
-  repair: (store: CountedStore) => {
-    rebuildLive(store.sql);
+  repair: async (store: CountedStore) => {
+    await repairLive(store);
     store.wake();
   },
   build: (store: CountedStore) => store.state.buildIndex(),
@@ -70,24 +81,24 @@ function build(store: CountedStore): CountedStore {
 }
 
 describe('the label index', () => {
-  it('agrees with a scan at every revision, through flushes, restarts and rebuilds', () => {
+  it('agrees with a scan at every revision, through flushes, restarts and rebuilds', async () => {
     const rounds = fc.array(fc.tuple(step, query, fc.nat()), { minLength: 4, maxLength: 8 });
-    const property = fc.property(rounds, (all) => {
+    const property = fc.asyncProperty(rounds, async (all) => {
       const store = new CountedStore();
       for (const [{ from, length, variant, action }, asked, past] of all) {
-        ACTIONS[action](store.write(times(length, (i) => operation(from + i, variant))));
+        await ACTIONS[action](store.write(times(length, (i) => operation(from + i, variant))));
         const present = store.state.scalars.revision;
         for (const revision of [present, past % (present + 1)])
           expect(store.list({ ...asked, revision })).toEqual(replayed(store, asked.prefix, asked.selector, revision));
       }
     });
-    fc.assert(property, { numRuns: 25 });
+    await fc.assert(property, { numRuns: 25 });
   });
 
-  it('is built in bounded steps that survive restarts, and is used only when complete', () => {
-    const store = new CountedStore().write(times(1_000, (i) => operation(i, 100))).wake();
+  it('is built in bounded steps that survive restarts, and is used only when complete', async () => {
+    const store = new CountedStore().write(times(1_200, (i) => operation(i, 120))).wake();
     const selector = byLabels({ a: ['7'] });
-    rebuildLive(store.sql);
+    await repairLive(store);
     let steps = 0;
     while (!store.wake().state.isIndexed) {
       store.state.buildIndex();
@@ -96,7 +107,7 @@ describe('the label index', () => {
       store.write([put(`${PODS}0/${steps}`, { labels: { a: '7' } })]).wake();
       expect(store.list({ selector })).toHaveLength(10 + steps);
     }
-    expect(steps).toBe(4);
+    expect(steps).toBe(5);
     store.list({ selector });
     expect(store.counts.rows).toBeLessThan(40);
   });
@@ -105,12 +116,12 @@ describe('the label index', () => {
     "UPDATE postings SET data = replace(data, 'a0', 'a1')",
     'UPDATE live SET meta = substr(meta, 2)',
     'UPDATE live SET record_checksum = 1',
-  ])('detects and repairs: %s', (damage) => {
+  ])('detects and repairs: %s', async (damage) => {
     const store = new CountedStore().write(times(10, (i) => operation(i, 2))).wake();
     const asked = { selector: byLabels({ a: ['0'] }) };
     store.sql.exec(damage);
     expect(() => store.list(asked)).toThrow(DamagedError);
-    rebuildLive(store.sql);
+    await repairLive(store);
     expect(build(store).list(asked)).toHaveLength(5);
   });
 

@@ -95,12 +95,14 @@ describe('a list at a past revision', () => {
     const expected = store.list({});
     const budget = new MemoryBudget(100_000);
     store.write(times(2_500, remove)).wake(budget);
-    const cached: number[] = [];
-    expect(store.list({ revision: 3_000, limit: 200 }, () => cached.push(budget.usage.cached))).toEqual(expected);
-    expect(Math.max(...cached)).toBeGreaterThan(10_000);
-    expect(Math.max(...cached)).toBeLessThanOrEqual(50_000);
+    const reserved: number[] = [];
+    expect(store.list({ revision: 3_000, limit: 200 }, () => reserved.push(budget.usage.reserved))).toEqual(expected);
+    expect(Math.max(...reserved)).toBeGreaterThan(10_000);
+    expect(Math.max(...reserved)).toBeLessThanOrEqual(50_000);
     expect(wholePage(store.state, { revision: 3_000, limit: 1 }).remaining).toBe(2_999);
     expect(store.state.takeOldestPaged()).toBe(3_000);
+    store.compact();
+    expect(budget.usage.reserved).toBe(0);
   });
 });
 

@@ -98,6 +98,8 @@ function contents(storage: Storage, state: StateMachine) {
     live: Array.from(storage.scan(ALL), brief),
     history: Array.from(storage.history(compacted, ALL), brief),
     terms: ['t:a', 't:b'].map((term) => [...storage.termKeys(term)].sort()),
+    labels: ['a=a', 'a=b'].map((term) => storage.indexReader()({ index: 'labels', term }, ALL).keys),
+    isIndexed: state.isIndexed,
     due: storage.due(Number.MAX_SAFE_INTEGER, 1_000),
     work: storage.work(1_000),
     answers: new Map(Array.from(storage.answers(), ({ id, answer }) => [id, answer])),
