@@ -81,6 +81,16 @@ function build(store: CountedStore): CountedStore {
 }
 
 describe('the label index', () => {
+  it('is rebuilt after an older release wrote without it', () => {
+    const store = new CountedStore().write([operation(0, 1)]).wake();
+    const asked = { selector: byLabels({ a: ['0'] }) };
+    store.sql.exec('UPDATE scalars SET indexed_to = NULL');
+    store.write([operation(1, 1)]).wake();
+    store.sql.exec('INSERT OR REPLACE INTO live (key, revision, checksum) SELECT key, revision, checksum FROM live');
+    expect(store.list(asked)).toHaveLength(2);
+    expect(build(store).list(asked)).toHaveLength(2);
+  });
+
   it('agrees with a scan at every revision, through flushes, restarts and rebuilds', async () => {
     const rounds = fc.array(fc.tuple(step, query, fc.nat()), { minLength: 4, maxLength: 8 });
     const property = fc.asyncProperty(rounds, async (all) => {
