@@ -28,6 +28,7 @@ describe('a replica that was away for long', { timeout: 60_000 }, () => {
     group.stop([1, 2, 3].find((id) => id !== away && id !== leader.status().id)!);
     expect(await group.put('/registry/a/last')).toBe('done');
     await group.until(() => group.keys(away).includes('/registry/a/last'));
+    group.driver(away).state.flush();
     group.stop(away);
     group.start(away);
     expect(group.keys(away)).toContain('/registry/a/last');
