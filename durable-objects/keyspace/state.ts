@@ -244,17 +244,23 @@ export class StateMachine {
     this.#isIndexed = this.#storage.isIndexed(EVERYTHING);
   }
 
-  /** History after a revision in a range of keys, in revision order. */
-  *history(after: Revision, range: Range, selector?: Selector): Iterable<SelectedVersion> {
+  /** History of `after < revision <= through` in a range of keys, in revision order. */
+  *history(
+    after: Revision,
+    range: Range,
+    selector?: Selector,
+    through = this.#scalars.revision,
+  ): Iterable<SelectedVersion> {
     const recent = this.#recent.after(after, range);
-    if (recent !== undefined) {
-      yield* recent;
-      return;
+    const stored = Math.min(through, this.#stored);
+    if (recent === undefined && after < stored) {
+      if (selector === undefined) yield* this.#storage.history(after, range, stored);
+      else yield* selectedHistory(this.#storage, after, stored, range, selector);
     }
-    if (after >= this.#scalars.revision) return;
-    if (selector === undefined) yield* this.#storage.history(after, range);
-    else yield* selectedHistory(this.#storage, after, this.#stored, range, selector);
-    yield* this.#unwritten.versions.filter(({ revision, key }) => revision > after && inRange(key, range));
+    for (const version of recent ?? this.#unwritten.versions) {
+      if (version.revision > through) return;
+      if (version.revision > after && inRange(version.key, range)) yield version;
+    }
   }
 
   /** Whether nothing in a range of keys has changed after a revision; false where that cannot be told at once. */

@@ -147,8 +147,8 @@ export interface Storage {
   indexReader(): (lookup: Lookup, range: Range) => KeyBatch;
   /** Keys indexed under a term. */
   termKeys(term: string): Iterable<string>;
-  /** History in revision order, revisions above `after`, keys in the range. */
-  history(after: Revision, range: Range): Iterable<Version>;
+  /** History in revision order, revisions above `after` up to `through`, keys in the range. */
+  history(after: Revision, range: Range, through?: Revision): Iterable<Version>;
   /** History of `after < revision <= through` in revision order, without records. */
   changes(after: Revision, through: Revision, range: Range): KeyChange[];
   /** {@link Version.proposal} without loading the record; empty for a version that is gone. */

@@ -23,7 +23,8 @@ const COLUMNS = 'v.revision, v.key, v.previous, v.deleted, v.expires, v.proposal
 const LIVE = `${COLUMNS}, l.key, l.revision, l.checksum`;
 const JOINED = `SELECT ${LIVE} FROM live l LEFT JOIN versions v ON v.revision = l.revision`;
 const VERSION = `SELECT ${COLUMNS} FROM versions v WHERE v.revision = ?`;
-const HISTORY = `SELECT ${COLUMNS} FROM versions v WHERE v.revision > ? AND v.key >= ? AND v.key < ? ORDER BY v.revision`;
+const HISTORY = `SELECT ${COLUMNS} FROM versions v
+  WHERE v.revision > ? AND v.revision <= ? AND v.key >= ? AND v.key < ? ORDER BY v.revision`;
 const SCAN = `${JOINED} WHERE l.key >= ? AND l.key < ? ORDER BY l.key`;
 const PARTS = 'SELECT record FROM version_parts WHERE revision = ? ORDER BY part';
 const REF = 'l.key, l.revision, l.checksum, l.size, l.record_checksum';
@@ -151,8 +152,8 @@ export class SqlReads {
     for (const [key] of this.#sql.exec('SELECT key FROM terms WHERE term = ?', term).raw()) yield key as string;
   }
 
-  *history(after: Revision, { from, end }: Range): Iterable<Version> {
-    for (const row of this.#sql.exec(HISTORY, after, from, end).raw()) yield this.#version(row);
+  *history(after: Revision, { from, end }: Range, through = Number.MAX_SAFE_INTEGER): Iterable<Version> {
+    for (const row of this.#sql.exec(HISTORY, after, through, from, end).raw()) yield this.#version(row);
   }
 
   changes(after: Revision, through: Revision, { from, end }: Range): KeyChange[] {

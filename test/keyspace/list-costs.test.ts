@@ -106,6 +106,14 @@ describe('a list at a past revision', () => {
   });
 });
 
+it.each([undefined, byLabels({ tier: ['web'] })])('history ends at its bound, stored or not', (selector) => {
+  const { state } = filled(4).write(times(4, pod));
+  for (let after = 0; after < 7; after++) {
+    const history = state.history(after, rangeOf(PODS), selector, after + 2);
+    expect(Array.from(history, ({ revision }) => revision)).toEqual([after + 1, after + 2]);
+  }
+});
+
 describe('large values', () => {
   const tag = { ...PLAIN_META.tag, sizes: [1, 300, 70_000] };
   const store = new CountedStore().write(times(4, (i) => put(keyOf(i), { tag, labels: { i: `${i}` } }, 2e6)));

@@ -94,16 +94,20 @@ export class MapStorage implements Storage {
     return this.#terms.get(term) ?? [];
   }
 
-  *history(after: number, range: Range): Iterable<Version> {
+  *history(after: number, range: Range, through = Number.POSITIVE_INFINITY): Iterable<Version> {
     for (const version of this.#versions.values()) {
+      if (version.revision > through) return;
       if (version.revision > after && version.key >= range.from && version.key < range.end) yield version;
     }
   }
 
   changes(after: number, through: number, range: Range): KeyChange[] {
-    return [...this.history(after, range)]
-      .filter(({ revision }) => revision <= through)
-      .map(({ revision, key, previous, deleted }) => ({ revision, key, previous, deleted }));
+    return [...this.history(after, range, through)].map(({ revision, key, previous, deleted }) => ({
+      revision,
+      key,
+      previous,
+      deleted,
+    }));
   }
 
   proposalAt(revision: number): string {
