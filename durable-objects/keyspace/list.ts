@@ -29,9 +29,8 @@ export interface Page {
   records: Uint8Array[];
   /** The next page starts after this key. */
   lastKey: string | undefined;
+  /** A page that ended at the work limit may be empty and still have more. */
   more: boolean;
-  /** The page ended at the work limit and may be empty. Let other work run before reading the next. */
-  paused: boolean;
   remaining: number | undefined;
 }
 
@@ -102,7 +101,7 @@ export class PageReader {
       const entries = () => this.#refs.map(({ key, revision }, i) => ({ key, revision, record: records[i]! }));
       this.#state.ranges.remember(rangeOf(prefix), entries);
     }
-    return { records, lastKey: this.#lastKey, more, paused: more && !this.#isFull, remaining: this.#remaining };
+    return { records, lastKey: this.#lastKey, more, remaining: this.#remaining };
   }
 
   #selectNext(): string | undefined {
