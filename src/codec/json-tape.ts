@@ -9,7 +9,6 @@ const CLOSE_BRACKET = 0x5d;
 const CLOSE_BRACE = 0x7d;
 const COMMA = 0x2c;
 const COLON = 0x3a;
-const BACKSLASH = 0x5c;
 const MAX_TOKENS = 16_384;
 const MAX_DEPTH = 64;
 /** Up to this length a loop is faster than a call to the decoder. */
@@ -85,13 +84,14 @@ export class JsonTape {
 
   #string(token: number, start: number): number {
     const { bytes } = this;
+    const { length } = bytes;
     let plain = 1;
     let at = start + 1;
-    for (; at < bytes.length; at++) {
+    // The hottest loop. It has literals for the quote and the backslash, because bundling turns constants into variables.
+    for (; at < length; at++) {
       const byte = bytes[at]!;
-      if (byte > BACKSLASH) continue;
-      if (byte === QUOTE) break;
-      if (byte !== BACKSLASH) continue;
+      if (byte === 0x22) break;
+      if (byte !== 0x5c) continue;
       plain = 0;
       at++;
     }

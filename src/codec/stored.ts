@@ -70,7 +70,13 @@ function sorted(value: JsonValue): JsonValue {
 
 /** The object of a record, parsed, with its resourceVersion. */
 export function decodeStored(record: StoredRecord): KubeObject {
-  const text = decoder.decode(objectJson(record));
+  return parseStored(record, objectText(record));
+}
+
+export const objectText = (record: StoredRecord): string => decoder.decode(objectJson(record));
+
+/** Parses a record's {@link objectText}, or an edited form of it. */
+export function parseStored(record: StoredRecord, text: string): KubeObject {
   const { storageVersion, schema } = record.meta.tag;
   const keeps = schema === 0 && keepsRawJson(storageVersion, text.slice(KIND_AT, text.indexOf('"', KIND_AT)));
   return (keeps ? parseRawJson(text) : parseTree(text)) as KubeObject;

@@ -10,8 +10,12 @@ const FAR_MS = 50;
 const FAR_GROWTH = 4;
 /** Reserved for the first read. It is small enough to pass the budget's queue, so small lists never wait for large ones. */
 const FIRST_READ_BYTES = 128 << 10;
+/** A list that has begun can no longer be rejected with 429, so it queues for as long as history is kept by default. */
+export const RESUME_WAIT_MS = 300_000;
 /** Reading ahead uses the budget up to this share. */
 const SPARE_SHARE = 0.5;
+/** A running list passes the queue with a larger page up to this share. */
+const GROWTH_SHARE = 0.9;
 /** Memory of a decoded record besides its value. */
 const RECORD_OVERHEAD = 600;
 
@@ -30,8 +34,8 @@ export const pageMemory = ({ records }: Pick<ListPage, 'records'>): number =>
   records.reduce((sum, { value }) => sum + value.length + RECORD_OVERHEAD, RECORD_OVERHEAD);
 
 /**
- * The pages of a list, at least one. `request.limit` counts over all of them. Only the first can queue for memory and throw
- * `MemoryExhaustedError`. The reservation covers the current page and as much again for what the caller derives from it.
+ * The pages of a list, at least one. `request.limit` counts over all of them. Throws `MemoryExhaustedError` after
+ * queueing in vain. The reservation covers the current page and as much again for what the caller derives from it.
  */
 export const pagesOf = (keyspace: Pick<Keyspace, 'list'>, request: ListRequest, options: PageOptions = {}): Pages =>
   new Pages(keyspace, request, options);
@@ -130,8 +134,8 @@ export class Pages implements AsyncIterableIterator<ListPage, undefined> {
     return 2 * Math.max(pageMemory(page), requestAfter(request, page) === undefined ? 0 : this.#pageBytes);
   }
 
-  async #reserve(bytes: number): Promise<void> {
-    const { signal, waitMs } = this.#options;
+  async #reserve(bytes: number, waitMs = this.#options.waitMs): Promise<void> {
+    const { signal } = this.#options;
     this.#memory = await this.#budget.reserve(bytes, { kind: 'page', signal, ...(waitMs && { waitMs }) });
     this.#requireOpen();
   }
@@ -154,14 +158,29 @@ export class Pages implements AsyncIterableIterator<ListPage, undefined> {
     return this.#memory === undefined ? bytes : page;
   }
 
+  /** A page of one large record can exceed the reservation. If it would overrun the budget, it queues like the first. */
   async #later(request: ListRequest): Promise<ListPage> {
-    const [page] = await Promise.all([this.#ahead?.page ?? this.#read(request), yieldToOthers()]);
-    return page;
+    const reading = () => this.#ahead?.page ?? this.#read(request);
+    const [outcome] = await Promise.all([reading().then((page) => this.#grow(request, page)), yieldToOthers()]);
+    if (typeof outcome !== 'number') return outcome;
+    this.#requireOpen();
+    this.#memory?.release();
+    await this.#reserve(outcome, RESUME_WAIT_MS);
+    return this.#read(request);
+  }
+
+  #grow(request: ListRequest, page: ListPage): ListPage | number {
+    const bytes = this.#memoryFor(request, page);
+    const growth = bytes - (this.#memory?.bytes ?? 0) - (this.#ahead?.memory.bytes ?? 0);
+    const fits =
+      growth <= FIRST_READ_BYTES || this.#budget.usage.reserved + growth <= this.#budget.limit * GROWTH_SHARE;
+    if (fits) this.#memory?.resize(bytes);
+    this.#ahead?.memory.release();
+    this.#ahead = undefined;
+    return fits ? page : bytes;
   }
 
   #readAhead(): void {
-    this.#ahead?.memory.release();
-    this.#ahead = undefined;
     const request = this.#request;
     if (request === undefined) return;
     const spare = this.#budget.limit * SPARE_SHARE - this.#budget.usage.reserved;

@@ -1,8 +1,5 @@
 import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../protocol/keyspace.ts';
-import { type PageOptions, type Pages, pagesOf, requestAfter } from './pages.ts';
-
-/** A list that has begun can no longer be rejected with 429, so it queues for as long as history is kept by default. */
-const RESUME_WAIT_MS = 300_000;
+import { type PageOptions, type Pages, pagesOf, RESUME_WAIT_MS, requestAfter } from './pages.ts';
 
 /** A position in a list at one revision. It can give up its memory, and then reads its page again. */
 export class RecordCursor {

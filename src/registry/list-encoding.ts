@@ -1,8 +1,11 @@
 /** Encodes the records of a list in the negotiated form, whole or in parts. */
-import type { JsonObject, JsonValue } from '../api/object.ts';
+
+import { convert } from '../api/conversion.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { encodeListFrame, encodeListItems, type ListFrame } from '../codec/protobuf-list.ts';
-import { itemsJson, type ListMetadata, listJson } from '../codec/stored.ts';
+import { RawManagedFields } from '../codec/raw-managed-fields.ts';
+import { itemsJson, type ListMetadata, listJson, objectText, parseStored } from '../codec/stored.ts';
 import { type RecordEncoder, recordEncoder } from '../codec/stored-protobuf.ts';
 import { isMetadataAsStored } from '../printers/partial.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
@@ -46,6 +49,14 @@ function textEncoding(resource: Resource, form: Negotiated, presenter: Presenter
     const text = encodeText({ items } as JsonObject, form);
     return text.slice(syntax.before.length, text.length - syntax.after.length);
   };
+  const print = (objects: KubeObject[]) => textOf(presenter.listTree(objects, {})[0][member]);
+  const itemsText = (records: readonly StoredRecord[]) => {
+    if (syntax !== SYNTAX.json || isCustom) return print(objectsOf(resource, records));
+    const raw = new RawManagedFields();
+    return raw.restore(
+      print(records.map((record) => convert(parseStored(record, raw.cut(objectText(record))), resource))),
+    );
+  };
   return {
     whole: (records, metadata) =>
       splices(records)
@@ -60,8 +71,7 @@ function textEncoding(resource: Resource, form: Negotiated, presenter: Presenter
     },
     items(records, first) {
       if (splices(records)) return itemsJson(records, isCustom, first);
-      const [list] = presenter.listTree(objectsOf(resource, records), {});
-      return encoder.encode((first ? '' : syntax.separator) + textOf(list[member]));
+      return encoder.encode((first ? '' : syntax.separator) + itemsText(records));
     },
   };
 }

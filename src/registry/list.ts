@@ -125,6 +125,8 @@ class ListResponder {
     response.transfer.onEnd(({ error }) => {
       if (error === undefined) this.#ctx.listed?.(cursor.passed, metadata.remainingItemCount ?? 0);
     });
+    // Nobody would read this body, and its end completes the audit record.
+    if (this.#ctx.request.method === 'HEAD') response.transfer.discard();
     return response;
   }
 

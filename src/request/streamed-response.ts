@@ -72,6 +72,11 @@ class Transfer {
     this.#stallListeners.push(listener);
   }
 
+  /** Ends the body without sending it. */
+  discard(): void {
+    this.#end();
+  }
+
   abortAfter(milliseconds: number): void {
     const timer = setTimeout(() => this.#end(new Error('the request timed out')), Math.max(0, milliseconds));
     this.onEnd(() => clearTimeout(timer));

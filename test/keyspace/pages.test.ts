@@ -10,8 +10,7 @@ const RECORDS = 9;
 async function collection({ budgetPages = 48, latencyMs = 0 } = {}) {
   vi.useFakeTimers({ toFake: ['Date'] });
   const keyspace = memoryKeyspace();
-  const value = new Uint8Array(PAGE_BYTES - 1_000);
-  const put = (i: number) =>
+  const put = (i: number, value = new Uint8Array(PAGE_BYTES - 1_000)) =>
     keyspace.propose({ conditions: [], operations: [{ type: 'put', key: `/a/${i}`, value, meta: PLAIN_META }] });
   for (let i = 0; i < RECORDS; i++) await put(i);
   const list = vi.fn((request: ListRequest) => {
@@ -62,6 +61,18 @@ test('a reader that does not fit waits for another to finish', async () => {
   await expect.poll(() => budget.usage.queued).toBe(1);
   await first.return();
   expect(await second).toHaveLength(RECORDS);
+});
+
+test('a later page that would overrun the budget queues', async () => {
+  const { open, put, budget } = await collection({ budgetPages: 7 });
+  await put(1, new Uint8Array(3 * PAGE_BYTES));
+  const [first, second] = [open(), open()];
+  await Promise.all([first.next(), second.next()]);
+  const rest = lengths(second);
+  await expect.poll(() => budget.usage.queued).toBe(1);
+  await first.return();
+  expect(await rest).toHaveLength(RECORDS - 1);
+  expect(budget.usage.reserved).toBe(0);
 });
 
 test('cancelled pages release their memory and do not look complete', async () => {

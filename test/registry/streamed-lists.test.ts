@@ -10,7 +10,6 @@ import { FlowControl } from '../../src/flowcontrol/index.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import { CompactedError, type ListPage, type ListRequest } from '../../src/protocol/keyspace.ts';
-import { StreamedResponse } from '../../src/request/streamed-response.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 
@@ -130,14 +129,12 @@ describe.each([MAPS, WIDGETS, '/apis/events.k8s.io/v1/events'])('%s', (path) => 
       'limit=4&labelSelector=odd!=1',
     ]) {
       vi.restoreAllMocks();
-      const whole = await get(`${path}?${query}`, accept);
-      smallPages();
-      const streamed = await get(`${path}?${query}`, accept);
-      expect(
-        [whole, streamed].map((response) => response instanceof StreamedResponse),
-        query,
-      ).toEqual([false, true]);
-      expect(digest(await streamed.bytes()), query).toBe(digest(await whole.bytes()));
+      const reads = vi.spyOn(app.keyspace, 'list');
+      const whole = await bodyOf(`${path}?${query}`, accept);
+      expect(reads, query).toHaveBeenCalledTimes(1);
+      const requests = smallPages();
+      expect(digest(await bodyOf(`${path}?${query}`, accept)), query).toBe(digest(whole));
+      expect(requests.length, query).toBeGreaterThan(1);
     }
   });
 });
@@ -148,6 +145,12 @@ test('gzip holds the same bytes', async () => {
   const response = await get(MAPS, JSON_TYPE, { 'accept-encoding': 'gzip' });
   expect(response.headers.get('content-encoding')).toBe('gzip');
   expect(digest(gunzipSync(await response.bytes()))).toBe(digest(whole));
+});
+
+test('HEAD completes without a body', async () => {
+  smallPages();
+  expect((await app.call('HEAD', WIDGETS)).status).toBe(200);
+  expect(audited).toMatchObject([{ stage: 'ResponseComplete' }]);
 });
 
 test('a table of FlowSchemas is sorted across pages', async () => {

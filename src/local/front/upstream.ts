@@ -16,6 +16,8 @@ import type { Exchange, ResponseSink, UpstreamAddress } from './upstream-types.t
 const MAX_IDLE_MS = 3000;
 /** A response with this much still to come is paced. */
 const LARGE_BYTES = 32 * 1024;
+/** A long response gets longer turns: a pause after every chunk would limit it to about 60 MB/s. */
+const LONG = { fromBytes: 4 << 20, turnBytes: 256 << 10 };
 const UNREACHABLE: Refusal = { status: 503, reason: 'ServiceUnavailable', message: 'the API server is not reachable' };
 const TOO_LARGE: Refusal = {
   status: 413,
@@ -122,13 +124,13 @@ export class HttpExchange implements Exchange {
     if (isStreamedList(this.request, response)) remaining = Infinity;
     if (remaining >= LARGE_BYTES) this.#yield(pacer, false);
     else pacer.noteSmall();
-    let unpaced = 0;
+    let [received, yieldAt] = [0, LARGE_BYTES];
     response.on('data', (bytes: Buffer) => {
       this.#sink?.body(bytes);
       remaining -= bytes.length;
-      unpaced += bytes.length;
-      if (remaining < LARGE_BYTES || unpaced < LARGE_BYTES) return;
-      unpaced = 0;
+      received += bytes.length;
+      if (remaining < LARGE_BYTES || received < yieldAt) return;
+      yieldAt = received + (received < LONG.fromBytes ? LARGE_BYTES : LONG.turnBytes);
       this.#yield(pacer, true);
     });
     response.on('end', () => this.#detach()?.end());
