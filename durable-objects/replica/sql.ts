@@ -25,7 +25,9 @@ export function bulkInsert(head: string, columns: number): (sql: Sql, rows: read
   return (sql, rows) => {
     let at = 0;
     for (const { chunk, text } of texts) {
-      for (; rows.length - at >= chunk; at += chunk) sql.exec(text, ...rows.slice(at, at + chunk).flat());
+      // `flat` is many times slower than `concat`.
+      for (; rows.length - at >= chunk; at += chunk)
+        sql.exec(text, ...([] as SqlValue[]).concat(...rows.slice(at, at + chunk)));
     }
   };
 }
@@ -35,7 +37,8 @@ export function reusingInsert(
   table: string,
   columns: readonly string[],
 ): (sql: Sql, rows: readonly SqlValue[][], spares: readonly number[]) => void {
-  const insert = bulkInsert(`INSERT INTO ${table} (${columns.join(', ')})`, columns.length);
+  // The caller's transaction undoes a failure, so SQLite need not journal each statement's pages again.
+  const insert = bulkInsert(`INSERT OR FAIL INTO ${table} (${columns.join(', ')})`, columns.length);
   const update = `UPDATE ${table} SET ${columns.map((name) => `${name} = ?`).join(', ')} WHERE ${columns[0]} = ?`;
   const remove = `DELETE FROM ${table} WHERE ${columns[0]} = ?`;
   return (sql, rows, spares) => {
