@@ -17,6 +17,7 @@ import type { Entry, Membership as Members, Message, Ready } from '../raft/types
 import type { StateHead } from './chunks.ts';
 import type { Core } from './core.ts';
 import { DamagedError } from './damage.ts';
+import { Forwarder } from './forwarder.ts';
 import type { Host } from './host.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { IndexBuilder } from './index-builder.ts';
@@ -60,6 +61,7 @@ export class Driver {
   #storage: Storage;
   readonly #search: LeaderSearch;
   readonly #housekeeping: Housekeeping;
+  readonly #forwarder: Forwarder;
   readonly #writeBack: WriteBack;
   readonly #reports = new Reports();
   readonly #format: Format;
@@ -102,6 +104,7 @@ export class Driver {
     this.#indexBuilder = new IndexBuilder(core);
     this.membership = new Membership(core);
     this.#housekeeping = new Housekeeping(core, limits);
+    this.#forwarder = new Forwarder(host);
     this.#writeBack = new WriteBack(core, host.memory);
     this.#activeAt = now;
     this.#arm();
@@ -234,12 +237,12 @@ export class Driver {
 
   /**
    * Passes a proposal on to the leader, for a Worker that could not reach it; undefined when this replica follows nobody or
-   * another. Resolves with the leader's encoded answer. Refuses with `unknown` when there is none: the leader may have
-   * taken the proposal, whose id keeps it from committing twice.
+   * another, or forwards too many. Resolves with the leader's encoded answer. Refuses with `unknown` when there is none:
+   * the leader may have taken the proposal, whose id keeps it from committing twice.
    */
   forward(suspect: number, payload: Uint8Array): Promise<Uint8Array> | undefined {
-    if (!this.#search.follows(suspect)) return undefined;
-    return this.#host.forward(suspect, payload, this.roundTrips.timeouts.forward).catch(refuseUnknown);
+    if (!this.#search.follows(suspect) || this.#forwarder.isFull) return undefined;
+    return this.#forwarder.send(suspect, payload, this.roundTrips.timeouts.forward);
   }
 
   #keepHouse(now: number): void {
@@ -265,17 +268,21 @@ export class Driver {
     this.#busy = true;
     this.#asleep = false;
     this.reading.ask(this.#host.now());
-    while (this.#node.hasReady()) {
+    let yielded = false;
+    while (!yielded && this.#node.hasReady()) {
       // Messages that rest on nothing unwritten go first. A leader's entries leave before it writes them itself: it counts
       // itself only afterwards, so the two may overlap, and the output gate lets go what was sent a macrotask before.
       const ready = this.#node.ready();
       this.#host.send(ready.messages);
-      if (ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader) await this.#host.yieldTask();
+      yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;
+      if (yielded) await this.#host.yieldTask();
       this.#carryOut(ready);
       this.reading.ask(this.#host.now());
     }
     this.#busy = false;
     this.#arm();
+    // Under load there is always more. One endless run would never set the timer, nor release the frames that await it.
+    if (yielded && this.#node.hasReady()) this.turn();
   }
 
   /** A turn in the next macrotask: all that arrives before it shares it. */
@@ -472,8 +479,4 @@ export class Driver {
 function earliest(a: number | undefined, b: number | undefined): number | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   return Math.min(a, b);
-}
-
-function refuseUnknown(): never {
-  throw new Refusal('unknown');
 }

@@ -41,7 +41,9 @@ export class Peers {
 
   /** A request of its own, for rare or bulky calls. */
   call(id: number, operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    return this.#guarded(id, () => this.#request(id, timeoutMs, (link) => link.call(operation, body, timeoutMs)));
+    // RPC serializes the whole buffer of a view, and a forwarded proposal is a small part of a frame.
+    const own = body.buffer.byteLength > 2 * body.length ? body.slice() : body;
+    return this.#guarded(id, () => this.#request(id, timeoutMs, (link) => link.call(operation, own, timeoutMs)));
   }
 
   /**

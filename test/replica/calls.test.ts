@@ -39,6 +39,7 @@ it('keeps an immediate alarm until it has fired, then takes the scheduled one ag
   expect(alarm.fired()).toBe('immediate');
   alarm.schedule(9_000);
   alarm.schedule(9_000);
+  alarm.schedule(19_000);
   expect([alarm.fired(), times]).toEqual(['scheduled', [9_000, 1_000, 9_000]]);
 });
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RETENTION } from '../../durable-objects/keyspace/retention.ts';
+import { encodeStateRequest, START } from '../../durable-objects/replica/chunks.ts';
 import { decodeReport, encodeReport } from '../../durable-objects/replica/reports.ts';
 import { SPARE_BYTES } from '../../durable-objects/replica/spare-rows.ts';
 import { firstRow } from '../../durable-objects/replica/sql.ts';
@@ -97,6 +98,17 @@ describe('space', { timeout: 120_000 }, () => {
     expect(group.leader!.state.scalars.compacted).toBe(0);
     await renew(group, [1], 20);
     expect(group.leader!.state.scalars.compacted).toBeGreaterThan(20);
+  });
+
+  it('is neither freed nor reused during a state transfer', async () => {
+    const group = await elected({ retention: SHORT });
+    group.driver(1).transfer.serve(4, encodeStateRequest({ stream: 0, from: START }));
+    const oldest = () => firstRow(group.member(1).sql, 'SELECT min(revision) FROM versions')![0];
+    await renew(group, [5], 55);
+    expect(group.driver(1).state.scalars.compacted).toBeGreaterThan(1);
+    expect(oldest()).toBe(1);
+    await renew(group, [5], 20);
+    expect(oldest()).toBeGreaterThan(1);
   });
 
   it('is freed although the group is evicted after every write', async () => {

@@ -47,6 +47,33 @@ describe('queues are bounded', { timeout: 60_000 }, () => {
     expect(await group.put('/registry/c/more')).toBe('done');
   });
 
+  it('a leader that always has more to append still finishes each step', async () => {
+    const group = new Group([1, 2, 3]);
+    const leader = await group.elect();
+    await group.put('/first');
+    let [waiting, most] = [0, 0];
+    const writes: Promise<unknown>[] = [];
+    for (let n = 0; n < 200; n++) {
+      writes.push(leader.propose(group.proposal(`/b/${n}`), 0));
+      most = Math.max(most, ++waiting);
+      writes.push(leader.step([]).then(() => waiting--));
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    await Promise.all(writes);
+    expect(most).toBeLessThan(5);
+  });
+
+  it('a follower forwards a limited number of proposals at a time', async () => {
+    const group = new Group([1, 2, 3]);
+    await group.elect();
+    await group.put('/first');
+    for (let round = 0; round < 2; round++) {
+      const calls = Array.from({ length: 100 }, () => group.driver(2).forward(1, group.proposal('/b')));
+      await Promise.allSettled(calls);
+      expect(calls.filter((call) => call !== undefined)).toHaveLength(64);
+    }
+  });
+
   it('proposals beyond 16 MiB that wait for their commit are refused', async () => {
     const { group, leader } = await alone();
     const counts = tally(Array.from({ length: 10 }, (_, n) => leader.propose(group.proposal(`/b/${n}`, 3 << 20), 0)));
