@@ -8,11 +8,16 @@ const local = (file: string) => new URL(file, import.meta.url).href;
 const OBSERVED = ['replica/driver.ts', 'replica/raft-log.ts', 'keyspace/state.ts', 'keyspace/watch.ts'].map((file) =>
   local(`../../durable-objects/${file}`),
 );
+/** Modules that `isolate-state.ts` stands in for, except to itself and to them. */
+const STATEFUL = ['memory-budget.ts', 'watch-quota.ts'].map((file) => local(`../../src/util/${file}`));
+const ISOLATE_STATE = local('./isolate-state.ts');
 
 registerHooks({
   resolve(specifier, context, next) {
     if (specifier === 'cloudflare:workers') return { url: local('./cloudflare-workers.ts'), shortCircuit: true };
     const resolved = next(specifier, context);
+    if (STATEFUL.includes(resolved.url) && ![ISOLATE_STATE, ...STATEFUL].includes(context.parentURL ?? ''))
+      return { url: ISOLATE_STATE, shortCircuit: true };
     if (!OBSERVED.includes(resolved.url) || context.parentURL?.endsWith('/observed.ts')) return resolved;
     return { url: local('./observed.ts'), shortCircuit: true };
   },

@@ -16,6 +16,7 @@ import { type Plan, type Record, SimulatedClient } from './client.ts';
 import { Death, DiskError } from './disk.ts';
 import { enter } from './globals.ts';
 import { Isolate } from './isolate.ts';
+import { resetIsolateState } from './isolate-state.ts';
 import { Network } from './network.ts';
 import { Observer } from './observer.ts';
 import { Operator } from './operator.ts';
@@ -59,6 +60,7 @@ export function play(options: Options): Outcome {
   Error.stackTraceLimit = options.story ? 10 : 0;
   const world = new World(options.seed, options.story);
   enter(world);
+  resetIsolateState();
   const simulation = new Simulation(world, options);
   let error: string | undefined;
   try {

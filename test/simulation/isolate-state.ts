@@ -1,0 +1,14 @@
+// Stands in for the modules whose state would otherwise pass from one seed to the next (see hooks.ts).
+import { MemoryBudget } from '../../src/util/memory-budget.ts';
+import { WatchQuota } from '../../src/util/watch-quota.ts';
+
+export * from '../../src/util/memory-budget.ts';
+export * from '../../src/util/watch-quota.ts';
+
+export let isolateMemory: MemoryBudget;
+export let watchQuota: WatchQuota;
+
+export function resetIsolateState(): void {
+  isolateMemory = new MemoryBudget(48 << 20);
+  watchQuota = new WatchQuota(isolateMemory);
+}
