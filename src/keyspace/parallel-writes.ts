@@ -8,17 +8,21 @@ const COPIES = 6;
 
 /**
  * Runs one write per object, in groups bounded by count and by stored bytes. Throws the first error once its group has
- * settled, so that no write outlives the call.
+ * settled, so that no write outlives the call. `signal` releases the memory of a request that the runtime cancels.
  */
 export async function writeInParallel<T>(
   objects: readonly T[],
   sizeOf: (object: T) => number,
   write: (object: T) => Promise<void>,
+  signal?: AbortSignal,
 ): Promise<void> {
   for (const { members, bytes } of groupsOf(objects, sizeOf)) {
     const memory = isolateMemory.charge(COPIES * bytes);
+    const release = (): void => memory.release();
+    signal?.addEventListener('abort', release);
     const results = await Promise.allSettled(members.map(async (object) => write(object)));
-    memory.release();
+    signal?.removeEventListener('abort', release);
+    release();
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 }

@@ -10,6 +10,7 @@ export async function visitPage(
   keyspace: Pick<Keyspace, 'list'>,
   query: Query,
   visit: (records: ListPage['records']) => unknown,
+  signal?: AbortSignal,
 ): Promise<string | undefined> {
   let next: string | undefined;
   // Presenting the page as the last one prevents a read ahead.
@@ -18,8 +19,8 @@ export async function visitPage(
     next = page.more ? page.records.at(-1)?.key : undefined;
     return { ...page, more: false };
   };
-  for await (const { records } of pagesOf({ list }, { ...query, limit: 0, consistency: { type: 'linearizable' } }))
-    await visit(records);
+  const request: ListRequest = { ...query, limit: 0, consistency: { type: 'linearizable' } };
+  for await (const { records } of pagesOf({ list }, request, { signal })) await visit(records);
   return next;
 }
 

@@ -148,8 +148,11 @@ export async function emptyDefinition(ctx: RequestContext, name: string, after =
   const definition = await terminatingDefinition(ctx, name);
   if (definition === undefined) return undefined;
   const resource = rowOf(definition);
-  const next = await visitPage(ctx.keyspace, { prefix: `${resource.storage!.prefix}/`, after }, (records) =>
-    deleteRecords({ ctx, resource, options: { dryRun: false }, deletion: 'own' }, records, true),
+  const next = await visitPage(
+    ctx.keyspace,
+    { prefix: `${resource.storage!.prefix}/`, after },
+    (records) => deleteRecords({ ctx, resource, options: { dryRun: false }, deletion: 'own' }, records, true),
+    ctx.request.signal,
   );
   await releaseIfEmpty(ctx, definition);
   return next;

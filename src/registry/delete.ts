@@ -154,7 +154,7 @@ export function deleteRecords(
     const scope: Scope = { ...common, subresource: '', namespace, name };
     return unlessGone(deleteObject(scope, { ...common.options }, record, confirmed));
   };
-  return writeInParallel(records, ({ value }) => value.length, remove);
+  return writeInParallel(records, ({ value }) => value.length, remove, common.ctx.request.signal);
 }
 
 /** Awaits a change, and ignores that its object was not found. */

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { KubeObject } from '../../src/api/object.ts';
 import { writeInParallel } from '../../src/keyspace/parallel-writes.ts';
 import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
+import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 import type { MemoryKeyspace } from '../support/memory-keyspace.ts';
 import { beforeWriteOf, useTinyPages } from '../support/tiny-pages.ts';
@@ -44,6 +45,17 @@ describe('a delete-collection of several pages', () => {
     const response = await app.fetch(new Request(`https://test${PATH}`, { method: 'DELETE' }));
     expect(await left()).toEqual([]);
     await response.body!.cancel();
+  });
+
+  test('releases its memory when the client leaves during a write', async () => {
+    const client = new AbortController();
+    const reached = Promise.withResolvers<void>();
+    beforeWriteOf(app.keyspace, '/b', () => new Promise(() => reached.resolve()));
+    void app.fetch(new Request(`https://test${PATH}`, { method: 'DELETE', signal: client.signal }));
+    await reached.promise;
+    expect(isolateMemory.usage.reserved).toBeGreaterThan(0);
+    client.abort();
+    expect(isolateMemory.usage.reserved).toBe(0);
   });
 
   test('honors selector, limit, continue and dryRun', async () => {
