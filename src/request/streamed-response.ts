@@ -1,9 +1,12 @@
 /** A finite response whose body is produced as the client reads it. */
+import { isolateMemory } from '../util/memory-budget.ts';
 
 const TICK_MS = 500;
 /** A client that reads nothing for this long is stalled, and after `IDLE_MS` its response is aborted. */
 const STALL_MS = 1_000;
 const IDLE_MS = 60_000;
+/** Roughly what a stalled request holds after its source has given up all data. */
+export const STALLED_BYTES = 32 << 10;
 
 export interface BodySource {
   /** The next chunk, or undefined at the end. Calls do not overlap. */
@@ -59,6 +62,7 @@ class Transfer {
       clearInterval(timer);
       signal.removeEventListener('abort', leave);
     });
+    this.onStall(() => this.onEnd(isolateMemory.charge(STALLED_BYTES).release));
     if (signal.aborted) leave();
   }
 

@@ -81,6 +81,18 @@ describe('keyspace client', () => {
     expect(memory).toMatchObject({ leader: 2, seen: 8 });
   });
 
+  it('reads a later page from the leader if the nearest replica lags', async () => {
+    const { client, route, calls, memory } = clientOf({
+      1: () => encodeFailure('future', 2, 5),
+      2: fails('compacted'),
+    });
+    Object.assign(route, { multiRegion: true });
+    Object.assign(memory, { leader: 2, measureAt: Infinity, roundTrips: new Map([[1, 0]]) });
+    const page = client.list({ prefix: '/a/', limit: 0, consistency: { type: 'exact', revision: 9, nearby: true } });
+    await expect(page).rejects.toThrow(CompactedError);
+    expect(calls).toEqual(['1 list', '2 list']);
+  });
+
   it('does not count the time in which its own process stood still', async () => {
     let calls = 0;
     const late: Reply = async () => {

@@ -10,6 +10,7 @@ import { FlowControl } from '../../src/flowcontrol/index.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import { CompactedError, type ListPage, type ListRequest } from '../../src/protocol/keyspace.ts';
+import { STALLED_BYTES } from '../../src/request/streamed-response.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 
@@ -113,7 +114,7 @@ async function begin(response: Response): Promise<() => Promise<Uint8Array>> {
 /** Resolves once the budget has taken back all pages. */
 async function demandAllMemory(): Promise<void> {
   (await isolateMemory.reserve(isolateMemory.limit, { kind: 'page' })).release();
-  expect(isolateMemory.usage.reserved).toBe(0);
+  expect(isolateMemory.usage.reserved).toBeLessThanOrEqual(STALLED_BYTES);
 }
 
 describe.each([MAPS, WIDGETS, '/apis/events.k8s.io/v1/events'])('%s', (path) => {
@@ -205,6 +206,8 @@ describe('a client that pauses', () => {
     expect(done).not.toHaveBeenCalled();
     vi.advanceTimersByTime(1_000);
     expect(done).toHaveBeenCalled();
+    await demandAllMemory();
+    expect(isolateMemory.usage.reserved).toBe(STALLED_BYTES);
     vi.advanceTimersByTime(60_000);
     await expect(finish()).rejects.toThrow('the client stopped reading');
   });
