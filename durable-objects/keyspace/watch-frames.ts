@@ -11,6 +11,9 @@ import { rangeOf } from './storage.ts';
 const SCAN_BYTES = 1 << 20;
 /** What reading a version costs besides its bytes. */
 const VERSION_BYTES = 1 << 10;
+/** Revisions searched for one frame, and the cost of skipping one that is outside the prefix. */
+const SCAN_REVISIONS = 4_096;
+const SKIP_BYTES = 128;
 
 export interface Scope {
   readonly prefix: string;
@@ -59,8 +62,8 @@ export function historyFrame(
   after: Revision,
 ): { frame: Uint8Array | undefined; through: Revision; scanned: number } {
   const changes: MatchedChange[] = [];
-  let [bytes, scanned, through] = [0, 0, state.scalars.revision];
-  for (const version of state.history(after, rangeOf(prefix), selector)) {
+  let [bytes, scanned, through] = [0, 0, Math.min(after + SCAN_REVISIONS, state.scalars.revision)];
+  for (const version of state.history(after, rangeOf(prefix), selector, through)) {
     const needed = !version.rejected && version.previous > 0 && (version.deleted || selector !== undefined);
     const change = { version, replaced: needed ? state.version(version.previous) : undefined };
     const type = version.rejected ? undefined : eventType(change, selector);
@@ -74,6 +77,7 @@ export function historyFrame(
       break;
     }
   }
+  scanned += SKIP_BYTES * (through - after);
   return { frame: changes.length > 0 ? eventsFrame(changes, through) : undefined, through, scanned };
 }
 

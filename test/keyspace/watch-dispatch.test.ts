@@ -169,12 +169,15 @@ describe('large data', () => {
     expect(eventsById(shard)[0]).toEqual(names.map((name) => `added ${name}`));
   });
 
-  test('history that the selector rejects is read over several turns', () => {
+  test.each([
+    ['selector', scopeOf([equals('app', 'none')], [])],
+    ['prefix', scopeOf([], [], 'y/')],
+  ])('history that the %s rejects is read over several turns', (_, { prefix, selector }) => {
     const shard = new WatchedShard();
-    for (let i = 0; i < 10_000; i++) shard.put('x/other');
-    shard.hub.open('0', PODS, scopeOf([equals('app', 'none')], []).selector, { phase: 'events', revision: 0 });
+    for (let i = 0; i < 15_000; i++) shard.put('x/other');
+    shard.hub.open('0', prefix, selector, { phase: 'events', revision: 0 });
     shard.hub.progress('0');
     expect(shard.drain()).toBeGreaterThan(1);
-    expect(shard.sent.map(({ frame }) => decodeFrame(frame))).toEqual([{ type: 'progress', revision: 10_000 }]);
+    expect(shard.sent.map(({ frame }) => decodeFrame(frame))).toEqual([{ type: 'progress', revision: 15_000 }]);
   });
 });
