@@ -1,0 +1,41 @@
+import { expect, it } from 'vitest';
+import { RETENTION } from '../../durable-objects/keyspace/retention.ts';
+import { firstRow } from '../../durable-objects/replica/sql.ts';
+import { Group } from '../replica/support/group.ts';
+import { releaseFolder } from '../support/release.ts';
+
+const SPARES = `SELECT (SELECT count(*) FROM log, raft WHERE entry <= before_index),
+  (SELECT compacted - swept FROM scalars)`;
+
+const released = (file: string) => import(`${releaseFolder()}/durable-objects/${file}.ts`);
+
+it('the release takes over a database with spare rows and unflushed entries, and hands it back', async () => {
+  const [{ RaftLog }, { SqlStorage }, { StateMachine }] = await Promise.all(
+    ['replica/raft-log', 'replica/sql-storage', 'keyspace/state'].map(released),
+  );
+  const group = new Group([1], { retention: { ...RETENTION, ms: 20_000 } });
+  const { sql } = group.member(1);
+  const renew = async (times: number, ms: number) => {
+    await group.elect();
+    for (let i = 0; i < times; i++, await group.pass(ms)) expect(await group.put(`/lease/${i % 3}`)).toBe('done');
+  };
+  await renew(100, 10);
+  await renew(35, 2_000);
+  const scalars = { ...group.leader!.state.scalars };
+  group.stop(1);
+  expect(firstRow(sql, SPARES)).not.toContain(0);
+
+  const [log, state] = [new RaftLog(sql, []), new StateMachine(new SqlStorage(sql))];
+  expect(state.scalars.revision).toBeLessThan(scalars.revision);
+  for (const { index, data } of log.entries(state.scalars.applied + 1, log.lastIndex() + 1, Number.POSITIVE_INFINITY))
+    state.apply(index, data);
+  state.flush();
+  log.truncate(state.scalars.applied, 2_000);
+  expect(state.scalars).toEqual(scalars);
+  expect(firstRow(sql, SPARES)).toEqual([0, 0]);
+
+  group.start(1);
+  await renew(35, 2_000);
+  expect(group.keys(1)).toEqual(['/lease/0', '/lease/1', '/lease/2']);
+  expect(group.leader!.state.scalars.revision).toBe(170);
+});
