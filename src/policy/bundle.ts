@@ -17,6 +17,7 @@ import {
   type StoredRecord,
 } from '../protocol/keyspace.ts';
 import { within } from '../protocol/within.ts';
+import { heapSize } from '../util/heap-size.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import { Settlement } from '../util/settled-elsewhere.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
@@ -92,11 +93,8 @@ export interface PolicyBundle extends Parts {
   readonly compiled: ReadonlyMap<string, Compiled>;
 }
 
-/**
- * Estimated memory of a compiled record for each byte of its JSON. Admission policies also keep their compiled
- * expressions, which live as long as their object does.
- */
-const EXPANSION: Readonly<Partial<Record<Part, number>>> = { resources: 2, admission: 8 };
+/** Estimated memory for each byte of JSON, for records that later gain compiled expressions and types of their own. */
+const EXPANSION: Readonly<Partial<Record<Part, number>>> = { resources: 2, admission: 16 };
 const RECORD_OVERHEAD = 200;
 
 interface Cached {
@@ -120,7 +118,8 @@ const decoder = new TextDecoder();
 
 async function compile(record: StoredRecord): Promise<Compiled> {
   const { part, share } = await shareOf(record);
-  const bytes = RECORD_OVERHEAD + record.value.length * (EXPANSION[part] ?? 1);
+  const expansion = EXPANSION[part];
+  const bytes = RECORD_OVERHEAD + (expansion === undefined ? heapSize(share) : expansion * record.value.length);
   return { modRevision: record.modRevision, bytes, part, share };
 }
 
