@@ -70,7 +70,7 @@ const utf8 = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
 
 /** Only the tree of {@link parseJson}, the last of repeated keys; for text that the server wrote itself. */
 export function parseTree(text: string): JsonValue {
-  if (!LONG_DIGITS.test(text)) {
+  if (!(LONG_DIGITS.test(text) && LONG_NUMBER.test(text))) {
     const value = tryNative(text);
     if (value !== undefined) return value;
   }
@@ -78,6 +78,8 @@ export function parseTree(text: string): JsonValue {
 }
 
 const LONG_DIGITS = /\d{16}/;
+/** Slower, but passes over most digits in strings, such as those of a resourceVersion or a digest. */
+const LONG_NUMBER = /(?<!["\w])\d{16}/;
 /** A surrogate written as an escape may stand alone, which Go replaces. */
 const SURROGATE = /\\u[dD]/;
 

@@ -19,6 +19,11 @@ describe('numbers', () => {
     );
   });
 
+  test.each(['N', '[N]', '["N",-N]', '{"aN":N}'])('stored JSON keeps a long integer in %s', (form) => {
+    const text = form.replaceAll('N', '9007199254740993');
+    expect(stringifyJson(parseTree(text))).toBe(text);
+  });
+
   test('literals that print otherwise are kept by path', () => {
     const { value, literals } = parseJson('{"a":{"b.c":[3.0,3e0,1.5,0.25,1e-3]},"d":7}');
     expect(value).toEqual({ a: { 'b.c': [3, 3, 1.5, 0.25, 0.001] }, d: 7 });
