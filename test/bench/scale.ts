@@ -22,6 +22,8 @@ interface Options extends Sizes {
 
 const REQUEST_TARGET_MS = 1_000;
 const LIST_TARGET_MS = 30_000;
+/** The rig polls every open request once in this time. At 30 s, 5,000 watches would add 167 calls a second. */
+const WAIT_UNTIL_MS = 3_600_000;
 const SHOWN_FAILURES = 10;
 
 const options = new Command('npm run bench:scale --')
@@ -33,7 +35,7 @@ const options = new Command('npm run bench:scale --')
   .option('--rate <N>', 'writes a second, and as many reads', integer(1, 1_000), 20)
   .option('--seconds <N>', 'length of the phase without lists', integer(1, 600), 30)
   .option('--isolates <N>', 'Worker isolates', integer(1, 16), 3)
-  .option('--sample-seconds <N>', 'time between memory samples, which pause the isolates', integer(1, 600), 5)
+  .option('--sample-seconds <N>', 'time between memory samples, which pause the isolates', integer(1, 600), 10)
   .option('--lists <TEXT>', 'only the lists whose name contains this', '')
   .option('--data <DIR>', 'keep the filled cluster here, or reuse it (default: a temporary folder)')
   .option('--fill-only', 'stop after filling')
@@ -69,9 +71,8 @@ async function timeLists(rig: Rig, lists: ListCase[]): Promise<void> {
   }
 }
 
-async function runLoad(rig: Rig, lists: ListCase[]): Promise<void> {
+async function runLoad(rig: Rig, load: Load, lists: ListCase[]): Promise<void> {
   const { rate, seconds, watches = sizes.nodes } = options;
-  const load = new Load(rig, sizes, (message) => failures.push(message));
   const started = performance.now();
   await load.open(watches);
   console.log(`Requested ${watches} watches in ${Math.round((performance.now() - started) / 1000)} s`);
@@ -82,7 +83,9 @@ async function runLoad(rig: Rig, lists: ListCase[]): Promise<void> {
 }
 
 async function measure(rig: Rig, lists: ListCase[]): Promise<void> {
-  const { peaks } = await peakLiveMemory(rig, () => runLoad(rig, lists), options.sampleSeconds * 1000);
+  const load = new Load(rig, sizes, (message) => failures.push(message));
+  const sampler = { liveMemory: () => load.suspendedFor(() => rig.liveMemory()) };
+  const { peaks } = await peakLiveMemory(sampler, () => runLoad(rig, load, lists), options.sampleSeconds * 1000);
   for (const [isolate, bytes] of Object.entries(peaks)) {
     console.log(`${`peak live memory of ${isolate}`.padEnd(34)}${(bytes / 1e6).toFixed(1).padStart(7)} MB`);
     if (bytes >= MEMORY_BOUND) failures.unshift(`${isolate} passed ${MEMORY_BOUND / 1e6} MB`);
@@ -93,7 +96,11 @@ async function main(): Promise<void> {
   const lists = listCases(sizes).filter(({ name }) => name.includes(options.lists));
   if (lists.length === 0) throw new Error(`--lists: no list has ${JSON.stringify(options.lists)} in its name.`);
   console.log(`${sizes.pods} pods, ${sizes.nodes} nodes, ${sizes.namespaces} namespaces, ${options.rate} writes/s`);
-  const rig = await startRig({ isolates: options.isolates, ...(options.data && { data: resolve(options.data) }) });
+  const rig = await startRig({
+    isolates: options.isolates,
+    waitUntilMs: WAIT_UNTIL_MS,
+    ...(options.data && { data: resolve(options.data) }),
+  });
   try {
     await ensureFilled(rig, sizes);
     if (!options.fillOnly) await measure(rig, lists);

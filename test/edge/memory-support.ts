@@ -6,7 +6,7 @@ export const MEMORY_BOUND = 96e6;
 
 /** Samples live memory during `work` and once after it. `peak` is the largest sample of any isolate. */
 export async function peakLiveMemory<T>(
-  rig: Rig,
+  rig: Pick<Rig, 'liveMemory'>,
   work: () => Promise<T>,
   intervalMs = 500,
 ): Promise<{ result: T; peak: number; peaks: Record<string, number> }> {

@@ -15,6 +15,7 @@ const NAMESPACE = 'scratch';
 const NEW_PODS = `/api/v1/namespaces/${NAMESPACE}/pods`;
 const OPENED_AT_ONCE = 16;
 const DELIVERY_MS = 30_000;
+const DRAIN_MS = 2_000;
 const REQUEST_MS = 60_000;
 /** Beyond this a request is not sent and counts as infinitely slow, so that an overloaded run still ends. */
 const MAX_IN_FLIGHT = 200;
@@ -27,6 +28,8 @@ export class Load {
   /** By watched node: acknowledged pod updates minus events received. */
   readonly #undelivered = new Map<number, number>();
   readonly #created: string[] = [];
+  #inFlight = 0;
+  #suspension: Promise<unknown> | undefined;
   events = 0;
 
   constructor(rig: Rig, sizes: Sizes, fail: (message: string) => void) {
@@ -51,17 +54,17 @@ export class Load {
   /** Sends `rate` reads and `rate` writes a second during `work`. Latencies count from the scheduled time. */
   async during(rate: number, work: Promise<unknown>): Promise<Latencies> {
     const latencies: Latencies = { read: [], write: [] };
-    let inFlight = 0;
     const timed = async (kind: keyof Latencies, due: number, send: () => Promise<unknown>): Promise<void> => {
-      if (inFlight === MAX_IN_FLIGHT) return void latencies[kind].push(Infinity);
-      inFlight++;
+      if (this.#inFlight === MAX_IN_FLIGHT) return void latencies[kind].push(Infinity);
+      this.#inFlight++;
       await send().catch((error: Error) => this.#fail(`${kind}: ${error.message.trim()}`));
-      inFlight--;
+      this.#inFlight--;
       latencies[kind].push(performance.now() - due);
     };
     const ended = work.then(() => true);
     const requests: Promise<void>[] = [];
     for (let [n, due, done] = [0, performance.now(), false]; !done; n++) {
+      if (this.#suspension !== undefined) due = await this.#suspension.then(() => performance.now());
       const pod = podPath(randomInt(this.#sizes.pods), this.#sizes);
       requests.push(
         timed('write', due, () => this.#write(n)),
@@ -72,6 +75,19 @@ export class Load {
     }
     await Promise.all(requests);
     return latencies;
+  }
+
+  /** Sends nothing during a measurement that stops the isolates, so that it does not count as their latency. */
+  async suspendedFor<T>(measure: () => Promise<T>): Promise<T> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#suspension = promise;
+    try {
+      for (const deadline = Date.now() + DRAIN_MS; this.#inFlight > 0 && Date.now() < deadline; ) await sleep(10);
+      return await measure();
+    } finally {
+      this.#suspension = undefined;
+      resolve();
+    }
   }
 
   /** Checks that each watch got as many events as its node had updates. */
