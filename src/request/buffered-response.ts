@@ -29,6 +29,7 @@ class BufferSource implements BodySource {
   constructor(body: Uint8Array, memory: Reservation | undefined) {
     this.#body = body;
     this.#memory = memory;
+    this.#awaitClient();
   }
 
   async read(): Promise<Uint8Array | undefined> {
@@ -36,11 +37,15 @@ class BufferSource implements BodySource {
     // A view would keep the whole body in memory.
     const chunk = new Uint8Array(this.#body.subarray(this.bytes, this.bytes + CHUNK_BYTES));
     this.bytes += chunk.length;
+    this.#awaitClient();
+    return chunk.length === 0 ? undefined : chunk;
+  }
+
+  #awaitClient(): void {
     this.#endStall?.();
     this.#endStall = this.#memory?.stalled(() => {
       this.#body = undefined;
     });
-    return chunk.length === 0 ? undefined : chunk;
   }
 
   close(): void {
