@@ -25,6 +25,9 @@ export function edgeFull(): Suite[] {
     clients('edge-clients-far', FULL_RTT),
     transcripts('edge-transcripts-all', FULL_RTT, []),
     onRig('edge-manifests', FULL_RTT, node('test/suites/manifests.ts'), material('manifests')),
+    { ...edgeTests(['lists.edge']), name: 'edge-lists-large', env: { LIST_SECRETS: '1000' } },
+    { ...edgeTests(['deletion.edge']), name: 'edge-deletion-pods', env: { COLLECTION: 'pods' } },
+    { ...edgeTests(['deletion.edge']), name: 'edge-deletion-secrets', env: { COLLECTION: 'secrets' } },
   ];
 }
 

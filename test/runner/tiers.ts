@@ -57,6 +57,7 @@ export function ciTier(): Suite[] {
     { name: 'package', command: vitest('--config', 'test/cli/vitest.config.ts', 'package.e2e') },
     suite('auth', node('test/auth/run.ts')),
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
+    suite('kill-storage', node('test/robustness/kill-storage.ts')),
     suite('sleep', node('test/robustness/sleep.ts')),
     suite('replace', node('test/robustness/replace.ts')),
     suite('simulation', node('test/simulation/main.ts', '--seeds', '150')),
