@@ -1,5 +1,4 @@
 import { invariant } from './invariant.ts';
-import { dataSize } from './log.ts';
 import type { RaftState } from './state.ts';
 import type { Append, Heartbeat, Index, NodeId, Snapshot } from './types.ts';
 
@@ -72,7 +71,8 @@ function hold(raft: RaftState, message: Append): void {
   if (raft.held.size === 0) raft.holdDeadline = raft.now + raft.settings.heartbeatIntervalMs;
   const other = raft.held.get(message.prevIndex);
   if (other === undefined && raft.held.size >= raft.settings.maxInflightAppends) return;
-  if (dataSize([...raft.held.values()].flatMap(({ entries }) => entries)) >= raft.settings.maxInflightBytes) return;
+  const held = [...raft.held.values()].flatMap(({ entries }) => entries);
+  if (held.reduce((bytes, { data }) => bytes + data.length, 0) >= raft.settings.maxInflightBytes) return;
   if (other === undefined || other.entries.length < message.entries.length) raft.held.set(message.prevIndex, message);
 }
 
