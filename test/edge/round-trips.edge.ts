@@ -174,7 +174,7 @@ describe('from a warm isolate', () => {
       policyChanged: ['propose@1', 'peekpolicy@1', 'propose@1'],
       collection: ['list@1', 'propose@1'],
       pod: ['get@1', 'list@1', 'propose@1'],
-      service: ['list@1', 'propose@1'],
+      service: ['get@1', 'propose@1'],
       discovery: ['policy@1'],
       watch: ['policy@1', 'watch@3'],
     });
