@@ -48,28 +48,9 @@ const FRAME_HEADER = 9;
 
 export type EventType = (typeof EVENTS)[number];
 
-/** Encodes one event; the bytes may be shared by any number of frames. */
-export function encodeEvent(type: EventType, record: Uint8Array): Uint8Array {
-  return new Writer(record.length + 8).u8(EVENTS.indexOf(type)).bytes(record).finish();
-}
-
-/** Encodes a frame; `events` come from {@link encodeEvent}. */
-export function encodeFrame(
-  type: WatchFrame['type'],
-  revision: Revision,
-  events: readonly Uint8Array[] = [],
-): Uint8Array {
-  let size = FRAME_HEADER;
-  for (const event of events) size += event.length;
-  const frame = new Uint8Array(size);
-  frame[0] = FRAMES.indexOf(type);
-  new DataView(frame.buffer).setFloat64(1, revision);
-  let at = FRAME_HEADER;
-  for (const event of events) {
-    frame.set(event, at);
-    at += event.length;
-  }
-  return frame;
+/** Encodes a frame without events. */
+export function encodeFrame(type: WatchFrame['type'], revision: Revision): Uint8Array {
+  return new Writer(FRAME_HEADER).u8(FRAMES.indexOf(type)).f64(revision).finish();
 }
 
 /** An event with its record in stored form. */
@@ -78,7 +59,7 @@ export interface StoredEvent {
   record: Uint8Array;
 }
 
-/** As {@link encodeFrame} over {@link encodeEvent}, but copies each record once. */
+/** Encodes a frame of events. */
 export function encodeEvents(type: 'state' | 'events', revision: Revision, events: readonly StoredEvent[]): Uint8Array {
   const writer = new Writer(events.reduce((size, { record }) => size + record.length + 8, FRAME_HEADER));
   writer.raw(encodeFrame(type, revision));

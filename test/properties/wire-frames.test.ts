@@ -42,7 +42,7 @@ const FORMATS: [decode: (bytes: Uint8Array) => unknown, valid: Uint8Array][] = [
   ],
   [messages.decodeWorkAnswer, payload(messages.encodeWorkAnswer(1, [{ id: 1, loop: commands.LOOPS[0], item: key }]))],
   [watch.decodeSpec, watch.encodeSpec({ prefix: key, selector, start: { type: 'state', revision: 3, after: key } })],
-  [watch.decodeFrame, watch.encodeFrame('events', 3, [watch.encodeEvent('deleted', record)])],
+  [watch.decodeFrame, watch.encodeEvents('events', 3, [{ type: 'deleted', record }])],
   [watch.decodeControl, watch.encodeControl({ type: 'credit', bytes: 1000 })],
   [seats.decodeSeatRequest, seats.encodeSeatRequest({ isolate: 'a', claims: [] })],
   [seats.readGrants, seats.writeGrants(new Writer(), [1, 200]).finish()],

@@ -16,7 +16,7 @@ import {
   encodeProposeAnswer,
 } from '../../src/protocol/messages.ts';
 import { bareRecord, decodeRecord, encodeBody, stampRecord } from '../../src/protocol/records.ts';
-import { decodeFrame, decodeSpec, encodeEvent, encodeFrame, encodeSpec } from '../../src/protocol/watch.ts';
+import { decodeFrame, decodeSpec, encodeEvents, encodeSpec } from '../../src/protocol/watch.ts';
 
 const revision = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const text = fc.oneof(fc.string(), fc.string({ unit: 'binary', maxLength: 200 }), fc.constant('__proto__'));
@@ -178,10 +178,10 @@ describe('binary codec', () => {
           start,
         });
         const frame = decodeFrame(
-          encodeFrame(
+          encodeEvents(
             'events',
             through,
-            records.map((bytes) => encodeEvent('deleted', bytes)),
+            records.map((bytes) => ({ type: 'deleted', record: bytes })),
           ),
         );
         expect(frame).toMatchObject({ type: 'events', through });
