@@ -13,7 +13,7 @@ export class WatchLease {
 }
 
 export class WatchQuota {
-  readonly #limit: number;
+  #limit: number;
   readonly #memory: Reservation;
   /** Least recently renewed first. */
   readonly #leases = new Set<WatchLease>();
@@ -22,6 +22,12 @@ export class WatchQuota {
   constructor(budget: MemoryBudget) {
     this.#limit = budget.limit * SHARE;
     this.#memory = budget.charge(0);
+  }
+
+  /** For a runtime without a memory limit: admits any number of watches, and leaves the budget to other work. */
+  disable(): void {
+    this.#limit = Infinity;
+    this.#memory.release();
   }
 
   admits(bytes: number): boolean {

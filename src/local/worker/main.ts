@@ -1,6 +1,8 @@
 /** The entry point of `gunwale start`: the deployed Worker plus request multiplexing and fan-out for the local TLS proxy. */
+
 import { serve, useFanOut } from '../../deployment/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
+import { watchQuota } from '../../util/watch-quota.ts';
 import { FanOut, isForFanOut } from './fan-out.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
 
@@ -8,6 +10,8 @@ export * from '../../worker.ts';
 
 const fanOut = new FanOut();
 useFanOut(fanOut);
+// This one isolate takes the watches that Cloudflare spreads over many.
+watchQuota.disable();
 
 export default {
   async fetch(request, env): Promise<Response> {
