@@ -110,7 +110,7 @@ export interface LiveSettings {
 export interface Commands {
   configure(settings: LiveSettings): void;
   resetCounts(): void;
-  collectGarbage(): void;
+  liveMemory(): number;
   usage(): Usage;
   trace(): TraceEvent[];
   restart(object: PlacedObject): Promise<void>;

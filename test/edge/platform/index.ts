@@ -64,7 +64,7 @@ export class Platform {
       region: regions[i % regions.length]!,
     }));
     this.#settings = { rules: { ...DEFAULT_RULES, ...Object.fromEntries(rules) }, assigned: {} };
-    const portOf = async (name: string) => (await this.isolates()).portOf(name);
+    const portOf = (name: string) => this.portOf(name);
     this.#proxy = new EdgeProxy({ tls: keys.server, mtls, workers: this.#workers, portOf });
     this.#agent = new Agent({ ca: this.ca, keepAlive: true });
     this.#log = options.onLog ?? ((line) => this.logs.push(line));
@@ -172,8 +172,13 @@ export class Platform {
   async liveMemory(): Promise<Record<string, number>> {
     const isolates = await this.isolates();
     const samples: Record<string, number> = {};
-    for (const name of isolates.names) samples[name] = await isolates.memoryOf(name, true);
+    for (const name of isolates.names) samples[name] = await isolates.send(name, 'liveMemory');
     return samples;
+  }
+
+  /** The plain HTTP port of a Worker isolate, behind the proxy. It takes absolute URLs. */
+  async portOf(worker: string): Promise<number> {
+    return (await this.isolates()).portOf(worker);
   }
 
   async stop(): Promise<void> {

@@ -55,7 +55,7 @@ export class Isolates {
   static async start(deployment: Deployment, options: IsolateOptions): Promise<Isolates> {
     const modules = await modulesOf(deployment.versions);
     const names = [...options.workers.map(({ name }) => name), ...OBJECT_ISOLATES];
-    process.env.MINIFLARE_WORKERD_V8_FLAGS = '--expose-gc';
+    process.env.MINIFLARE_WORKERD_V8_FLAGS = '--expose-gc --expose-statistics';
     const miniflare = new Miniflare(
       convertV4MiniflareOptions({
         host: HOST,
@@ -93,12 +93,11 @@ export class Isolates {
     return Promise.all(this.names.map((name) => this.send(name, command, ...args)));
   }
 
-  /** Bytes of heap and buffers, read through the inspector. Includes garbage unless `collect` is set. */
-  async memoryOf(name: string, collect = false): Promise<number> {
+  /** Bytes of heap and buffers, read through the inspector. Includes garbage that has not been collected. */
+  async memoryOf(name: string): Promise<number> {
     const socket = new WebSocket(`${await this.#miniflare.getInspectorURL()}core:user:${name}`);
     try {
       await once(socket, 'open');
-      if (collect) await this.send(name, 'collectGarbage');
       socket.send(JSON.stringify({ id: 1, method: 'Runtime.getHeapUsage' }));
       for await (const [message] of on(socket, 'message', { close: ['close'] })) {
         const { id, result, error } = JSON.parse(String(message));

@@ -1,7 +1,9 @@
 /** The wrapper that runs around the unmodified bundle in each of the rig's isolates. */
+
 import { type Commands, noUsage } from '../model.ts';
 import { freezeClock, tick } from './clock.ts';
 import { bindings, callPlatform, exportFor, isolate, type Version } from './isolate.ts';
+import { liveMemory } from './memory.ts';
 import { environmentOf, hostOf } from './stubs.ts';
 
 export { ObjectHost } from './object-host.ts';
@@ -39,11 +41,7 @@ async function endWaitUntil(request: number, ctx: ExecutionContext): Promise<voi
 const commands: Commands = {
   configure: (settings) => void Object.assign(isolate, settings),
   resetCounts: () => void Object.assign(isolate, { usage: noUsage(), trace: [] }),
-  // Buffers that one collection finds dead are counted until the next.
-  collectGarbage() {
-    gc!();
-    gc!();
-  },
+  liveMemory,
   usage: () => isolate.usage,
   trace() {
     if (isolate.trace === undefined) throw new Error('The trace overflowed: call resetCounts() before measuring.');
