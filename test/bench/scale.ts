@@ -60,10 +60,9 @@ function printLatencies(phase: string, latencies: Latencies): void {
 
 async function timeLists(rig: Rig, lists: ListCase[]): Promise<void> {
   for (const list of lists) {
-    const started = performance.now();
     try {
-      const size = `${list.items} items, ${((await readList(rig, list)) / 1e6).toFixed(1)} MB`;
-      printTime(list.name, performance.now() - started, LIST_TARGET_MS, size);
+      const { ms, items, bytes } = await readList(rig, list);
+      printTime(list.name, ms, LIST_TARGET_MS, `${items} items, ${(bytes / 1e6).toFixed(1)} MB`);
     } catch (error) {
       console.log(`${list.name}: ${error}`);
       failures.push(`${list.name}: ${error}`);

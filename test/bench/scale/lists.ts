@@ -1,6 +1,9 @@
 /** The lists that the scale benchmark times. */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
 import type { Rig } from '../../edge/rig.ts';
 import { APPS, type Sizes, UID_PREFIX } from './cluster.ts';
+import type { ListJob, ListResult } from './list-reader.ts';
 
 export interface ListCase {
   name: string;
@@ -12,7 +15,6 @@ export interface ListCase {
 
 export const PROTOBUF = 'application/vnd.kubernetes.protobuf';
 const WATCH_LIST = 'watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true';
-const TIMEOUT_MS = 600_000;
 
 export function listCases({ pods, nodes, namespaces }: Sizes): ListCase[] {
   const path = '/api/v1/pods';
@@ -36,40 +38,16 @@ export function listCases({ pods, nodes, namespaces }: Sizes): ListCase[] {
   ];
 }
 
-/** Finds a text in a stream, also across chunks. */
-export class TextSearch {
-  readonly #text: Buffer;
-  #tail = Buffer.alloc(0);
-
-  constructor(text: string) {
-    this.#text = Buffer.from(text);
-  }
-
-  /** The offsets in this chunk at which an occurrence ends. */
-  next(chunk: Uint8Array): number[] {
-    const { length } = this.#text;
-    const data = Buffer.concat([this.#tail, chunk]);
-    const ends: number[] = [];
-    for (let at = data.indexOf(this.#text); at >= 0; at = data.indexOf(this.#text, at + length))
-      ends.push(at + length - this.#tail.length);
-    this.#tail = Buffer.from(data.subarray(1 - length));
-    return ends;
-  }
-}
-
-/** Reads a list, or a watch up to the end of its initial events, and returns its size. Throws for a wrong item count. */
-export async function readList(rig: Rig, { path, accept = 'application/json', items }: ListCase): Promise<number> {
-  const response = await rig.fetch(path, { headers: { accept }, signal: AbortSignal.timeout(TIMEOUT_MS) });
-  if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
-  const uids = new TextSearch(UID_PREFIX);
-  const bookmark = path.includes(WATCH_LIST) ? new TextSearch('k8s.io/initial-events-end') : undefined;
-  let [bytes, found] = [0, 0];
-  for await (const chunk of response.body as ReadableStream<Uint8Array>) {
-    const end = bookmark?.next(chunk)[0];
-    bytes += end ?? chunk.length;
-    found += uids.next(chunk.subarray(0, end)).length;
-    if (end !== undefined) break;
-  }
-  if (found !== items) throw new Error(`${found} items instead of ${items}`);
-  return bytes;
+/** Reads a list, or a watch up to the end of its initial events. Throws for a wrong item count. */
+export async function readList(rig: Rig, { path, accept = 'application/json', items }: ListCase): Promise<ListResult> {
+  const headers = { accept, authorization: `Bearer ${rig.adminToken}` };
+  const workerData: ListJob = {
+    request: { host: '127.0.0.1', port: await rig.portOf('worker-0'), path: `${rig.url}${path}`, headers },
+    item: UID_PREFIX,
+    end: path.includes(WATCH_LIST) ? 'k8s.io/initial-events-end' : undefined,
+  };
+  const reader = new Worker(new URL('list-reader.ts', import.meta.url), { workerData });
+  const [result] = (await once(reader, 'message')) as [ListResult];
+  if (result.items !== items) throw new Error(`${result.items} items instead of ${items}`);
+  return result;
 }

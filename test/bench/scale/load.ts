@@ -1,4 +1,5 @@
 /** The background load of the scale benchmark: single reads, writes and one pod watch per node. */
+
 import { randomInt, randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -6,7 +7,8 @@ import type { KubeObject } from '../../../src/api/object.ts';
 import type { FetchOptions } from '../../edge/platform/index.ts';
 import type { Rig } from '../../edge/rig.ts';
 import { podManifest, podPath, type Sizes, UID_PREFIX } from './cluster.ts';
-import { PROTOBUF, TextSearch } from './lists.ts';
+import { PROTOBUF } from './lists.ts';
+import { TextSearch } from './text-search.ts';
 
 export type Latencies = Record<'read' | 'write', number[]>;
 
