@@ -7,10 +7,10 @@ export const COMPATIBILITY_DATE = '2026-11-17';
 const COMPATIBILITY_FLAGS = ['no_nodejs_global_timers'];
 /**
  * Small nurseries (MB) and a heap that begins small and doubles at most between two collections: what a burst of large
- * answers leaves behind is given back early. Nurseries of 1 or 2 MB make old what is young, and take more in the end; steps
+ * answers leaves behind is given back early. With a nursery of 4 MB, a streamed list leaves 20 MiB more of dead buffers. Steps
  * of 20 % cost a `get` a fifth more processor time and save 7 MiB.
  */
-const V8_FLAGS = ['--max-semi-space-size=4', '--initial-old-space-size=2', '--heap-growing-percent=100'];
+const V8_FLAGS = ['--max-semi-space-size=2', '--initial-old-space-size=2', '--heap-growing-percent=100'];
 /**
  * A process of replicas alone: a small heap whose garbage holds much native memory (sockets, requests), which the engine
  * does not see. Collected early, it stays small: with 333 watches and 100 MB written it grows by 75 MiB instead of 120.

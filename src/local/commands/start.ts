@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { setFlagsFromString } from 'node:v8';
 import { startCluster } from '../cluster.ts';
 import { firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
@@ -6,6 +7,8 @@ import { parseOptions } from '../options.ts';
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */
 export async function start(args: string[]): Promise<number> {
   const options = parseOptions(args);
+  // Frees the buffers of proxied responses every few MB instead of every 64. Other versions may lack the flag.
+  if (process.versions.node.startsWith('24.')) setFlagsFromString('--scavenger-max-new-space-capacity-mb=2');
   const say = (line: string) => process.stderr.write(`${line}\n`);
   const stopping = stopRequested();
   const startedAt = performance.now();
