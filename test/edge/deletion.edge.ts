@@ -1,9 +1,11 @@
 /** Deletions and recounts of collections that are larger than an isolate. `COLLECTION` picks a full size. */
+
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { JsonObject, KubeObject, OwnerReference } from '../../src/api/object.ts';
 import { podManifest } from '../bench/scale/cluster.ts';
-import { PROTOBUF, TextSearch } from '../bench/scale/lists.ts';
+import { PROTOBUF } from '../bench/scale/lists.ts';
+import { TextSearch } from '../bench/scale/text-search.ts';
 import { bulkLoad } from './bulk-load.ts';
 import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
 import { type Rig, startRig } from './rig.ts';

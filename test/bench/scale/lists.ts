@@ -46,7 +46,7 @@ export async function readList(rig: Rig, { path, accept = 'application/json', it
     item: UID_PREFIX,
     end: path.includes(WATCH_LIST) ? 'k8s.io/initial-events-end' : undefined,
   };
-  const reader = new Worker(new URL('list-reader.ts', import.meta.url), { workerData });
+  const reader = new Worker(`${import.meta.dirname}/list-reader.ts`, { workerData });
   const [result] = (await once(reader, 'message')) as [ListResult];
   if (result.items !== items) throw new Error(`${result.items} items instead of ${items}`);
   return result;
