@@ -142,7 +142,9 @@ export class Pages implements AsyncIterableIterator<ListPage, undefined> {
 
   /** The size of a list is unknown until it is read. A page that does not fit is dropped, and read again after queueing. */
   async #first(request: ListRequest): Promise<ListPage> {
-    await this.#reserve(FIRST_READ_BYTES);
+    // Without a wait, the read starts together with the caller's other reads.
+    this.#memory = this.#budget.tryReserve(FIRST_READ_BYTES, 'page');
+    if (this.#memory === undefined) await this.#reserve(FIRST_READ_BYTES);
     const outcome = await this.#read(request).then((page) => this.#admit(request, page));
     if (typeof outcome !== 'number') return outcome;
     await this.#reserve(outcome);
