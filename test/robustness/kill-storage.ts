@@ -8,6 +8,7 @@ import { startLocalCluster } from '../support/local-cluster.ts';
 import { type Answer, ApiClient, type ApiObject } from './client.ts';
 import { Faults } from './faults.ts';
 import { Random } from './random.ts';
+import { runScenario } from './scenario.ts';
 import { Tally } from './tally.ts';
 
 const PODS = '/api/v1/namespaces/default/pods';
@@ -34,19 +35,7 @@ const cluster = await startLocalCluster([
 ]);
 const api = new ApiClient(cluster.run().kubeconfig);
 const faults = new Faults(cluster, random.fork());
-try {
-  await churn();
-  await quota();
-} catch (error) {
-  verify('the run itself', [String((error as Error).stack)]);
-} finally {
-  faults.release();
-  api.close();
-  await cluster.stop();
-}
-if (tally.failures === 0) cluster.remove();
-else console.log(`seed ${seed}; the data is kept in ${cluster.folder}`);
-tally.end();
+await runScenario({ seed, cluster, api, faults, tally }, churn, quota);
 
 function differences(found: unknown, expected: unknown): string[] {
   const [a, b] = [JSON.stringify(found), JSON.stringify(expected)];

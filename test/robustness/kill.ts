@@ -13,6 +13,7 @@ import { type Fault, Faults } from './faults.ts';
 import { History, PREFIX } from './history.ts';
 import { Random } from './random.ts';
 import { Recorded } from './recorded.ts';
+import { runScenario } from './scenario.ts';
 import { Tally } from './tally.ts';
 import { KeptWatch, watchAtRandom } from './watching.ts';
 import { Workload } from './workload.ts';
@@ -41,18 +42,7 @@ const cluster = await startLocalCluster([
 const api = new ApiClient(cluster.run().kubeconfig);
 const faults = new Faults(cluster, random.fork());
 const recorded = new Recorded(api, join(cluster.folder, 'writes.jsonl'));
-try {
-  await scenario();
-} catch (error) {
-  verify('the run itself', [String((error as Error).stack)]);
-} finally {
-  faults.release();
-  api.close();
-  await cluster.stop();
-}
-if (tally.failures === 0) cluster.remove();
-else console.log(`seed ${seed}; the data is kept in ${cluster.folder}`);
-tally.end();
+await runScenario({ seed, cluster, api, faults, tally }, scenario);
 
 async function scenario(): Promise<void> {
   await api.call('POST', '/api/v1/namespaces', { metadata: { name: NAMESPACE } });
