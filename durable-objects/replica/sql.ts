@@ -1,3 +1,5 @@
+import { concatBytes } from '../../src/util/bytes.ts';
+
 /** What is used of a Durable Object's SQLite, so that the stores run over any SQLite in tests. */
 export interface Sql {
   exec(query: string, ...bindings: SqlValue[]): { raw(): Iterable<unknown[]> };
@@ -79,13 +81,7 @@ export function joinParts(sql: Sql, first: Uint8Array, query: string, id: number
   if (first.length < PART_BYTES) return first;
   const parts = [first];
   for (const [part] of sql.exec(query, id).raw()) parts.push(blob(part));
-  const joined = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    joined.set(part, at);
-    at += part.length;
-  }
-  return joined;
+  return concatBytes(parts);
 }
 
 /**
