@@ -37,11 +37,11 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     'get',
     async (driver, body, suspect) => {
-      const { consistency, keys } = decodeGet(body);
+      const { consistency, keys, maxBytes } = decodeGet(body);
       await driver.reading.readable(consistency, suspect);
       if (consistency.type === 'turn') await driver.reading.turnOn(keys[0] ?? '');
       else if (consistency.type === 'linearizable') for (const key of keys) driver.reading.turnDone(key);
-      return driver.readServer.get(keys);
+      return driver.readServer.get(keys, maxBytes);
     },
   ],
   [

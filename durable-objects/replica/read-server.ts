@@ -34,7 +34,7 @@ export class ReadServer {
     this.#source = source;
   }
 
-  get(keys: readonly string[]): Uint8Array | Promise<Uint8Array> {
+  get(keys: readonly string[], maxBytes = Infinity): Uint8Array | Promise<Uint8Array> {
     const state = this.#state();
     const records: (Uint8Array | undefined)[] = [];
     let bytes = 0;
@@ -44,6 +44,7 @@ export class ReadServer {
       if (bytes > MAX_RESPONSE_BYTES) throw new Refusal('tooLarge');
       if (bytes <= SMALL_BYTES) records.push(record);
     }
+    if (bytes > maxBytes) throw new Refusal('tooLarge', bytes);
     if (bytes <= SMALL_BYTES) return this.#encodeGet(records);
     return this.#withMemory(bytes, () => this.#encodeGet(keys.map((key) => this.#state().get(key)?.record)));
   }

@@ -38,6 +38,7 @@ import {
 } from '../protocol/messages.ts';
 import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
+import { boundedGet, ResponseTooLargeError } from './bounded-get.ts';
 import { InTurn, type Platform } from './in-turn.ts';
 import { realTime } from './line.ts';
 import { ShardMembers } from './members.ts';
@@ -168,9 +169,11 @@ export class Client implements Keyspace {
     this.#surroundings = surroundings;
   }
 
-  async get(keys: string[], consistency: Consistency): Promise<GetResult> {
-    const payload = await this.#read('get', (fresh) => encodeGet({ keys, consistency: fresh }), consistency);
-    return this.#seen(decodeGetAnswer(payload));
+  get(keys: string[], consistency: Consistency): Promise<GetResult> {
+    return boundedGet(consistency, async (wanted, maxBytes) => {
+      const payload = await this.#read('get', (fresh) => encodeGet({ keys, consistency: fresh, maxBytes }), wanted);
+      return this.#seen(decodeGetAnswer(payload));
+    });
   }
 
   list(request: ListRequest): Promise<ListPage> {
@@ -373,7 +376,8 @@ function throwFinal(answer: Answer, progress: Progress): void {
 const FINAL: Partial<Record<Status, (answer: Answer, progress: Progress) => Error>> = {
   compacted: ({ revision }) => new CompactedError(revision),
   future: ({ revision }) => new FutureRevisionError(revision, revision),
-  tooLarge: () => new TooLargeError('the request is too large'),
+  tooLarge: ({ revision: bytes }) =>
+    bytes > 0 ? new ResponseTooLargeError(bytes) : new TooLargeError('the request is too large'),
   noSpace: (_, { mayBeDone }) =>
     mayBeDone
       ? new OutcomeUnknownError('the write may have happened')

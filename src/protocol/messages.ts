@@ -90,19 +90,27 @@ export function readConsistency(reader: Reader): Consistency {
 export interface GetRequest {
   consistency: Consistency;
   keys: string[];
+  /** Larger records are refused as `tooLarge`, with their size in place of a revision. Older replicas ignore it. */
+  maxBytes?: number | undefined;
 }
 
 /** Encodes a point read. */
 export function encodeGet(request: GetRequest): Uint8Array {
   const writer = new Writer(128);
   writeConsistency(writer, request.consistency);
-  return writer.strings(request.keys).finish();
+  writer.strings(request.keys);
+  if (request.maxBytes !== undefined) writer.varint(request.maxBytes);
+  return writer.finish();
 }
 
 /** Decodes a point read. */
 export function decodeGet(bytes: Uint8Array): GetRequest {
   const reader = new Reader(bytes);
-  return { consistency: readConsistency(reader), keys: reader.strings() };
+  return {
+    consistency: readConsistency(reader),
+    keys: reader.strings(),
+    maxBytes: reader.done ? undefined : reader.varint(),
+  };
 }
 
 /** Encodes the answer to a point read; records in stored form, in the order of the keys. */

@@ -2,11 +2,11 @@
 import { settledElsewhere } from './settled-elsewhere.ts';
 
 /**
- * How full the budget may be for each kind of work. An upload becomes a request, a request waits for pages and a page for a
- * replica, which may share the isolate, so each kind leaves room for those it depends on. Never queue for a kind while
- * holding memory of that kind.
+ * How full the budget may be for each kind of work. An upload becomes a request, a request waits for pages, work on a page
+ * for point reads, and those for a replica, which may share the isolate, so each kind leaves room for those it depends on.
+ * Never queue for a kind while holding memory of that kind.
  */
-const CEILINGS = { storage: 1, page: 0.8, request: 0.6, upload: 0.4 } as const;
+const CEILINGS = { storage: 1, read: 0.85, page: 0.8, request: 0.6, upload: 0.4 } as const;
 export type WorkKind = keyof typeof CEILINGS;
 const KINDS = Object.keys(CEILINGS) as WorkKind[];
 
@@ -77,9 +77,10 @@ interface Cache {
 export class MemoryBudget {
   readonly limit: number;
   readonly #entries = new Set<Entry>();
-  readonly #active: Record<WorkKind, number> = { storage: 0, page: 0, request: 0, upload: 0 };
+  readonly #active: Record<WorkKind, number> = { storage: 0, read: 0, page: 0, request: 0, upload: 0 };
   readonly #queues: Record<WorkKind, Set<Waiter>> = {
     storage: new Set(),
+    read: new Set(),
     page: new Set(),
     request: new Set(),
     upload: new Set(),
@@ -226,9 +227,12 @@ export class MemoryBudget {
   #sweep(pressure = true): void {
     const now = Date.now();
     if (Math.abs(now - this.#sweptAt) < POLL_MS / 2) return;
+    // Queued work sweeps at every poll. A longer gap means that the isolate was busy, so no client could read.
+    const busyMs = this.usage.queued > 0 ? Math.max(0, now - this.#sweptAt - POLL_MS) : 0;
     this.#sweptAt = now;
     for (const entry of this.#entries) {
       const { stall } = entry;
+      if (stall !== undefined) stall.until += busyMs;
       if (now < (stall !== undefined && pressure ? stall.until : entry.expires)) continue;
       entry.stall = undefined;
       this.#setReserved(entry, 0);

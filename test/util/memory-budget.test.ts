@@ -58,6 +58,17 @@ it('reclaims from a stalled client only when others need the memory', async () =
   expect([stalled.mock.calls.length, resumed.mock.calls.length, budget.usage.reserved]).toEqual([1, 0, 700]);
 });
 
+it('does not count the time in which the isolate was busy as a stall', async () => {
+  const reclaim = vi.fn();
+  (await budget.reserve(700)).stalled(reclaim);
+  const queued = budget.reserve(400);
+  vi.setSystemTime(Date.now() + 5_000);
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(reclaim).not.toHaveBeenCalled();
+  await vi.advanceTimersByTimeAsync(1_500);
+  expect([(await queued).bytes, reclaim.mock.calls.length]).toEqual([400, 1]);
+});
+
 it('forgets the reservation of a cancelled request', async () => {
   await budget.reserve(700);
   await vi.advanceTimersByTimeAsync(90_000);
