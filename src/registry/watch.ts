@@ -16,8 +16,11 @@ import { WatchPump } from './watch-pump.ts';
 
 /** A watch without timeoutSeconds ends after 30 to 60 minutes. */
 const MIN_TIMEOUT_SECONDS = 1800;
-/** Measured heap of an idle watch with a socket of its own. A custom resource's also watches its definition. */
-const IDLE_BYTES = 6_500;
+/**
+ * Heap of an idle watch with a socket of its own, rounded up so that a full quota stays under 96 MB with the 8 KiB that the
+ * runtime counts per socket. A custom resource's also watches its definition.
+ */
+const IDLE_BYTES = 7_200;
 const CUSTOM_IDLE_BYTES = 10_000;
 /** Parsed selectors take several times their text. */
 const BYTES_PER_QUERY_CHARACTER = 4;

@@ -19,20 +19,16 @@ test('5,000 per-node watches are accepted, an event reaches one, and further wat
     return rig.stop();
   });
   await rig.json(`${CORE}/serviceaccounts`, { body: named('runner'), isolate: 0 });
-  const before = await rig.liveMemory();
   const watches = (await client.openMany(NODES, PODS, ofNode)).map((watch) => watch.read());
   expect(new Set(watches.map(({ status }) => status))).toEqual(new Set([200]));
-  await rig.resetCounts();
-  console.log('live bytes before and with the watches', JSON.stringify([before, await rig.liveMemory()]));
 
-  const last = (await client.openMany(800, PODS, (i) => ofNode(NODES + i))).at(-1);
+  const last = (await client.openMany(300, PODS, (i) => ofNode(NODES + i))).at(-1);
   expect(last).toMatchObject({ status: 429, retryAfter: expect.stringMatching(/^\d+$/) });
   await rig.resetCounts();
-  // `liveMemory` collects the garbage. It also counts the runtime's external memory, which exceeds the bound here (see
-  // docs/limits.md), so the assertion covers only heap and buffers.
-  const [withExternal, heapAndBuffers] = [await rig.liveMemory(), await rig.memory()];
-  console.log('live bytes at the limit', JSON.stringify({ withExternal, heapAndBuffers }));
-  expect(Math.max(...Object.values(heapAndBuffers))).toBeLessThan(MEMORY_BOUND);
+  // The runtime counts each collected stub until its request next runs, which an idle watch does every 10 s.
+  const largest = async () => Math.max(...Object.values(await rig.liveMemory()));
+  await expect.poll(largest, { interval: 4_000, timeout: 40_000 }).toBeLessThan(MEMORY_BOUND);
+  console.log('live bytes at the limit', await largest());
 
   const spec = { nodeName: 'node-7', serviceAccountName: 'runner', containers: [{ name: 'c', image: 'app' }] };
   await rig.json(`${CORE}/pods`, { body: named('pod', { spec }), isolate: 0 });
