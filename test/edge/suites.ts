@@ -15,7 +15,7 @@ export function edgeTests(filters: readonly string[] = []): Suite {
 export function edgeShort(): Suite[] {
   return [
     edgeTests(),
-    clients('edge-clients', SHORT_RTT),
+    { ...clients('edge-clients', SHORT_RTT), alongside: 'edge-transcripts' },
     transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS),
   ];
 }

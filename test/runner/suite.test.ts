@@ -40,6 +40,18 @@ describe('a suite', () => {
     expect(closingLines(await runSuites(suites, { print }))).toBe('failed: first\n3 passed, 3 failed');
   });
 
+  test('runs alongside another, or alone without it', async () => {
+    const cwd = temporaryFolder();
+    const waiting = (name: string, other: string): Suite => ({
+      name,
+      cwd,
+      command: ['sh', '-c', `touch ${name}; until [ -e ${other} ]; do sleep 0.05; done; echo 1 passed, 0 failed`],
+    });
+    const second = { ...waiting('b', 'a'), alongside: 'a' };
+    expect((await runSuites([waiting('a', 'b'), second], { print })).passed).toBe(2);
+    expect((await runSuites([second], { print })).passed).toBe(1);
+  });
+
   test('does not count as a pass when it is a benchmark', async () => {
     expect(await run({ parse: measurement })).toMatchObject({ passed: 0, failed: 0 });
   });
@@ -105,7 +117,11 @@ describe('vitest', () => {
       'hook.test.js': 'describe("d", () => { afterAll(() => { throw new Error("hook") }); test("t", () => {}) })',
       'only.test.js': 'test.only("t", () => {})',
     });
-    const expected = ['s: load.test.js: broken', 's: hook.test.js: hook', 's: only.test.js: t'];
+    const expected = [
+      's: load.test.js: broken',
+      's: hook.test.js: hook',
+      expect.stringMatching(/^s: only.test.js: t: .*\.only/),
+    ];
     expect(failures).toEqual(expect.arrayContaining(expected));
   });
 });

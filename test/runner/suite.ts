@@ -12,6 +12,8 @@ export interface Suite extends Omit<ExecuteOptions, 'print'> {
   requires?: readonly Requirement[];
   /** Runs in a network namespace where the machine allows one. */
   isolate?: boolean;
+  /** Runs concurrently with the suite of this name, if that is selected too and runs alongside no other. */
+  alongside?: string;
   /** Reads the result from stdout. Default: the closing lines. */
   parse?: (stdout: string, succeeded: boolean) => Result;
 }
@@ -54,19 +56,40 @@ export function select(suites: readonly Suite[], names: readonly string[]): Suit
 /** Runs every suite in order, also after a failure, then prints how long each took. */
 export async function runSuites(suites: readonly Suite[], options: RunOptions = {}): Promise<Result> {
   const { print = (text: string) => process.stdout.write(text) } = options;
-  const results: Result[] = [];
-  let table = '';
-  for (const suite of suites) {
-    print(`== ${suite.name}\n`);
-    const started = performance.now();
-    const outcome = unmetRequirements(suite, options) ?? (await runSuite(suite, options));
-    const seconds = ((performance.now() - started) / 1000).toFixed(0);
-    const counts = `passed ${outcome.passed}, failed ${outcome.failed}, skipped ${outcome.skipped.length}`;
-    table += `${suite.name.padEnd(24)}${seconds.padStart(5)} s   ${counts}\n`;
-    results.push(inSuite(suite.name, outcome));
+  const runs: TimedResult[] = [];
+  const partnerOf = ({ alongside }: Suite) => suites.find((other) => other.name === alongside && !other.alongside);
+  for (const suite of suites.filter((other) => partnerOf(other) === undefined)) {
+    const first = runTimed(suite, options, print);
+    const others = suites
+      .filter((other) => partnerOf(other) === suite)
+      .map(async (other) => {
+        let output = '';
+        const buffer = (text: string) => (output += text);
+        const [run] = await Promise.all([runTimed(other, { ...options, print: buffer }, buffer), first]);
+        print(output);
+        return run;
+      });
+    runs.push(...(await Promise.all([first, ...others])));
   }
-  print(`\n${table}`);
-  return sum(results);
+  print(`\n${runs.map(({ row }) => row).join('')}`);
+  return sum(runs.map(({ outcome }) => outcome));
+}
+
+interface TimedResult {
+  outcome: Result;
+  row: string;
+}
+
+async function runTimed(suite: Suite, options: RunOptions, print: (text: string) => void): Promise<TimedResult> {
+  print(`== ${suite.name}\n`);
+  const started = performance.now();
+  const outcome = unmetRequirements(suite, options) ?? (await runSuite(suite, options));
+  const seconds = ((performance.now() - started) / 1000).toFixed(0);
+  const counts = `passed ${outcome.passed}, failed ${outcome.failed}, skipped ${outcome.skipped.length}`;
+  return {
+    outcome: inSuite(suite.name, outcome),
+    row: `${suite.name.padEnd(24)}${seconds.padStart(5)} s   ${counts}\n`,
+  };
 }
 
 function unmetRequirements({ requires = [] }: Suite, { strict }: RunOptions): Result | undefined {

@@ -58,13 +58,13 @@ export function ciTier(): Suite[] {
     suite('auth', node('test/auth/run.ts')),
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
     suite('kill-storage', node('test/robustness/kill-storage.ts')),
-    suite('sleep', node('test/robustness/sleep.ts')),
+    { ...suite('sleep', node('test/robustness/sleep.ts')), alongside: 'e2e' },
     suite('replace', node('test/robustness/replace.ts')),
-    suite('simulation', node('test/simulation/main.ts', '--seeds', '150')),
+    { ...suite('simulation', node('test/simulation/main.ts', '--seeds', '150')), alongside: 'transcripts-slow' },
     suite('simulation-sqlite', node('test/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500')),
     suite('mutations', node('test/robustness/mutations.ts')),
     ...select(clientSuites, ['client-node', 'client-go', 'python']),
-    dialing(upstreamSuite('manifests')),
+    { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
   ]);
 }
 

@@ -16,8 +16,10 @@ function moduleResult(module: TestModule): Result {
 }
 
 function testResult(test: TestCase): Result {
-  const { state } = test.result();
+  const { state, errors = [] } = test.result();
   const retried = Array<string>(test.diagnostic()?.retryCount ?? 0).fill(test.fullName);
   if (state === 'skipped') return result({ skipped: [test.fullName] });
-  return result(state === 'passed' ? { passed: 1, retried } : { failures: [test.fullName], retried });
+  if (state === 'passed') return result({ passed: 1, retried });
+  const cause = errors.slice(0, 1).map(({ message }) => message.replace(/\s+/g, ' ').slice(0, 300));
+  return result({ failures: [[test.fullName, ...cause].join(': ')], retried });
 }
