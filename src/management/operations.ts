@@ -1,0 +1,35 @@
+/** The two ways a feature joins the management API: as a subresource of `Cluster`, and as a step of its controller. */
+import type { UserInfo } from '../api/identity.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import type { ClusterObject, ClusterStatus } from '../tenants/cluster-resource.ts';
+import type { Deployment, Tenant } from '../tenants/tenant.ts';
+
+export interface ManagedCluster {
+  deployment: Deployment;
+  cluster: ClusterObject;
+  tenant: Tenant;
+}
+
+/** An authorized request. Its body has not been read. */
+export interface SubresourceRequest extends ManagedCluster {
+  request: ClientRequest;
+  url: URL;
+  user: UserInfo;
+}
+
+/** Handlers by HTTP method. They throw status errors. */
+export type Subresource = Partial<
+  Record<'GET' | 'POST' | 'PUT' | 'DELETE', (request: SubresourceRequest) => Promise<Response>>
+>;
+
+export interface StepResult {
+  /** Merged into the object's status. */
+  status?: Partial<ClusterStatus>;
+  /** What is still in progress. The controller runs the step again soon. */
+  pending?: string;
+  /** When the step is next due, in ms since the epoch. */
+  dueAt?: number;
+}
+
+/** Idempotent, and bounded to a few seconds. The controller reports an error in a condition and retries with backoff. */
+export type ReconcileStep = (managed: ManagedCluster) => Promise<StepResult>;

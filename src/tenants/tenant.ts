@@ -1,0 +1,56 @@
+/** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
+import type { TenantUid } from '../api/identity.ts';
+import type { Config } from '../config/index.ts';
+import type { Bindings } from '../protocol/bindings.ts';
+import type { Batch, Keyspace } from '../protocol/keyspace.ts';
+import type { Placement } from '../protocol/placement.ts';
+import type { StoredSettings } from './settings.ts';
+
+/** A directory entry: all that is needed to reach a tenant's storage. */
+export interface TenantRef {
+  name: string;
+  uid: TenantUid;
+  placement: Placement;
+  /** Replicas of shard `main` to ask first. The Raft log decides who is a member. */
+  members: number[];
+}
+
+export type SettingsChange = (current: StoredSettings) => StoredSettings | Promise<StoredSettings>;
+
+/** Privileged access to one tenant, in any state. */
+export interface Tenant {
+  readonly ref: TenantRef;
+  /** Encrypts and decrypts values with the current keys. */
+  keyspace(): Keyspace;
+  /** Values as the replicas store them. */
+  rawKeyspace(): Keyspace;
+  /** Read with a quorum. */
+  config(): Promise<Config>;
+  /** Read with a quorum. Undefined if none are stored. */
+  settings(): Promise<StoredSettings | undefined>;
+  /**
+   * Validates and stores changed settings in one batch with `alongside`, retrying on conflict. The first call creates the
+   * shard and the keys. The change holds for the next request in every isolate.
+   */
+  updateSettings(change: SettingsChange, alongside?: Batch['operations']): Promise<StoredSettings>;
+  /** Calls the tenant's Kubernetes API as the server itself. */
+  api(request: Request): Promise<Response>;
+}
+
+export interface Deployment {
+  readonly env: Bindings;
+  readonly system: Tenant;
+  /** The placement of `system`, and the default for new clusters. */
+  readonly placement: Placement;
+  now(): Date;
+  /** Does no I/O. */
+  open(ref: TenantRef): Tenant;
+  /** Reads the directory with a quorum. Also finds `default` and `system`. */
+  find(name: string): Promise<Tenant | undefined>;
+  /** Writes a directory entry. Idempotent. */
+  publish(ref: TenantRef): Promise<void>;
+  /** Removes a directory entry, unless the name now belongs to another uid. */
+  unpublish(ref: TenantRef): Promise<void>;
+  /** Durably queues a run of the controller for a cluster. */
+  requestReconcile(name: string): Promise<void>;
+}
