@@ -4,6 +4,7 @@
  */
 
 import { type AppliedOperation, proposalOperations } from '../../src/protocol/commands.ts';
+import { isEncrypted, isTerminating } from '../../src/protocol/encrypted-value.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { decodeRecord, HEADER, stampRecord } from '../../src/protocol/records.ts';
 import type { StateMachine } from '../keyspace/state.ts';
@@ -43,18 +44,18 @@ export class StorageQuota {
   }
 }
 
-/** Graceful deletion and finalizers need updates, and the controllers that carry them out need to renew their leases. */
+/**
+ * Graceful deletion and finalizers need updates, and the controllers that carry them out need to renew their leases.
+ * A full cluster can also be encrypted.
+ */
 function permitted(state: Pick<StateMachine, 'get'>, operation: AppliedOperation, excess: number): boolean {
   // The server's own records include the settings that raise the quota.
   if (operation.type !== 'put' || !operation.key.startsWith('/registry/')) return true;
   const current = excess <= HEADROOM_BYTES ? state.get(operation.key)?.record : undefined;
   if (current === undefined) return false;
   const growth = HEADER + operation.body.length - current.length;
-  return growth <= 0 || (growth <= TERMINATION_BYTES && isTerminating(operation.body));
-}
-
-function isTerminating(body: Uint8Array): boolean {
-  const text = new TextDecoder().decode(decodeRecord(stampRecord(body, 0, 0)).value);
-  if (!text.includes('"deletionTimestamp"')) return false;
-  return (JSON.parse(text) as { metadata?: { deletionTimestamp?: string } }).metadata?.deletionTimestamp !== undefined;
+  if (growth <= 0 || growth > TERMINATION_BYTES) return growth <= 0;
+  const record = decodeRecord(stampRecord(operation.body, 0, 0));
+  const encrypts = isEncrypted(record) && !isEncrypted(decodeRecord(current));
+  return encrypts || isTerminating(record.value);
 }
