@@ -1,7 +1,7 @@
 /** HTTPS client of the commands. Honors HTTPS_PROXY and NO_PROXY, as kubectl and wrangler do. */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { Agent, type RequestOptions, request } from 'node:https';
-import { pipeline, type Readable } from 'node:stream';
+import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
 import * as v from 'valibot';
@@ -10,9 +10,22 @@ import type { Connection } from '../outbound/connection.ts';
 
 const REQUEST_MS = 30_000;
 const STATUS = v.pipe(v.string(), v.parseJson(), v.object({ kind: v.literal('Status'), message: v.string() }));
-const LOOPBACK = /^(localhost|127\.[\d.]+|\[::1\])$/;
+const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
 
 export type Target = Pick<Connection, 'server'> & Partial<Connection>;
+
+export interface TransferOptions {
+  /** Anything but bytes and streams is sent as JSON. */
+  body?: object | Uint8Array | Readable | undefined;
+  headers?: Record<string, string>;
+  signal?: AbortSignal;
+}
+
+/** A 2xx response with its body decoded. */
+export interface Transfer {
+  headers: IncomingHttpHeaders;
+  body: Readable;
+}
 
 /** A failed request. `status` is undefined if no complete response arrived. */
 export class RequestError extends UsageError {
@@ -34,11 +47,14 @@ export function hasStatus(error: unknown, ...statuses: number[]): boolean {
 export class Client {
   readonly target: Target;
   readonly #timeoutMs: number;
+  readonly #agent: Agent;
 
   constructor(target: Target, timeoutMs = REQUEST_MS) {
     if (!target.server.startsWith('https://')) throw new UsageError(`The server ${target.server} is not an https URL.`);
     this.target = target;
     this.#timeoutMs = timeoutMs;
+    const proxy = LOOPBACK.test(new URL(target.server).hostname) ? {} : { proxyEnv: process.env };
+    this.#agent = new Agent({ keepAlive: true, timeout: timeoutMs, ...proxy });
   }
 
   /** A client of the same server with only these credentials. */
@@ -61,25 +77,39 @@ export class Client {
 
   /** The decoded body of a 2xx response. It is destroyed at the timeout. */
   async stream(method: string, path: string, body?: object): Promise<Readable> {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(this.target.server.replace(/\/$/, '') + path, { ...this.#options(), method }, resolve)
-        .on('error', reject)
-        .end(body && JSON.stringify(body));
-    }).catch(this.#failed);
+    return (await this.transfer(method, path, { body, signal: AbortSignal.timeout(this.#timeoutMs) })).body;
+  }
+
+  /** For bodies of any size in either direction: the timeout applies only while no byte moves. */
+  async transfer(method: string, path: string, options: TransferOptions = {}): Promise<Transfer> {
+    const response = await this.#send(method, path, options).catch(this.#failed);
     // Errors of the pipeline reach the reader through its last stream.
     const decoded =
       response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response;
-    if (response.statusCode! < 300) return decoded;
+    if (response.statusCode! < 300) return { headers: response.headers, body: decoded };
     throw errorOf(response.statusCode, await text(decoded).catch(this.#failed));
   }
 
-  #options(): RequestOptions {
-    const { server, authority, identity, insecure, serverName, authorization } = this.target;
+  #send(method: string, path: string, { body, headers, signal }: TransferOptions): Promise<IncomingMessage> {
+    const options = this.#options({ 'content-type': contentType(method, body), ...headers });
+    return new Promise((resolve, reject) => {
+      const outgoing = request(this.target.server.replace(/\/$/, '') + path, { ...options, method, signal }, resolve);
+      outgoing.on('error', reject);
+      outgoing.setTimeout(this.#timeoutMs, () => outgoing.destroy(new DOMException('timed out', 'AbortError')));
+      if (body instanceof Readable) pipeline(body.on('error', reject), outgoing, () => {});
+      else if (body === undefined) outgoing.end();
+      else {
+        const bytes = body instanceof Uint8Array ? body : Buffer.from(JSON.stringify(body));
+        // Node.js sets no length for DELETE.
+        outgoing.setHeader('content-length', bytes.length).end(bytes);
+      }
+    });
+  }
+
+  #options(headers: Record<string, string>): RequestOptions {
+    const { authority, identity, insecure, serverName, authorization } = this.target;
     return {
-      agent: new Agent(
-        LOOPBACK.test(new URL(server).hostname) ? {} : { proxyEnv: process.env, timeout: this.#timeoutMs },
-      ),
-      signal: AbortSignal.timeout(this.#timeoutMs),
+      agent: this.#agent,
       rejectUnauthorized: !insecure,
       ...(authority && { ca: authority }),
       ...(serverName && { servername: serverName }),
@@ -87,17 +117,23 @@ export class Client {
       headers: {
         // kubectl accepts gzip, and compression is what makes proxies buffer a watch.
         'accept-encoding': 'gzip',
-        'content-type': 'application/json',
         'user-agent': 'gunwale',
         ...(authorization && { authorization }),
+        ...headers,
       },
     };
   }
 
   readonly #failed = (error: NodeJS.ErrnoException): never => {
+    if (error instanceof UsageError) throw error;
     const reason = error.name === 'AbortError' ? `no response within ${this.#timeoutMs / 1000} s` : error.message;
     throw new RequestError(undefined, reason || String(error.code));
   };
+}
+
+function contentType(method: string, body: TransferOptions['body']): string {
+  if (body instanceof Readable || body instanceof Uint8Array) return 'application/octet-stream';
+  return method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
 }
 
 const excerpt = (content: string): string =>

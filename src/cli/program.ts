@@ -1,9 +1,13 @@
 /** The commands of `gunwale`. Each is loaded when it runs. */
-import { Command, Option } from 'commander';
+import { Command } from 'commander';
 import manifest from '../../package.json' with { type: 'json' };
 import { USAGE as EGRESS_USAGE } from '../local/commands/egress.ts';
 import { usage } from '../local/options.ts';
+import { managementCommands } from './commands.ts';
 import { declareDeployFlags } from './deploy/flags.ts';
+import { clusterName } from './management.ts';
+import { outputOption } from './output.ts';
+import { withTargetFlags } from './target.ts';
 
 type Run = (args: string[]) => Promise<number>;
 
@@ -18,6 +22,7 @@ export function createProgram(): Command {
     .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'gunwale: ')) });
   addLocalCommands(program);
   addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
+  for (const declare of managementCommands) declare(program);
   addDoctor(program.command('doctor').description('check a running cluster from outside'));
   addReplicas(program.command('replicas').description('list or replace Raft replicas, or transfer leadership'));
   program
@@ -66,7 +71,7 @@ function addDeploy(command: Command): void {
 }
 
 function addDoctor(command: Command): void {
-  withTargetFlags(command)
+  withClusterFlags(command)
     .option('--timeout <duration>', 'how long each check may wait', '20s')
     .option('--client-certificates', 'test client certificates even if the cluster does not report them as enabled')
     .action(async () => {
@@ -75,7 +80,7 @@ function addDoctor(command: Command): void {
 }
 
 function addReplicas(command: Command): void {
-  withTargetFlags(command)
+  withClusterFlags(command)
     .argument('[action]', 'list (default), replace or transfer')
     .argument('[id]', 'the replica to replace, or the new leader')
     .option('--shard <name>', 'the Raft group (main)')
@@ -84,9 +89,8 @@ function addReplicas(command: Command): void {
     });
 }
 
-function withTargetFlags(command: Command): Command {
-  return command
-    .option('--kubeconfig <file>', 'kubeconfig ($GUNWALE_KUBECONFIG, else .gunwale/operator.kubeconfig)')
-    .option('--data <dir>', 'use the operator.kubeconfig of this data folder')
-    .addOption(new Option('-o, --output <format>', 'output format').choices(['json']));
+function withClusterFlags(command: Command): Command {
+  return withTargetFlags(command)
+    .option('--cluster <name>', "the cluster (default, or the kubeconfig's own)", clusterName)
+    .addOption(outputOption());
 }

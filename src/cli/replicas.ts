@@ -3,11 +3,14 @@ import { noteMembers } from '../local/data-folder.ts';
 import { UsageError } from '../local/usage.ts';
 import { Client } from './client.ts';
 import { type Members, membersPath } from './cluster-api.ts';
-import { findTarget, type TargetFlags } from './target.ts';
+import { printJson } from './output.ts';
+import { findCluster, type TargetFlags } from './target.ts';
 
-const USAGE = 'Usage: npm run replicas -- [--data DIR] [--shard NAME] [list | replace ID | transfer ID]';
+const USAGE =
+  'Usage: npm run replicas -- [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID]';
 
 export interface ReplicasFlags extends TargetFlags {
+  cluster?: string;
   shard?: string;
   output?: 'json';
 }
@@ -23,7 +26,7 @@ interface Answer {
 export async function replicas(args: string[], flags: ReplicasFlags): Promise<number> {
   const { action, id } = parse(args);
   const { shard = MAIN } = flags;
-  const { connection, localData } = findTarget(flags);
+  const { connection, localData, name } = findCluster(flags);
   if (localData === undefined) process.stderr.write(`Using ${connection.server}\n`);
   const send = (method: string, body?: object) => new Client(connection).json<Answer>(method, membersPath(shard), body);
   const print = flags.output === 'json' ? printJson : printTable;
@@ -37,7 +40,7 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
       if (action === 'replace' && flags.output !== 'json')
         process.stdout.write(`Replica ${answer.id} has taken the place of ${id}.\n`);
       print(answer.members!);
-      if (localData !== undefined) noteMembers(localData, shard, answer.members!.voters);
+      if (localData !== undefined && name === 'default') noteMembers(localData, shard, answer.members!.voters);
       return 0;
     }
     const line = `replica ${answer.id}: ${answer.phase}`;
@@ -50,10 +53,6 @@ function parse([action = 'list', id]: string[]): { action: string; id: number } 
   const takesId = action === 'replace' || action === 'transfer';
   if ((action !== 'list' && !takesId) || (takesId && !/^[1-9]\d*$/.test(id ?? ''))) throw new UsageError(USAGE);
   return { action, id: Number(id) };
-}
-
-function printJson(members: Members): void {
-  process.stdout.write(`${JSON.stringify(members, null, 2)}\n`);
 }
 
 function printTable({ leader, voters, learners }: Members): void {

@@ -1,6 +1,7 @@
-/** Finds the cluster that a management command talks to. */
+/** Finds the deployment that a management command talks to. */
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import type { Command } from 'commander';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
 import { UsageError } from '../local/usage.ts';
 import { connectionOf } from '../local/webhook-kubeconfig.ts';
@@ -13,9 +14,24 @@ export interface TargetFlags {
 
 export interface FoundTarget {
   connection: Connection;
-  /** The data folder, if `gunwale start` runs this cluster. */
+  /** The data folder, if `gunwale start` runs this deployment. */
   localData: string | undefined;
 }
+
+const CLUSTER_SUFFIX = /(?:\/clusters\/([^/]+))?\/?$/;
+
+export function withTargetFlags(command: Command): Command {
+  return command
+    .option('--kubeconfig <file>', 'kubeconfig ($GUNWALE_KUBECONFIG, else .gunwale/operator.kubeconfig)')
+    .option('--data <dir>', 'use the operator.kubeconfig of this data folder');
+}
+
+/** The URL of a cluster, given that of another in the same deployment. */
+export function clusterUrl(server: string, name: string): string {
+  return server.replace(CLUSTER_SUFFIX, '') + (name === 'default' ? '' : `/clusters/${name}`);
+}
+
+export const clusterAt = (server: string): string => CLUSTER_SUFFIX.exec(server)?.[1] ?? 'default';
 
 /** In order: `--kubeconfig`, `--data`, `$GUNWALE_KUBECONFIG`, `.gunwale`. */
 export function findTarget({ kubeconfig, data }: TargetFlags): FoundTarget {
@@ -23,17 +39,30 @@ export function findTarget({ kubeconfig, data }: TargetFlags): FoundTarget {
   if (named !== undefined) return read(resolve(named));
   const folder = resolve(data ?? '.gunwale');
   // Earlier versions wrote no operator.kubeconfig.
-  const file = [OPERATOR_KUBECONFIG, KUBECONFIG].map((name) => join(folder, name)).find((path) => existsSync(path));
-  const found = file === undefined ? undefined : read(file);
+  const files = [OPERATOR_KUBECONFIG, KUBECONFIG].map((name) => join(folder, name)).filter((path) => existsSync(path));
+  const found = files.map(read);
   // Only `start` writes a client certificate.
-  if (found === undefined || (found.connection.identity !== undefined && found.localData === undefined))
+  const stopped = found[0]?.localData === undefined && found.some(({ connection }) => connection.identity);
+  if (found[0] === undefined || stopped)
     throw new UsageError(`No cluster runs on ${folder}. Start or deploy one, or pass --kubeconfig.`);
-  return found;
+  return found[0];
+}
+
+/** For commands about one cluster: `--cluster`, else the kubeconfig's own, where `system` stands for `default`. */
+export function findCluster(flags: TargetFlags & { cluster?: string }): FoundTarget & { name: string } {
+  const { connection, localData } = findTarget(flags);
+  const own = clusterAt(connection.server);
+  const name = flags.cluster ?? (own === 'system' ? 'default' : own);
+  if (name === own) return { connection, localData, name };
+  const admin = localData && join(localData, KUBECONFIG);
+  // The certificate lets the doctor test client certificates.
+  if (name === 'default' && admin && existsSync(admin)) return { ...read(admin), name };
+  return { connection: { ...connection, server: clusterUrl(connection.server, name) }, localData, name };
 }
 
 function read(file: string): FoundTarget {
   const connection = connectionOf('kubeconfig', file);
   const run = join(dirname(file), 'run.json');
-  const local = existsSync(run) && (JSON.parse(readFileSync(run, 'utf8')) as { url: string }).url === connection.server;
-  return { connection, localData: local ? dirname(file) : undefined };
+  const url = existsSync(run) && (JSON.parse(readFileSync(run, 'utf8')) as { url: string }).url;
+  return { connection, localData: url === clusterUrl(connection.server, 'default') ? dirname(file) : undefined };
 }

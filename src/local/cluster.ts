@@ -15,11 +15,12 @@ import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
 import { type Front, type FrontOptions, startFront } from './front/front.ts';
 import { cfBlob } from './front/request-head.ts';
 import { identityOf } from './identity-flags.ts';
-import { kubeconfig, localHost, localUrl, writeKubeconfigs } from './kubeconfig.ts';
+import { kubeconfig, localHost, localUrl, operatorKubeconfig, writeKubeconfigs } from './kubeconfig.ts';
 import { planProcesses } from './layout.ts';
 import { type Options, UsageError } from './options.ts';
 import { buildFolder } from './project.ts';
 import { startReaper } from './reaper.ts';
+import { localRootKey } from './root-key.ts';
 import { firstAddress, settingsWithDefaults, wantsAuditLog } from './settings.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
 import { type ClusterWiring, workerdConfig } from './workerd-config.ts';
@@ -49,6 +50,7 @@ export async function startCluster(
   const record = openDataFolder(options, DEFAULT_PROCESSES);
   const { data } = options;
   const lock = await lockFolder(data);
+  const rootKey = await localRootKey(data);
   const replicas = Array.from({ length: record.replicas }, (_, i) => i + 1);
   const plans = planProcesses(data, replicas, record.processes);
   const disks = plans.map(({ disk }) => disk);
@@ -71,9 +73,21 @@ export async function startCluster(
   const auditLog = logsAudits(options) ? await openAuditLog(options, socket('audit')) : undefined;
   const egressKey = randomBytes(32).toString('hex');
   const egress = await openEgress(socket('egress'), egressKey);
-  const wiring: ClusterWiring = { plans, config, cfBlobHeader, egressKey, socket, audits: auditLog !== undefined };
+  const wiring: ClusterWiring = {
+    plans,
+    config,
+    secrets: { GUNWALE_ROOT_KEY: rootKey },
+    cfBlobHeader,
+    egressKey,
+    socket,
+    audits: auditLog !== undefined,
+  };
   const url = localUrl(options.bindAddress, front.port);
-  const kubeconfigFile = writeKubeconfigs(data, kubeconfig(url, keys.ca.cert, keys.admin));
+  const kubeconfigFile = writeKubeconfigs(
+    data,
+    kubeconfig(url, keys.ca.cert, keys.admin),
+    await operatorKubeconfig(url, keys.ca.cert, rootKey),
+  );
 
   const reaper = startReaper();
   const runFile = join(data, 'run.json');

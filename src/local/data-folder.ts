@@ -31,6 +31,8 @@ const schema = v.object({
   shards: v.optional(v.array(v.object({ name: v.string(), resources: v.array(v.string()), members })), []),
   /** Ids of the replicas as last changed; without it the first ones, from 1. Only a hint: the log says who is a member. */
   members,
+  /** Fingerprint of the root key, so that a lost or swapped key is noticed. */
+  rootKeyId: v.optional(v.string()),
 });
 
 /** `DIR/cluster.json`: what cannot change over the life of a data folder. */
@@ -126,11 +128,14 @@ function matching(options: Options, record: ClusterRecord): ClusterRecord {
 
 /** Keeps the ids of the replicas for the next start, which begins to look for them there. */
 export function noteMembers(data: string, shard: string, members: number[]): void {
-  const path = join(data, 'cluster.json');
-  const record = readRecord(path);
+  const record = readRecord(join(data, 'cluster.json'));
   const shards = record.shards.map((spec) => (spec.name === shard ? { ...spec, members } : spec));
-  const noted = { ...record, ...(shard === MAIN ? { members } : { shards }) };
-  writePrivately(path, `${JSON.stringify(noted, null, 2)}\n`);
+  updateRecord(data, shard === MAIN ? { members } : { shards });
+}
+
+export function updateRecord(data: string, change: Partial<ClusterRecord>): void {
+  const path = join(data, 'cluster.json');
+  writePrivately(path, `${JSON.stringify({ ...readRecord(path), ...change }, null, 2)}\n`);
 }
 
 function checkedProcesses(processes: number, replicas: number): number {

@@ -8,14 +8,16 @@ import { type ClusterRecord, tenantOf } from './data-folder.ts';
 import { writePrivately } from './files.ts';
 import { localHost } from './kubeconfig.ts';
 import type { Options } from './options.ts';
+import { localRootKey } from './root-key.ts';
 import type { Settings } from './settings.ts';
 
 export interface DevelopmentCluster {
   keys: ClusterKeys;
   /** The administrator's token. */
   token: string;
-  /** The dotenv line that sets GUNWALE_CONFIG. */
-  variable: string;
+  rootKey: string;
+  /** Lines of a dotenv file. */
+  variables: string[];
 }
 
 export async function developmentCluster(
@@ -23,6 +25,7 @@ export async function developmentCluster(
   record: ClusterRecord,
   overrides: Settings = {},
 ): Promise<DevelopmentCluster> {
+  const rootKey = await localRootKey(options.data);
   const keys = await clusterKeys(join(options.data, 'pki'), serverNames('10.0.0.1', [localHost(options.bindAddress)]));
   const tokenFile = join(options.data, 'token');
   if (!existsSync(tokenFile)) writePrivately(tokenFile, randomBytes(24).toString('hex'));
@@ -37,5 +40,6 @@ export async function developmentCluster(
     ...overrides,
   });
   // dotenv would end the value at a quote and expand a dollar sign.
-  return { keys, token, variable: `GUNWALE_CONFIG='${json.replaceAll("'", '\\u0027').replaceAll('$', '\\u0024')}'` };
+  const escaped = json.replaceAll("'", '\\u0027').replaceAll('$', '\\u0024');
+  return { keys, token, rootKey, variables: [`GUNWALE_CONFIG='${escaped}'`, `GUNWALE_ROOT_KEY=${rootKey}`] };
 }

@@ -1,6 +1,7 @@
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import type { KeyPair } from '../tenants/pki.ts';
+import { operatorToken } from '../tenants/root-key.ts';
 import { writePrivately } from './files.ts';
 
 /** The credential of a kubeconfig: a client certificate, or a bearer token. */
@@ -12,6 +13,7 @@ export function kubeconfig(
   caPem: string | undefined,
   credential: Credential,
   serverName?: string,
+  names: { context: string; user: string } = { context: 'gunwale', user: 'kubernetes-admin' },
 ): string {
   const user =
     'token' in credential
@@ -22,7 +24,7 @@ export function kubeconfig(
     kind: 'Config',
     clusters: [
       {
-        name: 'gunwale',
+        name: names.context,
         cluster: {
           server,
           'tls-server-name': serverName,
@@ -30,17 +32,28 @@ export function kubeconfig(
         },
       },
     ],
-    users: [{ name: 'kubernetes-admin', user }],
-    contexts: [{ name: 'gunwale', context: { cluster: 'gunwale', user: 'kubernetes-admin' } }],
-    'current-context': 'gunwale',
+    users: [{ name: names.user, user }],
+    contexts: [{ name: names.context, context: { cluster: names.context, user: names.user } }],
+    'current-context': names.context,
   };
   return `${JSON.stringify(config, null, 2)}\n`;
+}
+
+/** For the management API of the deployment at `url`. */
+export async function operatorKubeconfig(
+  url: string,
+  caPem: string | undefined,
+  rootKey: string,
+  serverName?: string,
+): Promise<string> {
+  const names = { context: 'gunwale-system', user: 'gunwale-operator' };
+  return kubeconfig(`${url}/clusters/system`, caPem, { token: await operatorToken(rootKey) }, serverName, names);
 }
 
 export const KUBECONFIG = 'kubeconfig';
 export const OPERATOR_KUBECONFIG = 'operator.kubeconfig';
 
-/** Writes both kubeconfigs of a data folder and returns the administrator's path. Locally, the administrator is the operator. */
+/** Writes both kubeconfigs of a data folder and returns the administrator's path. */
 export function writeKubeconfigs(folder: string, admin: string, operator = admin): string {
   writePrivately(join(folder, OPERATOR_KUBECONFIG), operator);
   writePrivately(join(folder, KUBECONFIG), admin);

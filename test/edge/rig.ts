@@ -8,7 +8,7 @@ import { type ClusterKeys, clusterKeys } from '../../src/local/certificates.ts';
 import { openEgress } from '../../src/local/egress.ts';
 import { writePrivately } from '../../src/local/files.ts';
 import { lockFolder } from '../../src/local/folder-lock.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig, operatorKubeconfig } from '../../src/local/kubeconfig.ts';
 import { replicaName } from '../../src/protocol/address.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import type { Placement } from '../../src/protocol/placement.ts';
@@ -30,6 +30,8 @@ export interface RigOptions extends PlatformOptions {
   provision?: boolean;
   /** Passes the settings in GUNWALE_CONFIG and sets no root key. */
   legacyConfig?: boolean;
+  /** With `legacyConfig`: sets a root key as well, as `npm start` does. */
+  withRootKey?: boolean;
   /** Deploys with exactly these variables and secrets, without an egress service, and sends no request. */
   bindings?: Record<string, string>;
   /** Bundles by name. Every party starts on the first. Default: this checkout's. */
@@ -72,19 +74,24 @@ export class Rig extends Platform {
   /** Waits for `/readyz`, then writes the kubeconfigs. */
   async ready(): Promise<void> {
     await this.#retry('/readyz', {});
-    writePrivately(this.operatorKubeconfig, kubeconfig(this.url, this.ca, { token: this.operatorToken }));
+    writePrivately(this.operatorKubeconfig, await operatorKubeconfig(this.url, this.ca, this.rootKey));
     writePrivately(this.kubeconfig, kubeconfig(this.url, this.ca, { token: this.adminToken }));
   }
 
   /** Loads the replica if it is not in memory. The call is not counted and does not change its depth. */
-  async callReplica(id: number, operation: string, body: Uint8Array = new Uint8Array()): Promise<Uint8Array> {
-    const object = this.directory.named(replicaName(CLUSTER, 'main', id));
+  async callReplica(
+    id: number,
+    operation: string,
+    body: Uint8Array = new Uint8Array(),
+    tenant = CLUSTER,
+  ): Promise<Uint8Array> {
+    const object = this.directory.named(replicaName(tenant, 'main', id));
     const isolates = await this.isolates();
     return Uint8Array.from(await isolates.send(object.isolate, 'call', { object, operation, body: [...body] }));
   }
 
-  async replicaStatus(id: number): Promise<ReplicaStatus> {
-    const { status, payload } = decodeAnswer(await this.callReplica(id, 'status'));
+  async replicaStatus(id: number, tenant = CLUSTER): Promise<ReplicaStatus> {
+    const { status, payload } = decodeAnswer(await this.callReplica(id, 'status', undefined, tenant));
     if (status !== 'ok') throw new Error(`Replica ${id} responded with ${status}.`);
     return JSON.parse(new TextDecoder().decode(payload));
   }
@@ -151,7 +158,11 @@ function clusterBindings(rig: Rig, keys: ClusterKeys, options: RigOptions): Reco
     staticTokens: `${rig.adminToken},kubernetes-admin,kubernetes-admin,system:masters\n${staticTokens}`,
     ...settings,
   };
-  return { ...placed, GUNWALE_CONFIG: JSON.stringify(config) };
+  return {
+    ...placed,
+    GUNWALE_CONFIG: JSON.stringify(config),
+    ...(options.withRootKey && { GUNWALE_ROOT_KEY: rig.rootKey }),
+  };
 }
 
 /** Also deleted when the process exits first, which Miniflare makes it do on a signal. */

@@ -5,12 +5,13 @@ import { readEgressKey } from '../../local/commands/egress.ts';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { markDataFolder } from '../../local/files.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
-import { firstCommands, kubeconfig, shellWord, writeKubeconfigs } from '../../local/kubeconfig.ts';
+import { firstCommands, kubeconfig, operatorKubeconfig, shellWord, writeKubeconfigs } from '../../local/kubeconfig.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { portableConfig, type WranglerConfig } from '../../local/wrangler.ts';
 import { operatorToken } from '../../tenants/root-key.ts';
 import { Client } from '../client.ts';
+import { say } from '../output.ts';
 import type { DeployFlags } from './flags.ts';
 import { type Inputs, type Plan, planDeploy } from './plan.ts';
 import { awaitReady, provision } from './provision.ts';
@@ -18,7 +19,6 @@ import { deploySettings, warningsOf } from './settings.ts';
 import { type DeploymentRecord, readRecord, readRootKey, rootKeyFile, saveRootKey, writeRecord } from './state.ts';
 import { bundleOnly, deployedBindings, upload } from './wrangler.ts';
 
-const say = (line: string): boolean => process.stderr.write(`${line}\n`);
 const outdirArgs = ({ outdir }: DeployFlags): string[] => (outdir ? [`--outdir=${resolve(outdir)}`] : []);
 
 export async function deploy(flags: DeployFlags): Promise<void> {
@@ -118,7 +118,10 @@ async function finishCluster(flags: DeployFlags, url: string, rootKey: string, s
   const record = readRecord(data);
   writeRecord(data, { ...record, flags: { ...(!flags.resetSettings && record.flags), ...flags.cluster.given } });
   // Written before the wait, because a rotated token is already in force.
-  const configs = [kubeconfig(url, undefined, { token: adminToken }), kubeconfig(url, undefined, { token })] as const;
+  const configs = [
+    kubeconfig(url, undefined, { token: adminToken }),
+    await operatorKubeconfig(url, undefined, rootKey),
+  ] as const;
   const copy = writeKubeconfigs(join(data, DEPLOYMENT), ...configs);
   const file = writeKubeconfigs(data, ...configs);
   await awaitReady(operator, flags);

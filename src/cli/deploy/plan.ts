@@ -1,9 +1,10 @@
 /** Decides what to upload from the flags, the data folder and the deployed Worker. Changes nothing. */
 import * as v from 'valibot';
+import { keyIdOf } from '../../local/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import { type Placement, parsePlacement } from '../../protocol/placement.ts';
-import { deriveKey, generateRootKey } from '../../tenants/root-key.ts';
+import { generateRootKey } from '../../tenants/root-key.ts';
 import { withBindings } from './bindings.ts';
 import type { DeployFlags } from './flags.ts';
 import { choosePlacement, PLACEMENT_FLAGS } from './placement.ts';
@@ -109,10 +110,6 @@ async function chooseRootKey(inputs: Inputs, keyId: string | undefined): Promise
 
 export function keyAdvice(data: string): string {
   return `put the key of its first deploy in ${rootKeyFile(data)} or GUNWALE_ROOT_KEY, or deploy a new cluster with another --name and --data.`;
-}
-
-async function keyIdOf(rootKey: string): Promise<string> {
-  return Buffer.from(await deriveKey(rootKey, 'deploy-fingerprint')).toString('hex', 0, 16);
 }
 
 function existingPlacement(inputs: Inputs): Placement | undefined {

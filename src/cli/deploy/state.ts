@@ -1,11 +1,11 @@
 /** What `gunwale deploy` keeps in the data folder. */
-import { existsSync, linkSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { assertDataFolder, DEPLOYMENT, DEPLOYMENT_RECORD } from '../../local/data-folder.ts';
 import { readGiven, writePrivately } from '../../local/files.ts';
+import { checkedRootKey, createKeyFile, ROOT_KEY_FILE, readKeyFile } from '../../local/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
-import { isRootKey } from '../../tenants/root-key.ts';
 
 const recordSchema = v.looseObject({
   name: v.optional(v.string()),
@@ -20,7 +20,7 @@ const recordSchema = v.looseObject({
 
 export type DeploymentRecord = v.InferOutput<typeof recordSchema>;
 
-export const rootKeyFile = (data: string): string => join(data, DEPLOYMENT, 'root.key');
+export const rootKeyFile = (data: string): string => join(data, DEPLOYMENT, ROOT_KEY_FILE);
 
 export function readRecord(data: string): DeploymentRecord {
   assertDataFolder(data);
@@ -38,25 +38,13 @@ export function writeRecord(data: string, record: DeploymentRecord): void {
 /** The key from the environment or the data folder. An empty variable is an error: it is how CI passes a missing secret. */
 export function readRootKey(data: string, environment: string | undefined): string | undefined {
   const path = rootKeyFile(data);
-  const saved = existsSync(path) ? checked(path, readGiven('root key file', path)) : undefined;
-  const given = environment === undefined ? undefined : checked('$GUNWALE_ROOT_KEY', environment);
+  const saved = readKeyFile(path);
+  const given = environment === undefined ? undefined : checkedRootKey('$GUNWALE_ROOT_KEY', environment);
   if (saved !== undefined && given !== undefined && saved !== given)
     throw new UsageError(`$GUNWALE_ROOT_KEY differs from ${path}: unset the variable, or choose another --data.`);
   return given ?? saved;
 }
 
-function checked(source: string, text: string): string {
-  if (isRootKey(text.trim())) return text.trim();
-  throw new UsageError(`${source} does not hold a root key (43 base64url characters): restore it from your backup.`);
-}
-
-/** Syncs the key to disk. A link, unlike a rename, cannot replace an existing file. */
 export function saveRootKey(data: string, key: string): void {
-  const temporary = `${rootKeyFile(data)}.${crypto.randomUUID()}`;
-  try {
-    writeFileSync(temporary, `${key}\n`, { mode: 0o600, flush: true });
-    linkSync(temporary, rootKeyFile(data));
-  } finally {
-    rmSync(temporary, { force: true });
-  }
+  createKeyFile(rootKeyFile(data), key);
 }

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
 import { readCertificates, writePrivately } from '../files.ts';
-import { firstCommands, kubeconfig, localUrl, writeKubeconfigs } from '../kubeconfig.ts';
+import { firstCommands, kubeconfig, localUrl, operatorKubeconfig, writeKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { projectFile } from '../project.ts';
 import { UsageError } from '../usage.ts';
@@ -14,7 +14,7 @@ import { wranglerFlags } from '../wrangler-flags.ts';
 
 const VARIABLES = '.dev.vars';
 const HEADER = '# The next line is generated for wrangler dev';
-const GENERATED = new RegExp(`^${HEADER}\\r?\\n[^\\n]*\\n?`, 'm');
+const GENERATED = new RegExp(`^${HEADER}\\r?\\n[^\\n]*\\n?`, 'gm');
 const OWN_CONFIGURATION = /^\s*(export\s+)?GUNWALE_(CONFIG|ROOT_KEY)\s*=/m;
 
 export async function configureWranglerDev(): Promise<number> {
@@ -38,12 +38,14 @@ export async function configureWranglerDev(): Promise<number> {
   const certificate = flags['https-cert-path'] ?? process.env.WRANGLER_HTTPS_CERT_PATH;
   const serverCA = certificate ? readCertificates('HTTPS certificate', certificate) : builtInCertificate();
   const options = parseOptions(['--port', port, '--data', projectFile('.gunwale', DEVELOPMENT)]);
-  const { token, variable } = await developmentCluster(options, openDataFolder(options, 1), { serverCA });
-  setVariables(`${HEADER}\n${variable}\n${own}`);
+  const { token, rootKey, variables } = await developmentCluster(options, openDataFolder(options, 1), { serverCA });
+  setVariables(variables.map((line) => `${HEADER}\n${line}\n`).join('') + own);
   const url = localUrl((flags.ip ?? dev?.ip ?? 'localhost').replace('*', 'localhost'), options.port);
+  const serverName = certificate ? undefined : 'localhost';
   const file = writeKubeconfigs(
     options.data,
-    kubeconfig(url, serverCA, { token }, certificate ? undefined : 'localhost'),
+    kubeconfig(url, serverCA, { token }, serverName),
+    await operatorKubeconfig(url, serverCA, rootKey, serverName),
   );
   process.stdout.write(`When wrangler is ready:\n${firstCommands(file)}`);
   return 0;

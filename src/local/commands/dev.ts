@@ -7,7 +7,7 @@ import { developmentCluster } from '../development.ts';
 import { openEgress } from '../egress.ts';
 import { writePrivately } from '../files.ts';
 import { lockFolder } from '../folder-lock.ts';
-import { firstCommands, kubeconfig, localUrl, writeKubeconfigs } from '../kubeconfig.ts';
+import { firstCommands, kubeconfig, localUrl, operatorKubeconfig, writeKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { projectFolder } from '../project.ts';
 import { isCheckout, portableConfig, wranglerScript } from '../wrangler.ts';
@@ -23,20 +23,22 @@ export async function dev(args: string[]): Promise<number> {
   const options = { ...chosen, data: join(chosen.data, DEVELOPMENT) };
   const record = openDataFolder(options, 1);
   const lock = await lockFolder(options.data);
-  const { keys, token, variable } = await developmentCluster(options, record);
+  const { keys, token, rootKey, variables: lines } = await developmentCluster(options, record);
   const variables = join(options.data, 'variables.env');
   const egressKey = randomBytes(32).toString('hex');
   const way = `EGRESS_URL=http://127.0.0.1:${options.port + 2}/\nEGRESS_KEY=${egressKey}\n`;
-  writePrivately(variables, `${variable}\n${way}`);
+  writePrivately(variables, `${lines.join('\n')}\n${way}`);
   const egress = await openEgress({ host: '127.0.0.1', port: options.port + 2 }, egressKey);
   const upstream = { port: options.port, host: '127.0.0.1' };
   const front = await openFront(
     { ...options, port: options.port + 1 },
     { tls: keys.server, upstream, cfBlobHeader: 'cf-unused' },
   );
+  const url = localUrl(options.bindAddress, front.port);
   const file = writeKubeconfigs(
     options.data,
-    kubeconfig(localUrl(options.bindAddress, front.port), keys.ca.cert, { token }),
+    kubeconfig(url, keys.ca.cert, { token }),
+    await operatorKubeconfig(url, keys.ca.cert, rootKey),
   );
   process.stdout.write(`\n${firstCommands(file)}\n`);
   const code = await wrangler(options.data, [

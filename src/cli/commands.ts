@@ -1,0 +1,20 @@
+/** The management commands. Every start loads these modules, so they `import()` what is heavy. */
+import type { Command } from 'commander';
+
+type Declare = (parent: Command) => void;
+
+const group =
+  (name: string, summary: string, commands: Declare[]): Declare =>
+  (parent) => {
+    const command = parent.command(name).description(summary);
+    for (const declare of commands) declare(command);
+  };
+
+const clusterCommands: Declare[] = [];
+
+const snapshotCommands: Declare[] = [];
+
+export const managementCommands: Declare[] = [
+  group('cluster', 'create and manage the clusters of a deployment', clusterCommands),
+  group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
+];

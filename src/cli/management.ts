@@ -1,0 +1,29 @@
+/** What the clients of the management API share. */
+import type { Command } from 'commander';
+import { UsageError } from '../local/usage.ts';
+import { CLUSTERS_PATH } from '../tenants/cluster-resource.ts';
+import { Client } from './client.ts';
+import { clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';
+
+/** `usage` is the name and arguments, such as `get <name>`. */
+export function managementCommand(parent: Command, usage: string, summary: string): Command {
+  return withTargetFlags(parent.command(usage).description(summary));
+}
+
+/** A client of cluster `system`, whichever cluster of the deployment the kubeconfig's path names. */
+export function systemClient(flags: TargetFlags, timeoutMs?: number): Client {
+  const { connection } = findTarget(flags);
+  return new Client({ ...connection, server: clusterUrl(connection.server, 'system') }, timeoutMs);
+}
+
+/** An empty name, as from an unset shell variable, would address every cluster. */
+export function clusterName(text: string): string {
+  if (/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(text)) return text;
+  throw new UsageError(
+    `${JSON.stringify(text)} is not a cluster name: use up to 63 lowercase letters, digits and inner hyphens.`,
+  );
+}
+
+export function clusterPath(name: string, subresource?: string): string {
+  return `${CLUSTERS_PATH}/${clusterName(name)}${subresource === undefined ? '' : `/${subresource}`}`;
+}

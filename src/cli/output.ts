@@ -1,0 +1,20 @@
+/** Data goes to stdout, progress to stderr. */
+import { Option } from 'commander';
+
+export const outputOption = (): Option => new Option('-o, --output <format>', 'output format').choices(['json']);
+
+export function say(line: string): void {
+  process.stderr.write(`${line}\n`);
+}
+
+export function printJson(value: unknown): void {
+  process.stdout.write(`${JSON.stringify(value, null, 2)}\n`);
+}
+
+/** Aligns the columns. Control characters become spaces, since cells hold other users' text. */
+export function printTable(rows: string[][]): void {
+  const widths: number[] = [];
+  for (const row of rows) for (const [i, cell] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, cell.length);
+  const lines = rows.map((row) => row.map((cell, i) => cell.replace(/\p{Cc}/gu, ' ').padEnd(widths[i]!)).join('   '));
+  process.stdout.write(lines.map((line) => `${line.trimEnd()}\n`).join(''));
+}
