@@ -13,33 +13,49 @@ const OPTIONS = { keepAlive: true, keepAliveMsecs: 10_000, scheduling: 'lifo', t
 /** Go's words for a certificate that is for another name. */
 export class NameMismatchError extends Error {}
 
-/** Pools of open connections: one for each way of knowing a peer, so that no connection is used under another. */
+/** Connection pools, one per tenant, egress policy and TLS setting, so that no connection is reused under another. */
 export class EgressAgents {
-  readonly plain = new HttpAgent(OPTIONS);
-  readonly #secure = new LRUCache<string, HttpsAgent>({ max: MAX_AGENTS, dispose: (agent) => agent.destroy() });
+  readonly #pools = new LRUCache<string, HttpAgent>({
+    max: MAX_AGENTS,
+    dispose: (agent, _, reason) => (reason === 'evict' ? drain(agent) : agent.destroy()),
+  });
+
+  plain({ policy }: EgressTarget): HttpAgent {
+    return this.#pool([policy], () => new HttpAgent(OPTIONS));
+  }
 
   /** The pool for a peer whose certificate must be for `name`. */
-  secure({ authority, identity, insecure }: EgressTarget, name: string): HttpsAgent {
-    const key = JSON.stringify([name, authority, identity, insecure]);
-    const known = this.#secure.get(key);
-    const agent =
-      known ??
-      new HttpsAgent({
-        ...OPTIONS,
-        servername: isIP(name) === 0 ? name : '',
-        rejectUnauthorized: insecure !== true,
-        checkServerIdentity: (_, certificate) => identityFault(name, certificate),
-        ...(authority === undefined ? {} : { ca: authority, allowPartialTrustChain: true }),
-        ...(identity && { cert: identity.certificate, key: identity.key }),
-      });
-    this.#secure.set(key, agent);
-    return agent;
+  secure({ policy, authority, identity, insecure }: EgressTarget, name: string): HttpAgent {
+    return this.#pool(
+      [policy, name, authority, identity, insecure],
+      () =>
+        new HttpsAgent({
+          ...OPTIONS,
+          servername: isIP(name) === 0 ? name : '',
+          rejectUnauthorized: insecure !== true,
+          checkServerIdentity: (_, certificate) => identityFault(name, certificate),
+          ...(authority === undefined ? {} : { ca: authority, allowPartialTrustChain: true }),
+          ...(identity && { cert: identity.certificate, key: identity.key }),
+        }),
+    );
   }
 
   close(): void {
-    this.plain.destroy();
-    this.#secure.clear();
+    this.#pools.clear();
   }
+
+  #pool(parts: unknown[], create: () => HttpAgent): HttpAgent {
+    const key = JSON.stringify(parts);
+    const agent = this.#pools.get(key) ?? create();
+    this.#pools.set(key, agent);
+    return agent;
+  }
+}
+
+/** Lets calls in progress finish: any tenant can cause an eviction. */
+function drain(agent: HttpAgent): void {
+  agent.maxFreeSockets = 0;
+  for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
 }
 
 /** Verifies a certificate's name as Go does, which never looks at the common name. */

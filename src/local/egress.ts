@@ -3,15 +3,19 @@ import { createServer, request as httpRequest, type IncomingMessage, type Server
 import { request as httpsRequest } from 'node:https';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { destinationOf } from '../outbound/destinations.ts';
 import {
   type EgressTarget,
   FAILURE_HEADER,
+  GUARDED_KEY_HEADER,
   KEY_HEADER,
   REFUSED_HEADER,
   TARGET_HEADER,
+  WRONG_KEY,
 } from '../outbound/egress-protocol.ts';
 import { EgressAgents } from './egress-agents.ts';
 import { failureOf } from './egress-failures.ts';
+import { guardedConnection } from './egress-guard.ts';
 
 /** The running egress service. */
 export interface Egress {
@@ -22,7 +26,15 @@ export interface Egress {
 const MAX_HEADER_BYTES = 8 << 20;
 /** Bodies up to this size are kept, to send them again when an idle connection turns out to be closed. */
 const MAX_KEPT_BODY = 32 << 20;
-const OWN_HEADERS = new Set([TARGET_HEADER, KEY_HEADER, 'host', 'connection', 'keep-alive', 'transfer-encoding']);
+const OWN_HEADERS = new Set([
+  TARGET_HEADER,
+  KEY_HEADER,
+  GUARDED_KEY_HEADER,
+  'host',
+  'connection',
+  'keep-alive',
+  'transfer-encoding',
+]);
 
 /**
  * Calls peers for the Worker: TLS against a given authority, which the Worker's runtime cannot do. With `npm start` it
@@ -31,14 +43,20 @@ const OWN_HEADERS = new Set([TARGET_HEADER, KEY_HEADER, 'host', 'connection', 'k
  */
 export async function openEgress(address: string | { host: string; port: number }, key: string): Promise<Egress> {
   const agents = new EgressAgents();
-  const isOwn = (request: IncomingMessage) => sameKey(String(request.headers[KEY_HEADER] ?? ''), key);
+  const isOwn = (request: IncomingMessage) =>
+    sameKey(String(request.headers[KEY_HEADER] ?? request.headers[GUARDED_KEY_HEADER] ?? ''), key);
   const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES, requestTimeout: 0 }, (request, response) => {
     if (isOwn(request)) forward(request, response, agents).catch((error: Error) => fail(response, error.message));
-    else response.writeHead(403, { [REFUSED_HEADER]: 'key' }).end();
+    else response.writeHead(403, { [REFUSED_HEADER]: WRONG_KEY }).end();
   });
   server.on('upgrade', (request: IncomingMessage, client: Duplex, head: Buffer) => {
-    if (isOwn(request)) tunnel(request, client, head, agents);
-    else client.destroy();
+    client.on('error', () => client.destroy());
+    try {
+      if (isOwn(request)) tunnel(request, client, head, agents);
+      else client.destroy();
+    } catch (error) {
+      failUpgrade(client, (error as Error).message);
+    }
   });
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
@@ -59,25 +77,30 @@ function sameKey(given: string, key: string): boolean {
 }
 
 function targetOf(request: IncomingMessage): EgressTarget {
-  return JSON.parse(Buffer.from(String(request.headers[TARGET_HEADER]), 'base64').toString()) as EgressTarget;
+  const sent = JSON.parse(Buffer.from(String(request.headers[TARGET_HEADER]), 'base64').toString()) as
+    | EgressTarget
+    | { guarded: EgressTarget };
+  return 'guarded' in sent ? sent.guarded : sent;
 }
 
 /** Opens a request to the peer; headers are the Worker's, without those of this hop. */
 function open(request: IncomingMessage, target: EgressTarget, agents: EgressAgents, keep: readonly string[] = []) {
   const url = new URL(target.url);
   const secure = url.protocol === 'https:';
-  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const named = destinationOf(url);
+  const { host, port } = target.dial ?? named;
   const headers: Record<string, string | string[]> = { host: url.host };
   for (const [name, value] of Object.entries(request.headers))
     if (value !== undefined && (!OWN_HEADERS.has(name) || keep.includes(name))) headers[name] = value;
   for (const [name, values] of Object.entries(target.repeated ?? {})) headers[name] = [...values];
   return (secure ? httpsRequest : httpRequest)({
-    host: target.dial?.host ?? host,
-    port: target.dial?.port ?? (url.port || (secure ? 443 : 80)),
+    host,
+    port,
+    ...(target.policy && guardedConnection(target.policy, { host, port })),
     path: `${url.pathname}${url.search}`,
     method: request.method,
     headers,
-    agent: secure ? agents.secure(target, target.serverName ?? host) : agents.plain,
+    agent: secure ? agents.secure(target, target.serverName ?? named.host) : agents.plain(target),
   });
 }
 
@@ -86,7 +109,7 @@ async function forward(request: IncomingMessage, response: ServerResponse, agent
   const length = Number(request.headers['content-length'] ?? Number.NaN);
   const isKept = length <= MAX_KEPT_BODY || !('transfer-encoding' in request.headers || length > 0);
   const body = isKept ? await bodyOf(request) : undefined;
-  const attempt = (again: boolean) => {
+  const attempt = async (again: boolean): Promise<void> => {
     const out = open(request, target, agents);
     let isAnswered = false;
     out.on('response', (answer) => {
@@ -98,14 +121,15 @@ async function forward(request: IncomingMessage, response: ServerResponse, agent
     out.on('error', (error) => {
       const isStale = out.reusedSocket && (error as NodeJS.ErrnoException).code === 'ECONNRESET';
       if (isAnswered) response.destroy();
-      else if (isStale && again && body !== undefined && !response.destroyed) attempt(false);
+      else if (isStale && again && body !== undefined && !response.destroyed)
+        attempt(false).catch((cause: Error) => fail(response, cause.message));
       else fail(response, failureOf(error, target));
     });
     response.once('close', () => response.writableFinished || out.destroy());
     if (body === undefined) request.pipe(out);
     else out.end(body);
   };
-  attempt(true);
+  await attempt(true);
 }
 
 async function bodyOf(request: IncomingMessage): Promise<Buffer> {
@@ -127,16 +151,22 @@ function headersOf(answer: IncomingMessage): string[] {
 
 function fail(response: ServerResponse, reason: string): void {
   if (response.headersSent) response.destroy();
-  else response.writeHead(502, { [FAILURE_HEADER]: encodeURIComponent(reason) }).end();
+  else response.writeHead(502, { [FAILURE_HEADER]: encodeURIComponent(reason.toWellFormed()) }).end();
+}
+
+function refuseUpgrade(client: Duplex, status: number, headers: string[], body = ''): void {
+  client.end(
+    `HTTP/1.1 ${status} -\r\n${headers.map((line) => `${line}\r\n`).join('')}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
+  );
+}
+
+function failUpgrade(client: Duplex, reason: string): void {
+  refuseUpgrade(client, 502, [`${FAILURE_HEADER}: ${encodeURIComponent(reason.toWellFormed())}`]);
 }
 
 /** Joins both sides of a connection that the peer agrees to upgrade. */
 function tunnel(request: IncomingMessage, client: Duplex, head: Buffer, agents: EgressAgents): void {
   const target = targetOf(request);
-  const refuse = (status: number, headers: string[], body = '') =>
-    client.end(
-      `HTTP/1.1 ${status} -\r\n${headers.map((line) => `${line}\r\n`).join('')}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
-    );
   const out = open(request, target, agents, ['connection', 'upgrade']);
   out.on('upgrade', (answer, peer: Socket, first: Buffer) => {
     const lines: string[] = [];
@@ -157,11 +187,11 @@ function tunnel(request: IncomingMessage, client: Duplex, head: Buffer, agents: 
   });
   out.on('response', (answer) => {
     bodyOf(answer).then(
-      (body) => refuse(answer.statusCode ?? 502, [], body.toString()),
+      (body) => refuseUpgrade(client, answer.statusCode ?? 502, [], body.toString()),
       () => client.destroy(),
     );
   });
-  out.on('error', (error) => refuse(502, [`${FAILURE_HEADER}: ${encodeURIComponent(failureOf(error, target))}`]));
+  out.on('error', (error) => failUpgrade(client, failureOf(error, target)));
   client.on('error', () => out.destroy());
   out.end();
 }

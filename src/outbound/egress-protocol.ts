@@ -1,3 +1,5 @@
+import type { EgressPolicy } from './destinations.ts';
+
 /**
  * How the Worker tells the egress service (src/local/egress.ts) whom to call: the call itself is the HTTP
  * request, and this header beside it says the rest.
@@ -9,10 +11,15 @@ export const FAILURE_HEADER = 'x-egress-failure';
 export const REFUSED_HEADER = 'x-egress-refused';
 /** Carries the key, that shows that a call is the Worker's; `npm start` makes one for each start, which the runtime puts on. */
 export const KEY_HEADER = 'x-egress-key';
+/** Carries the key of a call with a policy. A service too old to enforce policies finds no key and rejects the call. */
+export const GUARDED_KEY_HEADER = 'x-egress-guarded-key';
+/** Value of the refusal header from a service that enforces policies. Older ones send `key`. */
+export const WRONG_KEY = 'wrong-key';
 
 /** Value of the target header, as base64 of JSON. */
 export interface EgressTarget {
   url: string;
+  policy?: EgressPolicy;
   authority?: string;
   insecure?: boolean;
   serverName?: string;
@@ -22,8 +29,8 @@ export interface EgressTarget {
   repeated?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** Writes a target as ASCII. */
+/** Writes a target as ASCII. One with a policy is nested, so an older service finds no URL even if a proxy adds the key. */
 export function encodeTarget(target: EgressTarget): string {
-  const bytes = new TextEncoder().encode(JSON.stringify(target));
+  const bytes = new TextEncoder().encode(JSON.stringify(target.policy ? { guarded: target } : target));
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
 }

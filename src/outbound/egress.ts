@@ -1,13 +1,19 @@
 import { withDeadline } from './deadline.ts';
+import type { EgressPolicy } from './destinations.ts';
 import {
   type EgressTarget,
   encodeTarget,
   FAILURE_HEADER,
+  GUARDED_KEY_HEADER,
   KEY_HEADER,
   REFUSED_HEADER,
   TARGET_HEADER,
+  WRONG_KEY,
 } from './egress-protocol.ts';
 import { type Outbound, OutboundError, type OutboundRequest } from './types.ts';
+
+const OUTDATED =
+  'the egress service is too old to restrict the destinations of this cluster: the operator must update it';
 
 /** Where the egress service is. */
 export interface EgressAddress {
@@ -19,24 +25,41 @@ export interface EgressAddress {
 
 /** Sends through the egress service (src/local/egress.ts), which does TLS and keeps connections open. */
 export const egressOutbound =
-  (egress: Pick<Fetcher, 'fetch'>, { url, key }: EgressAddress = { url: 'http://egress/' }): Outbound =>
+  (
+    egress: Pick<Fetcher, 'fetch'>,
+    { url, key }: EgressAddress = { url: 'http://egress/' },
+    policy?: EgressPolicy,
+  ): Outbound =>
   (request) =>
     withDeadline(request, async (signal) => {
-      const { method, headers, body } = request;
+      const { method, headers = {}, body } = request;
       const response = await egress.fetch(url, {
         method,
-        headers: { ...headers, [TARGET_HEADER]: encodeTarget(targetOf(request)), ...(key && { [KEY_HEADER]: key }) },
+        headers: {
+          ...withoutReserved(headers),
+          [TARGET_HEADER]: encodeTarget({ ...targetOf(request), policy }),
+          ...(key && { [policy ? GUARDED_KEY_HEADER : KEY_HEADER]: key }),
+        },
         signal,
         redirect: 'manual',
         ...(body === undefined ? {} : { body }),
       });
       const failure = response.headers.get(FAILURE_HEADER);
       if (failure === null && response.status === 403 && response.headers.has(REFUSED_HEADER))
-        throw new OutboundError(request, 'the egress service refused the key');
+        throw new OutboundError(
+          request,
+          policy && response.headers.get(REFUSED_HEADER) !== WRONG_KEY
+            ? OUTDATED
+            : 'the egress service refused the key',
+        );
       if (failure === null) return response;
       await response.body?.cancel();
       throw new OutboundError(request, decodeURIComponent(failure));
     });
+
+/** Proxied requests carry headers that the client chose. */
+const withoutReserved = (headers: Readonly<Record<string, string>>): Record<string, string> =>
+  Object.fromEntries(Object.entries(headers).filter(([name]) => !/^x-egress-(target|key|guarded-key)$/i.test(name)));
 
 function targetOf({ url, authority, insecure, serverName, dial, identity, repeated }: OutboundRequest): EgressTarget {
   return {

@@ -1,4 +1,13 @@
+import { parseLeniently } from '../meta/cidr.ts';
 import { withDeadline } from './deadline.ts';
+import {
+  allowsAddress,
+  allowsName,
+  type Destination,
+  denialOf,
+  destinationOf,
+  type EgressPolicy,
+} from './destinations.ts';
 import { edgeFetch } from './edge-limits.ts';
 import { egressOutbound } from './egress.ts';
 import { type Outbound, OutboundError } from './types.ts';
@@ -10,26 +19,48 @@ export interface Ways {
   EGRESS?: Pick<Fetcher, 'fetch'>;
   EGRESS_URL?: string;
   EGRESS_KEY?: string;
+  /** Set under `wrangler dev`, whose `fetch` reaches private addresses. Cloudflare's does not. */
+  GUNWALE_LOCAL_FETCH?: string;
 }
 
 /**
  * The way out of this Worker: an egress service where there is one, by binding or by URL, which knows private
  * authorities and networks; otherwise the platform's `fetch`, which knows the public ones.
  */
-export function outboundOf({ EGRESS, EGRESS_URL, EGRESS_KEY }: Ways): Outbound {
+export function outboundOf(
+  { EGRESS, EGRESS_URL, EGRESS_KEY, GUNWALE_LOCAL_FETCH }: Ways,
+  policy?: EgressPolicy,
+): Outbound {
   const key = EGRESS_KEY === undefined ? {} : { key: EGRESS_KEY };
-  if (EGRESS !== undefined) return egressOutbound(EGRESS, { url: 'http://egress/', ...key });
-  if (EGRESS_URL === undefined) return fetchOutbound;
-  return egressOutbound({ fetch: (input, init) => edgeFetch(String(input), init) }, { url: EGRESS_URL, ...key });
+  if (EGRESS !== undefined) return egressOutbound(EGRESS, { url: 'http://egress/', ...key }, policy);
+  if (EGRESS_URL === undefined) return fetchOutbound(policy, Boolean(GUNWALE_LOCAL_FETCH));
+  return egressOutbound(
+    { fetch: (input, init) => edgeFetch(String(input), init) },
+    { url: EGRESS_URL, ...key },
+    policy,
+  );
 }
 
-const fetchOutbound: Outbound = (request) =>
-  withDeadline(request, (signal) => {
-    const { url, method, body, authority, serverName, dial, identity, insecure } = request;
-    if (authority || serverName || dial || identity || insecure)
-      throw new OutboundError(request, 'a private authority, endpoint or identity needs the egress service');
-    const headers = new Headers(request.headers);
-    for (const [name, values] of Object.entries(request.repeated ?? {}))
-      for (const value of values) headers.append(name, value);
-    return edgeFetch(url, { method, signal, redirect: 'manual', headers, ...(body && { body }) });
-  });
+/** A Worker cannot see what `fetch` resolves a name to, so names pass only where `fetch` reaches nothing private. */
+function fetchDenial(policy: EgressPolicy, destination: Destination, isLocal: boolean): string | undefined {
+  if (allowsName(policy, destination) || allowsAddress(policy, destination)) return undefined;
+  if (parseLeniently(destination.host) || /^[^.]*\.?$|\.(localhost|local|internal)\.?$/.test(destination.host))
+    return denialOf(destination);
+  if (!isLocal) return undefined;
+  return `egress to ${destination.host} is denied: "wrangler dev" cannot check its address; add it to the cluster's spec.egress.allow, or use "npm run dev"`;
+}
+
+const fetchOutbound =
+  (policy: EgressPolicy | undefined, isLocal: boolean): Outbound =>
+  (request) =>
+    withDeadline(request, (signal) => {
+      const { url, method, body, authority, serverName, dial, identity, insecure } = request;
+      if (authority || serverName || dial || identity || insecure)
+        throw new OutboundError(request, 'a private authority, endpoint or identity needs the egress service');
+      const denial = policy && fetchDenial(policy, destinationOf(new URL(url)), isLocal);
+      if (denial) throw new OutboundError(request, denial);
+      const headers = new Headers(request.headers);
+      for (const [name, values] of Object.entries(request.repeated ?? {}))
+        for (const value of values) headers.append(name, value);
+      return edgeFetch(url, { method, signal, redirect: 'manual', headers, ...(body && { body }) });
+    });
