@@ -1,4 +1,4 @@
-import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
+import { REGISTRY_PREFIX, type Revision, type Selector } from '../../src/protocol/keyspace.ts';
 import type { PolicyPage } from '../../src/protocol/messages.ts';
 import { bareRecord } from '../../src/protocol/records.ts';
 import { isBefore, predecessor, successor } from './key-order.ts';
@@ -91,6 +91,7 @@ export class PageReader {
       range.from = next;
     }
     if (this.#hasMore || this.#query.after !== undefined) this.#state.notePaged(this.revision);
+    if (this.#hasMore && this.#selectsAll && this.#query.prefix === REGISTRY_PREFIX) this.#state.exporting = true;
   }
 
   load(): Page {

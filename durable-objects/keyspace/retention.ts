@@ -16,6 +16,8 @@ const MARK_MS = 5_000;
 const BATCH_MS = 60_000;
 /** How long a read of an old revision suspends the size limits for it. */
 const HOLD_MS = 30_000;
+/** How long a page of a snapshot suspends all limits. */
+const PIN_MS = 60_000;
 
 interface Mark {
   time: number;
@@ -30,6 +32,7 @@ export class Retention {
   readonly #limits: RetentionLimits;
   #marks: Mark[] = [];
   #bytes = 0;
+  #pinnedUntil = 0;
 
   constructor(limits = RETENTION) {
     this.#limits = limits;
@@ -57,10 +60,15 @@ export class Retention {
     if (mark !== undefined) mark.heldUntil = time + HOLD_MS;
   }
 
+  /** A snapshot is being read, which may take longer than history is kept. */
+  pin(time: number): void {
+    this.#pinnedUntil = time + PIN_MS;
+  }
+
   /** Whether {@link take} would free enough to be worth a compaction. */
   isDue(time: number): boolean {
     const [first] = this.#marks;
-    if (first === undefined) return false;
+    if (first === undefined || time < this.#pinnedUntil) return false;
     const batchMs = Math.min(BATCH_MS, this.#limits.ms) - MARK_MS;
     return this.#isOld(first, time - batchMs) || this.#isOld(this.#marks.at(-1)!, time) || this.#isExcess(first, time);
   }
@@ -76,6 +84,7 @@ export class Retention {
 
   /** The highest revision that may be compacted at a time; 0 for none. Forgets it: the caller compacts or asks later. */
   take(time: number): Revision {
+    if (time < this.#pinnedUntil) return 0;
     let target = 0;
     for (let first = this.#marks[0]; first !== undefined; first = this.#marks[0]) {
       if (!this.#isOld(first, time) && !this.#isExcess(first, time)) break;
@@ -88,6 +97,6 @@ export class Retention {
   /** Log time at which {@link take} answers for all of the history, if nothing more is written; undefined without one. */
   get due(): number | undefined {
     const last = this.#marks.at(-1);
-    return last && last.time + MARK_MS + this.#limits.ms;
+    return last && Math.max(this.#pinnedUntil, last.time + MARK_MS + this.#limits.ms);
   }
 }

@@ -10,8 +10,9 @@ import {
   type ExpireCommand,
   FORMAT,
   type Format,
+  levelOf,
 } from '../../src/protocol/commands.ts';
-import type { Condition, Revision, Selector, WorkItem } from '../../src/protocol/keyspace.ts';
+import type { Compaction, Condition, Revision, Selector, WorkItem } from '../../src/protocol/keyspace.ts';
 import { isPolicyKey } from '../../src/protocol/keyspace.ts';
 import { createRevisionOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
@@ -57,6 +58,8 @@ export class StateMachine {
   readonly #scalars: Scalars;
   #unwritten = new Unwritten();
   #unflushed = false;
+  /** The revision of the last flush. */
+  #stored: Revision;
   #nextExpiry: number | undefined;
   readonly #cache: RecordCache;
   readonly #filter = new KeyFilter();
@@ -68,6 +71,10 @@ export class StateMachine {
   readonly #outcomes = new Outcomes((range) => this.#answers(range));
   #fresh: Change[] = [];
   #wroteWork = false;
+  /** Where the revision last jumped to since this replica started. No watch continues across it. */
+  advancedTo: Revision = 0;
+  /** Whether a snapshot has read a page since housekeeping last looked. */
+  exporting = false;
 
   /** Digests of the state at certain log indexes, to be compared with other replicas'. */
   readonly checkpoints = new Checkpoints();
@@ -94,6 +101,7 @@ export class StateMachine {
     this.#format = format;
     this.#transaction = transaction;
     this.#scalars = storage.scalars();
+    this.#stored = this.#scalars.revision;
     this.#checkLevel(this.#scalars.level);
     this.policyLog = new PolicyLog(this.#scalars.policy);
     for (const answered of storage.answers()) {
@@ -185,6 +193,7 @@ export class StateMachine {
       if (!this.pinned) this.#storage.sweep(this.#scalars);
     });
     this.#unwritten = new Unwritten();
+    this.#stored = this.#scalars.revision;
     if (unwritten.expiries.length > 0) this.#nextExpiry = this.#storage.nextExpiry();
     this.#unflushed = false;
     this.#filter.learn(this.#storage);
@@ -286,13 +295,9 @@ export class StateMachine {
     });
   }
 
-  /** The revision of the last flush. */
-  get #stored(): Revision {
-    return this.#scalars.revision - this.#unwritten.versions.length;
-  }
-
   #batch(command: BatchCommand): Outcome {
     const { proposal } = command;
+    this.#scalars.level = Math.max(this.#scalars.level, levelOf(command));
     if (proposal === '') return this.#decide(command);
     const { time } = this.#scalars;
     this.#outcomes.forget(time);
@@ -325,13 +330,15 @@ export class StateMachine {
       let replaced: Version | undefined;
       if (operation.type === 'done') this.#unwritten.done.push(operation.id);
       else if (operation.type === 'delete') replaced = this.#delete(operation.key);
-      else replaced = this.#put(operation.key, operation.body, this.#deadline(operation.ttlSeconds));
+      else if (operation.type === 'put')
+        replaced = this.#put(operation.key, operation.body, this.#deadline(operation.ttlSeconds));
       revisions.push(this.#scalars.revision);
       previous.push(replaced);
     }
-    for (const operation of command.operations) if (operation.type !== 'done') this.#addWork(operation.work);
+    for (const operation of command.operations) if ('work' in operation) this.#addWork(operation.work);
     const made = this.#scalars.revision - before;
     this.#remember(command, { type: 'done', first: before + 1, made }, versions[first]);
+    for (const operation of command.operations) if (operation.type === 'compact') this.#compactAll(operation);
     return { type: 'done', revisions, previous };
   }
 
@@ -359,7 +366,7 @@ export class StateMachine {
     for (const operation of command.operations) {
       const made = revision + 1 < first.first + first.made ? this.version(revision + 1) : undefined;
       const deletes = operation.type === 'delete';
-      const mine = operation.type !== 'done' && made?.key === operation.key && made.deleted === deletes;
+      const mine = 'work' in operation && made?.key === operation.key && made.deleted === deletes;
       if (operation.type === 'put' && !mine) return undefined;
       const replaced = mine && made.previous > 0 ? this.version(made.previous) : undefined;
       if (mine && made.previous > 0 && replaced === undefined) return undefined;
@@ -441,6 +448,11 @@ export class StateMachine {
 
   #expire(command: ExpireCommand): void {
     for (const { key, revision } of command.items) if (this.get(key)?.revision === revision) this.#delete(key);
+  }
+
+  #compactAll({ advanceTo }: Compaction): void {
+    if (advanceTo) this.advancedTo = this.#scalars.revision = Math.max(advanceTo, this.#scalars.revision + 1);
+    this.#compact(this.#scalars.revision, 0);
   }
 
   #compact(revision: Revision, logFloor: number): void {

@@ -83,6 +83,7 @@ export class Hub {
   #roundRevision = 0;
   #roundPeriod: number;
   #woken = false;
+  #advancedTo: Revision = 0;
 
   constructor(state: StateMachine, sink: HubSink) {
     this.#state = state;
@@ -147,6 +148,7 @@ export class Hub {
 
   /** Takes in what was just applied; call it directly after apply, with every version since the last call. */
   publish(changes: readonly Change[]): void {
+    if (this.#state.advancedTo > this.#advancedTo) this.#expireAll();
     if (changes.length === 0) return;
     if (this.#period() !== this.#roundPeriod) this.#startRound();
     if (this.#watchers.size === 0) return;
@@ -261,6 +263,17 @@ export class Hub {
     }
   }
 
+  #expireAll(): void {
+    this.#advancedTo = this.#state.advancedTo;
+    for (const watcher of this.#watchers.values()) this.#expire(watcher);
+  }
+
+  #expire(watcher: Watcher): void {
+    this.#send(watcher, encodeFrame('compacted', this.#state.scalars.compacted));
+    this.close(watcher.id);
+    this.#sink.end(watcher.id);
+  }
+
   #tell(watcher: Watcher): void {
     const { revision } = this.#state.scalars;
     watcher.wantsProgress = false;
@@ -290,13 +303,11 @@ export class Hub {
 
   /** Sends a lagging watcher its next frame. Returns the cost in bytes read. */
   #feed(watcher: Watcher): number {
-    const { id, cursor } = watcher;
+    const { cursor } = watcher;
     const { compacted, revision } = this.#state.scalars;
     this.#ready.delete(watcher);
     if (cursor.revision < compacted) {
-      this.#send(watcher, encodeFrame('compacted', compacted));
-      this.close(id);
-      this.#sink.end(id);
+      this.#expire(watcher);
       return QUERY_BYTES;
     }
     const bytes = cursor.phase === 'state' ? this.#feedState(watcher, cursor) : this.#feedEvents(watcher, cursor);

@@ -24,7 +24,7 @@ import { IndexBuilder } from './index-builder.ts';
 import { LeaderSearch, outranks } from './leader-search.ts';
 import { Membership } from './members.ts';
 import { PreferredLeader } from './preferred-leader.ts';
-import { conditionKeys, Proposals } from './proposals.ts';
+import { inspectBatch, Proposals } from './proposals.ts';
 import type { RaftLog } from './raft-log.ts';
 import { ReadServer } from './read-server.ts';
 import { Reading } from './reading.ts';
@@ -210,7 +210,11 @@ export class Driver {
     this.reading.tick(now);
     if (this.#writeBack.isDue) this.#writeBack.flush();
     if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
-    const level = this.#reports.level(this.#log.members, this.#host.id, this.#format.level);
+    const level = this.#reports.level(
+      this.#log.members,
+      this.#host.id,
+      this.#format.automaticLevel ?? this.#format.level,
+    );
     if (this.#node.isLeader) this.#housekeeping.raiseLevel(level, now);
     if (this.#search.orphaned(now)) this.#host.orphaned();
     this.#search.tick(now);
@@ -224,12 +228,15 @@ export class Driver {
   async propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
     await this.#findLeader(suspect);
     const entry = this.#encode(KIND.batch, payload);
-    const keys = conditionKeys(entry, this.#format);
+    const { keys, level } = inspectBatch(entry, this.#format);
     if (!this.#node.isLeader) throw new Refusal('notLeader');
     try {
       if (this.#proposals.full) throw new Refusal('overloaded');
       this.#host.checkQuota?.(this.state, payload);
-      return await this.#append(entry);
+      if (level <= this.state.scalars.level) return await this.#append(entry);
+      if (this.#reports.level(this.#log.members, this.#host.id, this.#format.level) < level)
+        throw new Refusal('unavailable');
+      return await this.#append(encodeEntry(KIND.batch, this.#logTime(), payload, level));
     } finally {
       for (const key of keys) this.reading.turnDone(key);
     }

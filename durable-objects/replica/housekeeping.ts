@@ -107,7 +107,10 @@ export class Housekeeping {
 
   /** Holds the oldest revision that lists here have read since the last call, and returns it for the peers. */
   holdPaged(): number | undefined {
-    const revision = this.#core.state().takeOldestPaged();
+    const state = this.#core.state();
+    if (state.exporting) this.#retention.pin(Math.max(this.#core.now(), state.scalars.time));
+    state.exporting = false;
+    const revision = state.takeOldestPaged();
     this.hold(revision);
     return revision;
   }

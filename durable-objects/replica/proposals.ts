@@ -1,4 +1,4 @@
-import type { Format } from '../../src/protocol/commands.ts';
+import { type Format, levelOf } from '../../src/protocol/commands.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import type { Entry } from '../raft/types.ts';
 import { Refusal } from './refusal.ts';
@@ -51,14 +51,15 @@ export class Proposals {
 }
 
 /**
- * The keys of the records that a batch was decided on. Refuses a payload that cannot be decoded: it must not get into the
+ * The keys of a batch's conditions, and the level it needs. Refuses a payload that cannot be decoded: it must not get into the
  * log, where it would stop every replica.
  */
-export function conditionKeys(entry: Uint8Array, format: Format): string[] {
+export function inspectBatch(entry: Uint8Array, format: Format): { keys: string[]; level: number } {
   if (entry.length > MAX_PROPOSAL_BYTES) throw new Refusal('tooLarge');
   try {
     const command = format.decode(entry);
-    return command.kind === 'batch' ? command.conditions.map(({ key }) => key) : [];
+    if (command.kind !== 'batch') return { keys: [], level: 0 };
+    return { keys: command.conditions.map(({ key }) => key), level: levelOf(command) };
   } catch {
     throw new Refusal('malformed');
   }

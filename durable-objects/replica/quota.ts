@@ -5,6 +5,7 @@
 
 import { type AppliedOperation, proposalOperations } from '../../src/protocol/commands.ts';
 import { isEncrypted, isTerminating } from '../../src/protocol/encrypted-value.ts';
+import { REGISTRY_PREFIX, STAGING_PREFIX } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { decodeRecord, HEADER, stampRecord } from '../../src/protocol/records.ts';
 import type { StateMachine } from '../keyspace/state.ts';
@@ -36,7 +37,8 @@ export class StorageQuota {
     this.#size = this.#databaseSize();
     this.#since = { proposals: 0, bytes: 0 };
     const excess = this.#size - quota;
-    if (excess >= 0 && !proposalOperations(proposal).every((operation) => permitted(state, operation, excess))) {
+    const operations = excess >= 0 ? proposalOperations(proposal) : [];
+    if (!operations.some(isRestore) && !operations.every((operation) => permitted(state, operation, excess))) {
       const cause = `the database has ${this.#size} bytes and its quota is ${quota}: delete objects or raise the quota`;
       logPlatformError('storage quota', new Error(cause));
       throw new Refusal('noSpace');
@@ -44,13 +46,18 @@ export class StorageQuota {
   }
 }
 
+/** A committed restore must finish. Its objects passed the quota when they were staged. */
+const isRestore = (operation: AppliedOperation): boolean =>
+  operation.type === 'compact' && Boolean(operation.advanceTo);
+
 /**
  * Graceful deletion and finalizers need updates, and the controllers that carry them out need to renew their leases.
  * A full cluster can also be encrypted.
  */
 function permitted(state: Pick<StateMachine, 'get'>, operation: AppliedOperation, excess: number): boolean {
   // The server's own records include the settings that raise the quota.
-  if (operation.type !== 'put' || !operation.key.startsWith('/registry/')) return true;
+  if (operation.type !== 'put' || ![REGISTRY_PREFIX, STAGING_PREFIX].some((prefix) => operation.key.startsWith(prefix)))
+    return true;
   const current = excess <= HEADROOM_BYTES ? state.get(operation.key)?.record : undefined;
   if (current === undefined) return false;
   const growth = HEADER + operation.body.length - current.length;

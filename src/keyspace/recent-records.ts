@@ -139,7 +139,7 @@ export class Remembering implements Keyspace {
       const { key } = operation;
       const isNew = conditions.some((condition) => condition.type === 'absent' && condition.key === key);
       const createRevision = isNew ? revisions[i] : this.#recent.get(key)?.createRevision;
-      if (operation.type === 'delete' || createRevision === undefined) this.#recent.forget(key);
+      if (operation.type !== 'put' || createRevision === undefined) this.#recent.forget(key);
       else {
         const { value, meta } = operation;
         this.#recent.note({ key, value, meta, createRevision, modRevision: revisions[i]! }, this.#now());

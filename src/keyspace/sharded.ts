@@ -94,7 +94,7 @@ export class ShardedKeyspace implements Keyspace {
 
   /** A prefix that spans shards is read shard by shard: its pages are no snapshot, and there is none of an exact revision. */
   async list(request: ListRequest): Promise<ListPage> {
-    const shards = this.#placement.below(request.prefix);
+    const shards = request.mainOnly ? [HOME] : this.#placement.below(request.prefix);
     if (shards.length === 1) return this.#listIn(shards[0]!, request);
     if (request.consistency.type === 'exact') throw new TypeError(`${request.prefix} spans shards`);
     const pages = await Promise.all(shards.map((shard) => this.#listIn(shard, request)));
@@ -196,7 +196,7 @@ export class ShardedKeyspace implements Keyspace {
   /** The operation as its shard is to carry it out. */
   async #placed(operation: Operation, shard: number): Promise<Operation> {
     if (operation.type === 'done') return { type: 'done', id: Math.floor(operation.id / this.#count) };
-    if (operation.work === undefined) return operation;
+    if (operation.type === 'compact' || operation.work === undefined) return operation;
     return { ...operation, work: await Promise.all(operation.work.map((item) => this.#workIn(item, shard))) };
   }
 

@@ -6,6 +6,12 @@ export interface Bindings {
   GUNWALE_ROOT_KEY?: string;
   /** Replica count, locations and jurisdiction as JSON, see `protocol/placement.ts`. */
   GUNWALE_PLACEMENT?: string;
+  /** Clusters are also served at NAME.HOST. Default: `localhost`. */
+  GUNWALE_HOST?: string;
+  /** The deployment's origin, for the URLs of its clusters. */
+  GUNWALE_URL?: string;
+  /** Receives scheduled snapshots. */
+  SNAPSHOTS?: R2Bucket;
   /** Places whose replicas this process owns, as JSON list; absent: all of them (one process, or production). */
   GUNWALE_OWN_REPLICAS?: string;
   /** Takes audit events, a line each; absent: they go to the Worker's log. */

@@ -8,10 +8,12 @@
  */
 
 import { latin1, Reader, Writer } from './bytes.ts';
-import type { Batch, Condition, Operation, Revision, WorkItem } from './keyspace.ts';
+import type { Batch, Compaction, Condition, Operation, Revision, WorkItem } from './keyspace.ts';
 import { encodeBody } from './records.ts';
 
-export const COMMAND_LEVEL = 2;
+export const COMMAND_LEVEL = 3;
+/** The level of a batch with a compaction. A group rises to it on first use, and can be rolled back until then. */
+const COMPACTION_LEVEL = 3;
 /** The level of a new group: all code that is in use reads it. */
 export const BASE_LEVEL = 2;
 /** Bytes that name one proposal, so that a repeated one commits once: its stamp in seconds (u32), then random ones. */
@@ -31,6 +33,7 @@ const SINCE: Readonly<Record<number, number>> = { 1: 1, 2: 1, 3: 1, 4: 2 };
 export type AppliedOperation =
   | { type: 'put'; key: string; body: Uint8Array; ttlSeconds: number; work: WorkItem[] }
   | { type: 'delete'; key: string; work: WorkItem[] }
+  | Compaction
   | { type: 'done'; id: number };
 
 export interface BatchCommand {
@@ -71,12 +74,14 @@ export type Command = BatchCommand | ExpireCommand | CompactCommand | LevelComma
 export interface Format {
   /** The highest level that it reads and writes. */
   level: number;
+  /** The highest level that a group rises to without needing it. Default: `level`. */
+  automaticLevel?: number;
   /** Throws RangeError for an entry of a higher level, and for one that its own level does not know. */
   decode(entry: Uint8Array): Command;
 }
 
 const CONDITIONS = ['absent', 'exists', 'revision', 'field'] as const;
-const OPERATIONS = ['put', 'delete', 'done'] as const;
+const OPERATIONS = ['put', 'delete', 'done', 'compact'] as const;
 /** The control loops that work may be for, by their number on the wire. */
 export const LOOPS = [
   'namespace',
@@ -161,7 +166,12 @@ export function decodeCommand(entry: Uint8Array): Command {
 }
 
 /** The format of this code. */
-export const FORMAT: Format = { level: COMMAND_LEVEL, decode: decodeCommand };
+export const FORMAT: Format = { level: COMMAND_LEVEL, automaticLevel: BASE_LEVEL, decode: decodeCommand };
+
+/** The level that every member must know to apply a batch. */
+export function levelOf({ operations }: BatchCommand): number {
+  return operations.some(({ type }) => type === 'compact') ? COMPACTION_LEVEL : 0;
+}
 
 /** The operations of a proposal's payload. Bodies of puts are views of it. */
 export function proposalOperations(payload: Uint8Array): AppliedOperation[] {
@@ -170,7 +180,7 @@ export function proposalOperations(payload: Uint8Array): AppliedOperation[] {
 
 /** The keys that a proposal's payload writes or deletes, without decoding values. */
 export function proposalKeys(payload: Uint8Array): string[] {
-  return proposalOperations(payload).flatMap((operation) => (operation.type === 'done' ? [] : [operation.key]));
+  return proposalOperations(payload).flatMap((operation) => ('work' in operation ? [operation.key] : []));
 }
 
 function readBatch(reader: Reader, level: number, time: number): BatchCommand {
@@ -210,6 +220,10 @@ function writeOperation(writer: Writer, operation: Operation): void {
     writer.f64(operation.id);
     return;
   }
+  if (operation.type === 'compact') {
+    writer.string(operation.key).varint(operation.advanceTo ?? 0);
+    return;
+  }
   if (operation.type === 'put') {
     // The value ends the body, so it is copied only once.
     const { key, meta, value, ttlSeconds = 0 } = operation;
@@ -234,6 +248,7 @@ function writeOperation(writer: Writer, operation: Operation): void {
 function readOperation(reader: Reader): AppliedOperation {
   const type = OPERATIONS[reader.u8()];
   if (type === 'done') return { type, id: reader.f64() };
+  if (type === 'compact') return { type, key: reader.string(), advanceTo: reader.varint() };
   if (type === 'delete') return { type, key: reader.string(), work: list(reader, () => readWork(reader)) };
   if (type !== 'put') throw new RangeError('unknown operation');
   const body = reader.bytes();

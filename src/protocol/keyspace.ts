@@ -50,8 +50,19 @@ export type Condition =
 export type Operation =
   | { type: 'put'; key: string; value: Uint8Array; meta: RecordMeta; ttlSeconds?: number; work?: WorkItem[] }
   | { type: 'delete'; key: string; work?: WorkItem[] }
+  | Compaction
   /** Takes a finished item out of the outbox of the control loops. */
   | { type: 'done'; id: number };
+
+/**
+ * Drops the history of the shard that holds `key`, after the rest of the batch. With `advanceTo` the revision first rises
+ * to at least that, and by at least one, so that every watch ends as compacted.
+ */
+export interface Compaction {
+  type: 'compact';
+  key: string;
+  advanceTo?: Revision;
+}
 
 /** An outbox row for the control loops, written in the same apply as its cause. */
 export interface WorkItem {
@@ -140,6 +151,8 @@ export interface PolicyChanges {
 export interface ListRequest {
   /** Key prefix, ending in `/`. */
   prefix: string;
+  /** Leaves out the keys of other shards, so that all pages have one revision. */
+  mainOnly?: boolean;
   /** Page start: only keys strictly greater. */
   after?: string;
   /** Most records wanted; 0 means no limit (a page may still end at about 4 MiB of values). */
@@ -236,6 +249,11 @@ export interface Keyspace {
   /** Outbox of the control loops, oldest first. */
   work(limit: number): Promise<{ id: number; loop: WorkItem['loop']; item: string }[]>;
 }
+
+/** All API objects. */
+export const REGISTRY_PREFIX = '/registry/';
+/** An uploaded snapshot. It is encrypted like Secrets, and counts against the storage quota. */
+export const STAGING_PREFIX = '/gunwale/encrypted/restore/';
 
 const SETTINGS_PREFIX = '/gunwale/settings/';
 /** A cluster's encrypted settings and keys. Outside `/registry/`, so no API path leads to it. */

@@ -6,7 +6,7 @@ import { decodeCommand, encodeEntry, FORMAT, type Format, KIND } from '../../src
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import { Group, putBatch } from './group.ts';
 
-const OLD = FORMAT;
+const OLD: Format = { level: FORMAT.level, decode: decodeCommand };
 /** The next version of the code: its entries are of a level that the present one does not know. */
 const NEW: Format = {
   level: OLD.level + 1,

@@ -3,7 +3,7 @@ import type { Change as Applied } from '../../durable-objects/keyspace/state.ts'
 import type { Entry, Membership } from '../../durable-objects/raft/types.ts';
 import type { Driver } from '../../durable-objects/replica/driver.ts';
 import type { RaftLog } from '../../durable-objects/replica/raft-log.ts';
-import { BASE_LEVEL } from '../../src/protocol/commands.ts';
+import { COMMAND_LEVEL } from '../../src/protocol/commands.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { Change } from '../support/history/index.ts';
@@ -81,7 +81,7 @@ export class Observer {
   readonly #versions = new Map<number, Facts>();
   /** Entries that a leader committed while a change of membership was waiting to be applied, with the members until then. */
   readonly #committedBy = new Map<number, Membership>();
-  #level = BASE_LEVEL;
+  #level = COMMAND_LEVEL;
 
   /** `knewNext`: whether the code of a replica has ever known the next feature level. */
   constructor(world: World, knewNext: (id: number) => boolean) {
