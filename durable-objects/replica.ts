@@ -2,15 +2,17 @@ import { DurableObject } from 'cloudflare:workers';
 import { parseReplicaUrl, type ReplicaCalls, replicaName } from '../src/protocol/address.ts';
 import type { Bindings } from '../src/protocol/bindings.ts';
 import { serveChannel } from '../src/protocol/channel.ts';
-import type { Identity, JoinRequest } from '../src/protocol/join.ts';
+import type { Identity, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
+import { recordedIds } from '../src/protocol/layout.ts';
 import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';
-import { isInFirstLocation, placementOf } from '../src/protocol/placement.ts';
+import { deployedPlacement, isInFirstLocation, isManagedTenant } from '../src/protocol/placement.ts';
 import { logPlatformError } from '../src/protocol/platform-errors.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
 import { isolateMemory } from '../src/util/memory-budget.ts';
 import { Alarm } from './replica/alarm.ts';
 import { CallDepth } from './replica/call-depth.ts';
 import { DamagedError, damage, noteDamage } from './replica/damage.ts';
+import { DatabaseSize } from './replica/database-size.ts';
 import { Driver } from './replica/driver.ts';
 import type { Host } from './replica/host.ts';
 import { IdentityStore } from './replica/identity.ts';
@@ -18,20 +20,20 @@ import { LoopNotifier } from './replica/loop-notifier.ts';
 import { MIGRATIONS } from './replica/migrations.ts';
 import { OPERATIONS } from './replica/operations.ts';
 import { PatientTimer } from './replica/patient-timer.ts';
+import { repairFromPeers } from './replica/peer-repair.ts';
+import { type Life, peerTransport } from './replica/peer-transport.ts';
 import { Peers } from './replica/peers.ts';
 import { StorageQuota } from './replica/quota.ts';
-import { RaftLog, storedMembers } from './replica/raft-log.ts';
+import { RaftLog } from './replica/raft-log.ts';
 import { Refusal } from './replica/refusal.ts';
-import { type AskPeers, encodeRowRequest, repair } from './replica/repair.ts';
 import { Settings } from './replica/settings.ts';
 import { WatchSockets } from './replica/sockets.ts';
 import { migrate } from './replica/sql.ts';
 import { SqlStaging } from './replica/sql-staging.ts';
 import { SqlStorage } from './replica/sql-storage.ts';
-import { Transport } from './replica/transport.ts';
+import { nextTombstone, purgeStorage, tombstoneResponse } from './replica/tombstone.ts';
+import type { Transport } from './replica/transport.ts';
 
-/** How often a replica with corrupt rows asks its peers for them. */
-const REPAIR_MS = 2_000;
 /** How long a peer may take for one chunk of its state. */
 const STATE_TIMEOUT_MS = 5_000;
 /** How long a replica whose disk failed rests before it tries again. */
@@ -42,11 +44,15 @@ interface Running {
   driver: Driver;
   transport: Transport;
   life: Life;
+  tenant: string;
+  size: DatabaseSize | undefined;
 }
 
-/** Whether a driver has been stopped. */
-interface Life {
-  over: boolean;
+const fromJson = <T>(body: Uint8Array): T => JSON.parse(new TextDecoder().decode(body)) as T;
+
+function jsonResponse(value: unknown, leader = 0): Uint8Array {
+  const text = JSON.stringify(value);
+  return answerWriter(leader).raw(new TextEncoder().encode(text)).finish();
 }
 
 /**
@@ -58,6 +64,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   readonly #startedAt = Date.now();
   readonly #identity: IdentityStore;
   #running: Running | undefined;
+  #tombstone: Tombstone | undefined;
+  readonly #bytes = () => this.ctx.storage.sql.databaseSize;
   readonly #timer = new PatientTimer(
     (stalledMs) => this.#tick(stalledMs),
     () => this.#running?.driver.isLeader === true,
@@ -65,7 +73,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   );
   readonly #alarm = new Alarm(this.ctx);
   readonly #depth = new CallDepth(() => this.#alarm.immediately());
-  readonly #notifier = new LoopNotifier(this.env, () => this.#alarm.immediately());
+  readonly #notifier = new LoopNotifier(this.env, () => this.#alarm.immediately(), this.#bytes);
   /** Set until the first input that needs the group: no timer runs, so loading the object starts no election. */
   #dormant: { timerAt: number | undefined } | undefined = { timerAt: undefined };
   /** Open connections for calls. */
@@ -79,7 +87,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     super(ctx, env);
     this.#sockets = new WatchSockets(ctx);
     this.#identity = new IdentityStore(ctx.storage.sql);
-    this.#startIfMember(this.#identity.read());
+    const identity = this.#identity.read();
+    this.#tombstone = identity?.tombstone;
+    this.#startIfMember(identity);
   }
 
   /** What comes from other processes: `http://replica/TENANT/SHARD/ID/OPERATION`. */
@@ -124,14 +134,17 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
    */
   async #serve(operation: string, body: Uint8Array): Promise<Uint8Array> {
     const [name, query] = operation.split('?');
+    if (name === 'purge') return this.#purge(fromJson(body));
+    if (this.#tombstone !== undefined && name !== 'join') return tombstoneResponse(this.#tombstone);
     const passive = operation.startsWith('peek');
     if (!passive || this.#running?.driver.replaying) this.#activate();
     if (this.#damaged) return encodeFailure('unavailable', 0);
-    if (name === 'join') return this.#join(JSON.parse(new TextDecoder().decode(body)) as JoinRequest);
+    if (name === 'join') return this.#join(fromJson(body));
     if (this.#running === undefined) return encodeFailure(this.#restAt > Date.now() ? 'unavailable' : 'notReplica', 0);
     const { driver, transport } = this.#running;
     const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
     if (name === 'raft') return transport.serve(peer, body);
+    if (name === 'peeksize') return jsonResponse(this.#bytes(), driver.leader);
     if (name === 'status') return this.#status(this.#running);
     try {
       const serve = OPERATIONS.get(name!);
@@ -139,6 +152,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       if (passive && driver.replaying) await driver.replay();
       return await serve(driver, body, peer);
     } catch (error) {
+      if (this.#tombstone !== undefined) return encodeFailure('unknown', 0);
       if (error instanceof Refusal) return encodeFailure(error.status, driver.leader, error.revision);
       if (error instanceof DamagedError) {
         this.#fail(error);
@@ -155,15 +169,16 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   override webSocketClose(socket: WebSocket): void {
-    this.#sockets.gone(socket);
+    if (this.#tombstone === undefined) this.#sockets.gone(socket);
   }
 
   override webSocketError(socket: WebSocket): void {
-    this.#sockets.gone(socket);
+    this.webSocketClose(socket);
   }
 
   /** Returns without awaiting its work, which may itself need the next alarm. */
   override async alarm(): Promise<void> {
+    if (this.#tombstone !== undefined) return;
     const kind = this.#alarm.fired();
     this.#depth.entered();
     this.#activate();
@@ -188,9 +203,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       calls: transport.calls + this.#callers + (this.#notifier.busy ? 1 : 0),
     };
     const status = { ...driver.status(), roundTrips: driver.roundTrips.list(), startedAt: this.#startedAt, pending };
-    return answerWriter(driver.leader)
-      .raw(new TextEncoder().encode(JSON.stringify(status)))
-      .finish();
+    return jsonResponse(status, driver.leader);
   }
 
   #join(request: JoinRequest): Uint8Array {
@@ -206,8 +219,21 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     );
     if (identity?.state === 'retired') this.#stop();
     else this.#startIfMember(identity);
-    const text = JSON.stringify(identity ?? null);
-    return answerWriter(0).raw(new TextEncoder().encode(text)).finish();
+    return jsonResponse(identity ?? null);
+  }
+
+  async #purge({ tenant, shard, id, ...request }: PurgeRequest): Promise<Uint8Array> {
+    if (this.ctx.id.name !== replicaName(tenant, shard, id)) return encodeFailure('malformed', 0);
+    const driver = this.#running?.driver;
+    const known = driver === undefined ? [] : [driver.status().highestId, ...recordedIds(driver.layout.current)];
+    const tombstone = nextTombstone(this.#tombstone, request, known);
+    this.#stop();
+    this.#sockets.closeAll();
+    this.#alarm.disable();
+    this.#tombstone = tombstone;
+    this.#damaged = false;
+    await purgeStorage(this.ctx.storage, { tenant, shard, id, ...tombstone });
+    return jsonResponse(tombstone);
   }
 
   #startIfMember(identity: Identity | undefined): void {
@@ -232,7 +258,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
    * without another word and is built anew from disk later; what it has acknowledged is there.
    */
   #fail(error: unknown, life = this.#running?.life): void {
-    if (life?.over) return;
+    if (life?.over || this.#tombstone !== undefined) return;
     if (error instanceof DamagedError) {
       this.#failDamaged(error);
       return;
@@ -273,7 +299,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const { sql } = this.ctx.storage;
     const log = new RaftLog(sql, Object.keys(identity.founders ?? {}).map(Number), undefined, isolateMemory);
     const life: Life = { over: false };
-    const settings = new Settings(this.env.GUNWALE_CONFIG);
+    const settings = new Settings(this.env.GUNWALE_CONFIG, identity.tenant);
     const limits = settings.retention(() => this.#running?.driver.state);
     const peers = this.#peersOf(identity);
     const driver = new Driver(
@@ -284,23 +310,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       limits,
       new SqlStaging(sql),
     );
-    const transport = new Transport({
-      post: (peer, frame, timeoutMs) => {
-        const response = peers.post(peer, frame, timeoutMs);
-        if (life.over || driver.asleep) peers.disconnect();
-        return response;
-      },
-      isConnected: (peer) => peers.isConnected(peer),
-      roundTrips: driver.roundTrips,
-      report: () => driver.report(),
-      heard: (peer, report) => driver.heard(peer, report),
-      step: (messages) => driver.step(messages),
-      unreachable: (peer) => driver.unreachable(peer),
-      now: () => Date.now(),
-      schedule: (ms, run) => void setTimeout(run, ms),
-      enough: () => (settings.together ? driver.majorityOfOthers : undefined),
-    });
-    this.#running = { peers, driver, transport, life };
+    const transport = peerTransport(driver, peers, life, settings.together);
+    const size = isManagedTenant(identity.tenant) ? new DatabaseSize(this.#bytes) : undefined;
+    this.#running = { peers, driver, transport, life, tenant: identity.tenant, size };
     this.#sockets.start(driver);
   }
 
@@ -310,12 +322,13 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   #host({ tenant, id }: Identity, life: Life, peers: Peers, settings: Settings): Host {
     const { storage } = this.ctx;
-    const placement = placementOf(this.env);
-    const quota = new StorageQuota(() => storage.sql.databaseSize);
+    const placement = deployedPlacement(this.env, tenant);
+    const quota = new StorageQuota(this.#bytes);
     return {
       id,
       checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
       memory: isolateMemory,
+      defersCompaction: () => this.#running?.size?.isSmall === true,
       prefers: (member) => placement !== undefined && isInFirstLocation(placement, member),
       now: () => Date.now(),
       random: () => Math.random(),
@@ -350,32 +363,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   async #repair(identity: Identity): Promise<void> {
-    const { sql } = this.ctx.storage;
-    const ask = this.#askPeers(identity);
-    for (;;) {
-      const left = await repair(sql, ask, (write) => this.ctx.storage.transactionSync(write));
-      if (left.length === 0) break;
-      console.error(`replica ${identity.id} is stopped: corrupt rows ${JSON.stringify(left)}`);
-      await scheduler.wait(REPAIR_MS);
-    }
-    this.#start(identity);
-  }
-
-  #askPeers(identity: Identity): AskPeers {
-    const peers = this.#peersOf(identity);
-    return async (request, accept) => {
-      for (const peer of storedMembers(this.ctx.storage.sql)) {
-        if (peer === identity.id) continue;
-        try {
-          const answer = await peers.call(peer, 'row', encodeRowRequest(request), REPAIR_MS);
-          const { status, payload } = decodeAnswer(answer);
-          if (status === 'ok' && accept(payload)) return true;
-        } catch {
-          // This peer cannot help now; another may.
-        }
-      }
-      return false;
-    };
+    await repairFromPeers(this.ctx.storage, identity.id, this.#peersOf(identity));
+    if (this.#tombstone === undefined) this.#start(identity);
   }
 
   #activate(): void {
@@ -386,7 +375,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   #tick(stalledMs: number): void {
     try {
-      this.#running?.driver.tick(stalledMs);
+      const running = this.#running;
+      running?.driver.tick(stalledMs);
+      if (running?.driver.isLeader && running.size?.crossedStep()) this.#notifier.request(running.tenant);
     } catch (error) {
       this.#fail(error);
     }

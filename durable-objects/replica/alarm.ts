@@ -8,6 +8,7 @@ export class Alarm {
   readonly #ctx: DurableObjectState;
   #pending: 'immediate' | 'scheduled' | undefined;
   #at = 0;
+  #disabled = false;
 
   constructor(ctx: DurableObjectState) {
     this.#ctx = ctx;
@@ -34,7 +35,13 @@ export class Alarm {
     return kind;
   }
 
+  /** For a purged object, whose calls in flight may still ask for an alarm. */
+  disable(): void {
+    this.#disabled = true;
+  }
+
   #set(kind: 'immediate' | 'scheduled', at: number): void {
+    if (this.#disabled) return;
     this.#pending = kind;
     this.#at = at;
     const stored = this.#ctx.storage.setAlarm(at).catch((error) => {

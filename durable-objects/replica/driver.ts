@@ -33,6 +33,7 @@ import { type Report, Reports } from './reports.ts';
 import { RoundTrips } from './round-trips.ts';
 import { SeatLedger } from './seat-ledger.ts';
 import type { Staging } from './state-sink.ts';
+import { StoredLayout } from './stored-layout.ts';
 import { StateTransfer, type TransferOwner } from './transfer.ts';
 import { WriteBack } from './write-back.ts';
 
@@ -56,6 +57,7 @@ export class Driver {
   readonly transfer: StateTransfer;
   readonly seats = new SeatLedger(() => this.#host.now());
   readonly roundTrips = new RoundTrips(() => this.#log.members);
+  readonly layout = new StoredLayout(() => this.state);
   readonly #preferred: PreferredLeader;
   readonly #sink: HubSink;
   #storage: Storage;
@@ -89,7 +91,7 @@ export class Driver {
     this.state = this.#stateOf(storage);
     this.hub = new Hub(this.state, sink);
     const { applied } = this.state.scalars;
-    const { prefers = () => false } = host;
+    const prefers = (id: number) => this.layout.prefers(id) ?? host.prefers?.(id) ?? false;
     const yieldsTo = (id: number) => outranks(prefers, id, host.id);
     const random = () => host.random();
     this.#node = new RawNode({ ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, yieldsTo });
@@ -382,6 +384,7 @@ export class Driver {
     });
     this.state = this.#stateOf(this.#storage);
     this.hub = new Hub(this.state, this.#sink);
+    this.layout.invalidate();
     this.#housekeeping.inherited();
     this.#proposals.giveUp();
     this.#node.restore(head, this.#host.now());
@@ -413,6 +416,7 @@ export class Driver {
       });
     }
     const changes = this.state.takeFresh();
+    this.layout.applied(changes);
     this.hub.publish(changes);
     const { compacted: compactedNow } = this.state.scalars;
     if (compactedNow > compacted) this.hub.progressBelow(compactedNow);
@@ -479,7 +483,8 @@ export class Driver {
     this.#asleep = next === undefined;
     if (next !== undefined) return;
     this.#log.cache.clear();
-    this.#host.sleep(this.#node.isLeader ? this.#housekeeping.alarm : undefined);
+    if (!this.#node.isLeader) this.#host.sleep(undefined);
+    else this.#host.sleep(this.#host.defersCompaction?.() ? this.state.nextExpiry : this.#housekeeping.alarm);
   }
 }
 

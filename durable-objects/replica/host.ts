@@ -24,8 +24,10 @@ export interface Host {
   orphaned(): void;
   /** The leader wrote outbox rows, or found some when it took over. */
   pokeLoops(): void;
-  /** Whether a replica is in the location where the leader should be. Absent: any will do. */
+  /** Whether a replica is in the location where the leader should be, unless the shard's layout says. Absent: any will do. */
   prefers?: (id: number) => boolean;
+  /** Whether expired history may wait for the next request instead of an alarm. */
+  defersCompaction?(): boolean;
   /** The format of entries that this code knows, where it is not the present one. */
   format?: Format;
   /** Bytes of one chunk of state that goes to a peer, more or less, where not the usual number. */

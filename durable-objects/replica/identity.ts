@@ -1,5 +1,8 @@
-import type { Identity, JoinRequest, JoinState } from '../../src/protocol/join.ts';
+import type { Identity, JoinRequest, JoinState, PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
 import { firstRow, type Sql } from './sql.ts';
+
+/** The token of a purged disk. */
+const PURGED = 'purged';
 
 /**
  * Who a replica is, in its one identity row. The row is made by the step `prepare` of a join and bears a token that no
@@ -33,7 +36,21 @@ export class IdentityStore {
       string,
     ];
     const identity = { tenant, shard, id: Number(id), token: token ?? '', state: (state ?? 'started') as JoinState };
+    if (identity.state === 'retired' && token === PURGED) return { ...identity, tombstone: this.#tombstone() };
     return founders === null || founders === undefined ? identity : { ...identity, founders: parseFounders(founders) };
+  }
+
+  /** For an emptied database, in the caller's transaction. The first release reads the row as that of a retired replica. */
+  writeTombstone({ tenant, shard, id, ...tombstone }: PurgeRequest): void {
+    this.#sql.exec(
+      'CREATE TABLE IF NOT EXISTS identity (one INTEGER PRIMARY KEY, tenant, shard, id, token, founders, state, tombstone)',
+    );
+    const values = [tenant, shard, id, PURGED, JSON.stringify(tombstone)];
+    this.#sql.exec("INSERT OR REPLACE INTO identity VALUES (1, ?, ?, ?, ?, NULL, 'retired', ?)", ...values);
+  }
+
+  #tombstone(): Tombstone {
+    return JSON.parse(firstRow(this.#sql, 'SELECT tombstone FROM identity')![0] as string) as Tombstone;
   }
 
   /** Carries out one step, in a transaction of the caller's; answers with what the disk then says. */

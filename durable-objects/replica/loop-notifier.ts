@@ -1,5 +1,5 @@
 import type { Bindings } from '../../src/protocol/bindings.ts';
-import { placedObject, placementOf } from '../../src/protocol/placement.ts';
+import { tenantObject } from '../../src/protocol/placement.ts';
 import { isRetryable, logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
 
@@ -17,12 +17,15 @@ const MAX_FAILURES = 6;
 export class LoopNotifier {
   readonly #env: Bindings;
   readonly #requestAlarm: () => void;
+  readonly #size: (() => number) | undefined;
   /** The tenant whose loops are to be notified. */
   #due: string | undefined;
   #busy = false;
   #failures = 0;
 
-  constructor(env: Bindings, requestAlarm: () => void) {
+  /** `size` gives the database size, which each notification reports. */
+  constructor(env: Bindings, requestAlarm: () => void, size?: () => number) {
+    this.#size = size;
     this.#env = env;
     this.#requestAlarm = requestAlarm;
   }
@@ -63,9 +66,10 @@ export class LoopNotifier {
 
   async #send(tenant: string): Promise<void> {
     const { LOOPS, LOOPS_GATEWAY } = this.#env;
+    const poke = this.#size === undefined ? 'poke' : `poke?size=${this.#size()}`;
     const response = await (LOOPS
-      ? placedObject(LOOPS, tenant, placementOf(this.#env)).fetch('http://loops/poke', { method: 'POST' })
-      : LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/poke`, { method: 'POST' }));
+      ? tenantObject(this.#env, LOOPS, tenant, tenant).fetch(`http://loops/${poke}`, { method: 'POST' })
+      : LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/${poke}`, { method: 'POST' }));
     if (response === undefined) return;
     await response.arrayBuffer();
     if (response.status >= 400) throw new Error(`status ${response.status}`);

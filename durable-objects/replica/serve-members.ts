@@ -10,6 +10,7 @@ export function serveMembers(driver: Driver, request: MembersRequest): Members {
   if (request.action === 'add') add(driver, request.id);
   else if (request.action === 'replace') replace(driver, request.id, request.old);
   else if (request.action === 'remove') remove(driver, request.id);
+  else if (request.action === 'reconfigure') reconfigure(driver, request.voters);
   else if (request.action === 'transfer') transfer(driver, request.to);
   else if (request.action !== 'show') throw new Refusal('malformed');
   return membersOf(driver);
@@ -29,6 +30,7 @@ function membersOf(driver: Driver): Members {
     behind,
     term,
     roundTrips: driver.roundTrips.list(),
+    layout: driver.layout.current,
   };
 }
 
@@ -70,6 +72,30 @@ function replace(driver: Driver, id: number, old: number): void {
       { type: 'remove', id: old },
     ],
   });
+}
+
+/** Takes the next step, and refuses as `unavailable` until the replicas that left are no longer needed. */
+function reconfigure(driver: Driver, wanted: number[]): void {
+  const { id: self, membership, lastIndex, peers } = driver.status();
+  const { voters, learners, votersOutgoing } = membership;
+  if (votersOutgoing.length > 0) throw new Refusal('unavailable');
+  const promoted = wanted.filter((id) => !voters.includes(id));
+  if (wanted.length === 0 || promoted.some((id) => !learners.includes(id))) throw new Refusal('malformed');
+  const removed = voters.filter((id) => !wanted.includes(id));
+  if (promoted.length + removed.length === 0) {
+    driver.membership.requireSettled();
+    return;
+  }
+  const caughtUp = peers.filter(({ state, match }) => state === 'replicate' && lastIndex - match <= CLOSE);
+  const ready = wanted.filter((id) => id === self || caughtUp.some((peer) => peer.id === id));
+  if (ready.length * 2 <= wanted.length || promoted.some((id) => !ready.includes(id))) throw new Refusal('unavailable');
+  const steps = [
+    ...promoted.map((id) => ({ type: 'add-voter', id }) as const),
+    ...removed.filter((id) => id !== self).map((id) => ({ type: 'remove', id }) as const),
+  ];
+  if (promoted.length === 0 && removed.includes(self)) transfer(driver, ready[0]!);
+  else driver.membership.change({ steps });
+  throw new Refusal('unavailable');
 }
 
 function transfer(driver: Driver, to: number): void {

@@ -4,18 +4,18 @@ import { replicaSettings, STORAGE_LIMITS_KEY, type StorageLimits } from '../../s
 import { RETENTION, type RetentionLimits } from '../keyspace/retention.ts';
 import type { StateMachine } from '../keyspace/state.ts';
 
-/** A replica's settings: those of `GUNWALE_CONFIG` if it is set, otherwise those stored in the shard. */
+/** A replica's settings: those of `GUNWALE_CONFIG` for the tenant that it describes, otherwise those stored in the shard. */
 export class Settings {
   readonly together: boolean;
   readonly #stored: boolean;
   #limits: StorageLimits;
   #policy: Revision = 0;
 
-  constructor(config: string | undefined) {
-    const { together, ...limits } = replicaSettings(config);
+  constructor(config: string | undefined, tenant: string) {
+    const { together, uid = tenant, ...limits } = replicaSettings(config);
     this.together = together;
-    this.#limits = limits;
-    this.#stored = config === undefined;
+    this.#stored = config === undefined || uid !== tenant;
+    this.#limits = this.#stored ? replicaSettings() : limits;
   }
 
   /** A change of settings moves the policy revision, so the record is read only then. */

@@ -158,6 +158,12 @@ export class WatchSockets implements HubSink {
     }
   }
 
+  /** Closes every socket, those without a watch too, before the storage is deleted. */
+  closeAll(): void {
+    this.#driver = undefined;
+    for (const socket of this.#ctx.getWebSockets()) closeQuietly(socket, GOING_AWAY, 'purged');
+  }
+
   async #open(driver: Driver, socket: WebSocket, bytes: Uint8Array): Promise<void> {
     const id = crypto.randomUUID();
     this.#ids.set(socket, id);

@@ -46,13 +46,15 @@ import { locateReplicas } from './nearest.ts';
 import { majorityPolicyRevision, readPassively } from './passive.ts';
 import { Remembering } from './recent-records.ts';
 import { resumedPage } from './resumed-page.ts';
-import { type Route, routeTo } from './route.ts';
+import type { Route } from './route.ts';
 import { claimSeats } from './seats.ts';
 import { ShardedKeyspace } from './sharded.ts';
-import { MAIN, type ShardSpec } from './shards.ts';
+import { MAIN } from './shards.ts';
 import { SharedLists } from './shared-lists.ts';
 import { SharedWatches } from './shared-watches.ts';
-import type { Surroundings } from './surroundings.ts';
+import { type Surroundings, WORKER } from './surroundings.ts';
+import { routeOf, type ShardedTenant } from './tenant-routes.ts';
+import { followTombstone } from './tombstone.ts';
 import type { KeyspaceView } from './view.ts';
 import { openWatch } from './watch.ts';
 
@@ -69,40 +71,19 @@ const MIN_ATTEMPTS = 3;
 const BACKOFF_MS = 15;
 const MAX_BACKOFF_MS = 250;
 
-const WORKER: Surroundings = {
-  now: () => Date.now(),
-  random: () => Math.random(),
-  sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
-};
-
-/** A tenant's shards; `replicas` are the first members of `main`. */
-export interface ShardedTenant {
-  uid: string;
-  replicas: readonly number[];
-  together: boolean;
-  /** See `RouteOptions`. */
-  create?: boolean;
-  shards: readonly ShardSpec[];
-}
-
-/** The route to a tenant's shard; undefined where it has none of that name. */
-function routeOf(
-  env: Bindings,
-  { uid, replicas, together, create, shards }: ShardedTenant,
-  name: string,
-  keep?: Platform['keep'],
-): Route | undefined {
-  const members = name === MAIN ? replicas : shards.find((spec) => spec.name === name)?.replicas;
-  return members && routeTo(env, uid, name, members, { keep, together, create });
-}
+export type { ShardedTenant };
 
 /** Makes a request's view of the keyspace of a tenant. `keep` is the runtime's `waitUntil`. */
 export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platform['keep']): () => KeyspaceView {
+  const clientOf = (route: Route, reads?: 'passive'): Keyspace => {
+    const client = new Client(route, WORKER, reads);
+    return route.shard === MAIN && tenant.decorate ? tenant.decorate(client) : client;
+  };
   const connect = (name: string) => {
     const route = routeOf(env, tenant, name, keep)!;
     const platform: Platform = { keep, timeout: (ms, callback) => realTime.timeout(ms * route.timeoutScale, callback) };
     const { lines, floor, lists: memory, feeds, recent } = route.memory;
-    const client = new Remembering(new Client(route, WORKER), recent, WORKER.now);
+    const client = new Remembering(clientOf(route), recent, WORKER.now);
     const lists = new SharedLists(client, memory, platform);
     const watches = new SharedWatches(client, lists, feeds, WORKER);
     const shared: Pick<Keyspace, 'list' | 'watch'> = {
@@ -117,7 +98,7 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
     tenant.shards.length === 0 ? shard(MAIN).keyspace : new ShardedKeyspace(tenant.shards, shard);
   const passive = combine((name) => {
     const route = routeOf(env, tenant, name, keep)!;
-    return { keyspace: new Client(route, WORKER, 'passive'), floor: route.memory.floor };
+    return { keyspace: clientOf(route, 'passive'), floor: route.memory.floor };
   });
   return () => Object.assign(combine(open), { passive });
 }
@@ -345,6 +326,10 @@ export class Client implements Keyspace {
   /** Chooses the next replica to ask: the leader that the answer names, else the one after the last. */
   async #next(progress: Progress, answer: Answer | undefined): Promise<void> {
     const now = this.#surroundings.now();
+    if (answer !== undefined && followTombstone(this.#route, answer)) {
+      progress.target = this.#leader();
+      return;
+    }
     if (answer?.status === 'notReplica') {
       if (await this.#route.join()) return;
       this.#route.failed(progress.target, now);

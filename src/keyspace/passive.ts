@@ -6,6 +6,7 @@ import type { Revision } from '../protocol/keyspace.ts';
 import { type Answer, decodeAnswer, decodeGetAnswer, encodeGet } from '../protocol/messages.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Route } from './route.ts';
+import { followTombstone } from './tombstone.ts';
 
 const TIMEOUT_MS = 2_000;
 const NO_KEYS = encodeGet({ keys: [], consistency: { type: 'any' } });
@@ -36,6 +37,8 @@ export async function readPassively(
     untried.delete(id);
     const response = await peek(route, id, operation, body);
     if (response === undefined) route.failed(id, now);
+    else if (followTombstone(route, response) && !route.members.includes(id))
+      return readPassively(route, operation, body, now);
     else if (response.status !== 'ok') return undefined;
     else if (untried.has(response.leader)) memory.leader = response.leader;
     else return response.payload;
@@ -44,12 +47,19 @@ export async function readPassively(
 }
 
 /** The newest policy revision among the first majority of replicas to respond; undefined without a majority. */
-export function majorityPolicyRevision(route: Route): Promise<Revision | undefined> {
+export async function majorityPolicyRevision(route: Route): Promise<Revision | undefined> {
+  const asked = route.members.join();
+  const revision = await firstMajority(route);
+  return revision ?? (route.members.join() === asked ? undefined : firstMajority(route));
+}
+
+function firstMajority(route: Route): Promise<Revision | undefined> {
   const { members } = route;
   const revisions: Revision[] = [];
   return new Promise((resolve, reject) => {
     const pings = members.map(async (id) => {
       const response = await ping(route, id);
+      if (response !== undefined) followTombstone(route, response);
       if (response?.status === 'ok') revisions.push(decodeGetAnswer(response.payload).policyRevision);
       if (revisions.length * 2 > members.length) resolve(Math.max(...revisions));
     });

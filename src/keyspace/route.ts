@@ -2,9 +2,10 @@ import { linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } fro
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Keep } from '../protocol/channel.ts';
 import type { Revision } from '../protocol/keyspace.ts';
+import type { Layout } from '../protocol/layout.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
-import { type Placement, placementOf } from '../protocol/placement.ts';
+import { deployedPlacement, type Location, locationOf, type Placement } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Settlement } from '../util/settled-elsewhere.ts';
 import { Feeds } from './feeds.ts';
@@ -28,6 +29,8 @@ export interface ShardMemory {
   avoid: Map<number, number>;
   /** Members by the word of a replica that had applied the log up to `as of`; the configuration's are only a first hint. */
   members: { ids: readonly number[]; asOf: number } | undefined;
+  /** Overrides the placement that the route was made with. */
+  layout?: Layout;
   /** When to ask for the members again at the earliest. */
   learnAt: number;
   /** Changes that wait for each other, by the record's key; only those of requests under way. */
@@ -87,7 +90,7 @@ export interface Route {
   /** Notes that a replica could not be reached. */
   failed(id: number, now: number): void;
   /** Takes note of a membership, unless a newer one is known. */
-  know(members: Members): void;
+  know(members: Pick<Members, 'voters' | 'votersOutgoing' | 'applied' | 'layout'>): void;
   /** Asks who the members are, not too often: a replica that was asked is gone, or is none (any more). */
   learn(now: number): Promise<void>;
   /**
@@ -108,6 +111,8 @@ export interface RouteOptions {
   together?: boolean;
   /** Whether the first call creates a shard that does not exist; true if absent. */
   create?: boolean;
+  /** Absent: that of the bindings. */
+  placement?: Placement;
 }
 
 /** Route to a tenant's shard whose first members the configuration lists. */
@@ -116,16 +121,20 @@ export function routeTo(
   tenant: string,
   shard: string,
   members: readonly number[],
-  { memory = remembered(`${tenant}/${shard}`), keep, together = false, create }: RouteOptions = {},
+  {
+    memory = remembered(`${tenant}/${shard}`),
+    keep,
+    together = false,
+    create,
+    placement = deployedPlacement(env, tenant),
+  }: RouteOptions = {},
 ): Route {
-  const direct = (id: number) => linkTo(env, tenant, shard, id);
+  const direct = (id: number) => linkTo(env, tenant, shard, id, undefined, locationIn(route, id));
   const link = (id: number): ReplicaLink => {
     if (keep === undefined) return direct(id);
     if (!memory.channels.has(id)) memory.channels.set(id, new SharedLink(() => direct(id), keep));
     return memory.channels.get(id)!;
   };
-  const placement = placementOf(env);
-  const multiRegion = new Set(placement?.locations.slice(0, placement.replicas)).size > 1;
   const route: Route = {
     tenant,
     shard,
@@ -133,14 +142,23 @@ export function routeTo(
       return memory.members?.ids ?? members;
     },
     memory,
-    placement,
-    multiRegion,
-    timeoutScale: multiRegion ? 2 : 1,
+    get placement() {
+      return memory.layout?.placement ?? placement;
+    },
+    get multiRegion() {
+      return !together && route.placement !== undefined && isSpread(route.placement);
+    },
+    get timeoutScale() {
+      return route.multiRegion ? 2 : 1;
+    },
     keep,
     link,
-    know({ voters, votersOutgoing, applied }) {
+    know({ voters, votersOutgoing, applied, layout }) {
       const ids = [...new Set([...voters, ...votersOutgoing])];
-      if (ids.length > 0 && applied >= (memory.members?.asOf ?? 0)) memory.members = { ids, asOf: applied };
+      if (ids.length === 0 || applied < (memory.members?.asOf ?? 0)) return;
+      if (ids.some((id) => !route.members.includes(id))) memory.measureAt = 0;
+      memory.members = { ids, asOf: applied };
+      memory.layout = layout ?? memory.layout;
     },
     async learn(now) {
       if (now < memory.learnAt) return;
@@ -174,6 +192,14 @@ export function routeTo(
     },
   };
   return route;
+}
+
+const isSpread = ({ replicas, locations }: Placement): boolean =>
+  locations.some((location, index) => index < replicas && location !== locations[0]);
+
+/** A replica's location, as far as the route knows it. */
+export function locationIn({ memory, placement }: Route, id: number): Location | undefined {
+  return memory.layout?.locations[id] ?? (placement && locationOf(placement, id));
 }
 
 function remembered(key: string): ShardMemory {

@@ -4,3 +4,9 @@ export interface Surroundings {
   random(): number;
   sleep(ms: number): Promise<void>;
 }
+
+export const WORKER: Surroundings = {
+  now: () => Date.now(),
+  random: () => Math.random(),
+  sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+};

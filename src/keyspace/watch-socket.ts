@@ -1,7 +1,7 @@
 /** The Worker's end of one watch socket. */
 
 import type { Revision } from '../protocol/keyspace.ts';
-import { decodeAnswer, STATUSES, type Status } from '../protocol/messages.ts';
+import { type Answer, decodeAnswer, STATUSES, type Status } from '../protocol/messages.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { decodeFrame, encodeSpec, PING, WATCH_CLOSE, type WatchSpec } from '../protocol/watch.ts';
 import type { Route } from './route.ts';
@@ -15,9 +15,12 @@ const START_MS = 4_500;
 export class DialError extends Error {
   readonly status: Status;
   readonly revision: Revision;
+  /** Set if the replica rejected the upgrade. */
+  readonly response: Answer | undefined;
 
-  constructor(status: Status, revision = 0) {
+  constructor(status: Status, revision = 0, response?: Answer) {
     super(status);
+    this.response = response;
     this.status = status;
     this.revision = revision;
   }
@@ -45,7 +48,8 @@ export async function dialWatch(
     clearTimeout(timer);
     if (response.webSocket === null) {
       const bytes = new Uint8Array(await response.arrayBuffer());
-      throw new DialError(response.status === 200 ? decodeAnswer(bytes).status : 'unavailable');
+      const rejection = response.status === 200 ? decodeAnswer(bytes) : undefined;
+      throw new DialError(rejection?.status ?? 'unavailable', 0, rejection);
     }
     const socket = new WatchSocket(response.webSocket, listener, new Liveness(route.memory, id), now);
     timer = setTimeout(() => {

@@ -12,6 +12,7 @@ import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { locateReplicas } from './nearest.ts';
 import type { Route } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
+import { followTombstone } from './tombstone.ts';
 import { WatchInbox } from './watch-inbox.ts';
 import { DialError, dialWatch, type SocketListener, type WatchSocket } from './watch-socket.ts';
 
@@ -131,8 +132,9 @@ class ReplicaWatch implements WatchStream, SocketListener {
           if (order.length === 0) throw new OverloadedError('the shard is overloaded', { cause: error });
           continue;
         }
-        const { status, revision } = error instanceof DialError ? error : new DialError('unavailable');
-        if (status === 'notReplica' && !(await this.#route.join())) {
+        const { status, revision, response } = error instanceof DialError ? error : new DialError('unavailable');
+        if (response !== undefined && followTombstone(this.#route, response)) order = this.#route.spread(now(), random);
+        else if (status === 'notReplica' && !(await this.#route.join())) {
           this.#route.failed(order[failures % order.length]!, now());
           const { members } = this.#route;
           await this.#route.learn(now());

@@ -1,7 +1,7 @@
 import type { Bindings } from './bindings.ts';
 import { Channel, type Keep } from './channel.ts';
 import { decodeAnswer } from './messages.ts';
-import { placedObject, placementOf } from './placement.ts';
+import { deployedPlacement, type Location, locationOf, placementOf, tenantObject } from './placement.ts';
 import { CALL_HEADER, encodeCallHeader, PROTOCOL_VERSION } from './version.ts';
 import { within } from './within.ts';
 
@@ -58,14 +58,23 @@ export interface ReplicaCalls {
 /**
  * The link to a replica: straight to its Durable Object where it lives in this process, else through the service that
  * leads to the gateway of the process that owns it. Throws TypeError when the configuration names neither. A replica
- * passes the callee's `depth` in the chain of invocations.
+ * passes the callee's `depth` in the chain of invocations. `location` matters only to an object's first call.
  */
-export function linkTo(env: Bindings, tenant: string, shard: string, id: number, depth?: number): ReplicaLink {
+export function linkTo(
+  env: Bindings,
+  tenant: string,
+  shard: string,
+  id: number,
+  depth?: number,
+  location?: Location,
+): ReplicaLink {
+  const deployed = deployedPlacement(env, tenant);
+  const hint = location ?? (deployed && locationOf(deployed, id));
   const header = encodeCallHeader(depth);
   const headers = { [CALL_HEADER]: header };
   const url = (operation: string) => `http://replica/${replicaName(tenant, shard, id)}/${operation}`;
   const own = ownsReplica(env, id)
-    ? placedObject(env.REPLICA!, replicaName(tenant, shard, id), placementOf(env), id)
+    ? tenantObject(env, env.REPLICA!, tenant, replicaName(tenant, shard, id), hint)
     : undefined;
   const fetcher: Pick<Fetcher, 'fetch'> | undefined = own ?? env[`REPLICA_PROCESS_${slotOf(env, id)}`];
   if (fetcher === undefined) throw new TypeError(`no route to replica ${id}`);

@@ -7,6 +7,21 @@
  */
 export type JoinState = 'prepared' | 'started' | 'retired';
 
+/** The members that took over from a removed replica, as of log index `applied`. */
+export interface Forwarding {
+  voters: number[];
+  leader: number;
+  applied: number;
+}
+
+/** All that a purged replica keeps. */
+export interface Tombstone {
+  /** The highest replica id that it knew of, so that a repeated purge finds the others. */
+  highestId: number;
+  /** Absent if the whole shard is deleted. */
+  forwarding?: Forwarding;
+}
+
 /** What the identity row of a replica's disk says. */
 export interface Identity {
   tenant: string;
@@ -17,6 +32,8 @@ export interface Identity {
   state: JoinState;
   /** The tokens of all first members by id, once this one has agreed to them. Absent on a replica that joined later. */
   founders?: Record<number, string>;
+  /** Set once a `retired` replica's data is gone. */
+  tombstone?: Tombstone;
 }
 
 interface Named {
@@ -38,6 +55,9 @@ export type JoinRequest = Named &
     | { step: 'start'; token: string; founders?: Record<number, string> }
     | { step: 'retire'; token: string }
   );
+
+/** Deletes a replica's data for good, in any state. The response is its {@link Tombstone}. */
+export type PurgeRequest = Named & Tombstone;
 
 /** What the disk says afterwards; null: still empty. */
 export type JoinAnswer = Identity | null;

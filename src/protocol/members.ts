@@ -1,10 +1,12 @@
 /** Changes of a group's membership: the operation `members` of a replica. Rare, hence JSON. */
+import type { Layout } from './layout.ts';
 
 /**
  * - `show`: what the replica knows; any replica answers.
  * - `add`: makes a replica that has never been a member one without a vote.
  * - `replace`: gives that one the vote of `old`, which leaves the group, once it has caught up.
  * - `remove`: takes one without a vote out of the group.
+ * - `reconfigure`: makes exactly these members the voters, once they have caught up. A leader that leaves hands over first.
  * - `transfer`: hands leadership to a voter.
  *
  * All but `show` are for the leader, and do nothing when what they ask for is so already. A leader refuses one that it
@@ -15,6 +17,7 @@ export type MembersRequest =
   | { action: 'add'; id: number }
   | { action: 'replace'; id: number; old: number }
   | { action: 'remove'; id: number }
+  | { action: 'reconfigure'; voters: number[] }
   | { action: 'transfer'; to: number };
 
 /** The membership that is in force after applying the log up to `applied`. */
@@ -33,4 +36,5 @@ export interface Members {
   term?: number;
   /** Smoothed round trips from this replica to the peers that respond, their disk writes included. */
   roundTrips?: { id: number; ms: number }[];
+  layout?: Layout;
 }

@@ -41,10 +41,12 @@ export const STATUSES = [
   'unsupportedVersion',
   // The storage quota is reached; nothing was proposed.
   'noSpace',
+  // The shard was purged.
+  'deleted',
 ] as const;
 export type Status = (typeof STATUSES)[number];
 
-/** An answer's head; `payload` is for the decoder of the operation, empty unless `ok`. */
+/** An answer's head; `payload` is for the decoder of the operation, or the `Forwarding` of a `notReplica`. */
 export interface Answer {
   status: Status;
   /** 0: none known. */
@@ -71,7 +73,7 @@ export function decodeAnswer(bytes: Uint8Array): Answer {
   if (status === undefined) throw new RangeError('unknown status');
   const leader = reader.varint();
   if (status === 'ok') return { status, leader, revision: 0, payload: reader.rest() };
-  return { status, leader, revision: reader.f64(), payload: new Uint8Array(0) };
+  return { status, leader, revision: reader.f64(), payload: reader.rest() };
 }
 
 /** Writes how fresh a read must be. */

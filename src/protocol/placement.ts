@@ -1,4 +1,4 @@
-/** Where a deployment's Durable Objects are created: the `GUNWALE_PLACEMENT` variable that `gunwale deploy` sets. */
+/** Where a tenant's Durable Objects are created. `default` and `system` start out as `GUNWALE_PLACEMENT` says. */
 import * as v from 'valibot';
 
 /** Cloudflare's location hints for Durable Objects. */
@@ -48,7 +48,7 @@ export function placementOf({ GUNWALE_PLACEMENT: text }: { GUNWALE_PLACEMENT?: s
   return cached.placement;
 }
 
-/** A replica's location follows from its id: with three replicas, ids 1, 4, 7 … are in the first. */
+/** Until a shard has a `Layout`, a replica's location follows from its id: with three replicas, ids 1, 4, 7 … are in the first. */
 export function locationOf({ replicas, locations }: Placement, id: number): Location {
   return locations[((id - 1) % replicas) % locations.length]!;
 }
@@ -58,14 +58,51 @@ export function isInFirstLocation(placement: Placement, id: number): boolean {
   return locationOf(placement, id) === placement.locations[0];
 }
 
-/** The stub of a named object, created beside replica `id` if it does not exist yet. */
-export function placedObject(
+/** The replica ids of a new shard. */
+export function firstMembers({ replicas }: Pick<Placement, 'replicas'>): number[] {
+  return Array.from({ length: replicas }, (_, index) => index + 1);
+}
+
+/** One location per replica, the leader's first. */
+export const replicaLocations = (placement: Placement): Location[] =>
+  firstMembers(placement).map((id) => locationOf(placement, id));
+
+const MANAGED_PREFIX = 'c--';
+
+/** The uid of the tenant behind a `Cluster` object. It names the jurisdiction, so that every object's name does. */
+export function tenantUidOf(objectUid: string, jurisdiction?: Placement['jurisdiction']): string {
+  return `${MANAGED_PREFIX}${objectUid}${jurisdiction === undefined ? '' : `--${jurisdiction}`}`;
+}
+
+/** False for `default` and `system`. */
+export const isManagedTenant = (uid: string): boolean => uid.startsWith(MANAGED_PREFIX);
+
+/** The placement that the bindings give a tenant: none for a managed one. */
+export function deployedPlacement(env: { GUNWALE_PLACEMENT?: string }, tenant: string): Placement | undefined {
+  return isManagedTenant(tenant) ? undefined : placementOf(env);
+}
+
+/** The stub of a tenant's object. A new object is created at `location`, or else beside the caller. */
+export function tenantObject(
+  env: { GUNWALE_PLACEMENT?: string },
   namespace: DurableObjectNamespace,
+  tenant: string,
   name: string,
-  placement: Placement | undefined,
-  id = 1,
+  location: Location | undefined = deployedPlacement(env, tenant)?.locations[0],
 ): DurableObjectStub {
-  if (placement === undefined) return namespace.getByName(name);
-  const restricted = placement.jurisdiction === undefined ? namespace : namespace.jurisdiction(placement.jurisdiction);
-  return restricted.getByName(name, { locationHint: locationOf(placement, id) });
+  const jurisdiction = isManagedTenant(tenant)
+    ? JURISDICTIONS.find((suffix) => tenant.endsWith(`--${suffix}`))
+    : placementOf(env)?.jurisdiction;
+  const restricted = jurisdiction === undefined ? namespace : restrict(namespace, jurisdiction);
+  return location === undefined ? restricted.getByName(name) : restricted.getByName(name, { locationHint: location });
+}
+
+/** Local workerd has no jurisdictions. Any other error must not place an object outside its own. */
+function restrict(namespace: DurableObjectNamespace, jurisdiction: DurableObjectJurisdiction): DurableObjectNamespace {
+  try {
+    return namespace.jurisdiction(jurisdiction);
+  } catch (error) {
+    if (String(error).includes('not implemented in workerd')) return namespace;
+    throw error;
+  }
 }

@@ -15,15 +15,15 @@ export interface StorageLimits {
 }
 
 const schema = v.object({
-  tenant: v.optional(v.object({ together: v.optional(v.boolean(), false) }), {}),
+  tenant: v.optional(v.object({ uid: v.optional(v.string()), together: v.optional(v.boolean(), false) }), {}),
   compactionIntervalSeconds: v.optional(v.number(), DEFAULT_COMPACTION_SECONDS),
   storageQuotaBytes: v.optional(v.number(), MAX_QUOTA_BYTES),
 });
 
 /** Reads `GUNWALE_CONFIG`, or the value at {@link STORAGE_LIMITS_KEY}. */
-export function replicaSettings(config = '{}'): StorageLimits & { together: boolean } {
+export function replicaSettings(config = '{}'): StorageLimits & { together: boolean; uid?: string } {
   const { tenant, ...limits } = v.parse(schema, JSON.parse(config));
-  return { together: tenant.together, ...limits };
+  return { ...tenant, ...limits };
 }
 
 export function encodeStorageLimits({ compactionIntervalSeconds, storageQuotaBytes }: StorageLimits): Uint8Array {

@@ -1,6 +1,6 @@
 /** Messages between Worker isolates and a cluster's Telemetry object, as JSON over `fetch`. */
 import type { Bindings } from './bindings.ts';
-import { placedObject, placementOf } from './placement.ts';
+import { type Placement, tenantObject } from './placement.ts';
 import { isRetryable } from './platform-errors.ts';
 import { within } from './within.ts';
 
@@ -34,6 +34,8 @@ export interface TelemetryClient {
   scrape(report: MetricsReport): Promise<MetricsTotals>;
   /** Stores events for delivery to the audit webhook. */
   enqueueAudit(events: readonly string[]): Promise<void>;
+  /** Deletes the object's storage. */
+  purge(): Promise<void>;
 }
 
 /** `base + factor × other`, series by series. */
@@ -48,11 +50,11 @@ export function addSamples(base: readonly Sample[], other: readonly Sample[], fa
 }
 
 /** Undefined without the `TELEMETRY` binding, which a server with one isolate does not need. */
-export function telemetryClient(env: Bindings, tenant: string): TelemetryClient | undefined {
+export function telemetryClient(env: Bindings, tenant: string, placement?: Placement): TelemetryClient | undefined {
   const namespace = env.TELEMETRY;
   if (namespace === undefined) return undefined;
   const attempt = async (operation: string, body: string): Promise<string> => {
-    const stub = placedObject(namespace, `${tenant}/telemetry`, placementOf(env));
+    const stub = tenantObject(env, namespace, tenant, `${tenant}/telemetry`, placement?.locations[0]);
     const response = await stub.fetch(`http://telemetry/v1/${operation}`, { method: 'POST', body });
     const text = await response.text();
     if (!response.ok) throw new Error(`the Telemetry object responded with ${response.status}: ${text}`);
@@ -66,5 +68,6 @@ export function telemetryClient(env: Bindings, tenant: string): TelemetryClient 
     report: async (report) => void (await post('report', report)),
     scrape: async (report) => JSON.parse(await post('scrape', report)) as MetricsTotals,
     enqueueAudit: async (events) => void (await post('audit', events)),
+    purge: async () => void (await post('purge', null)),
   };
 }

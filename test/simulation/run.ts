@@ -310,5 +310,5 @@ class Simulation {
 
 /** The `GUNWALE_CONFIG` binding. `together`: the replicas share a machine. */
 function configuration(compactionIntervalSeconds: number, together: boolean): string {
-  return JSON.stringify({ tenant: { uid: 't', name: 'default', replicas: [1], together }, compactionIntervalSeconds });
+  return JSON.stringify({ tenant: { name: 'default', replicas: [1], together }, compactionIntervalSeconds });
 }

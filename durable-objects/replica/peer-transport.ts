@@ -1,0 +1,28 @@
+import type { Driver } from './driver.ts';
+import type { Peers } from './peers.ts';
+import { Transport } from './transport.ts';
+
+/** Whether a driver has been stopped. */
+export interface Life {
+  over: boolean;
+}
+
+/** Carries a driver's Raft messages over the connections to its peers. `together`: all run on one machine. */
+export function peerTransport(driver: Driver, peers: Peers, life: Life, together: boolean): Transport {
+  return new Transport({
+    post: (peer, frame, timeoutMs) => {
+      const response = peers.post(peer, frame, timeoutMs);
+      if (life.over || driver.asleep) peers.disconnect();
+      return response;
+    },
+    isConnected: (peer) => peers.isConnected(peer),
+    roundTrips: driver.roundTrips,
+    report: () => driver.report(),
+    heard: (peer, report) => driver.heard(peer, report),
+    step: (messages) => driver.step(messages),
+    unreachable: (peer) => driver.unreachable(peer),
+    now: () => Date.now(),
+    schedule: (ms, run) => void setTimeout(run, ms),
+    enough: () => (together ? driver.majorityOfOthers : undefined),
+  });
+}

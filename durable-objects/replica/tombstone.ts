@@ -1,0 +1,26 @@
+import type { PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
+import { encodeFailure } from '../../src/protocol/messages.ts';
+import { concatBytes } from '../../src/util/bytes.ts';
+import { IdentityStore } from './identity.ts';
+
+/** The tombstone after a purge. A late request never replaces a deletion or a newer forwarding. */
+export function nextTombstone(present: Tombstone | undefined, request: Tombstone, knownIds: number[]): Tombstone {
+  const highestId = Math.max(request.highestId, present?.highestId ?? 0, ...knownIds);
+  const age = ({ forwarding }: Tombstone) => forwarding?.applied ?? Number.POSITIVE_INFINITY;
+  const { forwarding } = present !== undefined && age(present) >= age(request) ? present : request;
+  return { highestId, forwarding };
+}
+
+/** Replaces all storage by a tombstone. Nothing is awaited in between, so no request finds an empty disk to found. */
+export async function purgeStorage(storage: DurableObjectStorage, request: PurgeRequest): Promise<void> {
+  const identity = new IdentityStore(storage.sql);
+  const deletions = identity.read()?.tombstone === undefined ? [storage.deleteAlarm(), storage.deleteAll()] : [];
+  storage.transactionSync(() => identity.writeTombstone(request));
+  await Promise.all(deletions);
+}
+
+/** A purged replica's response to calls, watches and Raft frames. */
+export function tombstoneResponse({ forwarding }: Tombstone): Uint8Array {
+  if (forwarding === undefined) return encodeFailure('deleted', 0);
+  return concatBytes([encodeFailure('notReplica', 0), new TextEncoder().encode(JSON.stringify(forwarding))]);
+}

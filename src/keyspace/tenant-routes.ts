@@ -1,0 +1,44 @@
+/** From the description of a tenant to the routes of its shards. */
+import type { Bindings } from '../protocol/bindings.ts';
+import type { Keep } from '../protocol/channel.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
+import type { Placement } from '../protocol/placement.ts';
+import { newMemory, type Route, routeTo } from './route.ts';
+import { MAIN, type ShardSpec } from './shards.ts';
+import type { TenantMemory } from './tenant-memory.ts';
+
+/** A tenant's shards; `replicas` are the first members of `main`. */
+export interface ShardedTenant {
+  uid: string;
+  replicas: readonly number[];
+  together: boolean;
+  /** See `RouteOptions`. */
+  create?: boolean;
+  placement?: Placement;
+  shards: readonly ShardSpec[];
+  /** Shared by all of the tenant's clients in an isolate. */
+  memory?: TenantMemory;
+  /** Wraps the client of `main`, below the isolate's caches. */
+  decorate?: (client: Keyspace) => Keyspace;
+}
+
+/** The route to a tenant's shard; undefined where it has none of that name. */
+export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep?: Keep): Route | undefined {
+  const { uid, replicas, together, create, placement, shards, memory } = tenant;
+  const members = name === MAIN ? replicas : shards.find((spec) => spec.name === name)?.replicas;
+  return (
+    members && routeTo(env, uid, name, members, { keep, together, create, placement, memory: memory?.shard(name) })
+  );
+}
+
+/** What a directory entry says about a tenant's `main` shard. */
+export interface ShardRef {
+  uid: string;
+  placement: Placement;
+  members: readonly number[];
+}
+
+/** A route for one management task. It shares no memory and never creates the shard. */
+export function mainRoute(env: Bindings, { uid, members, placement }: ShardRef): Route {
+  return routeTo(env, uid, MAIN, members, { placement, create: false, memory: newMemory() });
+}
