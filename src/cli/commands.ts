@@ -1,5 +1,9 @@
 /** The management commands. Every start loads these modules, so they `import()` what is heavy. */
 import type { Command } from 'commander';
+import { declareCreate } from './cluster/create.ts';
+import { declareDelete } from './cluster/delete.ts';
+import { declareGet, declareList } from './cluster/show.ts';
+import { declareUpdate } from './cluster/update.ts';
 
 type Declare = (parent: Command) => void;
 
@@ -15,6 +19,13 @@ const clusterCommands: Declare[] = [];
 const snapshotCommands: Declare[] = [];
 
 export const managementCommands: Declare[] = [
-  group('cluster', 'create and manage the clusters of a deployment', clusterCommands),
+  group('cluster', 'create and manage the clusters of a deployment', [
+    declareCreate,
+    declareList,
+    declareGet,
+    declareUpdate,
+    declareDelete,
+    ...clusterCommands,
+  ]),
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
 ];

@@ -71,7 +71,7 @@ export function declareDeployFlags(command: Command): () => DeployFlags {
 }
 
 /** Returns the list that collects their arguments in order, for the parser of `start`. */
-function declareStartFlags(command: Command): string[] {
+export function declareStartFlags(command: Command): string[] {
   const args: string[] = [];
   for (const { name, value, help } of startFlags) {
     if (command.options.some((option) => option.name() === name)) continue;
@@ -111,12 +111,12 @@ function httpsUrl(text: string): string {
   throw new InvalidArgumentError('Requests to it carry secrets: give an https:// URL without user or query.');
 }
 
-function replicaCount(text: string): number {
+export function replicaCount(text: string): number {
   if (/^[135]$/.test(text)) return Number(text);
   throw new InvalidArgumentError('Allowed choices are 1, 3, 5.');
 }
 
-function locationList(text: string): Location[] {
+export function locationList(text: string): Location[] {
   return text.split(',').map((part) => {
     const location = LOCATIONS.find((known) => known === part.trim().toLowerCase());
     if (location === undefined) throw new InvalidArgumentError(`"${part}" is not one of ${LOCATIONS.join(', ')}.`);

@@ -1,10 +1,9 @@
 /** Decides what to upload from the flags, the data folder and the deployed Worker. Changes nothing. */
 import * as v from 'valibot';
-import { keyIdOf } from '../../local/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import { type Placement, parsePlacement } from '../../protocol/placement.ts';
-import { generateRootKey } from '../../tenants/root-key.ts';
+import { fingerprintOf, generateRootKey } from '../../tenants/root-key.ts';
 import { withBindings } from './bindings.ts';
 import type { DeployFlags } from './flags.ts';
 import { choosePlacement, PLACEMENT_FLAGS } from './placement.ts';
@@ -53,7 +52,7 @@ export async function planDeploy(inputs: Inputs): Promise<Plan> {
   const newKey = bindingOf(inputs, 'GUNWALE_ROOT_KEY') === undefined ? cluster?.rootKey : undefined;
   const vars = {
     ...config.vars,
-    GUNWALE_DEPLOYMENT: JSON.stringify({ keyId: newKey && (await keyIdOf(newKey)), ...metadata }),
+    GUNWALE_DEPLOYMENT: JSON.stringify({ keyId: newKey && (await fingerprintOf(newKey)), ...metadata }),
     ...(cluster && { GUNWALE_PLACEMENT: JSON.stringify(cluster.placement) }),
   };
   const { domain, server } = metadata;
@@ -103,7 +102,7 @@ async function chooseRootKey(inputs: Inputs, keyId: string | undefined): Promise
     throw new UsageError(
       `The Worker ${config.name} already has a root key and this machine has none: ${keyAdvice(flags.data)}`,
     );
-  if (rootKey !== undefined && keyId !== undefined && keyId !== (await keyIdOf(rootKey)))
+  if (rootKey !== undefined && keyId !== undefined && keyId !== (await fingerprintOf(rootKey)))
     throw new UsageError(`The Worker ${config.name} was deployed with a different root key: ${keyAdvice(flags.data)}`);
   return rootKey ?? generateRootKey();
 }

@@ -23,7 +23,10 @@ export function edgeDefaults(): Settings {
 }
 
 /** The fields that this run's flags set, validated as the Worker will validate them. `previous`: flags of earlier runs. */
-export function deploySettings(flags: DeployFlags, previous: Record<string, string>): Settings {
+export function deploySettings(
+  flags: Pick<DeployFlags, 'cluster' | 'clientCertificates' | 'serverCaFile'>,
+  previous: Record<string, string>,
+): Settings {
   const { cluster, clientCertificates, serverCaFile } = flags;
   rejectDroppedFlags(Object.keys(cluster.given), Object.keys(previous));
   const settings = {
@@ -32,7 +35,7 @@ export function deploySettings(flags: DeployFlags, previous: Record<string, stri
     ...(clientCertificates !== undefined && { edgeClientCertificates: clientCertificates }),
     ...(serverCaFile !== undefined && { serverCA: readCertificates('server CA file', serverCaFile) }),
   };
-  validate(settings);
+  if (Object.keys(settings).length > 0) validate(settings);
   return settings;
 }
 
@@ -41,7 +44,7 @@ function rejectDroppedFlags(given: string[], previous: string[]): void {
   const dropped = previous.filter((old) => !given.includes(old) && given.some((name) => sameGroup(name, old)));
   if (dropped.length === 0) return;
   throw new UsageError(
-    `These flags would undo --${dropped.join(', --')} of an earlier deploy: repeat that too, or pass --reset-settings with every setting you want to keep.`,
+    `These flags would undo --${dropped.join(', --')} of an earlier run: repeat that too, or pass --reset-settings with every setting you want to keep.`,
   );
 }
 

@@ -1,0 +1,52 @@
+import { type Command, Option } from 'commander';
+import { shellWord } from '../../local/kubeconfig.ts';
+import { JURISDICTIONS } from '../../protocol/placement.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  type ClusterSpec,
+  TENANCY_VERSION,
+} from '../../tenants/cluster-resource.ts';
+import type { Client } from '../client.ts';
+import { clusterName, managementCommand, systemClient } from '../management.ts';
+import { outputOption, printJson, say } from '../output.ts';
+import { clusterUrl, type TargetFlags } from '../target.ts';
+import { declareSpecFlags } from './spec-flags.ts';
+import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
+
+interface CreateFlags extends TargetFlags, WaitFlags {
+  output?: 'json';
+}
+
+export function declareCreate(parent: Command): void {
+  const command = withWaitFlags(
+    managementCommand(parent, 'create <name>', 'create a cluster and wait until it is ready'),
+  )
+    .addOption(outputOption())
+    .option('--from <cluster>', "copy this cluster's objects", clusterName)
+    .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS));
+  const change = declareSpecFlags(command);
+  command.action(async (name: string, flags: CreateFlags) => {
+    const system = systemClient(flags);
+    const created = await postCluster(system, name, change({}));
+    report(system, flags.wait ? await untilSettled(system, created, flags) : created, flags);
+  });
+}
+
+export function postCluster(system: Client, name: string, spec: ClusterSpec): Promise<ClusterObject> {
+  const cluster = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name: clusterName(name) }, spec };
+  return system.json('POST', `${CLUSTERS_PATH}?fieldValidation=Strict`, cluster);
+}
+
+function report(system: Client, cluster: ClusterObject, flags: CreateFlags): void {
+  const { name } = cluster.metadata;
+  if (flags.output === 'json') printJson(cluster);
+  else if (!flags.wait) process.stdout.write(`Cluster ${name} is being created.\n`);
+  else {
+    process.stdout.write(`Cluster ${name} is ready on ${clusterUrl(system.target.server, name)}\n`);
+    const target = (['kubeconfig', 'data'] as const).map(
+      (flag) => flags[flag] && ` --${flag} ${shellWord(flags[flag])}`,
+    );
+    say(`\n  gunwale cluster kubeconfig ${name}${target.join('')} > ${name}.kubeconfig\n`);
+  }
+}

@@ -1,0 +1,85 @@
+/** `cluster list` and `cluster get`. They read only Cluster objects, so they wake no cluster. */
+import type { Command } from 'commander';
+import { humanDuration } from '../../printers/format.ts';
+import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import type { Client } from '../client.ts';
+import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { outputOption, printJson, printTable } from '../output.ts';
+import { clusterUrl, type TargetFlags } from '../target.ts';
+import { conditionOf, isSettled, phaseOf, progressOf } from './conditions.ts';
+
+type ShowFlags = TargetFlags & { output?: 'json'; selector?: string };
+type Fields = Record<string, (cluster: ClusterObject) => string | undefined>;
+
+const PAGE_SIZE = '500';
+
+const COLUMNS: Fields = {
+  Name: ({ metadata }) => metadata.name,
+  Ready: (cluster) => conditionOf(cluster, 'Ready')?.status ?? 'False',
+  Status: phaseOf,
+  Age: ({ metadata }) => humanDuration(Math.max(0, Date.now() - Date.parse(metadata.creationTimestamp!))),
+  Expires: ({ status }) =>
+    status?.expiresAt && `in ${humanDuration(Math.max(0, Date.parse(status.expiresAt) - Date.now()))}`,
+  Size: ({ status }) => (status?.sizeBytes === undefined ? undefined : `${(status.sizeBytes / 2 ** 20).toFixed(1)}Mi`),
+  Replicas: ({ spec, status }) => (status?.placement ?? spec).replicas?.toString(),
+  Locations: ({ spec, status }) => (status?.placement ?? spec).locations?.join(),
+};
+
+const DETAILS: Fields = {
+  Jurisdiction: ({ spec }) => spec.jurisdiction,
+  'Cloned from': ({ spec }) => spec.from,
+  Limits: ({ spec }) => pairs(spec.limits),
+  Egress: ({ spec }) => spec.egress?.allow?.join(', '),
+  Snapshots: ({ spec }) => pairs(spec.snapshots),
+  'Last snapshot': ({ status }) => status?.lastSnapshot?.name,
+  // Only their names: the values may hold tokens.
+  Settings: ({ spec }) =>
+    Object.keys(spec.settings ?? {})
+      .filter((name) => name !== 'flags')
+      .join(', '),
+  Message: (cluster) => (isSettled(cluster) ? undefined : progressOf(cluster)),
+};
+
+const pairs = (fields: object = {}): string =>
+  Object.entries(fields)
+    .map((pair) => pair.join('='))
+    .join(', ');
+
+export function declareList(parent: Command): void {
+  managementCommand(parent, 'list', 'list the clusters')
+    .option('-l, --selector <labels>', 'only clusters with these labels')
+    .addOption(outputOption())
+    .action(async (flags: ShowFlags) => {
+      const items = await listClusters(systemClient(flags), flags.selector);
+      if (flags.output === 'json') return printJson({ apiVersion: TENANCY_VERSION, kind: 'ClusterList', items });
+      const rows = items.map((cluster) => Object.values(COLUMNS).map((read) => read(cluster) ?? '-'));
+      printTable([Object.keys(COLUMNS).map((name) => name.toUpperCase()), ...rows]);
+    });
+}
+
+export function declareGet(parent: Command): void {
+  managementCommand(parent, 'get <name>', 'describe a cluster')
+    .addOption(outputOption())
+    .action(async (name: string, flags: ShowFlags) => {
+      const system = systemClient(flags);
+      const cluster = await system.json<ClusterObject>('GET', clusterPath(name));
+      if (flags.output === 'json') return printJson(cluster);
+      const fields: Fields = { ...COLUMNS, URL: () => clusterUrl(system.target.server, name), ...DETAILS };
+      const rows = Object.entries(fields).map(([label, read]) => [`${label}:`, read(cluster) ?? '']);
+      printTable(rows.filter(([, value]) => value !== ''));
+    });
+}
+
+export async function listClusters(system: Client, labelSelector = ''): Promise<ClusterObject[]> {
+  const items: ClusterObject[] = [];
+  const query = new URLSearchParams({ limit: PAGE_SIZE, labelSelector });
+  for (;;) {
+    const page = await system.json<{ metadata: { continue?: string }; items: ClusterObject[] }>(
+      'GET',
+      `${CLUSTERS_PATH}?${query}`,
+    );
+    items.push(...page.items);
+    if (!page.metadata.continue) return items;
+    query.set('continue', page.metadata.continue);
+  }
+}

@@ -1,0 +1,105 @@
+/** The flags of `cluster create` and `cluster update`, and the spec that they make. */
+import { type Command, InvalidArgumentError } from 'commander';
+import { parseOptions } from '../../local/options.ts';
+import { names, UsageError } from '../../local/usage.ts';
+import { LOCATIONS, type Placement } from '../../protocol/placement.ts';
+import type { ClusterSpec } from '../../tenants/cluster-resource.ts';
+import { declareStartFlags, locationList, replicaCount } from '../deploy/flags.ts';
+import { deploySettings } from '../deploy/settings.ts';
+
+/** `false` comes from a `--no-` flag and removes the field. */
+interface SpecFlags extends Partial<Placement> {
+  ttl?: string | false;
+  from?: string;
+  storageLimit?: string;
+  rateLimit?: number;
+  watchLimit?: number;
+  policyLimit?: string;
+  allowEgress?: string[] | false;
+  snapshotInterval?: string | false;
+  snapshotRetain?: number;
+  clientCertificates?: boolean;
+  resetSettings?: true;
+  resetLimits?: true;
+}
+
+/** Applies the parsed flags to a spec. The server validates the result. */
+export type SpecChange = (current: ClusterSpec) => ClusterSpec;
+
+export function declareSpecFlags(command: Command): SpecChange {
+  command
+    .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h')
+    .option('--replicas <1|3|5>', "Raft replicas (the deployment's)", replicaCount)
+    .option('--locations <list>', `location hints, the leader's first: ${LOCATIONS.join(', ')}`, locationList)
+    .option('--snapshot-interval <duration>', "save snapshots to the deployment's bucket this often")
+    .option('--snapshot-retain <n>', 'scheduled snapshots to keep', count)
+    .optionsGroup('Limits:')
+    .option('--storage-limit <size>', 'storage per replica, such as 500Mi')
+    .option('--rate-limit <n>', 'requests per second', count)
+    .option('--watch-limit <n>', 'open watches', count)
+    .option('--policy-limit <size>', 'compiled RBAC, CRDs and admission policies')
+    .option(
+      '--allow-egress <list>',
+      "all destinations it may call in the operator's network: host, *.domain, IP or CIDR, with an optional :port",
+      (text: string, earlier: string[] | false | undefined) => [...(earlier || []), ...names(text)],
+    )
+    .optionsGroup('Cluster settings:')
+    .option('--client-certificates', 'accept client certificates; on Cloudflare this needs mTLS')
+    .option('--no-client-certificates', 'do not accept them');
+  const startArgs = declareStartFlags(command);
+  return (current) => specOf(current, command.opts<SpecFlags>(), startArgs);
+}
+
+function specOf(current: ClusterSpec, flags: SpecFlags, startArgs: string[]): ClusterSpec {
+  const { ttl, replicas, jurisdiction, from, allowEgress, clientCertificates } = flags;
+  const kept = flags.resetSettings ? undefined : current.settings;
+  const earlierFlags = (kept?.flags ?? {}) as Record<string, string>;
+  const spec = merge(current, {
+    ttl,
+    replicas,
+    // Fewer replicas keep the first locations.
+    locations: flags.locations ?? current.locations?.slice(0, replicas),
+    jurisdiction,
+    from,
+    egress: allowEgress && { allow: allowEgress },
+    snapshots: scheduleOf(current, flags),
+    settings: nonEmpty({
+      ...kept,
+      ...deploySettings({ cluster: parseOptions(startArgs), clientCertificates }, earlierFlags),
+    }),
+  });
+  return merge(spec, { limits: nonEmpty(limitsOf(current, flags)) });
+}
+
+function limitsOf({ limits = {} }: ClusterSpec, flags: SpecFlags): object {
+  return merge(flags.resetLimits ? {} : limits, {
+    storage: flags.storageLimit,
+    requestsPerSecond: flags.rateLimit,
+    watches: flags.watchLimit,
+    policySize: flags.policyLimit,
+  });
+}
+
+function scheduleOf({ snapshots }: ClusterSpec, flags: SpecFlags): object | false {
+  const { snapshotInterval: interval = snapshots?.interval ?? false, snapshotRetain: retain } = flags;
+  if (interval !== false) return merge({ ...snapshots }, { interval, retain });
+  if (retain !== undefined) throw new UsageError('--snapshot-retain needs --snapshot-interval.');
+  return false;
+}
+
+/** In `changes`, undefined keeps a field and false removes it. */
+function merge<T extends object>(current: T, changes: Partial<Record<keyof T, unknown>>): T {
+  const merged = { ...current } as Record<string, unknown>;
+  for (const [name, value] of Object.entries(changes)) {
+    if (value === false) delete merged[name];
+    else if (value !== undefined) merged[name] = value;
+  }
+  return merged as T;
+}
+
+const nonEmpty = (fields: object): object | false => Object.keys(fields).length > 0 && fields;
+
+function count(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('Expected a whole number above 0.');
+}

@@ -1,0 +1,148 @@
+/** Follows one Cluster with a watch until its controller is done. */
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { duration } from '../../local/options.ts';
+import { UsageError } from '../../local/usage.ts';
+import { CLUSTERS_PATH, type ClusterObject } from '../../tenants/cluster-resource.ts';
+import { type Client, hasStatus, RequestError } from '../client.ts';
+import { say } from '../output.ts';
+import { failureOf, isSettled, progressOf } from './conditions.ts';
+
+export interface WaitFlags {
+  wait: boolean;
+  /** Seconds. */
+  timeout: number;
+}
+
+export interface WaitOptions {
+  /** Seconds. */
+  timeout: number;
+  /** How long the controller may retry before its error ends the wait. */
+  failureGraceMs?: number;
+}
+
+/** Undefined: the cluster is gone. */
+type State = ClusterObject | undefined;
+
+const RECONNECT_MS = 200;
+/** A short wait prints nothing. */
+const QUIET_MS = 1000;
+
+export function withWaitFlags(command: Command): Command {
+  return command.option('--no-wait', 'return once the request is accepted').addOption(
+    command
+      .createOption('--timeout <duration>', 'how long to wait')
+      .argParser((text) => Math.min(duration('timeout', text), 86_400))
+      .default(600, '10m'),
+  );
+}
+
+/** Resolves when the cluster is ready and its spec is in force. */
+export async function untilSettled(
+  system: Client,
+  cluster: ClusterObject,
+  options: WaitOptions,
+): Promise<ClusterObject> {
+  const deleted = (state: ClusterObject): boolean => Boolean(state.metadata.deletionTimestamp);
+  const last = await until(system, cluster, (state) => deleted(state) || isSettled(state), options);
+  if (last === undefined || deleted(last))
+    throw new UsageError(`Cluster ${cluster.metadata.name} was deleted or has expired.`);
+  return last;
+}
+
+export async function untilGone(system: Client, cluster: ClusterObject, options: WaitOptions): Promise<void> {
+  await until(system, cluster, () => false, options);
+}
+
+async function until(
+  system: Client,
+  cluster: ClusterObject,
+  done: (state: ClusterObject) => boolean,
+  options: WaitOptions,
+): Promise<State> {
+  const progress = new Progress(cluster.metadata.name, options);
+  try {
+    for (; !progress.signal.aborted; await sleep(RECONNECT_MS)) {
+      try {
+        for await (const state of statesOf(system, cluster, progress.signal)) {
+          if (state === undefined || state.metadata.uid !== cluster.metadata.uid) return undefined;
+          if (done(state)) return state;
+          progress.observe(state);
+        }
+      } catch (error) {
+        if (!(error instanceof RequestError) || hasStatus(error, 400, 401, 403, 404)) throw error;
+        if (!progress.signal.aborted) progress.report(error.message);
+      }
+    }
+    throw progress.signal.reason;
+  } finally {
+    progress.stop();
+  }
+}
+
+/** The current state and each later one, until the watch ends. */
+async function* statesOf(system: Client, { metadata }: ClusterObject, signal: AbortSignal): AsyncGenerator<State> {
+  const path = `${CLUSTERS_PATH}?fieldSelector=metadata.name%3D${metadata.name}`;
+  const list = await system.json<{ metadata: { resourceVersion: string }; items: ClusterObject[] }>('GET', path);
+  yield list.items[0];
+  const watch = `${path}&watch=true&resourceVersion=${list.metadata.resourceVersion}`;
+  const { body } = await system.transfer('GET', watch, { signal });
+  try {
+    for await (const line of createInterface({ input: body })) {
+      const { type, object } = JSON.parse(line) as { type: string; object: ClusterObject };
+      if (type === 'ERROR') return;
+      yield type === 'DELETED' ? undefined : object;
+    }
+  } catch {
+    // The connection broke or idled out. The caller lists again, which reports a lasting cause.
+  } finally {
+    body.destroy();
+  }
+}
+
+/** Prints what the controller reports. Aborts at the timeout, or when a failure lasts. */
+class Progress {
+  readonly #abort = new AbortController();
+  readonly signal: AbortSignal = this.#abort.signal;
+  readonly #name: string;
+  readonly #graceMs: number;
+  readonly #startedAt = Date.now();
+  readonly #timeout: NodeJS.Timeout;
+  #grace: NodeJS.Timeout | undefined;
+  #message = 'no response';
+
+  constructor(name: string, { timeout, failureGraceMs = 5000 }: WaitOptions) {
+    this.#name = name;
+    this.#graceMs = failureGraceMs;
+    this.#timeout = this.#failAfter(timeout * 1000, `is not done after ${timeout} s`);
+  }
+
+  observe(cluster: ClusterObject): void {
+    const failure = failureOf(cluster);
+    this.report(failure ?? progressOf(cluster));
+    if (failure !== undefined) this.#grace ??= this.#failAfter(this.#graceMs, 'failed');
+    else {
+      clearTimeout(this.#grace);
+      this.#grace = undefined;
+    }
+  }
+
+  report(message: string): void {
+    if (message !== this.#message && Date.now() - this.#startedAt > QUIET_MS) say(`${this.#name}: ${message}`);
+    this.#message = message;
+  }
+
+  stop(): void {
+    clearTimeout(this.#timeout);
+    clearTimeout(this.#grace);
+  }
+
+  #failAfter(ms: number, outcome: string): NodeJS.Timeout {
+    const advice = `The controller keeps trying: see gunwale cluster get ${this.#name}.`;
+    return setTimeout(
+      () => this.#abort.abort(new UsageError(`Cluster ${this.#name} ${outcome}: ${this.#message}\n${advice}`)),
+      ms,
+    );
+  }
+}
