@@ -96,7 +96,7 @@ function covers({ cert }: KeyPair, names: string[]): boolean {
   return names.every((name) => (isIP(name) ? certificate.checkIP(name) : certificate.checkHost(name)) !== undefined);
 }
 
-function makeServer(ca: KeyPair, names: string[]): Promise<KeyPair> {
+export function makeServer(ca: KeyPair, names: string[]): Promise<KeyPair> {
   return makeLeaf(ca, [{ CN: ['kube-apiserver'] }], 'serverAuth', names);
 }
 

@@ -1,5 +1,5 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -14,13 +14,14 @@ import { readChecked, writePrivately } from './files.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
 import { type Front, type FrontOptions, startFront } from './front/front.ts';
 import { cfBlob } from './front/request-head.ts';
+import { serverTls } from './host-certificates.ts';
 import { identityOf } from './identity-flags.ts';
 import { kubeconfig, localHost, localUrl, operatorKubeconfig, writeKubeconfigs } from './kubeconfig.ts';
 import { planProcesses } from './layout.ts';
 import { type Options, UsageError } from './options.ts';
 import { buildFolder } from './project.ts';
 import { startReaper } from './reaper.ts';
-import { localRootKey } from './root-key.ts';
+import { localRootKey, watchRootKey } from './root-key.ts';
 import { firstAddress, settingsWithDefaults, wantsAuditLog } from './settings.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
 import { type ClusterWiring, workerdConfig } from './workerd-config.ts';
@@ -66,23 +67,24 @@ export async function startCluster(
   const socketFolder = prepareFolders(runFolder, disks);
   const cfBlobHeader = `cf-${randomBytes(16).toString('hex')}`;
   const socket = (name: string) => join(socketFolder, `${name}.sock`);
-  const front = await openFront(options, { tls: keys.server, upstream: { path: socket('api') }, cfBlobHeader });
+  const front = await openFront(options, { tls: serverTls(keys), upstream: { path: socket('api') }, cfBlobHeader });
   const config = workerConfig({ ...options, port: front.port }, tenantOf(record), keys);
   for (const fault of passedOver(readChecked('audit policy', options.auditPolicyFile, parseAuditPolicy)))
     say(`The audit policy ${options.auditPolicyFile} has a fault that is passed over: ${fault}.`);
   const auditLog = logsAudits(options) ? await openAuditLog(options, socket('audit')) : undefined;
   const egressKey = randomBytes(32).toString('hex');
   const egress = await openEgress(socket('egress'), egressKey);
+  const url = localUrl(options.bindAddress, front.port);
+  const variables = { GUNWALE_ROOT_KEY: rootKey, GUNWALE_URL: url };
   const wiring: ClusterWiring = {
     plans,
     config,
-    secrets: { GUNWALE_ROOT_KEY: rootKey },
+    variables,
     cfBlobHeader,
     egressKey,
     socket,
     audits: auditLog !== undefined,
   };
-  const url = localUrl(options.bindAddress, front.port);
   const kubeconfigFile = writeKubeconfigs(
     data,
     kubeconfig(url, keys.ca.cert, keys.admin),
@@ -91,7 +93,7 @@ export async function startCluster(
 
   const reaper = startReaper();
   const runFile = join(data, 'run.json');
-  const supervisor = new Supervisor(processSpecs(wiring, runFolder, options.inspect), say, (pids) => {
+  const supervisor = new Supervisor(writeConfigs(wiring, runFolder, options.inspect), say, (pids) => {
     reaper.watch([...pids.values()]);
     const running = {
       launcher: process.pid,
@@ -103,7 +105,16 @@ export async function startCluster(
     };
     writePrivately(runFile, `${JSON.stringify(running, null, 2)}\n`);
   });
+  const useRootKey = async (key: string): Promise<void> => {
+    if (key === variables.GUNWALE_ROOT_KEY) return;
+    variables.GUNWALE_ROOT_KEY = key;
+    say('The root key has changed: restarting the API process.');
+    writeConfigs(wiring, runFolder, options.inspect);
+    await supervisor.restart('api');
+  };
+  const unwatch = watchRootKey(data, useRootKey, say);
   const stop = async () => {
+    unwatch();
     front.close();
     await supervisor.stop();
     auditLog?.close();
@@ -168,14 +179,14 @@ export async function openFront(options: Options, wiring: FrontWiring): Promise<
   }
 }
 
-/** `inspect`: port of the API process's debugger. */
-function processSpecs(wiring: ClusterWiring, runFolder: string, inspect: number | undefined): ProcessSpec[] {
+/** Returns the processes to run. `inspect`: port of the API process's debugger. */
+function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number | undefined): ProcessSpec[] {
   const binary = createRequire(import.meta.url)('workerd').default as string;
   return wiring.plans.map((plan) => {
     const bundle = plan.api ? 'worker.js' : 'replica.js';
     if (!existsSync(join(runFolder, bundle))) copyFileSync(join(buildFolder, bundle), join(runFolder, bundle));
     const file = join(runFolder, `${plan.role}.capnp`);
-    writeFileSync(file, workerdConfig(plan, wiring, bundle), { mode: 0o600 });
+    writePrivately(file, workerdConfig(plan, wiring, bundle));
     return {
       role: plan.role,
       binary,

@@ -8,10 +8,8 @@ import { KUBECONFIG, OPERATOR_KUBECONFIG } from './kubeconfig.ts';
 import type { Options } from './options.ts';
 import { UsageError } from './options.ts';
 
-/** Format of the data folder; raised when an older launcher could not read what a newer one wrote. */
-export const FORMAT = 2;
-/** Format of a folder that older launchers read: without shards beside `main`. */
-const PLAIN_FORMAT = 1;
+/** Format of the data folder; raised when an older launcher could not read what a newer one wrote. 2 added shards, 3 encrypted Secrets. */
+export const FORMAT = 3;
 /** The folder of `npm run dev` in a data folder. */
 export const DEVELOPMENT = 'dev';
 /** The folder of `gunwale deploy` in a data folder. */
@@ -75,7 +73,7 @@ function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
   const replicas = options.replicas ?? DEFAULT_REPLICAS;
   const shards = options.shards === 2 ? [SECOND_SHARD] : [];
   const record: ClusterRecord = {
-    format: shards.length === 0 ? PLAIN_FORMAT : FORMAT,
+    format: FORMAT,
     tenant: { uid: randomUUID(), name: 'default' },
     replicas,
     processes: checkedProcesses(options.processes ?? defaultProcesses, replicas),
@@ -135,7 +133,7 @@ export function noteMembers(data: string, shard: string, members: number[]): voi
 
 export function updateRecord(data: string, change: Partial<ClusterRecord>): void {
   const path = join(data, 'cluster.json');
-  writePrivately(path, `${JSON.stringify({ ...readRecord(path), ...change }, null, 2)}\n`);
+  writePrivately(path, `${JSON.stringify({ ...readRecord(path), ...change }, null, 2)}\n`, { flush: true });
 }
 
 function checkedProcesses(processes: number, replicas: number): number {

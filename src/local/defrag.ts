@@ -16,12 +16,13 @@ export async function defragment(disks: string[], which: 'all' | 'mostly-free'):
   const usage = { before: 0, after: 0 };
   for (const file of disks.filter((disk) => existsSync(disk)).flatMap(databasesIn)) {
     const size = sizeOf(file);
-    if (which === 'all' || size >= WORTHWHILE_BYTES)
+    const rewrite = which === 'all' || size >= WORTHWHILE_BYTES;
+    if (rewrite)
       await vacuum(file, which === 'all' ? 0 : Math.max(WORTHWHILE_BYTES, size / 2)).catch((error: Error) => {
         throw new UsageError(`${file} was not defragmented and keeps its data: ${error.message}`);
       });
     usage.before += size;
-    usage.after += sizeOf(file);
+    usage.after += rewrite ? sizeOf(file) : size;
   }
   return usage;
 }

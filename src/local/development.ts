@@ -41,5 +41,10 @@ export async function developmentCluster(
   });
   // dotenv would end the value at a quote and expand a dollar sign.
   const escaped = json.replaceAll("'", '\\u0027').replaceAll('$', '\\u0024');
-  return { keys, token, rootKey, variables: [`GUNWALE_CONFIG='${escaped}'`, `GUNWALE_ROOT_KEY=${rootKey}`] };
+  return {
+    keys,
+    token,
+    rootKey,
+    variables: [`GUNWALE_CONFIG='${escaped}'`, `GUNWALE_ROOT_KEY=${rootKey}`, 'GUNWALE_LOCAL_FETCH=1'],
+  };
 }

@@ -38,9 +38,9 @@ export function readChecked(what: string, path: string | undefined, check: (text
 }
 
 /** Writes a file that only its owner may read, in one step: a crash leaves the old content or the new. */
-export function writePrivately(path: string, content: string): void {
-  const temporary = `${path}.new`;
-  writeFileSync(temporary, content, { mode: 0o600 });
+export function writePrivately(path: string, content: string, { flush = false } = {}): void {
+  const temporary = `${path}.${process.pid}.new`;
+  writeFileSync(temporary, content, { mode: 0o600, flush });
   renameSync(temporary, path);
 }
 

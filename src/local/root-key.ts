@@ -1,20 +1,19 @@
 /** Root keys in files. */
-import { existsSync, linkSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, linkSync, rmSync, unwatchFile, watchFile, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { deriveKey, generateRootKey, isRootKey } from '../tenants/root-key.ts';
+import { fingerprintOf, generateRootKey, isRootKeyRing } from '../tenants/root-key.ts';
 import { readRecord, updateRecord } from './data-folder.ts';
 import { readGiven } from './files.ts';
 import { UsageError } from './usage.ts';
 
 export const ROOT_KEY_FILE = 'root.key';
 
-/** A fingerprint that may be stored in the open. */
-export async function keyIdOf(rootKey: string): Promise<string> {
-  return Buffer.from(await deriveKey(rootKey, 'deploy-fingerprint')).toString('hex', 0, 16);
-}
+const WATCH_INTERVAL_MS = 500;
+
+export const localRootKeyFile = (data: string): string => join(data, ROOT_KEY_FILE);
 
 export function checkedRootKey(source: string, text: string): string {
-  if (isRootKey(text.trim())) return text.trim();
+  if (isRootKeyRing(text.trim())) return text.trim();
   throw new UsageError(`${source} does not hold a root key (43 base64url characters): restore it from your backup.`);
 }
 
@@ -35,14 +34,26 @@ export function createKeyFile(path: string, key: string): void {
 
 /** The root key of a local data folder. Only a folder that never had one gets a new one. */
 export async function localRootKey(data: string): Promise<string> {
-  const path = join(data, ROOT_KEY_FILE);
+  const path = localRootKeyFile(data);
   const { rootKeyId } = readRecord(join(data, 'cluster.json'));
   if (rootKeyId === undefined && !existsSync(path)) createKeyFile(path, generateRootKey());
   const key = readKeyFile(path);
   const advice = 'Secrets and cluster keys are encrypted with it: restore it, or choose another folder with --data.';
   if (key === undefined) throw new UsageError(`The root key ${path} is missing. ${advice}`);
-  const id = await keyIdOf(key);
-  if (rootKeyId === undefined) updateRecord(data, { rootKeyId: id });
-  else if (id !== rootKeyId) throw new UsageError(`${path} is not the root key of this data folder. ${advice}`);
+  const ids = (await fingerprintOf(key)).split(',');
+  if (rootKeyId !== undefined && !ids.includes(rootKeyId))
+    throw new UsageError(`${path} is not the root key of this data folder. ${advice}`);
+  if (rootKeyId !== ids[0]) updateRecord(data, { rootKeyId: ids[0] });
   return key;
+}
+
+/** Calls `changed` for each valid new content of the key file, until the returned function is called. */
+export function watchRootKey(data: string, changed: (key: string) => unknown, say: (line: string) => void): () => void {
+  const path = localRootKeyFile(data);
+  watchFile(path, { interval: WATCH_INTERVAL_MS, persistent: false }, () => {
+    localRootKey(data)
+      .then(changed)
+      .catch((error: Error) => say(`${error.message} Until it stops, the server uses the key that it has.`));
+  });
+  return () => unwatchFile(path);
 }

@@ -30,7 +30,7 @@ export interface ClusterWiring {
   /** JSON text of the `GUNWALE_CONFIG` binding. */
   config: string;
   /** Text bindings that only the API process gets. */
-  secrets?: Record<string, string>;
+  variables?: Record<string, string>;
   /** Header, random per start, in which the front hands `request.cf` to the API process. */
   cfBlobHeader: string;
   /** Key that the runtime puts on calls to the egress service, random per start. */
@@ -51,7 +51,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
   const slots = wiring.plans.reduce((sum, { owns }) => sum + owns.length, 0);
   const bindings = [
     binding('GUNWALE_CONFIG', 'text', quote(wiring.config)),
-    ...Object.entries((plan.api && wiring.secrets) || {}).map(([name, text]) => binding(name, 'text', quote(text))),
+    ...Object.entries((plan.api && wiring.variables) || {}).map(([name, text]) => binding(name, 'text', quote(text))),
     ...(separate ? [binding('GUNWALE_OWN_REPLICAS', 'text', quote(JSON.stringify(plan.owns)))] : []),
     ...(separate ? [binding('GUNWALE_REPLICA_SLOTS', 'text', quote(String(slots)))] : []),
     ...(plan.owns.length > 0 ? [binding('REPLICA', 'durableObjectNamespace', quote('Replica'))] : []),

@@ -39,8 +39,8 @@ export async function configureWranglerDev(): Promise<number> {
   const serverCA = certificate ? readCertificates('HTTPS certificate', certificate) : builtInCertificate();
   const options = parseOptions(['--port', port, '--data', projectFile('.gunwale', DEVELOPMENT)]);
   const { token, rootKey, variables } = await developmentCluster(options, openDataFolder(options, 1), { serverCA });
-  setVariables(variables.map((line) => `${HEADER}\n${line}\n`).join('') + own);
   const url = localUrl((flags.ip ?? dev?.ip ?? 'localhost').replace('*', 'localhost'), options.port);
+  setVariables([...variables, `GUNWALE_URL=${url}`].map((line) => `${HEADER}\n${line}\n`).join('') + own);
   const serverName = certificate ? undefined : 'localhost';
   const file = writeKubeconfigs(
     options.data,

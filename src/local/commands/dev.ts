@@ -7,6 +7,7 @@ import { developmentCluster } from '../development.ts';
 import { openEgress } from '../egress.ts';
 import { writePrivately } from '../files.ts';
 import { lockFolder } from '../folder-lock.ts';
+import { serverTls } from '../host-certificates.ts';
 import { firstCommands, kubeconfig, localUrl, operatorKubeconfig, writeKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { projectFolder } from '../project.ts';
@@ -26,15 +27,15 @@ export async function dev(args: string[]): Promise<number> {
   const { keys, token, rootKey, variables: lines } = await developmentCluster(options, record);
   const variables = join(options.data, 'variables.env');
   const egressKey = randomBytes(32).toString('hex');
-  const way = `EGRESS_URL=http://127.0.0.1:${options.port + 2}/\nEGRESS_KEY=${egressKey}\n`;
+  const url = localUrl(options.bindAddress, options.port + 1);
+  const way = `GUNWALE_URL=${url}\nEGRESS_URL=http://127.0.0.1:${options.port + 2}/\nEGRESS_KEY=${egressKey}\n`;
   writePrivately(variables, `${lines.join('\n')}\n${way}`);
   const egress = await openEgress({ host: '127.0.0.1', port: options.port + 2 }, egressKey);
   const upstream = { port: options.port, host: '127.0.0.1' };
   const front = await openFront(
     { ...options, port: options.port + 1 },
-    { tls: keys.server, upstream, cfBlobHeader: 'cf-unused' },
+    { tls: serverTls(keys), upstream, cfBlobHeader: 'cf-unused' },
   );
-  const url = localUrl(options.bindAddress, front.port);
   const file = writeKubeconfigs(
     options.data,
     kubeconfig(url, keys.ca.cert, { token }),

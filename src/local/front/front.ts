@@ -1,6 +1,6 @@
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { createServer, type DetailedPeerCertificate, type TLSSocket } from 'node:tls';
+import { createServer, type DetailedPeerCertificate, type TLSSocket, type TlsOptions } from 'node:tls';
 import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';
 import { SUPPORTS_HTTP2, serveHttp2 } from './http2.ts';
@@ -20,7 +20,7 @@ export interface FrontOptions {
   port: number;
   host: string;
   /** PEM certificate chain and key. */
-  tls: { cert: string; key: string };
+  tls: Pick<TlsOptions, 'cert' | 'key' | 'SNICallback'>;
   /** The Worker's socket. */
   upstream: UpstreamAddress;
   /** Header in which the Worker's runtime expects `request.cf`. */

@@ -16,6 +16,7 @@ const RETRY_MS = 1_000;
 /** Reads of what has a name, and writes: what is answered with one object, as a rule. */
 const SMALL =
   /^(?:GET \/(?:api|apis\/[^/ ?]+)\/[^/ ?]+(?:\/namespaces\/[^/ ?]+)?\/(?!watch\/)[^/ ?]+\/[^/ ?]+[ ?]|(?:POST|PUT|PATCH|DELETE) \/apis?\/)/;
+const CLUSTER_PREFIX = /^(\w+ )\/clusters\/[^/ ?]+/;
 
 /** Connections that carry small requests of many clients, one at a time; each gives way to the next. */
 export class SharedRequests {
@@ -36,7 +37,7 @@ export class SharedRequests {
 
   /** Sends a request that is complete. Undefined for one that has to go by itself. */
   send(head: string, body: Buffer | undefined, sink: ResponseSink): Exchange | undefined {
-    if (!SMALL.test(head)) return undefined;
+    if (!SMALL.test(head.replace(CLUSTER_PREFIX, '$1'))) return undefined;
     if (this.#current === undefined || this.#current.age > LIFE_MS) this.#dial();
     return this.#current?.send(head, body, sink);
   }

@@ -18,6 +18,7 @@ const MAX_IDLE_MS = 3000;
 const LARGE_BYTES = 32 * 1024;
 /** A long response gets longer turns: a pause after every chunk would limit it to about 60 MB/s. */
 const LONG = { fromBytes: 4 << 20, turnBytes: 256 << 10 };
+const API_PATH = /^(\/clusters\/[^/]+)?\/api/;
 const UNREACHABLE: Refusal = { status: 503, reason: 'ServiceUnavailable', message: 'the API server is not reachable' };
 const TOO_LARGE: Refusal = {
   status: 413,
@@ -78,7 +79,7 @@ export class UpstreamPool {
 
 /** An API response without a length is large, unless it is a watch, which forbids transformation. */
 const isStreamedList = ({ path }: ClientRequest, { headers }: IncomingMessage): boolean =>
-  path.startsWith('/api') && 'transfer-encoding' in headers && !headers['cache-control']?.includes('no-transform');
+  API_PATH.test(path) && 'transfer-encoding' in headers && !headers['cache-control']?.includes('no-transform');
 
 /** Delivers the response to an HTTP request to a sink. */
 export class HttpExchange implements Exchange {

@@ -1,0 +1,30 @@
+/** Gives a local deployment another root key ring, as `wrangler secret put` does on Cloudflare. */
+import { existsSync, readFileSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
+import { operatorToken } from '../tenants/root-key.ts';
+import { writePrivately } from './files.ts';
+import { OPERATOR_KUBECONFIG } from './kubeconfig.ts';
+import { projectFile } from './project.ts';
+import { localRootKey, localRootKeyFile } from './root-key.ts';
+import { isCheckout } from './wrangler.ts';
+
+/** `ring` must hold the current first key. A running `start` or `wrangler dev` restarts its Worker soon after. */
+export async function changeLocalRootKey(data: string, ring: string): Promise<void> {
+  const previous = await localRootKey(data);
+  writePrivately(localRootKeyFile(data), `${ring}\n`, { flush: true });
+  await localRootKey(data);
+  replaceIn(join(data, OPERATOR_KUBECONFIG), await operatorToken(previous), await operatorToken(ring));
+  const changed = [join(data, 'variables.env'), projectFile('.dev.vars')].filter((file) =>
+    replaceIn(file, `GUNWALE_ROOT_KEY=${previous}\n`, `GUNWALE_ROOT_KEY=${ring}\n`),
+  );
+  // wrangler reads its variables again when its configuration changes.
+  const config = isCheckout ? projectFile('wrangler.toml') : join(data, 'wrangler.json');
+  if (changed.length > 0 && existsSync(config)) utimesSync(config, new Date(), new Date());
+}
+
+function replaceIn(file: string, before: string, after: string): boolean {
+  const text = existsSync(file) ? readFileSync(file, 'utf8') : '';
+  if (!text.includes(before)) return false;
+  writePrivately(file, text.replace(before, after));
+  return true;
+}
