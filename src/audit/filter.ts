@@ -2,6 +2,7 @@ import type { Config } from '../config/index.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { UnverifiedCredential } from '../policy/credential.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
+import type { IssuedCredential } from '../policy/issued-credentials.ts';
 import type { Stage } from '../request/stage.ts';
 import type { Auditor, AuditRecord } from './index.ts';
 import type { Layer } from './latency.ts';
@@ -9,6 +10,7 @@ import type { Layer } from './latency.ts';
 /** The variables that the filters add. */
 export interface FilterVariables {
   credential?: UnverifiedCredential;
+  issued?: IssuedCredential;
   audit: AuditRecord | undefined;
   policy: RequestPolicy;
 }

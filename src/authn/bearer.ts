@@ -2,6 +2,7 @@ import { unauthorized } from '../status/status.ts';
 import { withAuthenticated } from './anonymous.ts';
 import { apiAudiences } from './audiences.ts';
 import { bootstrapToken } from './bootstrap-token.ts';
+import { issuedToken } from './issued-token.ts';
 import { jwtToken } from './jwt/index.ts';
 import { serviceAccountToken } from './service-account-token.ts';
 import { staticToken } from './static-token.ts';
@@ -20,6 +21,7 @@ const ownAudiences =
 /** In the order that they are asked. */
 export const tokenAuthenticators: readonly TokenAuthenticator[] = [
   ownAudiences(staticToken),
+  ownAudiences(issuedToken),
   serviceAccountToken,
   ownAudiences(bootstrapToken),
   ownAudiences(jwtToken),

@@ -24,6 +24,7 @@ export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> =
     path: c.get('path'),
     untrusted: true,
     defer: isSingleOperation(c.get('info')) ? (credential) => c.set('credential', credential) : undefined,
+    onIssued: (credential) => c.set('issued', credential),
     onInvalid: () => {
       invalid = true;
     },
@@ -34,7 +35,7 @@ export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> =
     deps.auditor?.refused({ ...c.var, request: c.req.raw }, now());
     throw error;
   });
-  const deferred = c.get('credential') !== undefined;
+  const deferred = (c.get('credential') ?? c.get('issued')) !== undefined;
   if (!deferred) deps.metrics.authenticated(known.user.name);
   c.get('warnings').push(...(known.warnings ?? []));
   c.set('user', known.user);

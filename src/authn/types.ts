@@ -2,6 +2,7 @@ import type { TenantUid, UserInfo } from '../api/identity.ts';
 import type { Config } from '../config/index.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { UnverifiedCredential } from '../policy/credential.ts';
+import type { IssuedCredential } from '../policy/issued-credentials.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 
@@ -20,6 +21,8 @@ export interface TokenDeps {
   untrusted?: true;
   /** Takes over the check of a token's stored objects; absent where that has to be made at once. */
   defer?: (credential: UnverifiedCredential) => void;
+  /** Takes over the check that an issued credential is not revoked; absent if that has to be made at once. */
+  onIssued?: (credential: IssuedCredential) => void;
 }
 
 /** What authenticators may look at besides the request. */

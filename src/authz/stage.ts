@@ -20,7 +20,7 @@ export const policy: Filter<{ settingsRevision?: number }> = ({
   const anonymousBudget = unauthenticatedBudget();
   return async (c, next) => {
     const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;
-    const options = { budget, credential: c.get('credential'), keep };
+    const options = { budget, credential: c.get('credential'), issued: c.get('issued'), keep };
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();

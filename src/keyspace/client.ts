@@ -45,6 +45,7 @@ import { ShardMembers } from './members.ts';
 import { locateReplicas } from './nearest.ts';
 import { majorityPolicyRevision, readPassively } from './passive.ts';
 import { Remembering } from './recent-records.ts';
+import { awaitShard } from './replicated.ts';
 import { resumedPage } from './resumed-page.ts';
 import type { Route } from './route.ts';
 import { claimSeats } from './seats.ts';
@@ -100,7 +101,11 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
     const route = routeOf(env, tenant, name, keep)!;
     return { keyspace: clientOf(route, 'passive'), floor: route.memory.floor };
   });
-  return () => Object.assign(combine(open), { passive });
+  const awaitReplicas = async (): Promise<number> => {
+    const waits = [...shards.keys()].map((name) => awaitShard(routeOf(env, tenant, name, keep)!, open(name).keyspace));
+    return (await Promise.all(waits)).reduce((sum, count) => sum + count);
+  };
+  return () => Object.assign(combine(open), { passive, awaitReplicas });
 }
 
 /** The members of a tenant's shard, to be changed; undefined where there is no such shard. */

@@ -7,6 +7,8 @@ export interface KeyspaceView extends Keyspace {
   readonly passive?: Keyspace;
   /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
   endTurn?(): void;
+  /** Waits until the replicas of all shards have applied what is acknowledged. Returns how many did not confirm that. */
+  awaitReplicas?(): Promise<number>;
 }
 
 export const passiveOf = (keyspace: KeyspaceView): Keyspace => ('passive' in keyspace && keyspace.passive) || keyspace;

@@ -24,6 +24,7 @@ import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './
 import { BundleCache } from './bundle-cache.ts';
 import { customResources } from './custom-resources.ts';
 import { FlowIndex, flowEntry } from './flow-schemas.ts';
+import { CREDENTIALS_PREFIX, type IssuedCredential, parseCredential } from './issued-credentials.ts';
 import { quotaOfMark } from './quota-marks.ts';
 import { type RbacEntry, RbacIndex, rbacEntry } from './rbac-index.ts';
 
@@ -38,6 +39,8 @@ interface Parts {
   readonly limitRanges: ReadonlyMap<string, readonly KubeObject[]>;
   /** Names of the quotas that may count something, by namespace: their records are read at need. */
   readonly quotas: ReadonlyMap<string, readonly string[]>;
+  /** By id. */
+  readonly credentials: ReadonlyMap<string, IssuedCredential>;
   readonly admission: AdmissionPolicies;
   /** Flow schemas and priority levels. */
   readonly flows: FlowIndex;
@@ -52,6 +55,7 @@ interface Shares {
   aggregated: AggregatedVersion;
   limitRanges: KubeObject;
   quotas: { namespace: string; name: string };
+  credentials: IssuedCredential;
   admission: KubeObject;
   flows: NonNullable<ReturnType<typeof flowEntry>>;
   settings: StoredRecord;
@@ -72,6 +76,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
         own.map(({ name }) => name),
       ]),
     ),
+  credentials: (issued) => new Map(issued.map((credential) => [credential.id, credential])),
   admission: admissionPolicies,
   flows: (entries) => new FlowIndex(entries),
   settings: ([record]) => record,
@@ -129,6 +134,7 @@ async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 's
     return { part: 'settings', share: { ...record, value: record.value.slice(), meta: PLAIN_META } };
   const quota = quotaOfMark(key);
   if (quota !== undefined) return { part: 'quotas', share: quota };
+  if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
   const object = JSON.parse(decoder.decode(record.value)) as JsonObject;
   if (object.kind === 'CustomResourceDefinition') return { part: 'resources', share: await customResources(object) };
   if (object.kind === 'LimitRange') return { part: 'limitRanges', share: object as KubeObject };
@@ -264,6 +270,7 @@ function build(
     flows: part('flows'),
     limitRanges: part('limitRanges'),
     quotas: part('quotas'),
+    credentials: part('credentials'),
     admission: part('admission'),
     settings: part('settings'),
   };

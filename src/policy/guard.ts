@@ -9,7 +9,7 @@ import {
   type ProposeResult,
   type Revision,
 } from '../protocol/keyspace.ts';
-import { StatusError, tooManyRequests } from '../status/status.ts';
+import { StatusError, tooManyRequests, unauthorized } from '../status/status.ts';
 import type { TokenBucket } from '../util/token-bucket.ts';
 import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
 import {
@@ -22,6 +22,7 @@ import {
 } from './bundle.ts';
 import type { UnverifiedCredential } from './credential.ts';
 import { commitPolicyWrite, policyKeepsChanging } from './group-commit.ts';
+import type { IssuedCredential } from './issued-credentials.ts';
 
 /** How often a write is decided anew because the policy moved under it: writers of policy do that to each other. */
 const ATTEMPTS = 60;
@@ -67,6 +68,7 @@ export interface GuardOptions {
   /** For an anonymous request: its denials are checked by passive reads, as far as this budget allows. */
   budget?: TokenBucket;
   credential?: UnverifiedCredential;
+  issued?: IssuedCredential;
   /** The runtime's `waitUntil`. */
   keep?: (work: Promise<unknown>) => void;
 }
@@ -115,6 +117,8 @@ export class RequestPolicy {
     this.tenant = tenant;
     this.bare = keyspace;
     this.#bundle = bundle;
+    this.#requireIssued(bundle);
+    if (options.issued) this.#checks.set(options.issued, (newer) => this.#requireIssued(newer));
     this.keyspace = {
       get: (keys, consistency) => this.#checked(keyspace.get(keys, consistency), consistency),
       list: (request) => this.#checked(keyspace.list(request), request.consistency),
@@ -165,6 +169,15 @@ export class RequestPolicy {
   /** Whether the request has written something, and so must not be served again. */
   get committed(): boolean {
     return this.#committed;
+  }
+
+  /** The issued credential that authenticated the request, if any. */
+  get issued(): IssuedCredential | undefined {
+    return this.#options.issued;
+  }
+
+  #requireIssued({ credentials }: PolicyBundle): void {
+    if (this.issued && !this.#committed && !credentials.has(this.issued.id)) throw unauthorized();
   }
 
   /** What the authorizers decide from, under `bundle`. */
@@ -289,6 +302,7 @@ export class RequestPolicy {
   #take(bundle: PolicyBundle): boolean {
     if (bundle.revision <= this.#bundle.revision) return false;
     this.#requireSettings(bundle);
+    this.#requireIssued(bundle);
     this.#bundle = bundle;
     return true;
   }

@@ -30,7 +30,8 @@ export class WatchPump {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #done = false;
   #last: number | undefined;
-  #definition: AbortController | undefined;
+  /** Cancels the watches that decide when this one ends. */
+  #conditions: AbortController | undefined;
 
   constructor(options: PumpOptions) {
     this.#options = options;
@@ -58,14 +59,21 @@ export class WatchPump {
 
   /** Ends the watch once the client has everything up to the revision that `find` resolves with. */
   endAt(find: (signal: AbortSignal) => Promise<number | undefined>): void {
-    this.#definition = new AbortController();
-    find(this.#definition.signal).then(
+    this.#conditions ??= new AbortController();
+    find(this.#conditions.signal).then(
       (revision) => {
         this.#last = revision;
         if (revision !== undefined) this.#options.stream.progress();
       },
       () => this.#stop(),
     );
+  }
+
+  /** Ends the watch as soon as `wait` settles. */
+  endOn(wait: (signal: AbortSignal) => Promise<void>): void {
+    this.#conditions ??= new AbortController();
+    const stop = () => this.#stop();
+    wait(this.#conditions.signal).then(stop, stop);
   }
 
   async #run(transport: WatchTransport): Promise<void> {
@@ -162,7 +170,7 @@ export class WatchPump {
     clearTimeout(this.#timer);
     watchQuota.renew(lease, 0);
     stream.close();
-    this.#definition?.abort();
+    this.#conditions?.abort();
     ended();
     void this.#closeTransport();
   }

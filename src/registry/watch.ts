@@ -1,6 +1,8 @@
 import type { Resource } from '../api/resource.ts';
+import { revocationOf } from '../authn/revocation.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
+import { remainingMs } from '../policy/issued-credentials.ts';
 import type { WatchRequest, WatchStream } from '../protocol/keyspace.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
@@ -18,10 +20,12 @@ import { WatchPump } from './watch-pump.ts';
 const MIN_TIMEOUT_SECONDS = 1800;
 /**
  * Heap of an idle watch with a socket of its own, rounded up so that a full quota stays under 96 MB with the 8 KiB that the
- * runtime counts per socket. A custom resource's also watches its definition.
+ * runtime counts per socket.
  */
 const IDLE_BYTES = 7_200;
-const CUSTOM_IDLE_BYTES = 10_000;
+/** For also watching a custom resource's definition, or an issued credential. */
+const DEFINITION_BYTES = 2_800;
+const CREDENTIAL_BYTES = 2_800;
 /** Parsed selectors take several times their text. */
 const BYTES_PER_QUERY_CHARACTER = 4;
 
@@ -50,21 +54,32 @@ export async function serveWatch(ctx: RequestContext, resource: Resource, forceW
   const options = parseListOptions(ctx.url.searchParams, resource, forceWatch);
   const request = watchRequest(ctx, resource, options, forceWatch);
   const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
-  const bytes = (resource.custom ? CUSTOM_IDLE_BYTES : IDLE_BYTES) + BYTES_PER_QUERY_CHARACTER * ctx.url.search.length;
-  const { stream, lease } = await openWithinQuota(ctx, request, bytes);
+  const { stream, lease } = await openWithinQuota(ctx, request, idleBytes(ctx, resource));
   const pump = new WatchPump({
     stream,
     encoder,
     lease,
-    timeoutMs: 1000 * (options.timeoutSeconds || MIN_TIMEOUT_SECONDS * (1 + Math.random())),
+    timeoutMs: timeoutMs(ctx, options),
     signal: ctx.request.signal,
     countEvents: ctx.watchEvents,
     ended: ctx.longRunning(resource),
   });
   if (resource.custom !== undefined) pump.endAt((signal) => definitionChange(ctx, resource, signal));
+  const { issued, bare } = ctx.policy ?? {};
+  if (issued && bare) pump.endOn((signal) => revocationOf(issued, bare, signal));
   return ctx.request.headers.get('upgrade')?.toLowerCase() === 'websocket'
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
     : pump.toStream(form.contentType, ctx.fanOut?.answerTo(ctx.request));
+}
+
+function idleBytes({ url, policy }: RequestContext, { custom }: Resource): number {
+  const conditions = (custom ? DEFINITION_BYTES : 0) + (policy?.issued ? CREDENTIAL_BYTES : 0);
+  return IDLE_BYTES + conditions + BYTES_PER_QUERY_CHARACTER * url.search.length;
+}
+
+function timeoutMs({ policy, now }: RequestContext, { timeoutSeconds }: ListOptions): number {
+  const requested = 1000 * (timeoutSeconds || MIN_TIMEOUT_SECONDS * (1 + Math.random()));
+  return policy?.issued ? Math.min(requested, remainingMs(policy.issued, now())) : requested;
 }
 
 function watchRequest(

@@ -95,8 +95,12 @@ export interface SigningKey {
   privateJwk: webcrypto.JsonWebKey;
 }
 
-export async function makeServiceAccountKey(): Promise<SigningKey> {
-  const parameters = { ...TOKEN_ALGORITHM, modulusLength: 2048, publicExponent: new Uint8Array([1, 0, 1]) };
-  const { privateKey } = await webcrypto.subtle.generateKey(parameters, true, ['sign', 'verify']);
+/** An ES256 key is much faster to generate. */
+export async function makeServiceAccountKey(algorithm: 'RS256' | 'ES256' = 'RS256'): Promise<SigningKey> {
+  const rsa = { ...TOKEN_ALGORITHM, modulusLength: 2048, publicExponent: new Uint8Array([1, 0, 1]) };
+  const { privateKey } = await webcrypto.subtle.generateKey(algorithm === 'RS256' ? rsa : CURVE, true, [
+    'sign',
+    'verify',
+  ]);
   return { kid: webcrypto.randomUUID(), privateJwk: await webcrypto.subtle.exportKey('jwk', privateKey) };
 }

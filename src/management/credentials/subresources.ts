@@ -1,0 +1,70 @@
+/** `clusters/NAME/kubeconfig` issues a credential; `clusters/NAME/credentials` lists and revokes them. */
+import * as v from 'valibot';
+import { badRequest } from '../../status/status.ts';
+import type { CredentialInfo } from '../../tenants/credentials.ts';
+import { readJson, respondJson } from '../json.ts';
+import type { Subresource } from '../operations.ts';
+import { issueCredential, listCredentials, revokeCredentials } from './store.ts';
+
+const DAY_SECONDS = 24 * 3600;
+const MAX_DAYS = 3650;
+const MAX_IDENTITY_BYTES = 1024;
+const MAX_GROUPS = 32;
+const MAX_ISSUER_LENGTH = 256;
+
+/** Names are forwarded in headers, which cannot hold control characters and lose outer spaces. */
+const identityName = v.pipe(
+  v.string(),
+  v.nonEmpty('must not be empty'),
+  v.regex(/^\P{Cc}*$/u, 'must not contain control characters'),
+  v.check((text) => text === text.trim(), 'must not begin or end with a space'),
+);
+
+const lifetime = `must be a whole number of seconds, from 1 second to ${MAX_DAYS} days`;
+
+const requestSchema = v.pipe(
+  v.strictObject({
+    user: v.optional(identityName),
+    groups: v.optional(v.pipe(v.array(identityName), v.maxLength(MAX_GROUPS, `at most ${MAX_GROUPS} are allowed`))),
+    expirationSeconds: v.optional(
+      v.pipe(v.number(), v.integer(lifetime), v.minValue(1, lifetime), v.maxValue(MAX_DAYS * DAY_SECONDS, lifetime)),
+      DAY_SECONDS,
+    ),
+  }),
+  v.check(
+    ({ user = '', groups = [] }) => new TextEncoder().encode(user + groups.join('')).length <= MAX_IDENTITY_BYTES,
+    `user and groups may have ${MAX_IDENTITY_BYTES} bytes in all`,
+  ),
+);
+
+export const kubeconfig: Subresource = {
+  async POST({ request, tenant, deployment, user: issuer }) {
+    const { user, groups, expirationSeconds } = await readJson(request, requestSchema);
+    const identity =
+      user === undefined && groups === undefined
+        ? { user: 'kubernetes-admin', groups: ['system:masters'] }
+        : { user: user ?? 'kubernetes-user', groups: [...new Set(groups)] };
+    const now = deployment.now();
+    const info = {
+      ...identity,
+      issuedAt: now.toISOString(),
+      expiresAt: new Date(now.getTime() + expirationSeconds * 1000).toISOString(),
+      issuedBy: issuer.name.slice(0, MAX_ISSUER_LENGTH),
+    };
+    return respondJson(await issueCredential(tenant, info, now), 201);
+  },
+};
+
+function selectorOf(query: URLSearchParams): (credential: CredentialInfo) => boolean {
+  const given = [...query].filter(([name]) => ['id', 'user', 'all'].includes(name));
+  const [name, value] = given.length === 1 ? given[0]! : [];
+  if (name === 'all' && value === 'true') return () => true;
+  if ((name === 'id' || name === 'user') && value) return (credential) => credential[name] === value;
+  throw badRequest('select the credentials to revoke by exactly one of id=ID, user=USER and all=true');
+}
+
+export const credentials: Subresource = {
+  GET: async ({ tenant, deployment }) => respondJson({ items: await listCredentials(tenant, deployment.now()) }),
+  DELETE: async ({ tenant, deployment, url }) =>
+    respondJson(await revokeCredentials(tenant, selectorOf(url.searchParams), deployment.now())),
+};

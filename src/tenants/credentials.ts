@@ -1,0 +1,43 @@
+/** The subresources `kubeconfig`, `credentials` and `rotate` of a `Cluster`, as the Worker and the CLI see them. */
+
+export interface CredentialRequest {
+  /** Without `user` and `groups`, the credential is an administrator's. */
+  user?: string;
+  groups?: string[];
+  expirationSeconds?: number;
+}
+
+export interface CredentialInfo {
+  id: string;
+  user: string;
+  groups: string[];
+  issuedAt: string;
+  expiresAt: string;
+  /** A user of cluster `system`. */
+  issuedBy: string;
+}
+
+export interface NewCredential extends CredentialInfo {
+  token: string;
+}
+
+export interface CredentialList {
+  items: CredentialInfo[];
+}
+
+export interface Revocation extends CredentialList {
+  /** Replicas that may still serve stale reads to the revoked credentials. */
+  unconfirmedReplicas: number;
+}
+
+export const KEY_KINDS = ['ca', 'service-account'] as const;
+export type KeyKind = (typeof KEY_KINDS)[number];
+
+export interface RotationStatus {
+  /** The keys of which both an old and a new one are trusted. */
+  rotating: KeyKind[];
+}
+
+export interface RotationResult extends RotationStatus {
+  changed: KeyKind[];
+}
