@@ -1,9 +1,10 @@
 import type { AggregatedVersion } from '../api/api-service.ts';
 import type { RequestContext } from '../context/context.ts';
-import { OutboundError, unreachable } from '../outbound/index.ts';
+import { OutboundError } from '../outbound/index.ts';
 import { ServiceError } from '../outbound/service.ts';
 import { isUpgrade, passUpgradeOn } from '../proxy/backend.ts';
 import { answeredHeaders, forwardedHeaders } from '../proxy/headers.ts';
+import { revocableOutbound } from '../proxy/revocable.ts';
 import { plainText } from '../request/error-response.ts';
 import { hasDotSegments, writtenPath } from '../request/url.ts';
 import { noSuchResource, StatusError } from '../status/status.ts';
@@ -57,9 +58,9 @@ const ownHeaders = (ctx: RequestContext, { origin }: Peer): Record<string, strin
 });
 
 async function exchange(ctx: RequestContext, peer: Peer): Promise<Response> {
-  const { request, user, outbound = unreachable } = ctx;
+  const { request, user } = ctx;
   try {
-    const answer = await outbound({
+    const answer = await revocableOutbound(ctx)({
       ...peer.tls,
       url: addressAt(ctx, peer.origin),
       method: request.method,

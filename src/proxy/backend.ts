@@ -1,10 +1,11 @@
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
-import { type Outbound, OutboundError, type OutboundRequest, unreachable } from '../outbound/index.ts';
+import { type Outbound, OutboundError, type OutboundRequest } from '../outbound/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { badRequest, plainError, serviceUnavailable } from '../status/status.ts';
 import { answeredHeaders, forwardedHeaders } from './headers.ts';
 import { rewriteLinks } from './links.ts';
+import { revocableOutbound } from './revocable.ts';
 
 /** Where a proxied request goes. */
 export interface Location {
@@ -18,7 +19,6 @@ export interface Location {
   peer?: Pick<OutboundRequest, 'authority' | 'insecure' | 'serverName' | 'identity' | 'dial' | 'repeated'>;
 }
 
-const outboundOf = (ctx: RequestContext): Outbound => ctx.outbound ?? unreachable;
 const upgradeOf = ({ headers }: ClientRequest) => (headers.get('upgrade') ?? '').toLowerCase();
 
 /** Whether a client wants another protocol than HTTP. */
@@ -34,7 +34,7 @@ export async function passOn(ctx: RequestContext, location: Location): Promise<R
   if (location.path === '' && ['GET', 'HEAD'].includes(request.method)) {
     return new Response(null, { status: 301, headers: { Location: `${url.pathname}/${url.search}` } });
   }
-  const answer = await reach(outboundOf(ctx), {
+  const answer = await reach(revocableOutbound(ctx), {
     ...location.peer,
     url: `${location.origin}${location.path}${url.search}`,
     method: request.method,
@@ -89,7 +89,7 @@ export async function upgradeAt(
   passed = forwardedHeaders(ctx.request.headers),
 ): Promise<Response> {
   const { request } = ctx;
-  const outbound = outboundOf(ctx);
+  const outbound = revocableOutbound(ctx);
   const upgrade = upgradeOf(request);
   if (upgrade !== 'websocket') {
     // kubectl tries these after a WebSocket that failed, and shows only this answer: a backend out of reach is the cause.

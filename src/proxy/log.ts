@@ -2,7 +2,7 @@ import { int, text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import type { RequestContext } from '../context/context.ts';
-import { OutboundError, unreachable } from '../outbound/index.ts';
+import { OutboundError } from '../outbound/index.ts';
 import {
   badRequest,
   causes,
@@ -14,6 +14,7 @@ import {
 } from '../status/status.ts';
 import { containerOf, kubeletOfPod, podOf } from './pod.ts';
 import { type Fields, readQuery } from './query.ts';
+import { revocableOutbound } from './revocable.ts';
 
 const FIELDS: Fields = {
   container: 'text',
@@ -68,7 +69,7 @@ export async function serveLog(ctx: RequestContext, resource: Resource): Promise
   if (kubelet === undefined) return new Response(null, { status: 204 });
   const landed = ctx.longRunning(resource);
   const { insecureSkipTLSVerifyBackend } = options as JsonObject;
-  const answer = await (ctx.outbound ?? unreachable)({
+  const answer = await revocableOutbound(ctx)({
     ...kubelet.peer,
     ...(insecureSkipTLSVerifyBackend === true && { authority: '', insecure: true }),
     url: `${kubelet.origin}/containerLogs/${namespace}/${name}/${container}${kubeletQuery(options)}`,

@@ -1,0 +1,52 @@
+/**
+ * Ends the proxied streams of an issued credential when it is revoked or expires. The runtime stops a request's code once it
+ * only forwards a backend's body or WebSocket, so these streams have to pass through the Worker.
+ */
+import { revocationOf } from '../authn/revocation.ts';
+import type { RequestContext } from '../context/context.ts';
+import { type Outbound, unreachable } from '../outbound/index.ts';
+import { type IssuedCredential, remainingMs } from '../policy/issued-credentials.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
+import { relaySocket } from './socket-relay.ts';
+
+/** A shorter response is not worth a watch of its credential. */
+const UNWATCHED_MS = 500;
+const MAX_TIMER_MS = 2 ** 31 - 1;
+
+/** `ctx.outbound`, for a response that goes on to the client. */
+export function revocableOutbound({ outbound = unreachable, policy, now, request }: RequestContext): Outbound {
+  if (policy?.issued === undefined) return outbound;
+  const { issued, bare } = policy;
+  return async (sent) => {
+    const backend = new AbortController();
+    const response = await outbound({ ...sent, signal: AbortSignal.any([request.signal, backend.signal]) });
+    const { webSocket, body, headers, status, statusText } = response;
+    if (webSocket)
+      return new Response(null, {
+        status,
+        headers,
+        webSocket: relaySocket(webSocket, lifetimeOf(issued, bare, now())),
+      });
+    if (body === null || headers.has('content-length')) return response;
+    const lifetime = lifetimeOf(issued, bare, now());
+    lifetime.signal.addEventListener('abort', () => backend.abort());
+    request.signal.addEventListener('abort', () => lifetime.abort());
+    const { readable, writable } = new IdentityTransformStream();
+    const end = (): void => lifetime.abort();
+    body.pipeTo(writable).then(end, end);
+    return new Response(readable, { status, statusText, headers });
+  };
+}
+
+/** Aborted when the credential ends. The caller aborts it when the stream ends first. */
+function lifetimeOf(credential: IssuedCredential, keyspace: Keyspace, now: Date): AbortController {
+  const lifetime = new AbortController();
+  const end = (): void => lifetime.abort();
+  const expiry = setTimeout(end, Math.min(remainingMs(credential, now), MAX_TIMER_MS));
+  const watch = setTimeout(() => revocationOf(credential, keyspace, lifetime.signal).then(end, end), UNWATCHED_MS);
+  lifetime.signal.addEventListener('abort', () => {
+    clearTimeout(expiry);
+    clearTimeout(watch);
+  });
+  return lifetime;
+}
