@@ -81,7 +81,7 @@ function withConditions(object: KubeObject, now: Date, message: string): KubeObj
 }
 
 /** What extension API servers are told of authentication; without a front proxy, of one that nobody is. */
-function authenticationData({ config }: BootstrapInput): JsonObject {
+export function authenticationData({ config }: Pick<BootstrapInput, 'config'>): JsonObject {
   const proxy = config.authentication.requestHeader;
   const list = (given: readonly string[] | undefined, usual: string) => JSON.stringify(given ?? [usual]);
   return {

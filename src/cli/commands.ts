@@ -1,7 +1,10 @@
 /** The management commands. Every start loads these modules, so they `import()` what is heavy. */
 import type { Command } from 'commander';
 import { declareCreate } from './cluster/create.ts';
+import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
+import { declareKubeconfig } from './cluster/kubeconfig.ts';
+import { declareRevoke } from './cluster/revoke.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareUpdate } from './cluster/update.ts';
 
@@ -14,7 +17,7 @@ const group =
     for (const declare of commands) declare(command);
   };
 
-const clusterCommands: Declare[] = [];
+const clusterCommands: Declare[] = [, declareKubeconfig, declareCredentials, declareRevoke];
 
 const snapshotCommands: Declare[] = [];
 

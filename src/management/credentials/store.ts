@@ -1,7 +1,7 @@
 /** Issues, lists and revokes a tenant's credentials. Each write prunes the expired ones, so expiry needs no alarm. */
 import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
-import { currentPolicy, notePolicyRevision, type PolicyBundle, policyFor } from '../../policy/bundle.ts';
+import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
 import { commitPolicyWrite } from '../../policy/group-commit.ts';
 import { credentialKey, remainingMs, type StoredCredential } from '../../policy/issued-credentials.ts';
 import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
@@ -38,10 +38,11 @@ export async function issueCredential(
 ): Promise<NewCredential> {
   const { uid, name } = tenant.ref;
   const keyspace = tenant.keyspace();
-  const { id, token } = await generateToken(await tenant.config());
+  const [config, current] = await Promise.all([tenant.config(), currentPolicy(uid, keyspace)]);
+  const { id, token } = await generateToken(config);
   const stored: StoredCredential = { id, ...info, hash: await tokenHash(uid, token) };
   const value = new TextEncoder().encode(JSON.stringify(stored));
-  const operations = expired(await policyFor(uid, keyspace), now).map(deletion);
+  const operations = expired(current, now).map(deletion);
   operations.push({ type: 'put', key: credentialKey(id), value, meta: PLAIN_META });
   const allowedBy = async (bundle: PolicyBundle): Promise<boolean> =>
     bundle.credentials.size - expired(bundle, now).length < MAX_CREDENTIALS;

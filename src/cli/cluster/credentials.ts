@@ -1,0 +1,30 @@
+import type { Command } from 'commander';
+import type { CredentialList } from '../../tenants/credentials.ts';
+import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { outputOption, printJson, printTable, say } from '../output.ts';
+import type { TargetFlags } from '../target.ts';
+
+export function declareCredentials(parent: Command): void {
+  managementCommand(parent, 'credentials <name>', 'list the valid credentials issued for a cluster')
+    .addOption(outputOption())
+    .action(async (name: string, flags: TargetFlags & { output?: string }) => {
+      const list = await systemClient(flags).json<CredentialList>('GET', clusterPath(name, 'credentials'));
+      if (flags.output === 'json') printJson(list);
+      else if (list.items.length === 0) say(`Cluster ${name} has no issued credentials.`);
+      else printCredentials(list);
+    });
+}
+
+const withoutFraction = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
+
+function printCredentials({ items }: CredentialList): void {
+  const rows = items.map(({ id, user, groups, issuedAt, expiresAt, issuedBy }) => [
+    id,
+    user,
+    groups.join(',') || '<none>',
+    withoutFraction(issuedAt),
+    withoutFraction(expiresAt),
+    issuedBy,
+  ]);
+  printTable([['ID', 'USER', 'GROUPS', 'ISSUED', 'EXPIRES', 'ISSUED BY'], ...rows]);
+}

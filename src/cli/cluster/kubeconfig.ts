@@ -1,0 +1,34 @@
+import type { Command } from 'commander';
+import { kubeconfig } from '../../local/kubeconfig.ts';
+import { duration } from '../../local/options.ts';
+import type { CredentialRequest, NewCredential } from '../../tenants/credentials.ts';
+import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { say } from '../output.ts';
+import { clusterUrl, type TargetFlags } from '../target.ts';
+
+interface Flags extends TargetFlags {
+  user?: string;
+  group?: string[];
+  expires: string;
+}
+
+export function declareKubeconfig(parent: Command): void {
+  managementCommand(parent, 'kubeconfig <name>', "print a kubeconfig with a new token, an administrator's by default")
+    .option('--user <name>', 'user name; has only the permissions that the cluster grants it')
+    .option('--group <name>', 'group of the user; repeatable', (group, groups: string[] = []) => [...groups, group])
+    .option('--expires <duration>', 'how long the token is valid', '24h')
+    .action(printKubeconfig);
+}
+
+async function printKubeconfig(name: string, flags: Flags): Promise<void> {
+  const expirationSeconds = duration('expires', flags.expires);
+  const request: CredentialRequest = { user: flags.user, groups: flags.group, expirationSeconds };
+  const system = systemClient(flags);
+  const path = clusterPath(name, 'kubeconfig');
+  const { id, user, token, expiresAt } = await system.json<NewCredential>('POST', path, request);
+  const { server, authority, serverName } = system.target;
+  // Distinct names let kubectl merge the kubeconfigs of several clusters.
+  const names = { context: name, user: `${user}@${name}` };
+  process.stdout.write(kubeconfig(clusterUrl(server, name), authority, { token }, serverName || undefined, names));
+  say(`Issued credential ${id} for ${user}, valid until ${expiresAt}.`);
+}

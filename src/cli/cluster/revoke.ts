@@ -1,0 +1,46 @@
+import { type Command, InvalidArgumentError } from 'commander';
+import { UsageError } from '../../local/usage.ts';
+import type { Revocation } from '../../tenants/credentials.ts';
+import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { say } from '../output.ts';
+import type { TargetFlags } from '../target.ts';
+
+interface Flags extends TargetFlags {
+  user?: string;
+  id?: string;
+  all?: true;
+}
+
+const ORIGINAL_CREDENTIALS: ReadonlyMap<string, string> = new Map([
+  ['default', 'The kubeconfig that "start" or "deploy" wrote stays valid: docs/clusters.md says how to replace it.'],
+  ['system', 'The operator token stays valid: "gunwale root-key rotate" replaces it.'],
+]);
+
+/** Otherwise only the last value would be revoked. */
+function once(value: string, previous: string | undefined): string {
+  if (previous !== undefined) throw new InvalidArgumentError('Pass this option once.');
+  return value;
+}
+
+export function declareRevoke(parent: Command): void {
+  managementCommand(parent, 'revoke <name>', 'revoke issued credentials and end their watches and streams')
+    .option('--user <name>', 'all credentials of this user', once)
+    .option('--id <id>', 'one credential, as listed by "cluster credentials"', once)
+    .option('--all', 'all credentials issued by "cluster kubeconfig"')
+    .action(revoke);
+}
+
+async function revoke(name: string, flags: Flags): Promise<void> {
+  const [selector, other] = (['user', 'id', 'all'] as const).filter((flag) => flags[flag] !== undefined);
+  if (selector === undefined || other !== undefined) throw new UsageError('Pass one of --user, --id and --all.');
+  const value = String(flags[selector]);
+  const path = `${clusterPath(name, 'credentials')}?${new URLSearchParams({ [selector]: value })}`;
+  const { items, unconfirmedReplicas } = await systemClient(flags).json<Revocation>('DELETE', path);
+  if (items.length === 0 && !flags.all)
+    throw new UsageError(`Cluster ${name} has no valid credential with ${selector} ${JSON.stringify(value)}.`);
+  say(`Revoked ${items.length} credential${items.length === 1 ? '' : 's'} of cluster ${name}.`);
+  if (unconfirmedReplicas > 0)
+    say(`Warning: ${unconfirmedReplicas} of its replicas did not confirm this, and may still serve them stale reads.`);
+  const note = flags.all && ORIGINAL_CREDENTIALS.get(name);
+  if (note) say(note);
+}
