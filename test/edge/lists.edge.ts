@@ -80,7 +80,10 @@ test('hundreds of clients that stop reading neither exceed the bound nor lock ou
   await withinBound(async () => {
     const opening = clients.map(({ signal }) => rig.fetch(SECRETS, { isolate: 0, signal }));
     await Promise.any(opening);
-    expect(await statusOf(rig, `${CORE}/configmaps`, { isolate: 0 })).toBe(200);
+    // A list queues behind all the others. If that takes over 30 s it gets 429, and must then succeed on a retry.
+    const list = () => statusOf(rig, `${CORE}/configmaps`, { isolate: 0 });
+    const status = await list();
+    expect(status === 429 ? await list() : status).toBe(200);
     expect(await statusOf(rig, `${CORE}/configmaps`, { isolate: 0, body: named('written') })).toBe(201);
     const responses = await Promise.all(opening);
     expect(responses.filter(({ status }) => status !== 200 && status !== 429)).toEqual([]);
