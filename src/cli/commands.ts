@@ -17,7 +17,7 @@ const group =
     for (const declare of commands) declare(command);
   };
 
-const clusterCommands: Declare[] = [, declareKubeconfig, declareCredentials, declareRevoke];
+const clusterCommands: Declare[] = [declareKubeconfig, declareCredentials, declareRevoke];
 
 const snapshotCommands: Declare[] = [];
 
