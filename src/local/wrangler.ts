@@ -15,6 +15,7 @@ export interface WranglerConfig {
   routes?: unknown[];
   services?: { binding: string }[];
   vpc_services?: { binding: string; service_id: string }[];
+  r2_buckets?: { binding: string; bucket_name?: string; jurisdiction?: string | undefined }[];
   unsafe?: { bindings?: { name: string; type: string }[] };
 }
 

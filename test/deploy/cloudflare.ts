@@ -26,6 +26,7 @@ export class MockCloudflare {
   /** Undefined until the Worker exists. Secrets have their text here. */
   bindings: Binding[] | undefined;
   domains: string[] = [];
+  routes: unknown = [];
   rig: Rig | undefined;
   /** Every attempted upload. */
   readonly uploads: Metadata[] = [];
@@ -66,6 +67,7 @@ export class MockCloudflare {
     if (incoming.headers.authorization !== `Bearer ${TOKEN}`) throw failure(403, 10000, 'Authentication error');
     const route = `${incoming.method} ${incoming.url!.split('?')[0]!.replace('/accounts/account/workers/', '')}`;
     if (route === 'GET subdomain') return { subdomain: 'mock' };
+    if (route === 'GET /accounts/account/r2/buckets/backups') return { name: 'backups' };
     if (route === 'PUT scripts/gunwale') return this.#upload(await body.formData());
     if (this.bindings === undefined) throw failure(404, 10007, 'This Worker does not exist on your account.');
     const handler = this.#routes(body)[route];
@@ -93,6 +95,10 @@ export class MockCloudflare {
       'GET workers/gunwale': () => ({ subdomain }),
       'POST scripts/gunwale/subdomain': () => subdomain,
       'POST scripts/gunwale/domains/changeset': () => ({ added: [], removed: [], updated: [], conflicting: [] }),
+      'PUT scripts/gunwale/routes': async () => {
+        this.routes = await body.json();
+        return this.routes;
+      },
       'PUT scripts/gunwale/domains/records': async () => {
         this.domains = ((await body.json()) as { origins: { hostname: string }[] }).origins.map(
           ({ hostname }) => hostname,

@@ -74,7 +74,7 @@ test.each([
 test.each(['--replicas 5', '--locations enam,wnam,weur', '--jurisdiction us'])(
   '%s cannot change later',
   async (line) => {
-    await expect(plan(line, { deployed: await after('') })).rejects.toThrow('cannot be moved');
+    await expect(plan(line, { deployed: await after('') })).rejects.toThrow('cannot change');
   },
 );
 
@@ -184,4 +184,37 @@ test('deploy shares a data folder with start, but not with other files', () => {
 test('a header row in the token file gets a warning', () => {
   const staticTokens = `token,user,uid\n${rootKey},alice,1\n`;
   expect(warningsOf({ staticTokens }, false)).toEqual([expect.stringContaining('under 16 characters (1)')]);
+});
+
+test('the wildcard route is kept until it is dropped, and needs a domain in its zone', async () => {
+  const deployed = await after('--domain k8s.example.test --wildcard-zone example.test');
+  const { routes, vars } = (await plan('', { deployed })).config;
+  expect(routes).toContainEqual({ pattern: '*.k8s.example.test/*', zone_name: 'example.test' });
+  expect(vars).toMatchObject({ GUNWALE_HOST: 'k8s.example.test', GUNWALE_URL: 'https://k8s.example.test' });
+  expect((await plan('--no-wildcard-zone', { deployed })).config.routes).toHaveLength(1);
+  expect((await plan('--no-domain', { deployed })).config).toMatchObject({
+    routes: undefined,
+    vars: { GUNWALE_URL: '' },
+  });
+  await expect(plan('--domain notexample.test', { deployed })).rejects.toThrow('needs a --domain in that zone');
+  await expect(plan('--wildcard-zone example.test')).rejects.toThrow('needs a --domain in that zone');
+});
+
+test("the snapshot bucket is in the deployment's jurisdiction and stays bound until it is dropped", async () => {
+  expect((await plan('--snapshot-bucket backups --jurisdiction eu')).config.r2_buckets).toEqual([
+    { binding: 'SNAPSHOTS', bucket_name: 'backups', jurisdiction: 'eu' },
+  ]);
+  const deployed = [...(await after('')), { name: 'SNAPSHOTS', type: 'r2_bucket' }];
+  expect((await plan('', { deployed })).config.unsafe?.bindings).toEqual([{ name: 'SNAPSHOTS', type: 'inherit' }]);
+  expect((await plan('--no-snapshot-bucket', { deployed })).config.unsafe).toBeUndefined();
+});
+
+test('a Worker with GUNWALE_CONFIG gets a root key only on request, and never a second one', async () => {
+  const deployed = [secret('GUNWALE_CONFIG')];
+  expect((await plan('', { deployed })).secrets).toEqual({});
+  const { secrets, config } = await plan('--enable-clusters', { deployed });
+  expect([secrets, config.vars?.GUNWALE_PLACEMENT]).toEqual([{ GUNWALE_ROOT_KEY: rootKey }, undefined]);
+  const keyless = { deployed: [...deployed, secret('GUNWALE_ROOT_KEY')], rootKey: undefined };
+  expect((await plan('', keyless)).secrets).toEqual({});
+  await expect(plan('--enable-clusters', keyless)).rejects.toThrow('already has a root key');
 });

@@ -24,7 +24,7 @@ export interface Zone {
 }
 
 export async function openZone(folder: string, origin: () => Rig): Promise<Zone> {
-  const keys = await clusterKeys(folder, [WORKERS_HOST, CUSTOM_HOST, '127.0.0.1']);
+  const keys = await clusterKeys(folder, [WORKERS_HOST, CUSTOM_HOST, `*.${CUSTOM_HOST}`, '127.0.0.1']);
   const server = createServer(keys.server, (incoming, response) => {
     if (!zone.rule?.(incoming, response)) forward(origin(), incoming, response);
   });

@@ -1,17 +1,24 @@
-/** The egress bindings, and those that were added to the Worker outside wrangler.toml. */
+/** The egress and R2 bindings, and those that were added to the Worker outside wrangler.toml. */
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import type { DeployFlags } from './flags.ts';
 import type { Binding } from './wrangler.ts';
 
-/** Service bindings that the Worker reads. Unlike variables and secrets, an upload that omits them deletes them. */
-const SERVICES = ['EGRESS', 'AUDIT_LOG'];
+/** Bindings that the Worker reads. Unlike variables and secrets, an upload that omits them deletes them. */
+const RESOURCES = ['EGRESS', 'AUDIT_LOG', 'SNAPSHOTS'];
 
-export function withBindings(base: WranglerConfig, flags: DeployFlags, deployed: Binding[]): WranglerConfig {
-  const { egressUrl, egressVpcService, egressKeyFile, dryRun } = flags;
+export function withBindings(
+  base: WranglerConfig,
+  flags: DeployFlags,
+  deployed: Binding[],
+  jurisdiction?: string,
+): WranglerConfig {
+  const { egressUrl, egressVpcService, egressKeyFile, snapshotBucket, dryRun } = flags;
   const has = (name: string): boolean => deployed.some((binding) => binding.name === name);
   const config = { ...base };
-  const settled = [...(base.services ?? []), ...(base.vpc_services ?? [])].map(({ binding }) => binding);
+  const settled = [...(base.services ?? []), ...(base.vpc_services ?? []), ...(base.r2_buckets ?? [])].map(
+    ({ binding }) => binding,
+  );
   if (egressUrl || egressVpcService) {
     if (egressKeyFile === undefined && !has('EGRESS_KEY') && !dryRun)
       throw new UsageError('The egress service needs its key: pass --egress-key-file.');
@@ -21,7 +28,12 @@ export function withBindings(base: WranglerConfig, flags: DeployFlags, deployed:
     if (egressVpcService) config.vpc_services.push({ binding: 'EGRESS', service_id: egressVpcService });
     else config.vars = { ...base.vars, EGRESS_URL: egressUrl };
   }
-  const inherited = SERVICES.filter((name) => has(name) && !settled.includes(name)).map((name) => ({
+  if (snapshotBucket !== undefined) {
+    settled.push('SNAPSHOTS');
+    config.r2_buckets = (base.r2_buckets ?? []).filter(({ binding }) => binding !== 'SNAPSHOTS');
+    if (snapshotBucket) config.r2_buckets.push({ binding: 'SNAPSHOTS', bucket_name: snapshotBucket, jurisdiction });
+  }
+  const inherited = RESOURCES.filter((name) => has(name) && !settled.includes(name)).map((name) => ({
     name,
     type: 'inherit',
   }));

@@ -16,6 +16,9 @@ export interface DeployFlags extends Partial<Placement> {
   name?: string;
   accountId?: string;
   domain?: string | false;
+  wildcardZone?: string | false;
+  snapshotBucket?: string | false;
+  enableClusters?: true;
   server?: string;
   serverCaFile?: string;
   clientCertificates?: boolean;
@@ -52,6 +55,12 @@ export function declareDeployFlags(command: Command): () => DeployFlags {
       locationList,
     )
     .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS))
+    .optionsGroup('Many clusters (kept until given again):')
+    .option('--wildcard-zone <zone>', 'serve each cluster on NAME.DOMAIN too, by a route in this zone', hostName)
+    .option('--no-wildcard-zone', 'stop publishing that route; delete it in the dashboard')
+    .option('--snapshot-bucket <name>', 'R2 bucket for scheduled snapshots', workerName)
+    .option('--no-snapshot-bucket', 'unbind the bucket, which keeps its files')
+    .option('--enable-clusters', 'add a root key to a Worker that is configured by GUNWALE_CONFIG')
     .optionsGroup('Egress service:')
     .addOption(new Option('--egress-url <url>', 'its public URL').argParser(httpsUrl).conflicts('egressVpcService'))
     .option('--egress-vpc-service <id>', 'its Workers VPC service')

@@ -3,9 +3,16 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { readEgressKey } from '../../local/commands/egress.ts';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
-import { markDataFolder } from '../../local/files.ts';
+import { markDataFolder, writePrivately } from '../../local/files.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
-import { firstCommands, kubeconfig, operatorKubeconfig, shellWord, writeKubeconfigs } from '../../local/kubeconfig.ts';
+import {
+  firstCommands,
+  kubeconfig,
+  OPERATOR_KUBECONFIG,
+  operatorKubeconfig,
+  shellWord,
+  writeKubeconfigs,
+} from '../../local/kubeconfig.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { portableConfig, type WranglerConfig } from '../../local/wrangler.ts';
@@ -35,6 +42,10 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   const plan = await planDeploy(inputs);
   const hasEgress = egressKey !== undefined || (deployed ?? []).some(({ name }) => name.startsWith('EGRESS'));
   for (const warning of warningsOf(settings, hasEgress)) say(`Warning: ${warning}`);
+  if (flags.wildcardZone)
+    say(
+      `Note: *.${plan.config.vars?.GUNWALE_HOST} needs a proxied DNS record and an edge certificate, which deploy does not create.`,
+    );
   if (flags.dryRun) return dryRun(flags, plan, settings);
 
   markDataFolder(flags.data);
@@ -43,7 +54,7 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   try {
     const url = await uploadWorker(inputs, plan);
     say(`Waiting for ${url} …`);
-    if (plan.cluster === undefined) await finishCodeUpgrade(flags, url);
+    if (plan.cluster === undefined) await finishCodeUpgrade(flags, url, plan.rootKey);
     else await finishCluster(flags, url, plan.cluster.rootKey, settings);
   } finally {
     lock.close();
@@ -86,8 +97,8 @@ async function uploadWorker({ flags, record, rootKey }: Inputs, plan: Plan): Pro
   const { config, cluster } = plan;
   const named = { ...record, name: config.name, accountId: config.account_id };
   writeRecord(flags.data, named);
-  if (cluster !== undefined && rootKey === undefined) {
-    saveRootKey(flags.data, cluster.rootKey);
+  if (plan.rootKey !== undefined && rootKey === undefined) {
+    saveRootKey(flags.data, plan.rootKey);
     say(`Saved a new root key to ${rootKeyFile(flags.data)}.`);
   }
   const targets = await upload(config, plan.secrets, outdirArgs(flags));
@@ -103,11 +114,22 @@ async function uploadWorker({ flags, record, rootKey }: Inputs, plan: Plan): Pro
   return url;
 }
 
-async function finishCodeUpgrade(flags: DeployFlags, url: string): Promise<void> {
+async function finishCodeUpgrade(flags: DeployFlags, url: string, rootKey: string | undefined): Promise<void> {
   await awaitReady(new Client({ server: url }), flags);
   process.stdout.write(
     `Upgraded ${url}. It is configured by GUNWALE_CONFIG, so its settings and your kubeconfig are unchanged.\n`,
   );
+  if (rootKey === undefined) return;
+  const operator = await operatorKubeconfig(url, undefined, rootKey);
+  for (const folder of [flags.data, join(flags.data, DEPLOYMENT)])
+    writePrivately(join(folder, OPERATOR_KUBECONFIG), operator);
+  say(`gunwale cluster uses ${join(flags.data, OPERATOR_KUBECONFIG)}.`);
+  adviseBackup(flags.data);
+}
+
+function adviseBackup(data: string): void {
+  if (existsSync(rootKeyFile(data)))
+    say(`Back up ${rootKeyFile(data)}: Cloudflare cannot return it, and later deploys need it.`);
 }
 
 async function finishCluster(flags: DeployFlags, url: string, rootKey: string, settings: Settings): Promise<void> {
@@ -127,8 +149,7 @@ async function finishCluster(flags: DeployFlags, url: string, rootKey: string, s
   await awaitReady(operator, flags);
   if (existsSync(join(data, 'cluster.json')))
     say(`${file} now points to Cloudflare. The next gunwale start rewrites it, but not ${copy}.`);
-  if (existsSync(rootKeyFile(data)))
-    say(`Back up ${rootKeyFile(data)}: Cloudflare cannot return it, and later deploys need it.`);
+  adviseBackup(data);
   const doctor = data === resolve('.gunwale') ? '' : ` --data ${shellWord(data)}`;
   process.stdout.write(`Ready on ${url}.\n\n${firstCommands(file)}  gunwale doctor${doctor}\n\n`);
 }

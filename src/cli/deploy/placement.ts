@@ -19,8 +19,12 @@ export function choosePlacement(given: Partial<Placement>, existing: Placement |
   );
   if (changed === undefined) return existing;
   const was = existing[changed] === undefined ? `no --${changed}` : `--${changed} ${existing[changed]}`;
+  const instead =
+    changed === 'jurisdiction'
+      ? 'pass it to gunwale cluster create'
+      : 'move the cluster with gunwale cluster update default';
   throw new UsageError(
-    `This deployment was created with ${was}, and Durable Objects cannot be moved: omit --${changed}, or deploy a new cluster with another --name and --data.`,
+    `This deployment was created with ${was}, which a deploy cannot change: omit --${changed}, or ${instead}.`,
   );
 }
 

@@ -16,6 +16,8 @@ const metadataSchema = v.looseObject({
   keyId: v.optional(v.string()),
   domain: v.optional(v.string()),
   server: v.optional(v.string()),
+  /** The zone of the route `*.domain`. */
+  wildcardZone: v.optional(v.string()),
 });
 
 type Metadata = v.InferOutput<typeof metadataSchema>;
@@ -35,6 +37,8 @@ export interface Plan {
   secrets: Record<string, string>;
   /** Undefined: the workers.dev address. */
   url: string | undefined;
+  /** Undefined if the Worker is configured by GUNWALE_CONFIG, and it or this machine has no key. */
+  rootKey: string | undefined;
   /** Undefined for a Worker that is configured by GUNWALE_CONFIG. */
   cluster: { rootKey: string; placement: Placement } | undefined;
 }
@@ -49,20 +53,43 @@ export async function planDeploy(inputs: Inputs): Promise<Plan> {
     throw new UsageError(`The Worker ${config.name} exists and is not Gunwale: choose another --name.`);
   const metadata = metadataOf(inputs);
   const cluster = await planCluster(inputs, metadata);
-  const newKey = bindingOf(inputs, 'GUNWALE_ROOT_KEY') === undefined ? cluster?.rootKey : undefined;
+  const rootKey = cluster?.rootKey ?? (await optionalRootKey(inputs, metadata));
+  const { domain, server, wildcardZone } = metadata;
+  const url = server ?? (domain && `https://${domain}`);
+  const newKey = bindingOf(inputs, 'GUNWALE_ROOT_KEY') === undefined ? rootKey : undefined;
   const vars = {
     ...config.vars,
     GUNWALE_DEPLOYMENT: JSON.stringify({ keyId: newKey && (await fingerprintOf(newKey)), ...metadata }),
     ...(cluster && { GUNWALE_PLACEMENT: JSON.stringify(cluster.placement) }),
+    ...(wildcardZone && { GUNWALE_HOST: domain }),
+    // An upload keeps the variables that it omits, so an outdated one is emptied.
+    ...((url ?? bindingOf(inputs, 'GUNWALE_URL')) && { GUNWALE_URL: url ?? '' }),
   };
-  const { domain, server } = metadata;
-  const routes = domain ? [...(config.routes ?? []), { pattern: domain, custom_domain: true }] : config.routes;
+  const routes = routesOf(config, metadata);
   return {
-    config: withBindings({ ...config, vars, routes }, flags, deployed ?? []),
+    config: withBindings({ ...config, vars, routes }, flags, deployed ?? [], cluster?.placement.jurisdiction),
     secrets: { ...(newKey && { GUNWALE_ROOT_KEY: newKey }), ...(egressKey && { EGRESS_KEY: egressKey }) },
-    url: server ?? (domain && `https://${domain}`),
+    url,
+    rootKey,
     cluster,
   };
+}
+
+/** A custom domain cannot be a wildcard, so the subdomains need a route. */
+function routesOf({ routes }: WranglerConfig, { domain, wildcardZone }: Metadata): WranglerConfig['routes'] {
+  if (wildcardZone && !`.${domain}`.endsWith(`.${wildcardZone}`))
+    throw new UsageError(
+      `--wildcard-zone ${wildcardZone} needs a --domain in that zone: give one, or pass --no-wildcard-zone.`,
+    );
+  if (!domain) return routes;
+  const wildcard = wildcardZone ? [{ pattern: `*.${domain}/*`, zone_name: wildcardZone }] : [];
+  return [...(routes ?? []), { pattern: domain, custom_domain: true }, ...wildcard];
+}
+
+/** A key is added only on request: a code upgrade may run in CI, where a new key would be lost. */
+async function optionalRootKey(inputs: Inputs, { keyId }: Metadata): Promise<string | undefined> {
+  const hasKey = inputs.rootKey !== undefined && bindingOf(inputs, 'GUNWALE_ROOT_KEY') !== undefined;
+  return hasKey || inputs.flags.enableClusters ? chooseRootKey(inputs, keyId) : undefined;
 }
 
 function metadataOf(inputs: Inputs): Metadata {
@@ -70,9 +97,10 @@ function metadataOf(inputs: Inputs): Metadata {
   const stored = v.safeParse(v.pipe(v.string(), v.parseJson(), metadataSchema), text);
   if (!stored.success)
     throw new UsageError("The Worker's variable GUNWALE_DEPLOYMENT is damaged: delete it in the Cloudflare dashboard.");
-  const { domain, server } = inputs.flags;
-  if (domain !== undefined) return { ...stored.output, domain: domain || undefined, server: undefined };
-  return { ...stored.output, ...(server && { server: server.replace(/\/$/, '') }) };
+  const { domain, server, wildcardZone = domain !== false && stored.output.wildcardZone } = inputs.flags;
+  const kept = { ...stored.output, wildcardZone: wildcardZone || undefined };
+  if (domain !== undefined) return { ...kept, domain: domain || undefined, server: undefined };
+  return { ...kept, ...(server && { server: server.replace(/\/$/, '') }) };
 }
 
 async function planCluster(inputs: Inputs, { keyId, domain, server }: Metadata): Promise<Plan['cluster']> {
