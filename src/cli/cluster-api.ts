@@ -1,4 +1,5 @@
 /** Gunwale's own routes: the settings of cluster `default`, and the members of its shards. */
+import type { Layout } from '../protocol/layout.ts';
 import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../tenants/management.ts';
 import { ApiError, type Client } from './client.ts';
 
@@ -6,6 +7,7 @@ export interface Members {
   leader: number;
   voters: number[];
   learners: number[];
+  layout?: Layout;
   /** Measured by the leader. */
   roundTrips?: { id: number; ms: number }[];
 }

@@ -2,6 +2,7 @@
 import { KeyObject, webcrypto } from 'node:crypto';
 import { type Client, hasStatus } from '../client.ts';
 import { retry } from '../retry.ts';
+import { clusterAt } from '../target.ts';
 import type { Check, Session } from './session.ts';
 
 const REQUESTS = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
@@ -48,7 +49,9 @@ export const clientCertificates: Check = async (session) => {
 };
 
 export const clientCertificatesIfEnabled: Check = async (session) => {
-  const enabled = session.client.target.identity !== undefined || (await session.deployment())?.clientCertificates;
+  const { identity, server } = session.client.target;
+  const info = clusterAt(server) === 'default' ? await session.deployment() : undefined;
+  const enabled = identity !== undefined || info?.clientCertificates;
   if (enabled) return clientCertificates(session);
   return { skipped: enabled === false ? 'not enabled on this deployment' : 'pass --client-certificates to test them' };
 };

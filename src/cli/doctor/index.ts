@@ -1,11 +1,11 @@
 /** `gunwale doctor`: checks a running cluster as a client sees it. */
 import { duration } from '../../local/options.ts';
-import { Client } from '../client.ts';
-import { findCluster, type TargetFlags } from '../target.ts';
+import type { TargetFlags } from '../target.ts';
+import { openSession } from './connect.ts';
 import { authentication, clientCertificates, clientCertificatesIfEnabled } from './identity.ts';
 import { controlLoops, unbufferedWatch, writeAndRead } from './objects.ts';
 import { replicaLocations } from './replicas.ts';
-import { type Check, Session } from './session.ts';
+import type { Check, Session } from './session.ts';
 
 export interface DoctorFlags extends TargetFlags {
   cluster?: string;
@@ -28,7 +28,7 @@ export const readiness: Check = async ({ client }) => {
 
 export async function doctor(flags: DoctorFlags): Promise<number> {
   const timeoutMs = duration('timeout', flags.timeout) * 1000;
-  const session = new Session(new Client(findCluster(flags).connection, timeoutMs), timeoutMs);
+  const session = await openSession(flags, timeoutMs);
   const results: Result[] = [];
   for await (const result of runChecks(session, checksOf(flags), interruption())) {
     results.push(result);

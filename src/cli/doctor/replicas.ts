@@ -1,6 +1,7 @@
 /** Checks the Raft group. Cloudflare does not report where an object runs, so round trips are the evidence. */
 import { MAIN } from '../../keyspace/shards.ts';
 import { locationOf, type Placement } from '../../protocol/placement.ts';
+import { hasStatus } from '../client.ts';
 import { type Members, membersPath } from '../cluster-api.ts';
 import { retry } from '../retry.ts';
 import type { Check } from './session.ts';
@@ -18,7 +19,12 @@ export const replicaLocations: Check = async (session) => {
   const placement = (await session.deployment())?.placement;
   // A group that just woke up needs a moment to measure round trips and move its leader.
   return retry(session.timeoutMs, async () => {
-    return describeGroup(await session.client.json<Group>('GET', membersPath(MAIN)), placement);
+    try {
+      return describeGroup(await session.operator.json<Group>('GET', membersPath(MAIN)), placement);
+    } catch (error) {
+      if (hasStatus(error, 401, 403)) return { skipped: 'this credential may not see the replicas' };
+      throw error;
+    }
   });
 };
 
@@ -30,18 +36,19 @@ export function describeGroup({ members, replicas }: Group, placement: Placement
   if (replicas === undefined) throw new Error('this server does not report on its replicas: upgrade it');
   if (lost !== undefined)
     throw new Error(`the Worker cannot reach replica ${lost}: if that lasts, run gunwale replicas replace ${lost}`);
-  if (placement !== undefined) return describeLocations(members, placement);
+  if (placement !== undefined) return describeLocations(members, members.layout?.placement ?? placement);
   return `replicas ${members.voters.join(', ')} respond; locations not checked (needs the operator.kubeconfig of a deploy)`;
 }
 
-function describeLocations({ leader, voters, roundTrips }: Members, placement: Placement): string {
+function describeLocations({ leader, voters, roundTrips, layout }: Members, placement: Placement): string {
   if (voters.length !== placement.replicas)
     throw new Error(`${voters.length} replicas vote instead of ${placement.replicas}: finish gunwale replicas replace`);
-  const home = locationOf(placement, leader);
+  const locate = (id: number): string => layout?.locations[id] ?? locationOf(placement, id);
+  const home = locate(leader);
   const followers = voters
     .filter((id) => id !== leader)
     .map((id) => {
-      const location = locationOf(placement, id);
+      const location = locate(id);
       const ms = roundTrips?.find((trip) => trip.id === id)?.ms;
       if (ms === undefined)
         throw new Error(

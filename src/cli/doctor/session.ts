@@ -1,8 +1,9 @@
 /** What the checks share, and the record of the objects they create. */
 import { randomBytes } from 'node:crypto';
 import type { ClusterInfo } from '../../tenants/management.ts';
-import { type Client, hasStatus } from '../client.ts';
+import { Client, hasStatus } from '../client.ts';
 import { getCluster } from '../cluster-api.ts';
+import { clusterUrl } from '../target.ts';
 
 export const LABEL = 'gunwale.dev/doctor';
 
@@ -13,13 +14,24 @@ export interface Created {
 /** Returns what it observed or why it does not apply, and throws to fail. */
 export type Check = (session: Session) => Promise<string | { skipped: string }>;
 
+/** For a session whose credential was issued for it. */
+interface Issuer {
+  operator: Client;
+  revoke(): Promise<unknown>;
+}
+
 export class Session {
   readonly id = randomBytes(6).toString('hex');
   readonly client: Client;
+  /** The same cluster with the kubeconfig's own credential. */
+  readonly operator: Client;
+  readonly #issuer: Issuer | undefined;
   readonly timeoutMs: number;
   readonly #paths = new Set<string>();
 
-  constructor(client: Client, timeoutMs: number) {
+  constructor(client: Client, timeoutMs: number, issuer?: Issuer) {
+    this.#issuer = issuer;
+    this.operator = issuer?.operator ?? client;
     this.client = client;
     this.timeoutMs = timeoutMs;
   }
@@ -40,9 +52,11 @@ export class Session {
     }
   }
 
-  /** Undefined for a local cluster, one configured by GUNWALE_CONFIG, or credentials other than the operator's. */
+  /** Describes `default`. Undefined for a local cluster, one configured by GUNWALE_CONFIG, or credentials other than the operator's. */
   deployment(): Promise<ClusterInfo | undefined> {
-    return getCluster(this.client).catch((error: unknown) => {
+    const { target } = this.operator;
+    const root = new Client({ ...target, server: clusterUrl(target.server, 'default') }, this.timeoutMs);
+    return getCluster(root).catch((error: unknown) => {
       if (hasStatus(error, 401, 403, 404, 409)) return undefined;
       throw error;
     });
@@ -50,6 +64,7 @@ export class Session {
 
   async cleanUp(): Promise<string> {
     const results = await Promise.allSettled([...this.#paths].map((path) => this.client.text('DELETE', path)));
+    await this.#issuer?.revoke();
     const left = results.filter((result) => result.status === 'rejected' && !hasStatus(result.reason, 404));
     if (left.length === 0) return 'no test object is left';
     throw new Error(
