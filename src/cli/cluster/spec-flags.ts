@@ -50,6 +50,17 @@ export function declareSpecFlags(command: Command): SpecChange {
   return (current) => specOf(current, command.opts<SpecFlags>(), startArgs);
 }
 
+/** Follows {@link declareSpecFlags}. */
+export function declareRemovalFlags(command: Command): Command {
+  return command
+    .optionsGroup('Removing:')
+    .option('--no-ttl', 'never expire')
+    .option('--no-snapshot-interval', 'stop scheduled snapshots')
+    .option('--no-allow-egress', 'remove the list of destinations')
+    .option('--reset-limits', 'return the limits that this run does not give to their defaults')
+    .option('--reset-settings', 'the same for the cluster settings');
+}
+
 function specOf(current: ClusterSpec, flags: SpecFlags, startArgs: string[]): ClusterSpec {
   const { ttl, replicas, jurisdiction, from, allowEgress, clientCertificates } = flags;
   const kept = flags.resetSettings ? undefined : current.settings;

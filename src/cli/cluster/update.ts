@@ -6,7 +6,7 @@ import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
 import { retry } from '../retry.ts';
 import type { TargetFlags } from '../target.ts';
-import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
+import { declareRemovalFlags, declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
 const CONFLICT_RETRY_MS = 10_000;
@@ -15,23 +15,16 @@ export function declareUpdate(parent: Command): void {
   const summary = "change a cluster's settings, limits, expiry or placement; the rest is kept";
   const command = withWaitFlags(managementCommand(parent, 'update <name>', summary)).addOption(outputOption());
   const change = declareSpecFlags(command);
-  command
-    .optionsGroup('Removing:')
-    .option('--no-ttl', 'never expire')
-    .option('--no-snapshot-interval', 'stop scheduled snapshots')
-    .option('--no-allow-egress', 'remove the list of destinations')
-    .option('--reset-limits', 'return the limits that this run does not give to their defaults')
-    .option('--reset-settings', 'the same for the cluster settings')
-    .action(async (name: string, flags: TargetFlags & WaitFlags & { output?: 'json' }) => {
-      const system = systemClient(flags);
-      const attempt = (): Promise<[ClusterObject, ClusterObject]> => replaceSpec(system, name, change);
-      const [before, after] = await retry(CONFLICT_RETRY_MS, attempt, (error) => hasStatus(error, 409));
-      const cluster = flags.wait ? await untilSettled(system, after, flags) : after;
-      const outcome = flags.wait ? 'updated' : 'being updated';
-      const changed = after.metadata.generation !== before.metadata.generation;
-      if (flags.output === 'json') printJson(cluster);
-      else process.stdout.write(`Cluster ${name} is ${changed ? outcome : 'unchanged'}.\n`);
-    });
+  declareRemovalFlags(command).action(async (name: string, flags: TargetFlags & WaitFlags & { output?: 'json' }) => {
+    const system = systemClient(flags);
+    const attempt = (): Promise<[ClusterObject, ClusterObject]> => replaceSpec(system, name, change);
+    const [before, after] = await retry(CONFLICT_RETRY_MS, attempt, (error) => hasStatus(error, 409));
+    const cluster = flags.wait ? await untilSettled(system, after, flags) : after;
+    const outcome = flags.wait ? 'updated' : 'being updated';
+    const changed = after.metadata.generation !== before.metadata.generation;
+    if (flags.output === 'json') printJson(cluster);
+    else process.stdout.write(`Cluster ${name} is ${changed ? outcome : 'unchanged'}.\n`);
+  });
 }
 
 /** Returns the object before and after. A merge patch would mix the old and new fields of a setting. */
