@@ -11,6 +11,25 @@ const parsedJson = {
   },
 };
 
+/**
+ * esbuild hoists external imports, so every command would load these packages, which takes longer than all else at its start.
+ * They are loaded when an export is first read. The proxy is the prototype, because esbuild keeps that when it copies a module.
+ */
+const lazyPackages = {
+  name: 'lazy-packages',
+  setup(build) {
+    build.onResolve({ filter: /^(@peculiar\/x509|ws|yaml)$/ }, ({ path }) => ({ path, namespace: 'lazy' }));
+    build.onLoad({ filter: /./, namespace: 'lazy' }, ({ path }) => ({
+      contents: `let loaded;
+        const get = (_, name) => (loaded ??= requirePackage(${JSON.stringify(path)}))[name];
+        module.exports = Object.create(new Proxy({}, { get }));`,
+    }));
+    build.initialOptions.banner = {
+      js: "const requirePackage = (await import('node:module')).createRequire(import.meta.url);",
+    };
+  },
+};
+
 const common = { bundle: true, format: 'esm', legalComments: 'none', loader: { '.sql': 'text' }, metafile: true };
 /** Every MB of a script costs workerd five MB of memory. Names stay as they are: stack traces are read by people. */
 const forWorkerd = {
@@ -34,7 +53,8 @@ const products = [
       ...common,
       platform: 'node',
       target: 'node20',
-      external: ['@peculiar/x509', 'commander', 'reflect-metadata', 'workerd', 'ws', 'yaml'],
+      external: ['commander', 'reflect-metadata', 'workerd'],
+      plugins: [lazyPackages],
     },
   },
 ];

@@ -48,6 +48,9 @@ function membersOf<T>(shape: v.GenericSchema<unknown, T>, source: string): T {
 
 /** Parses YAML without quoting the source, which holds credentials, in errors and warnings. */
 function parseQuietly(source: string): unknown {
+  // Gunwale's own kubeconfigs are JSON, which saves loading the YAML parser.
+  const json = v.safeParse(v.pipe(v.string(), v.parseJson()), source);
+  if (json.success) return json.output;
   try {
     return parse(source, { logLevel: 'error' });
   } catch (error) {

@@ -6,9 +6,12 @@ import { projectFolder } from '../../src/local/project.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { gunwale, outputOf } from './run.ts';
 
-test.each(['start', 'dev', 'egress', 'login', 'deploy', 'doctor', 'replicas'])('%s has --help', async (name) => {
-  expect(await outputOf(gunwale([name, '--help'], temporaryFolder()))).toMatch(new RegExp(`^usage: .*${name}`, 'i'));
-});
+test.each(['start', 'dev', 'egress', 'login', 'deploy', 'doctor', 'replicas', 'cluster'])(
+  '%s has --help',
+  async (name) => {
+    expect(await outputOf(gunwale([name, '--help'], temporaryFolder()))).toMatch(new RegExp(`^usage: .*${name}`, 'i'));
+  },
+);
 
 test.each([
   [['deplyo'], 'Did you mean deploy?'],
@@ -37,6 +40,13 @@ test.each([
   const { stderr } = await gunwale(['doctor', '--kubeconfig=config'], folder).ended;
   expect(stderr).toContain(place);
   expect(stderr).not.toContain('SECRET');
+});
+
+test('a command loads no large package that it does not use', async () => {
+  const folder = temporaryFolder({ config: 'clusters: []' });
+  const { stderr } = await gunwale(['cluster', 'list', '--kubeconfig=config'], folder, { NODE_DEBUG: 'module' }).ended;
+  const loaded = ['yaml', 'ws', '@peculiar/x509'].filter((name) => stderr.includes(`node_modules/${name}/`));
+  expect(loaded).toEqual(['yaml']);
 });
 
 test('a signal to the launcher reaches its script', async () => {
