@@ -11,6 +11,7 @@ import { openDataFolder, tenantOf } from './data-folder.ts';
 import { defragmentAtStart } from './defrag.ts';
 import { openEgress } from './egress.ts';
 import { readChecked, writePrivately } from './files.ts';
+import { openFolderBucket } from './folder-bucket.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
 import { type Front, type FrontOptions, startFront } from './front/front.ts';
 import { cfBlob } from './front/request-head.ts';
@@ -74,6 +75,7 @@ export async function startCluster(
   const auditLog = logsAudits(options) ? await openAuditLog(options, socket('audit')) : undefined;
   const egressKey = randomBytes(32).toString('hex');
   const egress = await openEgress(socket('egress'), egressKey);
+  const bucket = await openFolderBucket(join(data, 'snapshots'), socket('bucket'));
   const url = localUrl(options.bindAddress, front.port);
   const variables = { GUNWALE_ROOT_KEY: rootKey, GUNWALE_URL: url };
   const wiring: ClusterWiring = {
@@ -119,6 +121,7 @@ export async function startCluster(
     await supervisor.stop();
     auditLog?.close();
     egress.close();
+    bucket.close();
     reaper.watch([]);
     reaper.end();
     rmSync(runFile, { force: true });

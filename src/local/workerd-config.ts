@@ -57,6 +57,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     ...(plan.owns.length > 0 ? [binding('REPLICA', 'durableObjectNamespace', quote('Replica'))] : []),
     ...(plan.api ? [binding('LOOPS', 'durableObjectNamespace', quote('ControlLoops'))] : []),
     ...(plan.api && wiring.audits ? [binding('AUDIT_LOG', 'service', quote('audit'))] : []),
+    ...(plan.api ? [binding('SNAPSHOTS', 'r2Bucket', quote('bucket'))] : []),
     ...(plan.api ? [binding('EGRESS', 'service', quote('egress'))] : []),
     ...(plan.api ? [] : [binding('LOOPS_GATEWAY', 'service', quote('loops'))]),
     ...peers.flatMap((peer) => peer.owns.map((id) => binding(`REPLICA_PROCESS_${id}`, 'service', quote(peer.role)))),
@@ -70,6 +71,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     `( name = "disk", disk = ( path = ${quote(plan.disk)}, writable = true ) )`,
     ...peers.map((peer) => external(peer.role, wiring.socket(peer.role))),
     ...(plan.api && wiring.audits ? [external('audit', wiring.socket('audit'))] : []),
+    ...(plan.api ? [external('bucket', wiring.socket('bucket'))] : []),
     ...(plan.api ? [external('egress', wiring.socket('egress'), egressHeaders(wiring.egressKey))] : []),
     ...(plan.api ? [] : [external('loops', wiring.socket('loops'))]),
   ];
