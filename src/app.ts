@@ -30,6 +30,9 @@ export const stages = Object.entries<(deps: AppDeps) => MiddlewareHandler>({
 export function createApp(deps: AppDeps): Hono<Env> {
   const app = new Hono<Env>();
   for (const [, stage] of stages) app.use('*', stage(deps));
-  app.onError(onError);
+  app.onError((error, c) => {
+    deps.onError?.(error);
+    return onError(error, c);
+  });
   return app;
 }

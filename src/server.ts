@@ -1,4 +1,3 @@
-import { waitUntil } from 'cloudflare:workers';
 import { documentCache } from './aggregation/documents.ts';
 import type { TenantUid, UserInfo } from './api/identity.ts';
 import { createApp } from './app.ts';
@@ -7,78 +6,86 @@ import { consoleSink, logBackend } from './audit/log.ts';
 import { AuditSink, LOG_BATCHING } from './audit/sink.ts';
 import { webhookBackend } from './audit/webhook.ts';
 import { parseAuditPolicy } from './config/audit/policy.ts';
-import type { Config } from './config/index.ts';
 import { FlowControl } from './flowcontrol/index.ts';
-import { membersClient, seatClaimer } from './keyspace/client.ts';
+import { membersClient, type ShardedTenant, seatClaimer } from './keyspace/client.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { MetricsReporter } from './metrics/reporter.ts';
 import { type Outbound, outboundOf } from './outbound/index.ts';
 import type { Bindings } from './protocol/bindings.ts';
-import { telemetryClient } from './protocol/telemetry.ts';
+import { type TelemetryClient, telemetryClient } from './protocol/telemetry.ts';
 import type { ClientRequest } from './request/client-request.ts';
 import type { AppDeps } from './routes/deps.ts';
 
 /** Who the server is to itself. */
 const SERVER: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
 
-const runtime = {
+const clock = {
   now: () => Date.now(),
   sleep: (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms)),
-  keep: waitUntil,
 };
 
+type Keep = (work: Promise<unknown>) => void;
 type Fetch = (request: ClientRequest) => Promise<Response>;
 
 /** A cluster's API server in one isolate, for one version of its settings. */
-export interface Server {
-  config: Config;
+export interface Server extends Pick<AppDeps, 'config' | 'stored'> {
   /** Serves clients. */
   fetch: Fetch;
   /** Serves calls of the process itself, past authentication. */
   loopback: Fetch;
 }
 
-export type ServerOptions = Pick<AppDeps, 'config' | 'keyspace' | 'settingsRevision' | 'fanOut'>;
+/** A cluster's metrics in one isolate. They outlast changes of its settings. */
+export interface Instruments extends Pick<AppDeps, 'metrics' | 'reporter'> {
+  telemetry: TelemetryClient | undefined;
+}
 
-export function createServer(env: Bindings, { config, keyspace, settingsRevision, fanOut }: ServerOptions): Server {
+export function instrumentsOf(env: Bindings, { uid, placement }: ShardedTenant, keep: Keep): Instruments {
   const metrics = new Metrics(new Date());
-  const telemetry = telemetryClient(env, config.tenant.uid);
+  const telemetry = telemetryClient(env, uid, placement);
+  return { metrics, telemetry, reporter: telemetry && new MetricsReporter(metrics, telemetry, { ...clock, keep }) };
+}
+
+export interface ServerOptions
+  extends Instruments,
+    Pick<AppDeps, 'config' | 'stored' | 'keyspace' | 'settingsRevision' | 'fanOut' | 'deployment' | 'onError'> {
+  shards: () => ShardedTenant;
+  keep: Keep;
+}
+
+export function createServer(env: Bindings, { fanOut, ...options }: ServerOptions): Server {
+  const { config, stored, metrics, shards, keep } = options;
   const seats = config.maxRequestsInflight + config.maxMutatingRequestsInflight;
-  const flowControl = new FlowControl(seats, {
-    now: () => Date.now(),
-    metrics: metrics.flows,
-    claim: seatClaimer(env, config.tenant),
-    keep: waitUntil,
-  });
-  const members = (_: TenantUid, shard: string) => membersClient(env, config.tenant, shard);
-  const outbound = outboundOf(env);
-  const auditor = auditorOf(env, config, metrics, outbound);
-  const now = () => new Date();
-  const documents = documentCache();
-  const deps = {
-    config,
-    keyspace,
-    members,
-    metrics,
-    reporter: telemetry && new MetricsReporter(metrics, telemetry, runtime),
-    flowControl,
-    now,
+  const claim = seatClaimer(env, shards());
+  const outbound = outboundOf(env, config.egress);
+  const deps: AppDeps = {
+    ...options,
+    members: (_: TenantUid, shard: string) => membersClient(env, shards(), shard),
+    flowControl: new FlowControl(seats, { now: clock.now, metrics: metrics.flows, claim, keep }),
+    now: () => new Date(),
     outbound,
-    documents,
-    keep: waitUntil,
-    ...(auditor && { auditor }),
+    documents: documentCache(),
+    auditor: auditorOf(env, options, outbound),
   };
-  const clients = createApp({ ...deps, settingsRevision, fanOut });
-  const own = createApp({ ...deps, loopback: SERVER });
-  return {
-    config,
-    fetch: async (request) => clients.fetch(request as Request),
-    loopback: async (request) => own.fetch(request as Request),
+  return { config, stored, fetch: lazyApp({ ...deps, fanOut }), loopback: lazyApp({ ...deps, loopback: SERVER }) };
+}
+
+/** Most isolates use only one of a server's two apps. */
+function lazyApp(deps: AppDeps): Fetch {
+  let app: ReturnType<typeof createApp> | undefined;
+  return async (request) => {
+    app ??= createApp(deps);
+    return app.fetch(request as Request);
   };
 }
 
 /** Auditing as the configuration says. Throws where its policy is wrong. */
-function auditorOf(env: Bindings, config: Config, metrics: Metrics, outbound: Outbound): Auditor | undefined {
+function auditorOf(
+  env: Bindings,
+  { config, metrics, telemetry, keep }: ServerOptions,
+  outbound: Outbound,
+): Auditor | undefined {
+  const runtime = { ...clock, keep };
   const { auditPolicy, auditLog, auditWebhook } = config;
   if (auditPolicy === '') return undefined;
   const sinks: Pick<AuditSink, 'write'>[] = [];
@@ -87,7 +94,7 @@ function auditorOf(env: Bindings, config: Config, metrics: Metrics, outbound: Ou
       env.AUDIT_LOG ? new AuditSink(logBackend(env.AUDIT_LOG), LOG_BATCHING, runtime, metrics) : consoleSink(metrics),
     );
   if (auditWebhook) {
-    const enqueue = telemetryClient(env, config.tenant.uid)?.enqueueAudit;
+    const enqueue = telemetry?.enqueueAudit;
     sinks.push(new AuditSink(webhookBackend(auditWebhook, outbound), auditWebhook, { ...runtime, enqueue }, metrics));
   }
   return new Auditor(parseAuditPolicy(auditPolicy), sinks, metrics);

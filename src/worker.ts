@@ -10,11 +10,13 @@ export { LoopsGateway } from '../durable-objects/control-loops/entry.ts';
 export { ReplicaGateway } from '../durable-objects/gateway.ts';
 export { Replica } from '../durable-objects/replica.ts';
 
-export const ControlLoops = controlLoopsClass(async (env) => (await import('./deployment/index.ts')).connectLoops(env));
+export const ControlLoops = controlLoopsClass(async (env, id) =>
+  (await import('./deployment/index.ts')).connectLoops(env, id),
+);
 
 export class Telemetry extends TelemetryObject {
   constructor(ctx: DurableObjectState, env: Bindings) {
-    super(ctx, async () => (await import('./deployment/index.ts')).connectAuditWebhook(env));
+    super(ctx, async () => (await import('./deployment/index.ts')).connectAuditWebhook(env, ctx.id));
   }
 }
 

@@ -9,7 +9,7 @@ type Handlers = Pick<ControlLoopsObject, 'fetch' | 'alarm'>;
  * every isolate evaluates this module at start-up.
  */
 export function controlLoopsClass(
-  connect: (env: Bindings) => LoopConnection | Promise<LoopConnection>,
+  connect: (env: Bindings, id: DurableObjectId) => LoopConnection | Promise<LoopConnection>,
 ): new (
   ctx: DurableObjectState,
   env: Bindings,
@@ -18,7 +18,9 @@ export function controlLoopsClass(
     readonly #loops: Promise<Handlers>;
 
     constructor(ctx: DurableObjectState, env: Bindings) {
-      this.#loops = import('./index.ts').then(async (module) => new module.ControlLoopsObject(ctx, await connect(env)));
+      this.#loops = import('./index.ts').then(
+        async (module) => new module.ControlLoopsObject(ctx, await connect(env, ctx.id)),
+      );
     }
 
     async fetch(request: Request): Promise<Response> {

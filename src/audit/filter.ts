@@ -4,6 +4,7 @@ import type { UnverifiedCredential } from '../policy/credential.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { IssuedCredential } from '../policy/issued-credentials.ts';
 import type { Stage } from '../request/stage.ts';
+import type { StoredSettings } from '../tenants/settings.ts';
 import type { Auditor, AuditRecord } from './index.ts';
 import type { Layer } from './latency.ts';
 
@@ -18,6 +19,8 @@ export interface FilterVariables {
 /** The part of `AppDeps` that the filters share. */
 export interface FilterDeps {
   config: Config;
+  /** The record that `config` was built from. */
+  stored?: StoredSettings;
   now: () => Date;
   /** Absent where nothing is audited. */
   auditor?: Auditor;

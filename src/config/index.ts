@@ -10,6 +10,7 @@ import { authenticationFaults } from './authn/jwt.ts';
 import { parseTokenFile } from './authn/token-file.ts';
 import { authorizationFaults, authorizationSchema } from './authz/configuration.ts';
 import { loopNames } from './control-loops.ts';
+import type { Restrictions } from './restrictions.ts';
 import { textReadBy } from './text.ts';
 
 /** A service account signing key: a private JWK and its key id; the first in the list signs, all verify. */
@@ -140,7 +141,7 @@ const schema = v.pipe(
   }),
 );
 
-export type Config = v.InferOutput<typeof schema>;
+export type Config = v.InferOutput<typeof schema> & Restrictions;
 
 /** The fields that an operator may store as a cluster's settings. */
 export const SETTING_NAMES: readonly string[] = Object.keys(fields.entries).filter((name) => name !== 'tenant');

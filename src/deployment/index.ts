@@ -1,22 +1,22 @@
 /** From the Worker's bindings to the cluster that serves a request. */
+import { waitUntil } from 'cloudflare:workers';
 import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
-import { webhookBackend } from '../audit/webhook.ts';
+import type { TenantUid } from '../api/identity.ts';
 import type { FanOut } from '../context/fan-out.ts';
-import { outboundOf } from '../outbound/index.ts';
-import { currentPolicy } from '../policy/bundle.ts';
+import { keyspaceClient } from '../keyspace/client.ts';
+import { purgeShard } from '../keyspace/purge.ts';
 import type { Bindings } from '../protocol/bindings.ts';
+import { tenantObject } from '../protocol/placement.ts';
+import { telemetryClient } from '../protocol/telemetry.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { answerError } from '../request/error-response.ts';
-import { writtenPath } from '../request/url.ts';
-import type { Server } from '../server.ts';
-import { CLUSTER_PATH } from '../tenants/management.ts';
-import type { Cluster } from './cluster.ts';
-import { configuredCluster } from './configured.ts';
-import { storedCluster } from './stored.ts';
+import type { TenantRef } from '../tenants/tenant.ts';
+import { IsolateDeployment } from './deployment.ts';
+import { auditTarget, loopConnection } from './objects.ts';
+import { errorResponse, Router } from './router.ts';
 
 /** Bindings never change while an isolate lives. */
-const clusters = new WeakMap<Bindings, Cluster>();
+const routers = new WeakMap<Bindings, Router>();
 let fanOut: FanOut | undefined;
 
 /** For the local entry point, before the first request. */
@@ -24,50 +24,49 @@ export function useFanOut(local: FanOut): void {
   fanOut = local;
 }
 
+/** The replicas go first, so that nothing notifies the control loops afterwards. */
+async function purge(env: Bindings, ref: TenantRef): Promise<void> {
+  await purgeShard(env, ref);
+  const loops = env.LOOPS && tenantObject(env, env.LOOPS, ref.uid, ref.uid);
+  const response = await loops?.fetch('http://loops/purge', { method: 'POST' });
+  if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
+  await telemetryClient(env, ref.uid, ref.placement)?.purge();
+}
+
 /** Throws 503 if a binding is missing or invalid. */
-function clusterOf(env: Bindings): Cluster {
-  let cluster = clusters.get(env);
-  if (cluster === undefined) {
-    cluster = env.GUNWALE_CONFIG ? configuredCluster(env, env.GUNWALE_CONFIG, fanOut) : storedCluster(env);
-    clusters.set(env, cluster);
+function routerOf(env: Bindings): Router {
+  let router = routers.get(env);
+  if (router === undefined) {
+    const deployment = new IsolateDeployment({
+      env,
+      fanOut,
+      keep: waitUntil,
+      connect: (tenant) => keyspaceClient(env, tenant, waitUntil),
+      purge: (ref) => purge(env, ref),
+    });
+    router = new Router(deployment);
+    routers.set(env, router);
   }
-  return cluster;
+  return router;
 }
 
 export async function serve(request: ClientRequest, env: Bindings): Promise<Response> {
   try {
-    const cluster = clusterOf(env);
-    return await (writtenPath(request.url) === CLUSTER_PATH ? cluster.manage(request) : cluster.fetch(request));
+    return await routerOf(env).route(request);
   } catch (error) {
-    return answerError(error, request, new URLSearchParams());
+    return errorResponse(error, request);
   }
 }
 
+/** The name of each of a tenant's Durable Objects starts with its uid. */
+const tenantOfObject = ({ name }: DurableObjectId): TenantUid => name!.split('/')[0] as TenantUid;
+
 /** The control loops' in-process access to the API. */
-export function connectLoops(env: Bindings): LoopConnection {
-  const cluster = clusterOf(env);
-  let server: Server;
-  return {
-    refresh: async () => {
-      server = await cluster.currentServer();
-    },
-    get config() {
-      return server.config;
-    },
-    keyspace: cluster.keyspace(),
-    api: (request) => server.loopback(request),
-    customResources: async () => {
-      const { resources } = await currentPolicy(cluster.tenant, cluster.keyspace());
-      return [...resources.values()].flatMap((rows) => [...rows.values()]);
-    },
-    now: () => new Date(),
-    outbound: outboundOf(env),
-  };
+export function connectLoops(env: Bindings, id: DurableObjectId): LoopConnection {
+  return loopConnection(routerOf(env).deployment, tenantOfObject(id));
 }
 
-/** The audit webhook of the current settings, for the Telemetry object's queue. */
-export async function connectAuditWebhook(env: Bindings): Promise<AuditTarget> {
-  const { auditWebhook } = (await clusterOf(env).passiveServer()).config;
-  if (!auditWebhook) throw new Error('the cluster no longer has an audit webhook');
-  return { maxSize: auditWebhook.maxSize, send: webhookBackend(auditWebhook, outboundOf(env)).send };
+/** For the Telemetry object's queue. */
+export function connectAuditWebhook(env: Bindings, id: DurableObjectId): Promise<AuditTarget> {
+  return auditTarget(routerOf(env).deployment, tenantOfObject(id));
 }

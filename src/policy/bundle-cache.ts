@@ -10,14 +10,17 @@ const IN_USE_MS = 60_000;
 export class BundleCache<V> {
   readonly #entries = new LRUCache<TenantUid, { value: V; bytes: number; usedAt: number }>({
     max: MAX_TENANTS,
-    dispose: ({ bytes }) => {
+    dispose: ({ value, bytes }, _tenant, reason) => {
       this.#bytes -= bytes;
+      if (reason !== 'set') this.#release?.(value);
     },
   });
   readonly #account: CacheAccount;
+  readonly #release: ((value: V) => void) | undefined;
   #bytes = 0;
 
-  constructor(budget: MemoryBudget) {
+  constructor(budget: MemoryBudget, release?: (value: V) => void) {
+    this.#release = release;
     this.#account = budget.cache(() => {
       const [oldest] = this.#entries.rvalues();
       if (oldest && Date.now() - oldest.usedAt > IN_USE_MS) this.#entries.pop();

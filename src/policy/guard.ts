@@ -158,7 +158,7 @@ export class RequestPolicy {
   }
 
   #requireSettings({ settings }: PolicyBundle): void {
-    if (this.#settingsRevision !== undefined && settings?.modRevision !== this.#settingsRevision)
+    if (this.#settingsRevision !== undefined && (settings?.modRevision ?? 0) !== this.#settingsRevision)
       throw tooManyRequests('the settings of the cluster changed, please try again', 1);
   }
 

@@ -7,10 +7,11 @@ import type { ShardMembers } from '../keyspace/members.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { MetricsReporter } from '../metrics/reporter.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
+import type { Deployment } from '../tenants/tenant.ts';
 
 /** What the pipeline is made of; functions and values, so that tests give their own. */
 export interface AppDeps extends FilterDeps {
-  /** Revision of the stored settings that `config` was read from; absent with `GUNWALE_CONFIG`. */
+  /** Revision of the stored settings that `config` was read from; 0 if none are stored, absent if none can be. */
   settingsRevision?: number;
   keyspace: (tenant: TenantUid) => Keyspace;
   /** The replicas of a tenant's shard, for its operator; absent where there are none. */
@@ -23,6 +24,10 @@ export interface AppDeps extends FilterDeps {
   documents?: DocumentCache;
   /** Where the events of many watches go once; absent where no front could take them. */
   fanOut?: FanOut;
+  /** In `system` only. */
+  deployment?: Deployment;
+  /** Sees the errors of all requests. */
+  onError?: (error: unknown) => void;
   /** Identity of calls that the process makes to itself. */
   loopback?: UserInfo;
 }

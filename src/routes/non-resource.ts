@@ -30,13 +30,13 @@ const refreshed = new ExpiringCache<true>(200, UNAUTHENTICATED_STALE_MS);
 async function confirmPolicy(
   { info, user, tenant }: RequestContext,
   policy: RequestPolicy,
-  { keep }: AppDeps,
+  { keep, onError }: AppDeps,
 ): Promise<void> {
   if (RESOURCES.test(info.path) && user.name !== ANONYMOUS) return policy.confirm();
   if (!PUBLIC.test(info.path)) return policy.confirmPassively();
   if (refreshed.get(tenant, Date.now())) return;
   refreshed.set(tenant, true, Date.now());
-  keep?.(passivePolicy(tenant, policy.bare).catch(() => undefined));
+  keep?.(passivePolicy(tenant, policy.bare).catch((error: unknown) => onError?.(error)));
 }
 
 /** Stored objects by `resource.group`, counted by the replica. */

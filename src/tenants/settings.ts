@@ -1,29 +1,85 @@
 /** The record that holds a cluster's settings and keys: a JWE under a key derived from the root key. */
+
 import { CompactEncrypt, compactDecrypt, decodeProtectedHeader } from 'jose';
 import type { TenantUid } from '../api/identity.ts';
-import { type Config, parseConfig } from '../config/index.ts';
+import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
 import { ShardAbsentError } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
 import { serviceUnavailable } from '../status/status.ts';
+import type { ClusterSpec } from './cluster-resource.ts';
+import type { EncryptionSettings } from './encryption/settings.ts';
 import type { KeyPair, SigningKey } from './pki.ts';
-import { deriveKey, operatorToken, randomSecret } from './root-key.ts';
+import { deriveKey, randomSecret, withAnyRootKey } from './root-key.ts';
 
 /** Not derived from the root key, so that a wrong key finds the existing cluster instead of creating another. */
 export const DEFAULT_TENANT = 'default' as TenantUid;
+export const SYSTEM_TENANT = 'system' as TenantUid;
 
 const HEADER = { alg: 'A256KW', enc: 'A256GCM', version: 1 };
 
-export interface StoredSettings {
+export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
+  /** While set, clients and control loops are refused. `deleted` is final. */
+  state?: 'provisioning' | 'restoring' | 'deleted';
+  /** As created. */
   placement: Placement;
+  /** Where the replicas are after a move. */
+  moved?: { placement: Placement; members: number[] };
   /** What the operator set: top-level fields of {@link Config}, before defaults. */
   settings: Record<string, unknown>;
+  /** A clone's settings from its source; `settings` override them. */
+  inherited?: Record<string, unknown>;
+  /** How clients reached the deployment when the cluster was created. */
+  deployment?: Partial<Config>;
+  /** In `system`: the origin of the request that created it. */
+  origin?: string;
+  encryption?: EncryptionSettings;
+  /** In `system`: root keys that stored snapshots may still need. */
+  retiredRootKeys?: string[];
+  /** Accepted by `default` only. */
   adminToken: string;
-  keys: { ca: KeyPair; frontProxyCA: KeyPair; frontProxy: KeyPair; serviceAccount: SigningKey[] };
+  keys: {
+    ca: KeyPair;
+    frontProxyCA: KeyPair;
+    frontProxy: KeyPair;
+    serviceAccount: SigningKey[];
+    /** During a rotation: the previous CA's certificate, and the next front proxy keys. */
+    retiringCA?: string;
+    nextFrontProxy?: { ca: KeyPair; client: KeyPair };
+  };
 }
 
-export function tenantAt({ replicas }: Placement): Config['tenant'] {
-  const ids = Array.from({ length: replicas }, (_, index) => index + 1);
-  return { uid: DEFAULT_TENANT, name: 'default', replicas: ids, together: false, shards: [] };
+const OF_DEPLOYMENT = 'it belongs to the deployment';
+const GENERATED = 'each cluster generates its own keys';
+/** Settings that only `default` takes, and why. */
+const RESERVED: Readonly<Record<string, string>> = {
+  explicitIdentity: OF_DEPLOYMENT,
+  flags: OF_DEPLOYMENT,
+  serverCA: OF_DEPLOYMENT,
+  maxRequestsInflight: OF_DEPLOYMENT,
+  maxMutatingRequestsInflight: OF_DEPLOYMENT,
+  storageQuotaBytes: 'use spec.limits.storage',
+  serviceAccountKeys: GENERATED,
+  clusterSigning: GENERATED,
+  frontProxyCA: GENERATED,
+  proxyClient: GENERATED,
+};
+
+/** Leaves out what {@link tenantSettingsError} would reject by name. */
+export const portableSettings = (settings: Record<string, unknown>): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(settings).filter(([name]) => SETTING_NAMES.includes(name) && !(name in RESERVED)));
+
+/** Why these cannot be the settings of a cluster other than `default`; undefined if they can. */
+export function tenantSettingsError(settings: Record<string, unknown>): string | undefined {
+  for (const name of Object.keys(settings)) {
+    if (!SETTING_NAMES.includes(name)) return `unknown setting ${JSON.stringify(name)}`;
+    if (name in RESERVED) return `${name} cannot be set: ${RESERVED[name]}`;
+  }
+  try {
+    parseConfig(JSON.stringify({ ...settings, tenant: { uid: 'any', name: 'any', replicas: [1] } }));
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
+  }
 }
 
 /** For `catch`: a read of a cluster that does not exist gives undefined. */
@@ -34,7 +90,7 @@ export function ifAbsent(error: unknown): undefined {
 export const generateAdminToken = (): string => `gunwale-admin-${randomSecret()}`;
 
 /** The record of a new cluster. */
-export async function generateSettings(placement: Placement): Promise<StoredSettings> {
+export async function generateSettings(placement: Placement, algorithm?: 'RS256' | 'ES256'): Promise<StoredSettings> {
   const pki = await import('./pki.ts');
   const frontProxyCA = await pki.makeAuthority('gunwale-front-proxy-ca');
   const keys = {
@@ -42,57 +98,41 @@ export async function generateSettings(placement: Placement): Promise<StoredSett
     frontProxyCA,
     // A deployment has no restart at which to renew it.
     frontProxy: await pki.makeFrontProxyClient(frontProxyCA, pki.CA_LIFETIME_MS),
-    serviceAccount: [await pki.makeServiceAccountKey()],
+    serviceAccount: [await pki.makeServiceAccountKey(algorithm)],
   };
   return { placement, settings: {}, adminToken: generateAdminToken(), keys };
 }
 
-/** A value that is not text is left for the schema to reject. */
-const append = (given: unknown, generated: string): unknown =>
-  typeof given === 'string' ? `${given}\n${generated}` : (given ?? generated);
+const wrappingKey = (rootKey: string, tenant: TenantUid): Promise<Uint8Array> =>
+  deriveKey(rootKey, `settings/${tenant}`);
 
-/** The operator's settings combined with the generated keys. Throws an Error that names an invalid field. */
-export async function configOf(
-  { placement, settings, adminToken, keys }: StoredSettings,
+export async function encryptSettings(
+  stored: StoredSettings,
   rootKey: string,
-): Promise<Config> {
-  const tokens =
-    `${adminToken},kubernetes-admin,,system:masters\n` +
-    `${await operatorToken(rootKey)},gunwale:operator,,system:masters\n`;
-  return parseConfig(
-    JSON.stringify({
-      edgeClientCertificates: false,
-      serviceAccountKeys: keys.serviceAccount,
-      frontProxyCA: keys.frontProxyCA.cert,
-      proxyClient: { certificate: keys.frontProxy.cert, key: keys.frontProxy.key },
-      ...settings,
-      clusterSigning: { certificate: keys.ca.cert, key: keys.ca.key, ...(settings.clusterSigning as object) },
-      clientCA: append(settings.clientCA, keys.ca.cert),
-      staticTokens: append(settings.staticTokens, tokens),
-      tenant: tenantAt(placement),
-    }),
-  );
-}
-
-const wrappingKey = (rootKey: string): Promise<Uint8Array> => deriveKey(rootKey, `settings/${DEFAULT_TENANT}`);
-
-export async function encryptSettings(stored: StoredSettings, rootKey: string): Promise<Uint8Array> {
+  tenant = DEFAULT_TENANT,
+): Promise<Uint8Array> {
   const encoder = new TextEncoder();
   const jwe = new CompactEncrypt(encoder.encode(JSON.stringify(stored))).setProtectedHeader(HEADER);
-  return encoder.encode(await jwe.encrypt(await wrappingKey(rootKey)));
+  return encoder.encode(await jwe.encrypt(await wrappingKey(rootKey, tenant)));
 }
 
 /** Throws 503 for a wrong root key or a newer format. */
-export async function decryptSettings(value: Uint8Array, rootKey: string): Promise<StoredSettings> {
+export async function decryptSettings(
+  value: Uint8Array,
+  rootKey: string,
+  tenant = DEFAULT_TENANT,
+): Promise<StoredSettings> {
   const decoder = new TextDecoder();
   const jwe = decoder.decode(value);
   if (decodeProtectedHeader(jwe).version !== HEADER.version)
     throw serviceUnavailable('The settings were stored by a newer version of Gunwale: deploy that version again.');
   const options = { keyManagementAlgorithms: [HEADER.alg] };
-  const { plaintext } = await compactDecrypt(jwe, await wrappingKey(rootKey), options).catch(() => {
+  const opened = await withAnyRootKey(rootKey, async (key) =>
+    compactDecrypt(jwe, await wrappingKey(key, tenant), options),
+  );
+  if (opened === undefined)
     throw serviceUnavailable(
       'GUNWALE_ROOT_KEY is not the root key that this cluster was created with: upload the original one with "wrangler secret put GUNWALE_ROOT_KEY".',
     );
-  });
-  return JSON.parse(decoder.decode(plaintext)) as StoredSettings;
+  return JSON.parse(decoder.decode(opened.plaintext)) as StoredSettings;
 }

@@ -22,8 +22,6 @@ export interface Tenant {
   readonly ref: TenantRef;
   /** Encrypts and decrypts values with the current keys. */
   keyspace(): Keyspace;
-  /** Values as the replicas store them. */
-  rawKeyspace(): Keyspace;
   /** Read with a quorum. */
   config(): Promise<Config>;
   /** Read with a quorum. Undefined if none are stored. */
@@ -43,6 +41,8 @@ export interface Deployment {
   /** The placement of `system`, and the default for new clusters. */
   readonly placement: Placement;
   now(): Date;
+  /** The runtime's `waitUntil`. */
+  keep(work: Promise<unknown>): void;
   /** Does no I/O. */
   open(ref: TenantRef): Tenant;
   /** Reads the directory with a quorum. Also finds `default` and `system`. */
@@ -51,6 +51,10 @@ export interface Deployment {
   publish(ref: TenantRef): Promise<void>;
   /** Removes a directory entry, unless the name now belongs to another uid. */
   unpublish(ref: TenantRef): Promise<void>;
+  /** Erases the storage of all of a tenant's Durable Objects. Idempotent; throws until all are done. */
+  purge(ref: TenantRef): Promise<void>;
+  /** Where clients reach a cluster. */
+  urlOf(name: string): Promise<string>;
   /** Durably queues a run of the controller for a cluster. */
   requestReconcile(name: string): Promise<void>;
 }

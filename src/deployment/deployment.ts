@@ -1,0 +1,124 @@
+import type { TenantUid } from '../api/identity.ts';
+import { BundleCache } from '../policy/bundle-cache.ts';
+import type { Bindings } from '../protocol/bindings.ts';
+import { type Operation, PLAIN_META } from '../protocol/keyspace.ts';
+import type { Placement } from '../protocol/placement.ts';
+import { Directory } from '../tenants/directory.ts';
+import { newEncryption } from '../tenants/encryption/settings.ts';
+import { generateSettings, type StoredSettings } from '../tenants/settings.ts';
+import type { Deployment, Tenant, TenantRef } from '../tenants/tenant.ts';
+import { deploymentSettingsOf } from '../tenants/tenant-config.ts';
+import { isolateMemory } from '../util/memory-budget.ts';
+import { type Environment, type Platform, readEnvironment } from './environment.ts';
+import { TenantRuntime } from './runtime.ts';
+import { TenantHandle } from './tenant-handle.ts';
+
+/** An outbox row needs a write to go with. */
+const RECONCILE_KEY = '/gunwale/reconcile';
+
+/** A deployment as one isolate sees it: the directory, and the runtimes of recently used tenants. */
+export class IsolateDeployment implements Deployment {
+  readonly env: Bindings;
+  readonly environment: Environment;
+  readonly placement: Placement;
+  readonly system: Tenant;
+  readonly directory: Directory;
+  /** These two are never evicted. */
+  readonly defaultRuntime: TenantRuntime;
+  readonly systemRuntime: TenantRuntime;
+  readonly #platform: Platform;
+  readonly #runtimes = new BundleCache<TenantRuntime>(isolateMemory, (runtime) => runtime.release());
+
+  /** Throws 503 if a binding is missing or invalid. */
+  constructor(platform: Platform) {
+    const environment = readEnvironment(platform.env);
+    this.#platform = platform;
+    this.env = platform.env;
+    this.environment = environment;
+    this.placement = environment.systemRef.placement;
+    this.defaultRuntime = new TenantRuntime(environment.defaultRef, { platform, environment });
+    this.systemRuntime = new TenantRuntime(environment.systemRef, { platform, environment, deployment: this });
+    this.system = this.open(environment.systemRef);
+    this.directory = new Directory(this.systemRuntime.keyspace);
+  }
+
+  keep(work: Promise<unknown>): void {
+    this.#platform.keep(work);
+  }
+
+  now(): Date {
+    return new Date();
+  }
+
+  /** The runtime of `default` or `system`. */
+  reserved(uid: TenantUid): TenantRuntime | undefined {
+    return [this.defaultRuntime, this.systemRuntime].find(({ ref }) => ref.uid === uid);
+  }
+
+  runtimeOf(ref: TenantRef): TenantRuntime {
+    const cached = this.#runtimes.get(ref.uid);
+    cached?.relocate(ref);
+    const existing = cached ?? this.reserved(ref.uid);
+    if (existing !== undefined) return existing;
+    const deps = { platform: this.#platform, environment: this.environment, resized: this.#resized };
+    const runtime = new TenantRuntime(ref, deps);
+    this.#runtimes.set(ref.uid, runtime, runtime.bytes);
+    return runtime;
+  }
+
+  readonly #resized = (runtime: TenantRuntime): void => {
+    if (this.#runtimes.get(runtime.ref.uid) === runtime) this.#runtimes.set(runtime.ref.uid, runtime, runtime.bytes);
+  };
+
+  evict(uid: TenantUid): void {
+    this.#runtimes.delete(uid);
+  }
+
+  open(ref: TenantRef): Tenant {
+    const runtime = (): TenantRuntime => this.runtimeOf(ref);
+    return new TenantHandle(ref, runtime, () => this.#firstSettings(ref));
+  }
+
+  async #firstSettings(ref: TenantRef): Promise<StoredSettings> {
+    const isDefault = ref.uid === this.defaultRuntime.ref.uid;
+    const { configured } = this.environment;
+    // Generating an RSA key would take most of the time that creating a cluster takes.
+    const generated = await generateSettings(ref.placement, isDefault && !configured ? 'RS256' : 'ES256');
+    // This cluster exists already, and is encrypted only on request.
+    if (isDefault && configured) return generated;
+    const source = isDefault ? undefined : (configured ?? (await this.defaultRuntime.server())?.config);
+    return { ...generated, encryption: newEncryption(), deployment: source && deploymentSettingsOf(source) };
+  }
+
+  async find(name: string): Promise<Tenant | undefined> {
+    if (name === 'system') return this.system;
+    const ref = name === 'default' ? this.defaultRuntime.ref : await this.directory.find(name);
+    return ref && this.open(ref);
+  }
+
+  async publish(ref: TenantRef): Promise<void> {
+    if (this.reserved(ref.uid) === undefined) await this.directory.publish(ref);
+  }
+
+  unpublish(ref: TenantRef): Promise<void> {
+    return this.directory.unpublish(ref);
+  }
+
+  async purge(ref: TenantRef): Promise<void> {
+    if (this.reserved(ref.uid) !== undefined) throw new TypeError(`cluster ${ref.name} cannot be purged`);
+    await this.#platform.purge(ref);
+    this.evict(ref.uid);
+  }
+
+  async requestReconcile(name: string): Promise<void> {
+    const record = { key: RECONCILE_KEY, value: new TextEncoder().encode(name), meta: PLAIN_META };
+    const operations: Operation[] = [{ type: 'put', ...record, work: [{ loop: 'cluster' as never, item: name }] }];
+    await this.system.keyspace().propose({ conditions: [], operations });
+  }
+
+  async urlOf(name: string): Promise<string> {
+    const origin =
+      this.env.GUNWALE_URL?.replace(/\/$/, '') || (await this.systemRuntime.server())?.stored?.origin || '';
+    return name === 'default' ? origin : `${origin}/clusters/${name}`;
+  }
+}

@@ -1,0 +1,91 @@
+/** Reads the deployment's settings from the Worker's bindings. */
+import type { TenantUid } from '../api/identity.ts';
+import { type Config, parseConfig } from '../config/index.ts';
+import type { FanOut } from '../context/fan-out.ts';
+import type { ShardedTenant } from '../keyspace/client.ts';
+import type { KeyspaceView } from '../keyspace/view.ts';
+import type { Bindings } from '../protocol/bindings.ts';
+import { type Placement, parsePlacement } from '../protocol/placement.ts';
+import { serviceUnavailable } from '../status/status.ts';
+import { isRootKeyRing } from '../tenants/root-key.ts';
+import { DEFAULT_TENANT, SYSTEM_TENANT } from '../tenants/settings.ts';
+import type { TenantRef } from '../tenants/tenant.ts';
+
+/** What a deployment runs on. Tests replace the storage. */
+export interface Platform {
+  env: Bindings;
+  keep(work: Promise<unknown>): void;
+  fanOut?: FanOut | undefined;
+  connect(tenant: ShardedTenant): () => KeyspaceView;
+  /** Erases a tenant's Durable Objects. */
+  purge(ref: TenantRef): Promise<void>;
+}
+
+export interface Environment {
+  /** `GUNWALE_CONFIG`. */
+  configured: Config | undefined;
+  /** Undefined only with `GUNWALE_CONFIG`. */
+  rootKey: string | undefined;
+  baseHost: string;
+  defaultRef: TenantRef;
+  systemRef: TenantRef;
+}
+
+/** Anyone can read the error, and parsers quote their input, so it names only the field. */
+function readConfig(text: string): Config {
+  try {
+    return parseConfig(text);
+  } catch (error) {
+    const field = /^configuration: (\w+)[.:]/.exec((error as Error).message)?.[1];
+    const cause = field === undefined ? 'is not a JSON object' : `has a missing or invalid field "${field}"`;
+    throw serviceUnavailable(`GUNWALE_CONFIG ${cause}: correct it with "wrangler secret put GUNWALE_CONFIG".`);
+  }
+}
+
+/** Throws 503 if it is missing or invalid. */
+export function requireRootKey(env: Bindings): string {
+  const rootKey = env.GUNWALE_ROOT_KEY?.trim();
+  if (!rootKey) {
+    const remedy = env.GUNWALE_CONFIG
+      ? 'upload it with "wrangler secret put GUNWALE_ROOT_KEY"; a new one is 32 random bytes in unpadded base64url'
+      : 'run "gunwale deploy" to set it up';
+    throw serviceUnavailable(`This Worker has no root key (secret GUNWALE_ROOT_KEY): ${remedy}.`);
+  }
+  if (!isRootKeyRing(rootKey))
+    throw serviceUnavailable(
+      'GUNWALE_ROOT_KEY is not a root key: upload the one that "gunwale deploy" saved with "wrangler secret put GUNWALE_ROOT_KEY".',
+    );
+  return rootKey;
+}
+
+function readPlacement({ GUNWALE_PLACEMENT: text }: Bindings, configured: Config | undefined): Placement {
+  if (text === undefined && configured !== undefined) {
+    const { length } = configured.tenant.replicas;
+    return { replicas: length === 1 || length === 5 ? length : 3, locations: ['wnam'] };
+  }
+  if (text === undefined)
+    throw serviceUnavailable('This Worker has no GUNWALE_PLACEMENT: run "gunwale deploy" to set it.');
+  try {
+    return parsePlacement(text);
+  } catch (error) {
+    throw serviceUnavailable(`${(error as Error).message}: run "gunwale deploy" to set it.`);
+  }
+}
+
+/** Throws 503 if a binding is missing or invalid. */
+export function readEnvironment(env: Bindings): Environment {
+  const configured = env.GUNWALE_CONFIG ? readConfig(env.GUNWALE_CONFIG) : undefined;
+  const rootKey = configured && !isRootKeyRing(env.GUNWALE_ROOT_KEY ?? '') ? undefined : requireRootKey(env);
+  const placement = readPlacement(env, configured);
+  const members = Array.from({ length: placement.replicas }, (_, index) => index + 1);
+  const { uid = DEFAULT_TENANT, replicas = members } = configured?.tenant ?? {};
+  if (rootKey !== undefined && (uid === SYSTEM_TENANT || configured?.tenant.name === SYSTEM_TENANT))
+    throw serviceUnavailable('GUNWALE_CONFIG calls its tenant "system", which is reserved: remove GUNWALE_ROOT_KEY.');
+  return {
+    configured,
+    rootKey,
+    baseHost: env.GUNWALE_HOST?.toLowerCase() || 'localhost',
+    defaultRef: { name: 'default', uid: uid as TenantUid, placement, members: replicas },
+    systemRef: { name: 'system', uid: SYSTEM_TENANT, placement, members },
+  };
+}

@@ -1,0 +1,18 @@
+import { notFound, type StatusError, serviceUnavailable, unauthorized } from '../status/status.ts';
+import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
+import type { StoredSettings } from '../tenants/settings.ts';
+
+export const noSuchCluster = (name: string): StatusError => notFound({ group: TENANCY_GROUP, name: 'clusters' }, name);
+
+/** The error for a request to a cluster that is in a state, or has no settings yet. */
+export function notServing(name: string, state: StoredSettings['state']): StatusError {
+  if (state === 'deleted') return noSuchCluster(name);
+  if (state === undefined && name === 'default')
+    return serviceUnavailable('The cluster has not been created yet: run "gunwale deploy" to create it.');
+  // The operator token would have created it.
+  if (state === undefined && name === 'system') return unauthorized();
+  const activity = state === 'restoring' ? 'restored from a snapshot' : 'created';
+  const error = serviceUnavailable(`cluster "${name}" is being ${activity}, please try again later`);
+  error.status.details = { retryAfterSeconds: 1 };
+  return error;
+}

@@ -1,0 +1,75 @@
+/** Connects a tenant's ControlLoops and Telemetry objects, which know only the uid in their name, to that tenant. */
+import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
+import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
+import type { TenantUid } from '../api/identity.ts';
+import { webhookBackend } from '../audit/webhook.ts';
+import type { Config } from '../config/index.ts';
+import { outboundOf } from '../outbound/index.ts';
+import { currentPolicy, passivePolicy } from '../policy/bundle.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
+import type { TenantRef } from '../tenants/tenant.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+const findRef = async (deployment: IsolateDeployment, uid: TenantUid): Promise<TenantRef | undefined> =>
+  deployment.reserved(uid)?.ref ?? deployment.directory.findByUid(uid);
+
+/** Every pass of the loops starts with `keyspace.work`, which finds the tenant and returns nothing unless it is serving. */
+export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): LoopConnection {
+  let ref: TenantRef | undefined;
+  let refIsCurrent = false;
+  let config: Config;
+  const runtime = (): TenantRuntime => deployment.runtimeOf(ref!);
+
+  async function work(limit: number): ReturnType<Keyspace['work']> {
+    const found = refIsCurrent ? ref : await findRef(deployment, uid);
+    if (found === undefined) return [];
+    [ref, refIsCurrent] = [found, true];
+    try {
+      const rows = await runtime().keyspace().work(limit);
+      return rows.length > 0 && (await runtime().servingServer()) ? rows : [];
+    } catch (error) {
+      refIsCurrent = false;
+      runtime().noteError(error);
+      if (runtime().deleted) return [];
+      throw error;
+    }
+  }
+
+  return {
+    async refresh() {
+      const server = await runtime().server(currentPolicy);
+      if (server === undefined || server.stored?.state !== undefined) throw runtime().notServing();
+      ({ config } = server);
+    },
+    get config() {
+      return config;
+    },
+    keyspace: {
+      get: (keys, consistency) => runtime().keyspace().get(keys, consistency),
+      list: (request) => runtime().keyspace().list(request),
+      propose: (batch, policyRevision) => runtime().keyspace().propose(batch, policyRevision),
+      watch: (request, signal) => runtime().keyspace().watch(request, signal),
+      policyRevision: () => runtime().keyspace().policyRevision(),
+      policyChanges: (after) => runtime().keyspace().policyChanges(after),
+      work,
+    },
+    api: (request) => runtime().call(request, () => runtime().servingServer()),
+    async customResources() {
+      const { resources } = await currentPolicy(uid, runtime().keyspace());
+      return [...resources.values()].flatMap((rows) => [...rows.values()]);
+    },
+    now: () => deployment.now(),
+    outbound: (request) => outboundOf(deployment.env, config.egress)(request),
+    ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),
+  };
+}
+
+/** The audit webhook of a tenant's current settings. */
+export async function auditTarget(deployment: IsolateDeployment, uid: TenantUid): Promise<AuditTarget> {
+  const ref = await findRef(deployment, uid);
+  const server = ref && (await deployment.runtimeOf(ref).server(passivePolicy));
+  if (!server?.config.auditWebhook) throw new Error('the cluster no longer has an audit webhook');
+  const { auditWebhook, egress } = server.config;
+  return { maxSize: auditWebhook.maxSize, send: webhookBackend(auditWebhook, outboundOf(deployment.env, egress)).send };
+}

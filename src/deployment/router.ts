@@ -1,0 +1,131 @@
+/** Routes a request to its cluster. */
+import { isSameSecret } from '../authn/static-token.ts';
+import { bootstrap, isBootstrapped } from '../bootstrap/index.ts';
+import type { Config } from '../config/index.ts';
+import { passiveOf } from '../keyspace/view.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import { answerError } from '../request/error-response.ts';
+import { ReplayableRequest } from '../request/replayable.ts';
+import { requestUrl, writtenPath } from '../request/url.ts';
+import { serveCluster } from '../routes/cluster.ts';
+import { conflict, noSuchResource, tooManyRequests, unauthorized } from '../status/status.ts';
+import { newEncryption } from '../tenants/encryption/settings.ts';
+import { CLUSTER_PATH, CLUSTERS } from '../tenants/management.ts';
+import { clusterNameOf } from '../tenants/resolve.ts';
+import { operatorTokens } from '../tenants/root-key.ts';
+import type { TenantRef } from '../tenants/tenant.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import { requireRootKey } from './environment.ts';
+import { noSuchCluster } from './not-serving.ts';
+import { hasCredentials } from './runtime.ts';
+
+const CLUSTER_NAME = /^[a-z0-9-]{1,63}$/;
+const REPLICA_ROUTE = /^(\/clusters\/[^/]+)?\/gunwale\/shards\/[a-z0-9-]+\/replicas$/;
+
+export const errorResponse = (error: unknown, request: ClientRequest): Response =>
+  answerError(error, request, new URLSearchParams());
+
+export class Router {
+  readonly deployment: IsolateDeployment;
+  #defaultCreated = false;
+  #systemCreated = false;
+
+  constructor(deployment: IsolateDeployment) {
+    this.deployment = deployment;
+  }
+
+  /** Throws status errors. */
+  route(original: ClientRequest): Promise<Response> {
+    const { baseHost, configured, rootKey } = this.deployment.environment;
+    const name = clusterNameOf(original.url, baseHost);
+    if (name === undefined && writtenPath(original.url) === CLUSTER_PATH) return this.#manageDefault(original);
+    const request = new ReplayableRequest(original);
+    if (name === undefined || name === 'default' || name === configured?.tenant.name)
+      return this.#serveDefault(request);
+    if (name === 'system') return this.#serveSystem(request);
+    if (rootKey === undefined) return this.#serveDefault(request);
+    if (!CLUSTER_NAME.test(name)) throw noSuchResource();
+    return this.#serveNamed(name, request);
+  }
+
+  /** Throws 503 without a root key. */
+  async #isOperator({ headers }: ClientRequest): Promise<boolean> {
+    for (const token of await operatorTokens(requireRootKey(this.deployment.env)))
+      if (await isSameSecret(headers.get('authorization') ?? '', `Bearer ${token}`)) return true;
+    return false;
+  }
+
+  async #manageDefault(request: ClientRequest): Promise<Response> {
+    const { configured, defaultRef } = this.deployment.environment;
+    if (configured) throw conflict(CLUSTERS, 'default', 'its settings come from GUNWALE_CONFIG; change them there');
+    if (!(await this.#isOperator(request)))
+      throw unauthorized(
+        'This is not the operator token of this deployment: use the root key that it was deployed with.',
+      );
+    return serveCluster(request, this.deployment.open(defaultRef));
+  }
+
+  #serveDefault(request: ReplayableRequest): Promise<Response> {
+    const runtime = this.deployment.defaultRuntime;
+    if (runtime.configured === undefined || this.#defaultCreated) return runtime.fetch(request);
+    return this.#createDefault(runtime.configured).then(
+      () => runtime.fetch(request),
+      async (error: Error) => {
+        // The request continues and reports a missing quorum itself.
+        console.error('bootstrap failed', error.message);
+        return (await runtime.serverFor(undefined)).fetch(request);
+      },
+    );
+  }
+
+  /** The cluster of `GUNWALE_CONFIG` is created by its first request. */
+  async #createDefault(config: Config): Promise<void> {
+    const { defaultRef, rootKey } = this.deployment.environment;
+    const tenant = this.deployment.open(defaultRef);
+    if (!(await isBootstrapped(passiveOf(tenant.keyspace()))) && !(await isBootstrapped(tenant.keyspace()))) {
+      if (rootKey !== undefined) await tenant.updateSettings((stored) => ({ encryption: newEncryption(), ...stored }));
+      await bootstrap(config, defaultRef.uid, tenant.keyspace(), new Date());
+    }
+    this.#defaultCreated = true;
+  }
+
+  async #serveSystem(request: ReplayableRequest): Promise<Response> {
+    if (!this.#systemCreated && (await this.#isOperator(request))) await this.#createSystem(request);
+    return this.deployment.systemRuntime.fetch(request);
+  }
+
+  /** Idempotent, so that the next operator request completes an interrupted creation. */
+  async #createSystem(request: ClientRequest): Promise<void> {
+    const { system, systemRuntime } = this.deployment;
+    const origin = `https://${requestUrl(request.url).host}`;
+    const stored = (await system.settings()) ?? (await system.updateSettings((first) => ({ origin, ...first })));
+    await bootstrap(await systemRuntime.configOf(stored), system.ref.uid, system.keyspace(), new Date());
+    this.#systemCreated = true;
+  }
+
+  /** A cached directory entry is used until the tenant's response casts doubt on it. */
+  async #serveNamed(name: string, request: ReplayableRequest): Promise<Response> {
+    const { directory } = this.deployment;
+    const ref = directory.cached(name) ?? (await directory.lookUp(name, hasCredentials(request)));
+    if (ref === undefined) throw noSuchCluster(name);
+    const runtime = this.deployment.runtimeOf(ref);
+    const { doubts } = runtime;
+    const response = await this.#serveTenant(ref, request);
+    if (response.status < 400 || (!runtime.deleted && runtime.doubts === doubts)) return response;
+    const current = await directory.lookUp(name, hasCredentials(request)).catch(() => ref);
+    if (current?.uid === ref.uid && !runtime.deleted) return response;
+    if (current?.uid !== ref.uid) this.deployment.evict(ref.uid);
+    if (current === undefined || current.uid === ref.uid) throw noSuchCluster(name);
+    if (!request.canReplay) throw tooManyRequests(`cluster "${name}" was created again, please try again`, 1);
+    return this.#serveTenant(current, request);
+  }
+
+  async #serveTenant(ref: TenantRef, request: ReplayableRequest): Promise<Response> {
+    try {
+      const byOperator = REPLICA_ROUTE.test(writtenPath(request.url)) && (await this.#isOperator(request));
+      return await this.deployment.runtimeOf(ref).fetch(request, byOperator ? 'loopback' : 'fetch');
+    } catch (error) {
+      return errorResponse(error, request);
+    }
+  }
+}

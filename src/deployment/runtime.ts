@@ -1,0 +1,228 @@
+import type { Config } from '../config/index.ts';
+import type { ShardedTenant } from '../keyspace/client.ts';
+import { TenantMemory } from '../keyspace/tenant-memory.ts';
+import { ShardDeletedError } from '../keyspace/tombstone.ts';
+import { type KeyspaceView, unauthenticatedBudget } from '../keyspace/view.ts';
+import { currentPolicy, forgetPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
+import { type Revision, type StoredRecord, UnavailableError } from '../protocol/keyspace.ts';
+import { isManagedTenant } from '../protocol/placement.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import type { ReplayableRequest } from '../request/replayable.ts';
+import { createServer, type Instruments, instrumentsOf, type Server } from '../server.ts';
+import { isSameRef } from '../tenants/directory.ts';
+import { DataKeys } from '../tenants/encryption/data-keys.ts';
+import { encryptingKeyspace } from '../tenants/encryption/keyspace.ts';
+import { PacedReads } from '../tenants/paced-reads.ts';
+import { decryptSettings, ifAbsent, type StoredSettings } from '../tenants/settings.ts';
+import type { Deployment, TenantRef } from '../tenants/tenant.ts';
+import { configOf } from '../tenants/tenant-config.ts';
+import { type Environment, type Platform, requireRootKey } from './environment.ts';
+import { notServing } from './not-serving.ts';
+
+/** Measured size of a tenant's server, metrics and keyspace client. Policy and record caches count themselves. */
+const BASE_BYTES = 64 << 10;
+/** Memory for each byte of the settings record, which is held decrypted, parsed and compiled. */
+const SETTINGS_EXPANSION = 3;
+
+export interface RuntimeDeps {
+  platform: Platform;
+  environment: Environment;
+  /** For `system` only. */
+  deployment?: Deployment;
+  resized?(runtime: TenantRuntime): void;
+}
+
+type PolicySource = typeof policyFor;
+/** The server's entry point: for clients, or past authentication. */
+export type Entry = 'fetch' | 'loopback';
+
+export const hasCredentials = (request: ClientRequest): boolean => request.headers.get('authorization') !== null;
+
+const isServing = (server: Server | undefined): boolean => server !== undefined && server.stored?.state === undefined;
+
+/** All that an isolate holds of one tenant. */
+export class TenantRuntime {
+  /** Whether the tenant is known to be deleted, which is final. */
+  deleted = false;
+  /** Counts the responses that a newer directory entry could have changed. */
+  doubts = 0;
+  bytes: number = BASE_BYTES;
+  /** `GUNWALE_CONFIG`, if this is its tenant. */
+  readonly configured: Config | undefined;
+  readonly #deps: RuntimeDeps;
+  readonly #memory = new TenantMemory();
+  readonly #dataKeys = new DataKeys(async (record) => (await this.decrypt(record)).encryption);
+  /** A 401 may come from outdated settings, but anyone can cause one. */
+  readonly #checks = unauthenticatedBudget();
+  /** For requests to a tenant that was not serving when last seen: without credentials, and with them. */
+  readonly #searches = unauthenticatedBudget();
+  readonly #rereads = new PacedReads<void, Server | undefined>(async () => [await this.server(currentPolicy)]);
+  #ref: TenantRef;
+  #connection: (() => KeyspaceView) | undefined;
+  #instruments: Instruments | undefined;
+  #latest: { revision: Revision; server: Server } | undefined;
+  #absent = false;
+
+  constructor(ref: TenantRef, deps: RuntimeDeps) {
+    const { configured } = deps.environment;
+    this.configured = configured?.tenant.uid === ref.uid ? configured : undefined;
+    this.#ref = ref;
+    this.#deps = deps;
+  }
+
+  get ref(): TenantRef {
+    return this.#ref;
+  }
+
+  /** Takes another directory entry of the same tenant. */
+  relocate(ref: TenantRef): void {
+    if (!isSameRef(ref, this.#ref)) this.#connection = undefined;
+    this.#ref = ref;
+  }
+
+  /** Frees the caches. Requests in progress continue. */
+  release(): void {
+    forgetPolicy(this.#ref.uid);
+  }
+
+  readonly keyspace = (): KeyspaceView => {
+    this.#connection ??= this.#deps.platform.connect(this.#shards());
+    return this.#connection();
+  };
+
+  /** Creates the shard on first use. */
+  creatingKeyspace(): KeyspaceView {
+    return this.#deps.platform.connect({ ...this.#shards(), create: true })();
+  }
+
+  readonly #shards = (): ShardedTenant => ({
+    uid: this.#ref.uid,
+    replicas: this.#ref.members,
+    together: this.#deps.environment.configured?.tenant.together ?? false,
+    shards: this.configured?.tenant.shards ?? [],
+    create: this.configured !== undefined,
+    placement: this.#placement,
+    memory: this.#memory,
+    decorate: (client) => encryptingKeyspace(client, this.#dataKeys),
+  });
+
+  /** `default` and `system` follow `GUNWALE_PLACEMENT`, and get no location hint without it. */
+  get #placement(): TenantRef['placement'] | undefined {
+    return isManagedTenant(this.#ref.uid) ? this.#ref.placement : undefined;
+  }
+
+  get rootKey(): string {
+    return requireRootKey(this.#deps.platform.env);
+  }
+
+  decrypt({ value }: StoredRecord): Promise<StoredSettings> {
+    return decryptSettings(value, this.rootKey, this.#ref.uid);
+  }
+
+  configOf(stored: StoredSettings | undefined): Promise<Config> {
+    return configOf(this.#ref, stored, this.#deps.environment);
+  }
+
+  /** The server for the settings in the policy from `source`, in any state. Undefined if the tenant does not exist. */
+  async server(source: PolicySource = policyFor): Promise<Server | undefined> {
+    let record: StoredRecord | undefined;
+    try {
+      record = (await source(this.#ref.uid, this.keyspace())).settings;
+      this.#dataKeys.note(record);
+    } catch (error) {
+      this.noteError(error);
+      ifAbsent(error);
+    }
+    this.#absent = record === undefined && this.configured === undefined;
+    return this.#absent ? undefined : this.serverFor(record);
+  }
+
+  /** A server for this settings record or a newer one. */
+  async serverFor(record: StoredRecord | undefined): Promise<Server> {
+    const revision = record?.modRevision ?? 0;
+    if (this.#latest !== undefined && this.#latest.revision >= revision) return this.#latest.server;
+    const stored = record && (await this.decrypt(record));
+    const config = await this.configOf(stored);
+    // A concurrent request may have built the server meanwhile.
+    if (this.#latest === undefined || this.#latest.revision < revision) {
+      this.#latest = { revision, server: this.#build(config, stored, revision) };
+      this.#memory.moved(stored?.moved);
+      this.deleted ||= stored?.state === 'deleted';
+      this.bytes = BASE_BYTES + SETTINGS_EXPANSION * (record?.value.length ?? 0);
+      this.#deps.resized?.(this);
+    }
+    return this.#latest.server;
+  }
+
+  #build(config: Config, stored: StoredSettings | undefined, revision: Revision): Server {
+    const { platform, environment, deployment } = this.#deps;
+    const { env, keep, fanOut } = platform;
+    this.#instruments ??= instrumentsOf(env, this.#shards(), keep);
+    return createServer(env, {
+      ...this.#instruments,
+      config,
+      stored,
+      keyspace: this.keyspace,
+      shards: this.#shards,
+      // Without a root key there can be no settings record to wait for.
+      settingsRevision: environment.rootKey === undefined ? undefined : revision,
+      onError: this.noteError,
+      deployment,
+      fanOut,
+      keep,
+    });
+  }
+
+  readonly noteError = (error: unknown): void => {
+    this.deleted ||= error instanceof ShardDeletedError;
+    if (error instanceof UnavailableError) this.doubts++;
+  };
+
+  /** The server if the tenant is serving. A cached or passive read may be behind, so only a quorum can say that it is not. */
+  async servingServer(credentials = true): Promise<Server | undefined> {
+    if (this.deleted) return undefined;
+    const cached = this.#absent ? undefined : await this.server();
+    if (isServing(cached)) return cached;
+    if (this.deleted || !(credentials || this.#searches.take(Date.now()))) return undefined;
+    const current = await this.#rereads.read();
+    return isServing(current) ? current : undefined;
+  }
+
+  /** The error for a tenant that is not serving. */
+  notServing(): Error {
+    return notServing(this.#ref.name, this.deleted ? 'deleted' : this.#latest?.server.stored?.state);
+  }
+
+  /** Serves a request, and again if the settings turn out to have changed. Throws if the tenant is not serving. */
+  async fetch(request: ReplayableRequest, entry: Entry = 'fetch'): Promise<Response> {
+    const server = await this.servingServer(hasCredentials(request));
+    if (server === undefined) throw this.notServing();
+    const response = await server[entry](request);
+    // These two are what outdated settings cause; see `RequestPolicy.pinSettings`.
+    if (response.status !== 401 && response.status !== 429) return response;
+    const newer = await this.server(response.status === 401 ? this.#afterUnauthorized(request) : policyFor).catch(
+      () => server,
+    );
+    if (newer === undefined || !isServing(newer)) throw this.notServing();
+    return newer !== server && request.canReplay ? newer[entry](request) : response;
+  }
+
+  #afterUnauthorized(request: ClientRequest): PolicySource {
+    if (this.#deps.environment.rootKey === undefined) return policyFor;
+    if (this.#checks.take(Date.now())) return passivePolicy;
+    if (hasCredentials(request)) this.doubts++;
+    return policyFor;
+  }
+
+  /** Serves a call of the server itself on the server that `select` gives, and again after each change of the settings. */
+  async call(request: Request, select: () => Promise<Server | undefined>): Promise<Response> {
+    const body = request.body && (await request.arrayBuffer());
+    for (let server = await select(); server !== undefined; ) {
+      const response = await server.loopback(body === null ? request : new Request(request, { body }));
+      const newer: Server | undefined = response.status === 429 ? await select() : server;
+      if (newer === server) return response;
+      server = newer;
+    }
+    throw this.notServing();
+  }
+}

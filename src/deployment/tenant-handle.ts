@@ -1,0 +1,95 @@
+import type { Config } from '../config/index.ts';
+import type { KeyspaceView } from '../keyspace/view.ts';
+import { currentPolicy, notePolicyRevision } from '../policy/bundle.ts';
+import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY, type WorkItem } from '../protocol/keyspace.ts';
+import { encodeStorageLimits, MAX_QUOTA_BYTES, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
+import { badRequest, requestEntityTooLarge, tooManyRequests } from '../status/status.ts';
+import { MAX_SETTINGS_BYTES } from '../tenants/management.ts';
+import { encryptSettings, ifAbsent, type StoredSettings, tenantSettingsError } from '../tenants/settings.ts';
+import type { SettingsChange, Tenant, TenantRef } from '../tenants/tenant.ts';
+import { noSuchCluster } from './not-serving.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+const ATTEMPTS = 20;
+/** Any outbox row makes the leader notify the control loops, which ignored their work while the tenant was not serving. */
+const WAKE_LOOPS: WorkItem[] = [{ loop: 'namespace', item: 'default' }];
+
+/** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
+export class TenantHandle implements Tenant {
+  readonly ref: TenantRef;
+  readonly #runtime: () => TenantRuntime;
+  readonly #generate: () => Promise<StoredSettings>;
+
+  /** `generate` gives the settings that the first change starts from. */
+  constructor(ref: TenantRef, runtime: () => TenantRuntime, generate: () => Promise<StoredSettings>) {
+    this.ref = ref;
+    this.#runtime = runtime;
+    this.#generate = generate;
+  }
+
+  keyspace(): KeyspaceView {
+    return this.#runtime().keyspace();
+  }
+
+  async config(): Promise<Config> {
+    const runtime = this.#runtime();
+    const stored = await this.settings();
+    if (stored === undefined && runtime.configured === undefined) throw runtime.notServing();
+    return runtime.configOf(stored);
+  }
+
+  async settings(): Promise<StoredSettings | undefined> {
+    return (await this.#read())?.stored;
+  }
+
+  api(request: Request): Promise<Response> {
+    const runtime = this.#runtime();
+    return runtime.call(request, async () => (await runtime.server()) ?? runtime.server(currentPolicy));
+  }
+
+  async updateSettings(change: SettingsChange, alongside: Operation[] = []): Promise<StoredSettings> {
+    const key = SETTINGS_KEY;
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const existing = await this.#read();
+      const state = existing?.stored.state;
+      const stored = await change(existing?.stored ?? (await this.#generate()));
+      if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
+      const operations = await this.#operations(stored, state !== undefined && stored.state === undefined);
+      const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
+        conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
+        operations: [...operations, ...alongside],
+      });
+      notePolicyRevision(this.ref.uid, result.policyRevision);
+      if (result.ok) return stored;
+    }
+    throw tooManyRequests('the settings keep changing, please try again', 1);
+  }
+
+  async #read(): Promise<{ stored: StoredSettings; revision: Revision } | undefined> {
+    const record = (await this.keyspace().get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
+    return record && { stored: await this.#runtime().decrypt(record), revision: record.modRevision };
+  }
+
+  async #operations(stored: StoredSettings, resumes: boolean): Promise<Operation[]> {
+    const limits = encodeStorageLimits(await this.#validate(stored));
+    const value = await encryptSettings(stored, this.#runtime().rootKey, this.ref.uid);
+    return [
+      { type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META, ...(resumes && { work: WAKE_LOOPS }) },
+      { type: 'put', key: STORAGE_LIMITS_KEY, value: limits, meta: PLAIN_META },
+    ];
+  }
+
+  async #validate(stored: StoredSettings): Promise<Config> {
+    if (new TextEncoder().encode(JSON.stringify(stored.settings)).length > MAX_SETTINGS_BYTES)
+      throw requestEntityTooLarge(`the settings exceed ${MAX_SETTINGS_BYTES} bytes`);
+    const error = this.ref.name === 'default' ? undefined : tenantSettingsError(stored.settings);
+    if (error !== undefined) throw badRequest(error);
+    if (Number(stored.settings.storageQuotaBytes) > MAX_QUOTA_BYTES)
+      throw badRequest('storageQuotaBytes may be at most 8 GiB, because a Durable Object holds 10 GB');
+    try {
+      return await this.#runtime().configOf(stored);
+    } catch (error) {
+      throw badRequest((error as Error).message);
+    }
+  }
+}

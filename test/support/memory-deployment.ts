@@ -1,0 +1,89 @@
+import type { TenantUid } from '../../src/api/identity.ts';
+import { bootstrap } from '../../src/bootstrap/index.ts';
+import { IsolateDeployment } from '../../src/deployment/deployment.ts';
+import { errorResponse, Router } from '../../src/deployment/router.ts';
+import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
+import { forgetPolicy } from '../../src/policy/bundle.ts';
+import type { Bindings } from '../../src/protocol/bindings.ts';
+import { type Keyspace, ShardAbsentError } from '../../src/protocol/keyspace.ts';
+import { tenantUidOf } from '../../src/protocol/placement.ts';
+import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
+import type { Tenant } from '../../src/tenants/tenant.ts';
+import { type MemoryKeyspace, memoryKeyspace } from './memory-keyspace.ts';
+
+const METHODS = ['get', 'list', 'propose', 'watch', 'policyRevision', 'policyChanges', 'work'] as const;
+
+/** What the isolates of one deployment share. */
+export class MemoryStorage {
+  /** By tenant uid, with values as replicas would store them. */
+  readonly shards = new Map<string, MemoryKeyspace>();
+  readonly purged = new Set<string>();
+  /** Runs before every call; throw to fail it. */
+  intercept: ((uid: string, method: keyof Keyspace) => unknown) | undefined;
+
+  keyspace(uid: string, create = false): Keyspace {
+    const call = async (method: keyof Keyspace, args: unknown[]): Promise<unknown> => {
+      await this.intercept?.(uid, method);
+      if (this.purged.has(uid)) throw new ShardDeletedError();
+      if (create && !this.shards.has(uid)) this.shards.set(uid, memoryKeyspace());
+      const shard = this.shards.get(uid);
+      if (shard === undefined) throw new ShardAbsentError('the shard has not been created');
+      return Reflect.apply(shard[method], shard, args);
+    };
+    return Object.fromEntries(METHODS.map((method) => [method, (...args: unknown[]) => call(method, args)])) as never;
+  }
+}
+
+/** One isolate. The policy cache is module state, so use `default` and `system` of one storage at a time. */
+export class MemoryDeployment extends IsolateDeployment {
+  readonly storage: MemoryStorage;
+  operatorToken = '';
+  readonly #router = new Router(this);
+
+  constructor(env: Bindings, storage: MemoryStorage = new MemoryStorage()) {
+    super({
+      env,
+      keep: () => undefined,
+      connect({ uid, create, decorate }) {
+        const keyspace = storage.keyspace(uid, create);
+        return () => decorate?.(keyspace) ?? keyspace;
+      },
+      async purge({ uid }) {
+        storage.shards.delete(uid);
+        storage.purged.add(uid);
+      },
+    });
+    this.storage = storage;
+    for (const { ref } of [this.defaultRuntime, this.systemRuntime]) forgetPolicy(ref.uid);
+  }
+
+  async fetch(request: Request): Promise<Response> {
+    try {
+      return await this.#router.route(request);
+    } catch (error) {
+      return errorResponse(error, request);
+    }
+  }
+
+  /** A serving tenant without a Cluster object. */
+  async create(name: string, settings: Record<string, unknown> = {}): Promise<Tenant> {
+    const ref = { ...this.system.ref, name, uid: tenantUidOf(crypto.randomUUID()) as TenantUid };
+    const tenant = this.open(name === 'default' ? this.defaultRuntime.ref : ref);
+    await this.publish(tenant.ref);
+    await tenant.updateSettings((stored) => ({ ...stored, settings }));
+    await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), this.now());
+    return tenant;
+  }
+}
+
+/** A deployment in which `system` exists. No control loops run. */
+export async function memoryDeployment(bindings: Bindings = {}, storage?: MemoryStorage): Promise<MemoryDeployment> {
+  const placement = JSON.stringify({ replicas: 3, locations: ['wnam'] });
+  const env = { GUNWALE_ROOT_KEY: generateRootKey(), GUNWALE_PLACEMENT: placement, ...bindings };
+  const deployment = new MemoryDeployment(env, storage);
+  deployment.operatorToken = await operatorToken(env.GUNWALE_ROOT_KEY);
+  const headers = { authorization: `Bearer ${deployment.operatorToken}` };
+  const response = await deployment.fetch(new Request('https://test/clusters/system/version', { headers }));
+  if (!response.ok) throw new Error(await response.text());
+  return deployment;
+}
