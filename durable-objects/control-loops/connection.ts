@@ -4,6 +4,7 @@ import type { Config } from '../../src/config/index.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
 import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
+import type { Deployment } from '../../src/tenants/tenant.ts';
 
 /** What the control loops need of the process that they live in. */
 export interface LoopConnection {
@@ -19,6 +20,10 @@ export interface LoopConnection {
   now: () => Date;
   /** Sends to peers outside of the cluster. */
   outbound: Outbound;
+  /** Only for `system`, whose loops include the Cluster controller. */
+  deployment?: Deployment;
+  /** Sets the size in the tenant's Cluster object. False if there is none. */
+  reportSize?: (bytes: number) => Promise<boolean>;
 }
 
 /** A refusal by the API: the code and Status reason. */

@@ -19,7 +19,7 @@ const delayOf = (tries: number): number =>
 
 export interface Row {
   id: number;
-  loop: WorkItem['loop'];
+  loop: Exclude<WorkItem['loop'], 'cluster'>;
   item: string;
 }
 

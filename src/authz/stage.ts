@@ -5,7 +5,10 @@ import { unreachable } from '../outbound/index.ts';
 import type { Verdict } from '../policy/authorizer.ts';
 import { RequestPolicy } from '../policy/guard.ts';
 import { pause, refuse } from '../request/stage.ts';
+import type { Deployment } from '../tenants/tenant.ts';
+import { attributesOf } from './attributes.ts';
 import { authorizerChain } from './chain.ts';
+import { authorizeClusterRequest, isClusterRequest } from './cluster-owner.ts';
 import { authorizeRequest } from './index.ts';
 
 export const policy: Filter<{ settingsRevision?: number }> = ({
@@ -27,11 +30,17 @@ export const policy: Filter<{ settingsRevision?: number }> = ({
   };
 };
 
-export const authorization: Filter = () => async (c, next) => {
-  const record = c.get('audit');
-  const query = c.get('url').searchParams;
-  const told = (verdict: Verdict) => record?.authorized(verdict);
-  const work = authorizeRequest(c.get('user'), c.get('info'), query, c.get('policy'), told).catch(refuse);
-  await timed(record, 'authorization', work);
-  await next();
-};
+export const authorization: Filter<{ deployment?: Deployment }> =
+  ({ deployment }) =>
+  async (c, next) => {
+    const record = c.get('audit');
+    const query = c.get('url').searchParams;
+    const told = (verdict: Verdict) => record?.authorized(verdict);
+    const [user, info] = [c.get('user'), c.get('info')];
+    const work =
+      deployment !== undefined && isClusterRequest(info)
+        ? authorizeClusterRequest(attributesOf(user, info, query), c.get('policy'), told)
+        : authorizeRequest(user, info, query, c.get('policy'), told);
+    await timed(record, 'authorization', work.catch(refuse));
+    await next();
+  };

@@ -8,7 +8,7 @@ import type { Config } from '../config/index.ts';
 import { type Condition, type Keyspace, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import { keyOf } from '../resources/keys.ts';
 import { recordMeta, workOfPut } from '../resources/meta.ts';
-import { type BootstrapObject, bootstrapObjects, timeOf } from './objects.ts';
+import { type BootstrapInput, type BootstrapObject, bootstrapObjects, timeOf } from './objects.ts';
 
 /** The record that says which version of the bootstrap objects a tenant has. */
 const MARKER = '/gunwale/bootstrap';
@@ -108,11 +108,17 @@ export async function isBootstrapped(keyspace: Keyspace): Promise<boolean> {
  * service and what belongs to it. Writes what is missing in one batch and marks it done, so that later calls are one
  * read. Callers on different isolates may race: the batch's conditions let one of them win.
  */
-export async function bootstrap(config: Config, tenant: TenantUid, keyspace: Keyspace, now: Date): Promise<void> {
+export async function bootstrap(
+  config: Config,
+  tenant: TenantUid,
+  keyspace: Keyspace,
+  now: Date,
+  { fillNamespaces }: Pick<BootstrapInput, 'fillNamespaces'> = {},
+): Promise<void> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const [marker] = (await keyspace.get([MARKER], { type: 'linearizable' })).records;
     if (isCurrent(marker)) return;
-    const entries = bootstrapObjects({ config, now, identity: await identityOf(tenant) });
+    const entries = bootstrapObjects({ config, now, fillNamespaces, identity: await identityOf(tenant) });
     const rows = entries.map(rowOf);
     const keys = entries.map(({ object }, i) =>
       keyOf(rows[i]!, object.metadata.namespace ?? '', object.metadata.name ?? ''),
@@ -132,7 +138,8 @@ export async function bootstrap(config: Config, tenant: TenantUid, keyspace: Key
       conditions.push({ type: 'absent', key: keys[i]! });
       // The FlowSchemas say already that their levels, which come with them, are there.
       const work = workOfPut(keys[i]!, object, undefined).filter(
-        ({ loop, item }) => loop !== 'flowschema' && !noted.has(`${loop} ${item}`),
+        ({ loop, item }) =>
+          loop !== 'flowschema' && !(fillNamespaces && loop === 'namespace') && !noted.has(`${loop} ${item}`),
       );
       for (const { loop, item } of work) noted.add(`${loop} ${item}`);
       operations.push({ type: 'put', key: keys[i]!, value, meta: recordMeta(rows[i]!, object, tag), work });

@@ -1,8 +1,10 @@
 import table from '#tables/bootstrap';
 import { objects } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { isLoopOn } from '../config/control-loops.ts';
 import type { Config } from '../config/index.ts';
 import { danglingCondition } from '../flowcontrol/dangling.ts';
+import { CONTENT_LOOPS, namespaceContent } from './namespace-content.ts';
 
 /** What bootstrap objects depend on besides the table. */
 export interface BootstrapInput {
@@ -10,6 +12,8 @@ export interface BootstrapInput {
   now: Date;
   /** Name of the server's identity lease. */
   identity: string;
+  /** Includes what the control loops would add to the namespaces, so that pods can be created at once. */
+  fillNamespaces?: boolean;
 }
 
 /** An object with the resource that serves it. */
@@ -220,7 +224,23 @@ function identityLease({ config, now, identity }: BootstrapInput): BootstrapObje
   };
 }
 
+function namespaceContents({ config }: BootstrapInput): BootstrapObject[] {
+  const loops = CONTENT_LOOPS.filter((loop) => isLoopOn(config.controlLoops, loop));
+  return (facts.namespaces as KubeObject[]).flatMap(({ metadata }) =>
+    loops.map((loop) => ({
+      groupVersion: 'v1',
+      manager: 'kube-controller-manager',
+      ...namespaceContent(loop, metadata.name!, config),
+    })),
+  );
+}
+
 /** Everything that a fresh cluster has by itself, without server-made metadata. */
 export function bootstrapObjects(input: BootstrapInput): BootstrapObject[] {
-  return [...fromTable(input), ...endpoints(input), identityLease(input)];
+  return [
+    ...fromTable(input),
+    ...endpoints(input),
+    identityLease(input),
+    ...(input.fillNamespaces ? namespaceContents(input) : []),
+  ];
 }

@@ -12,3 +12,6 @@ export const loopNames = [
 ] as const;
 
 export type LoopName = (typeof loopNames)[number];
+
+export const isLoopOn = (choice: 'all' | 'none' | readonly LoopName[], loop: LoopName): boolean =>
+  choice === 'all' || (choice !== 'none' && choice.includes(loop));

@@ -7,6 +7,7 @@ import type { Config } from '../config/index.ts';
 import { outboundOf } from '../outbound/index.ts';
 import { currentPolicy, passivePolicy } from '../policy/bundle.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
+import { isManagedTenant } from '../protocol/placement.ts';
 import type { TenantRef } from '../tenants/tenant.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -36,6 +37,12 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     }
   }
 
+  async function reportSize(bytes: number): Promise<boolean> {
+    const found = ref ?? (await findRef(deployment, uid));
+    if (found === undefined) return false;
+    return (await import('../management/lifecycle/status.ts')).reportSize(deployment, found, bytes);
+  }
+
   return {
     async refresh() {
       const server = await runtime().server(currentPolicy);
@@ -62,6 +69,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     now: () => deployment.now(),
     outbound: (request) => outboundOf(deployment.env, config.egress)(request),
     ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),
+    ...(isManagedTenant(uid) && { reportSize }),
   };
 }
 

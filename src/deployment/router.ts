@@ -100,6 +100,7 @@ export class Router {
     const origin = `https://${requestUrl(request.url).host}`;
     const stored = (await system.settings()) ?? (await system.updateSettings((first) => ({ origin, ...first })));
     await bootstrap(await systemRuntime.configOf(stored), system.ref.uid, system.keyspace(), new Date());
+    await (await import('../management/lifecycle/install.ts')).installManagement(this.deployment);
     this.#systemCreated = true;
   }
 

@@ -94,6 +94,7 @@ export const LOOPS = [
   'certificatesigningrequest',
   'bootstraptoken',
   'flowschema',
+  'cluster',
 ] as const;
 
 /** The id of a proposal made at a time in ms; `random` has 8 bytes. */

@@ -76,7 +76,9 @@ export interface WorkItem {
     | 'apiservice'
     | 'certificatesigningrequest'
     | 'bootstraptoken'
-    | 'flowschema';
+    | 'flowschema'
+    /** Only in `system`. */
+    | 'cluster';
   /** What to look at, for example a key or a uid; meaning is the loop's. */
   item: string;
   /** Only written when some record carries this index term at that moment (a deleted owner without dependents makes no work). */

@@ -7,6 +7,7 @@ import type { Attributes, RequestContext } from '../context/context.ts';
 import type { Condition, Operation, StoredRecord } from '../protocol/keyspace.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { badRequest, plainError, type StatusError, type Subject } from '../status/status.ts';
+import { CLUSTERS_PREFIX } from '../tenants/cluster-resource.ts';
 import { customToStorage } from './custom.ts';
 import { recordMeta, ttlOf, workOfPut } from './meta.ts';
 
@@ -108,6 +109,13 @@ function encodeWithinLimit(scope: Scope, object: KubeObject) {
 export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined) {
   const ttlSeconds = ttlOf(scope.resource, scope.ctx.config?.eventTTLSeconds);
   const work = workOfPut(key, object, old);
+  // The start of a deletion raises the generation too.
+  if (
+    scope.ctx.tenant === 'system' &&
+    key.startsWith(CLUSTERS_PREFIX) &&
+    object.metadata.generation !== old?.metadata.generation
+  )
+    work.push({ loop: 'cluster', item: object.metadata.name! });
   return {
     type: 'put',
     key,

@@ -22,11 +22,17 @@ const OBJECT_VERBS: ReadonlySet<string> = new Set(['get', 'create', 'update', 'p
 
 export const dispatch: Filter<AppDeps> = (deps) => {
   const plugins = enabledPlugins(deps.config);
+  const { deployment } = deps;
+  const serveOrdinary = (ctx: RequestContext): Promise<Response> => serveResource(ctx, deps.config);
+  const serve: typeof serveOrdinary =
+    deployment === undefined
+      ? serveOrdinary
+      : async (ctx) => (await import('../management/api.ts')).serveManagement(ctx, deployment, serveOrdinary);
   return async (c) => {
     const ctx = contextOf(c, deps, plugins);
     if (!ctx.info.isResourceRequest) return serveNonResource(ctx, deps);
     try {
-      return await confirmedBy(() => c.get('policy').confirmResponse(), serveResource(ctx, deps.config));
+      return await confirmedBy(() => c.get('policy').confirmResponse(), serve(ctx));
     } finally {
       releaseMemory(ctx.request);
     }

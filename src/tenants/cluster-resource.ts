@@ -1,11 +1,32 @@
 /** The `Cluster` resource of the management API, as the Worker and the CLI see it. */
 import type { ObjectMeta } from '../api/object.ts';
 import type { Placement } from '../protocol/placement.ts';
+import type { Subject } from '../status/status.ts';
 
 export const TENANCY_GROUP = 'tenancy.gunwale.dev';
 export const TENANCY_VERSION: string = `${TENANCY_GROUP}/v1`;
 /** Below the URL of cluster `system`. */
 export const CLUSTERS_PATH: string = `/apis/${TENANCY_VERSION}/clusters`;
+/** Key prefix of the objects in `system`. */
+export const CLUSTERS_PREFIX: string = `/registry/${TENANCY_GROUP}/clusters/`;
+/** Subjects of status errors. */
+export const CLUSTER_RESOURCE: Subject = { group: TENANCY_GROUP, name: 'clusters' };
+export const CLUSTER_KIND: Subject = { group: TENANCY_GROUP, name: 'Cluster' };
+
+export const CLUSTER_FINALIZER: string = `${TENANCY_GROUP}/purge`;
+/** The owner's user name, and a digest of it for selectors. */
+export const OWNER_ANNOTATION: string = `${TENANCY_GROUP}/owner`;
+export const OWNER_LABEL: string = `${TENANCY_GROUP}/owner-id`;
+/** The tenant uid of a clone's source. */
+export const SOURCE_ANNOTATION: string = `${TENANCY_GROUP}/source-uid`;
+
+/** The server creates these, and nobody can delete them. */
+export const BUILT_IN_CLUSTERS: readonly string[] = ['default', 'system'];
+
+export const isBuiltIn = (name: string): boolean => BUILT_IN_CLUSTERS.includes(name);
+
+export const isReady = ({ status }: ClusterObject): boolean =>
+  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
 
 export interface ClusterLimits {
   /** A quantity such as `1Gi`. */
@@ -46,6 +67,8 @@ export interface ClusterStatus {
   expiresAt?: string;
   /** As last reported by the cluster's leader. */
   sizeBytes?: number;
+  /** `sizeBytes` as a rounded quantity. */
+  size?: string;
   /** Where the replicas are now. */
   placement?: Placement;
   members?: number[];

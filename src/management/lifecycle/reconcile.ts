@@ -1,0 +1,107 @@
+/** The Cluster controller. A run works only from what is stored, so it can be interrupted and repeated at any point. */
+import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { CLUSTERS_PATH, type ClusterObject, type ClusterStatus, isReady } from '../../tenants/cluster-resource.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { steps as featureSteps } from '../steps.ts';
+import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
+import { applySettings, provision } from './provision.ts';
+import { type Condition, expiryOf, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
+import { tearDown } from './teardown.ts';
+
+export interface RunResult {
+  /** When the next run is due, in ms since the epoch. Infinity if only a change needs one. */
+  dueAt: number;
+  /** Asks for a retry with backoff, no later than `dueAt`. */
+  failed?: boolean;
+}
+
+type Steps = Record<string, ReconcileStep>;
+
+const PENDING_DELAY_MS = 100;
+
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+export async function reconcileCluster(
+  deployment: Deployment,
+  name: string,
+  steps: Steps = featureSteps,
+): Promise<RunResult> {
+  const cluster = await readCluster(deployment.system.keyspace(), name);
+  if (cluster === undefined) return { dueAt: Infinity };
+  const expiry = expiryOf(cluster);
+  const deleting = cluster.metadata.deletionTimestamp !== undefined;
+  const ending = deleting || expiry <= deployment.now().getTime();
+  const run = ending
+    ? (deleting ? tearDown : expire)(deployment, cluster).then((): RunResult => ({ dueAt: Infinity }))
+    : converge(deployment, cluster, steps);
+  const result = await run.catch((error: unknown) => reportFailure(deployment, cluster, error));
+  return ending ? result : { ...result, dueAt: Math.min(result.dueAt, expiry) };
+}
+
+/** The precondition lets a concurrent extension of the TTL win. */
+async function expire(deployment: Deployment, { metadata }: ClusterObject): Promise<void> {
+  const { name, uid, resourceVersion } = metadata;
+  const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
+  await callSystem(deployment, 'DELETE', `${CLUSTERS_PATH}/${name}`, options);
+}
+
+async function converge(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
+  const published = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
+  if (published !== undefined) return runSteps({ deployment, cluster, tenant: published }, steps);
+  const { tenant, pending } = await provision(deployment, cluster);
+  if (pending !== undefined) {
+    const conditions = [unmet(READY, 'Provisioning', pending), unmet(RECONCILED, 'Progressing', pending)];
+    await updateStatus(deployment, cluster, {}, conditions);
+    return { dueAt: deployment.now().getTime() };
+  }
+  const status = await readyStatus(deployment, cluster, tenant.ref);
+  const ready = await updateStatus(deployment, cluster, status, [READY, unmet(RECONCILED, 'Progressing', '')]);
+  return runSteps({ deployment, cluster: ready, tenant }, steps);
+}
+
+const settingsStep: ReconcileStep = async (managed) => {
+  const { metadata, status } = managed.cluster;
+  if (status?.observedGeneration !== metadata.generation) await applySettings(managed);
+  return { status: { observedGeneration: metadata.generation, url: await managed.deployment.urlOf(metadata.name) } };
+};
+
+/** A step that fails does not stop the later ones. */
+async function runSteps(managed: ManagedCluster, steps: Steps): Promise<RunResult> {
+  const { deployment, cluster } = managed;
+  const status: ClusterStatus = {};
+  const conditions: Condition[] = [];
+  const pending: string[] = [];
+  const errors: string[] = [];
+  let dueAt = Infinity;
+  for (const [name, step] of Object.entries({ settings: settingsStep, ...steps })) {
+    try {
+      const result = await step(managed);
+      const { conditions: own = [], ...fields } = result.status ?? {};
+      Object.assign(status, fields);
+      conditions.push(...own);
+      if (result.pending !== undefined) pending.push(result.pending);
+      const soon = result.pending === undefined ? Infinity : deployment.now().getTime() + PENDING_DELAY_MS;
+      dueAt = Math.min(dueAt, result.dueAt ?? soon);
+    } catch (error) {
+      errors.push(`${name}: ${messageOf(error)}`);
+    }
+  }
+  const failed = errors.length > 0;
+  const message = [...errors, ...pending].join('; ');
+  const reconciled = message === '' ? RECONCILED : unmet(RECONCILED, failed ? 'Failed' : 'Progressing', message);
+  await updateStatus(deployment, cluster, status, [READY, reconciled, ...conditions]);
+  return { dueAt, failed };
+}
+
+async function reportFailure(deployment: Deployment, { metadata }: ClusterObject, error: unknown): Promise<RunResult> {
+  logPlatformError('cluster controller', error);
+  const current = isConflict(error) ? undefined : await readCluster(deployment.system.keyspace(), metadata.name);
+  if (current !== undefined && current.metadata.uid === metadata.uid) {
+    const message = messageOf(error);
+    const provisioning = !isReady(current) && metadata.deletionTimestamp === undefined;
+    const ready = provisioning ? [unmet(READY, 'ProvisioningFailed', message)] : [];
+    await updateStatus(deployment, { ...current, metadata }, {}, [...ready, unmet(RECONCILED, 'Failed', message)]);
+  }
+  return { dueAt: Infinity, failed: true };
+}

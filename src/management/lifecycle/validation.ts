@@ -1,0 +1,73 @@
+/** The rules for a Cluster beyond its schema, which has been checked before. */
+import { deepEqual, type JsonValue } from '../../api/object.ts';
+import { durationMilliseconds } from '../../config/authz/configuration.ts';
+import { canonicalCidrErrors } from '../../meta/cidr.ts';
+import { dnsLabelErrors } from '../../meta/names.ts';
+import { causes, type StatusCause } from '../../status/status.ts';
+import { type ClusterObject, type ClusterSpec, isBuiltIn, isReady } from '../../tenants/cluster-resource.ts';
+import { restrictionErrors } from '../../tenants/limits.ts';
+import { tenantSettingsError } from '../../tenants/settings.ts';
+
+const MIN_TTL_MS = 1_000;
+const MAX_TTL_HOURS = 87_600;
+export const RANGE_FIELD = 'spec.settings.serviceClusterIPRange';
+
+export const differs = (a: unknown, b: unknown): boolean => !deepEqual(a as JsonValue, b as JsonValue);
+
+export function nameErrors(name: string): StatusCause[] {
+  const errors = isBuiltIn(name) ? ['this name is reserved for a built-in cluster'] : dnsLabelErrors(name);
+  return errors.map((error) => causes.invalid('metadata.name', name, error));
+}
+
+export function specErrors(cluster: ClusterObject, old: ClusterObject | undefined): StatusCause[] {
+  const { spec } = cluster;
+  return [
+    ...ttlErrors(cluster),
+    ...settingsErrors(cluster),
+    ...restrictionErrors(spec),
+    ...(old === undefined ? [] : changeErrors(spec, old)),
+  ];
+}
+
+function ttlErrors({ metadata, spec: { ttl } }: ClusterObject): StatusCause[] {
+  if (ttl === undefined) return [];
+  if (isBuiltIn(metadata.name)) return [causes.forbidden('spec.ttl', 'a built-in cluster cannot expire')];
+  const milliseconds = durationMilliseconds(ttl) ?? 0;
+  if (milliseconds >= MIN_TTL_MS && milliseconds <= MAX_TTL_HOURS * 3_600_000) return [];
+  return [causes.invalid('spec.ttl', ttl, `must be a duration from 1s to ${MAX_TTL_HOURS}h, such as 90m or 48h`)];
+}
+
+function settingsErrors({ metadata, spec: { settings = {} } }: ClusterObject): StatusCause[] {
+  if (Object.keys(settings).length === 0) return [];
+  if (metadata.name === 'default') {
+    const why = 'set the settings of "default" with "gunwale deploy", the flags of "gunwale start" or GUNWALE_CONFIG';
+    return [causes.forbidden('spec.settings', why)];
+  }
+  const error = tenantSettingsError(settings);
+  // The value is left out because it may hold secrets.
+  if (error !== undefined)
+    return [{ reason: 'FieldValueInvalid', field: 'spec.settings', message: `Invalid value: ${error}` }];
+  const range = settings.serviceClusterIPRange;
+  if (range === undefined || isServiceRange(String(range))) return [];
+  return [causes.invalid(RANGE_FIELD, range, 'must be an IPv4 network from /8 to /30, such as 10.96.0.0/16')];
+}
+
+function isServiceRange(range: string): boolean {
+  const bits = Number(range.split('/')[1]);
+  return !range.includes(':') && canonicalCidrErrors(range).length === 0 && bits >= 8 && bits <= 30;
+}
+
+function changeErrors(spec: ClusterSpec, old: ClusterObject): StatusCause[] {
+  const refuseChange = (fields: (keyof ClusterSpec)[], why: string): StatusCause[] =>
+    fields
+      .filter((field) => differs(spec[field], old.spec[field]))
+      .map((field) => causes.forbidden(`spec.${field}`, why));
+  const errors = refuseChange(['from', 'jurisdiction'], 'field is immutable');
+  if (spec.settings?.serviceClusterIPRange !== old.spec.settings?.serviceClusterIPRange)
+    errors.push(causes.forbidden(RANGE_FIELD, 'field is immutable'));
+  if (old.metadata.name === 'system')
+    errors.push(...refuseChange(['replicas', 'locations', 'limits', 'egress'], 'cannot be changed for "system"'));
+  else if (!isReady(old) || old.metadata.deletionTimestamp !== undefined)
+    errors.push(...refuseChange(['replicas', 'locations'], 'can only be changed while the cluster is ready'));
+  return errors;
+}

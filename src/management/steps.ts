@@ -1,0 +1,4 @@
+import type { ReconcileStep } from './operations.ts';
+
+/** What the controller does for a ready cluster after applying its settings, in order. The names appear in conditions. */
+export const steps: Record<string, ReconcileStep> = {};

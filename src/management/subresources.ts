@@ -1,0 +1,31 @@
+/** Operations on a cluster, served at `clusters/NAME/SUBRESOURCE` in `system`. */
+import type { RequestContext } from '../context/context.ts';
+import { badRequest, conflict, methodNotSupported, notFound } from '../status/status.ts';
+import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
+import type { Deployment } from '../tenants/tenant.ts';
+import { publishedTenant, readCluster } from './lifecycle/objects.ts';
+import type { Subresource } from './operations.ts';
+
+/** Loaded on first use. */
+const subresources: Record<string, () => Promise<Subresource>> = {
+  kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
+  credentials: async () => (await import('./credentials/subresources.ts')).credentials,
+};
+
+export const isOperation = (subresource: string): boolean => Object.hasOwn(subresources, subresource);
+
+/** The read of the Cluster object also confirms the request's authorization. */
+export async function serveOperation(ctx: RequestContext, deployment: Deployment): Promise<Response> {
+  const { request, url, user, info } = ctx;
+  const handler = (await subresources[info.subresource]!())[request.method as keyof Subresource];
+  if (handler === undefined)
+    throw methodNotSupported({ ...CLUSTER_RESOURCE, name: `clusters/${info.subresource}` }, info.verb);
+  if (url.searchParams.has('dryRun')) throw badRequest(`clusters/${info.subresource} does not support dryRun`);
+  const cluster = await readCluster(ctx.keyspace, info.name);
+  if (cluster === undefined) throw notFound(CLUSTER_RESOURCE, info.name);
+  if (cluster.metadata.deletionTimestamp !== undefined)
+    throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is being deleted');
+  const tenant = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
+  if (tenant === undefined) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is not ready yet');
+  return handler({ deployment, cluster, tenant, request, url, user });
+}
