@@ -112,7 +112,7 @@ export class IsolateDeployment implements Deployment {
 
   async requestReconcile(name: string): Promise<void> {
     const record = { key: RECONCILE_KEY, value: new TextEncoder().encode(name), meta: PLAIN_META };
-    const operations: Operation[] = [{ type: 'put', ...record, work: [{ loop: 'cluster' as never, item: name }] }];
+    const operations: Operation[] = [{ type: 'put', ...record, work: [{ loop: 'cluster', item: name }] }];
     await this.system.keyspace().propose({ conditions: [], operations });
   }
 

@@ -16,7 +16,7 @@ export interface Peer {
 }
 
 /** Serves on a free port; `clients`: PEM certificates that a client's must chain to. */
-async function serve(
+export async function serve(
   authority: Authority,
   listener: RequestListener,
   clients?: string,
