@@ -31,7 +31,7 @@ import { WatchSockets } from './replica/sockets.ts';
 import { migrate } from './replica/sql.ts';
 import { SqlStaging } from './replica/sql-staging.ts';
 import { SqlStorage } from './replica/sql-storage.ts';
-import { nextTombstone, purgeStorage, tombstoneResponse } from './replica/tombstone.ts';
+import { nextTombstone, purgeStorage, refusalResponse, tombstoneResponse } from './replica/tombstone.ts';
 import type { Transport } from './replica/transport.ts';
 
 /** How long a peer may take for one chunk of its state. */
@@ -153,7 +153,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       return await serve(driver, body, peer);
     } catch (error) {
       if (this.#tombstone !== undefined) return encodeFailure('unknown', 0);
-      if (error instanceof Refusal) return encodeFailure(error.status, driver.leader, error.revision);
+      if (error instanceof Refusal) return refusalResponse(driver, error);
       if (error instanceof DamagedError) {
         this.#fail(error);
         return encodeFailure('unavailable', driver.leader);

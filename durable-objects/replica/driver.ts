@@ -35,6 +35,7 @@ import { SeatLedger } from './seat-ledger.ts';
 import type { Staging } from './state-sink.ts';
 import { StoredLayout } from './stored-layout.ts';
 import { StateTransfer, type TransferOwner } from './transfer.ts';
+import { reserveUncommitted } from './uncommitted.ts';
 import { WriteBack } from './write-back.ts';
 
 const NO_DATA = new Uint8Array(0);
@@ -431,11 +432,14 @@ export class Driver {
   #append(entry: Uint8Array): Promise<Outcome> {
     const now = this.#host.now();
     this.#activeAt = now;
+    const reserved = reserveUncommitted(this.#host.memory, this.#node.unappliedBytes, entry.length);
     const result = this.#node.propose(entry, now);
+    if (!result.ok) reserved?.release();
     if (!result.ok) throw new Refusal(result.reason === 'overloaded' ? 'overloaded' : 'notLeader');
     const { index, term } = result;
     this.#turnSoon();
-    return this.#proposals.add(index, term);
+    const outcome = this.#proposals.add(index, term);
+    return reserved === undefined ? outcome : outcome.finally(reserved.release);
   }
 
   /** Waits a moment for a leader where none is known, the suspect aside. */

@@ -1,7 +1,9 @@
-import type { PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
+import type { Forwarding, PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
 import { encodeFailure } from '../../src/protocol/messages.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
+import type { Driver } from './driver.ts';
 import { IdentityStore } from './identity.ts';
+import type { Refusal } from './refusal.ts';
 
 /** The tombstone after a purge. A late request never replaces a deletion or a newer forwarding. */
 export function nextTombstone(present: Tombstone | undefined, request: Tombstone, knownIds: number[]): Tombstone {
@@ -22,5 +24,17 @@ export async function purgeStorage(storage: DurableObjectStorage, request: Purge
 /** A purged replica's response to calls, watches and Raft frames. */
 export function tombstoneResponse({ forwarding }: Tombstone): Uint8Array {
   if (forwarding === undefined) return encodeFailure('deleted', 0);
-  return concatBytes([encodeFailure('notReplica', 0), new TextEncoder().encode(JSON.stringify(forwarding))]);
+  return withForwarding(encodeFailure('notReplica', 0), forwarding);
+}
+
+/** Between its removal and its purge a replica knows no leader. The voters that it knows lead callers to the group. */
+export function refusalResponse(driver: Driver, { status, revision }: Refusal): Uint8Array {
+  const failure = encodeFailure(status, driver.leader, revision);
+  if (driver.leader !== 0 || driver.layout.cached === undefined) return failure;
+  const { membership, applied } = driver.status();
+  return withForwarding(failure, { voters: membership.voters, leader: 0, applied });
+}
+
+function withForwarding(failure: Uint8Array, forwarding: Forwarding): Uint8Array {
+  return concatBytes([failure, new TextEncoder().encode(JSON.stringify(forwarding))]);
 }

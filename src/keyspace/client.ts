@@ -40,6 +40,7 @@ import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platfor
 import type { ClaimSeats } from '../protocol/seats.ts';
 import { boundedGet, ResponseTooLargeError } from './bounded-get.ts';
 import { InTurn, type Platform } from './in-turn.ts';
+import { LayoutStore } from './layout-store.ts';
 import { realTime } from './line.ts';
 import { ShardMembers } from './members.ts';
 import { locateReplicas } from './nearest.ts';
@@ -111,7 +112,7 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
 /** The members of a tenant's shard, to be changed; undefined where there is no such shard. */
 export function membersClient(env: Bindings, tenant: ShardedTenant, shard: string): ShardMembers | undefined {
   const route = routeOf(env, tenant, shard);
-  return route && new ShardMembers(route, WORKER);
+  return route && new ShardMembers(route, WORKER, new LayoutStore(new Client(route, WORKER)));
 }
 
 /** What asks the leader of a tenant's `main` for seats of priority levels, under a name of this isolate's own. */

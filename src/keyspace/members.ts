@@ -1,12 +1,15 @@
 import type { JoinAnswer } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
-import { type Location, locationOf } from '../protocol/placement.ts';
+import type { Location } from '../protocol/placement.ts';
 import { joinStep } from './join.ts';
+import type { LayoutStore } from './layout-store.ts';
 import { measureRoundTrip } from './nearest.ts';
+import { purgeRemoved } from './purge.ts';
 import type { Route } from './route.ts';
-import { askMembers } from './route.ts';
+import { askMembers, locationIn } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
+import { followTombstone } from './tombstone.ts';
 
 const POLL_MS = 100;
 
@@ -35,8 +38,10 @@ export interface ReplicaLocations {
 export class ShardMembers {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
+  readonly #layouts: LayoutStore | undefined;
 
-  constructor(route: Route, surroundings: Surroundings) {
+  constructor(route: Route, surroundings: Surroundings, layouts?: LayoutStore) {
+    this.#layouts = layouts;
     this.#route = route;
     this.#surroundings = surroundings;
   }
@@ -52,7 +57,7 @@ export class ShardMembers {
     const replicas = await Promise.all(
       [...new Set([...voters, ...votersOutgoing, ...learners])].map(async (id) => ({
         id,
-        location: placement && locationOf(placement, id),
+        location: locationIn(this.#route, id),
         roundTripMs: (await measureRoundTrip(this.#route, id, this.#surroundings.now)) ?? null,
       })),
     );
@@ -98,24 +103,41 @@ export class ShardMembers {
       if (old > highestId || learners.includes(old)) throw new MembershipError(`replica ${old} was never a voter`);
       const id = newest(voters);
       // The others must know of the change before the old one may go: else they could not elect a leader without it.
-      if (id > 0 && !(await this.#ask({ action: 'replace', id, old })))
+      if (id > 0 && !(await this.ask({ action: 'replace', id, old })))
         return { done: false, id, phase: 'changing', members };
-      await this.#retire(old);
+      if (members.layout === undefined) await this.#retire(old);
+      // The old one may be gone for good. The next move or the shard's deletion tries again.
+      else if (id > 0) await purgeRemoved(this.#route, old, members).catch(() => undefined);
       return { done: true, id, phase: 'done', members };
     }
     const learner = learners.find(sameSlot);
     if (learner === undefined) {
-      const id = this.#route.spare(highestId, slot);
-      await this.#join(id, deadline);
+      const id = await this.add(members, slot, members.layout?.locations[old], deadline);
       return { done: false, id, phase: 'joining', members };
     }
-    const state = await this.#start(learner);
-    if (state === 'lost') await this.#ask({ action: 'remove', id: learner });
+    const state = await this.start(learner);
+    if (state === 'lost') await this.ask({ action: 'remove', id: learner });
     if (state !== 'started') return { done: false, id: learner, phase: state, members };
-    const changed = await this.#ask({ action: 'replace', id: learner, old });
+    const changed = await this.ask({ action: 'replace', id: learner, old });
     const behind = members.behind.find(({ id }) => id === learner);
     const phase = changed ? 'changing' : `catching up: ${behind?.entries ?? '?'} entries behind (${behind?.state})`;
     return { done: false, id: learner, phase, members };
+  }
+
+  /** Tries to add a learner and returns its id. A shard with a layout needs the `location`. */
+  async add({ highestId }: Members, slot: number, location: Location | undefined, deadline: number): Promise<number> {
+    let id = this.#route.spare(highestId, slot);
+    // An abandoned move may have created the object of this id elsewhere.
+    while (location !== undefined && !(await this.#assign(id, location))) id = this.#route.spare(id, slot);
+    await this.#join(id, deadline);
+    return id;
+  }
+
+  async #assign(id: number, location: Location): Promise<boolean> {
+    const layout = await this.#layouts?.assign(id, location);
+    if (layout === undefined) throw new MembershipError('the shard has no layout');
+    this.#route.memory.layout = layout;
+    return layout.locations[id] === location;
   }
 
   /** The new one gets its identity first, becomes a member, and only then takes part. */
@@ -124,14 +146,14 @@ export class ShardMembers {
     if (prepared === undefined) return;
     if (prepared?.state === 'retired') throw new MembershipError(`replica ${id} was used before`);
     await this.#leader({ action: 'add', id }, deadline);
-    await this.#start(id);
+    await this.start(id);
   }
 
   /**
    * Lets a member that was prepared take part; `starting` as long as it cannot be reached, `lost` when its disk is: it
    * can never take part then.
    */
-  async #start(id: number): Promise<'started' | 'starting' | 'lost'> {
+  async start(id: number): Promise<'started' | 'starting' | 'lost'> {
     try {
       const identity = await this.#joinStep(id, 'peek');
       if (identity === null) return 'lost';
@@ -160,7 +182,7 @@ export class ShardMembers {
   }
 
   /** Whether the leader has done what was asked. */
-  async #ask(request: MembersRequest): Promise<boolean> {
+  async ask(request: MembersRequest): Promise<boolean> {
     const answer = await askMembers(this.#route, this.#route.memory.leader, request);
     if (answer?.status === 'malformed') throw new MembershipError('the group does not fit this change');
     return answer?.status === 'ok';
@@ -180,6 +202,9 @@ export class ShardMembers {
       }
       if (answer?.status === 'malformed') throw new MembershipError('the group does not fit this change');
       memory.leader = answer?.leader === id ? 0 : (answer?.leader ?? 0);
+      // A sole voter that replaced itself never hears of the new leader.
+      if (answer?.members?.voters.includes(id) === false) this.#route.know(answer.members);
+      if (answer !== undefined) followTombstone(this.#route, answer);
       await this.#pause(deadline);
     }
   }

@@ -1,6 +1,7 @@
 import type { Bindings } from '../protocol/bindings.ts';
 import type { PurgeRequest, Tombstone } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
+import type { Members } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
 import type { Route } from './route.ts';
 import { mainRoute, type ShardRef } from './tenant-routes.ts';
@@ -8,7 +9,7 @@ import { mainRoute, type ShardRef } from './tenant-routes.ts';
 const PURGE_MS = 10_000;
 
 /** Replaces one replica's storage by a tombstone. Throws UnavailableError. */
-export async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Promise<Tombstone> {
+async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Promise<Tombstone> {
   const request: PurgeRequest = { tenant: route.tenant, shard: route.shard, id, ...tombstone };
   try {
     const body = new TextEncoder().encode(JSON.stringify(request));
@@ -18,6 +19,15 @@ export async function purgeReplica(route: Route, id: number, tombstone: Tombston
   } catch (cause) {
     throw new UnavailableError(`replica ${id} could not be purged: ${String(cause)}`, { cause });
   }
+}
+
+/** Purges a replica that the group no longer needs. From then on it forwards its callers to the voters. */
+export async function purgeRemoved(
+  route: Route,
+  id: number,
+  { highestId, voters, leader, applied }: Members,
+): Promise<void> {
+  await purgeReplica(route, id, { highestId, forwarding: { voters, leader, applied } });
 }
 
 /**

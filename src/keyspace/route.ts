@@ -4,7 +4,7 @@ import type { Keep } from '../protocol/channel.ts';
 import type { Revision } from '../protocol/keyspace.ts';
 import type { Layout } from '../protocol/layout.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
-import { decodeAnswer } from '../protocol/messages.ts';
+import { type Answer, decodeAnswer } from '../protocol/messages.ts';
 import { deployedPlacement, type Location, locationOf, type Placement } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Settlement } from '../util/settled-elsewhere.ts';
@@ -237,12 +237,12 @@ export async function askMembers(
   id: number,
   request: MembersRequest,
   timeoutMs = CALL_MS * route.timeoutScale,
-): Promise<{ status: string; leader: number; members?: Members } | undefined> {
+): Promise<(Answer & { members?: Members }) | undefined> {
   try {
     const body = new TextEncoder().encode(JSON.stringify(request));
-    const { status, leader, payload } = decodeAnswer(await route.link(id).call('members', body, timeoutMs));
-    if (status !== 'ok') return { status, leader };
-    return { status, leader, members: JSON.parse(new TextDecoder().decode(payload)) as Members };
+    const response = decodeAnswer(await route.link(id).call('members', body, timeoutMs));
+    if (response.status !== 'ok') return response;
+    return { ...response, members: JSON.parse(new TextDecoder().decode(response.payload)) as Members };
   } catch (error) {
     logPlatformError(`members call to replica ${route.shard}/${id}`, error);
     return undefined;

@@ -14,9 +14,11 @@ export class ShardDeletedError extends ShardAbsentError {
 /** Returns true if a removed replica named its successors, which the route now uses. Throws {@link ShardDeletedError}. */
 export function followTombstone(route: Route, { status, payload }: Answer): boolean {
   if (status === 'deleted') throw new ShardDeletedError();
-  if (status !== 'notReplica' || payload.length === 0) return false;
+  if (status === 'ok' || payload.length === 0) return false;
   const { leader, voters, applied } = JSON.parse(new TextDecoder().decode(payload)) as Forwarding;
   route.know({ voters, votersOutgoing: [], applied });
+  // A replica without a leader also names the voters, since it may have been removed without knowing.
+  if (status !== 'notReplica') return false;
   const { memory, members } = route;
   if (!members.includes(memory.leader)) memory.leader = members.includes(leader) ? leader : 0;
   return true;

@@ -46,7 +46,7 @@ export const STATUSES = [
 ] as const;
 export type Status = (typeof STATUSES)[number];
 
-/** An answer's head; `payload` is for the decoder of the operation, or the `Forwarding` of a `notReplica`. */
+/** An answer's head; `payload` is for the decoder of the operation, or after a failure an optional `Forwarding`. */
 export interface Answer {
   status: Status;
   /** 0: none known. */

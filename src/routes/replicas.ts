@@ -1,12 +1,14 @@
 import * as v from 'valibot';
 import type { RequestContext } from '../context/context.ts';
 import { MembershipError } from '../keyspace/members.ts';
-import { badRequest, methodNotAllowed, serviceUnavailable } from '../status/status.ts';
+import { isManagedTenant } from '../protocol/placement.ts';
+import { badRequest, forbidden, methodNotAllowed, serviceUnavailable } from '../status/status.ts';
 import type { AppDeps } from './deps.ts';
 
 /**
  * The members of one of the tenant's shards, for its operator: a path of our own beside Kubernetes'. Like every path that is no
- * resource's it is closed to all who have no rule for it, which leaves `system:masters` and cluster administrators.
+ * resource's it is closed to all who have no rule for it, which leaves `system:masters` and cluster administrators. In a
+ * managed cluster only the operator's token passes, whose requests arrive by the loopback entry.
  */
 const PATH = /^\/gunwale\/shards\/([a-z0-9-]+)\/replicas$/;
 
@@ -24,6 +26,8 @@ const schema = v.union([v.strictObject({ replace: id }), v.strictObject({ transf
 export async function serveReplicas(ctx: RequestContext, deps: AppDeps): Promise<Response | undefined> {
   const shard = PATH.exec(ctx.info.path)?.[1];
   if (shard === undefined) return undefined;
+  if (isManagedTenant(ctx.tenant) && deps.loopback === undefined)
+    throw forbidden({ group: '', name: '' }, shard, "only the deployment's operator token may manage replicas");
   if (deps.members === undefined) throw serviceUnavailable('this process does not lead to the replicas');
   const members = deps.members(ctx.tenant, shard);
   if (members === undefined) return undefined;

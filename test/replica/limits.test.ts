@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import type { Driver } from '../../durable-objects/replica/driver.ts';
 import type { Refusal } from '../../durable-objects/replica/refusal.ts';
+import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { Group } from './support/group.ts';
 
 /** A group whose leader reaches nobody, so that nothing commits and all that is asked of it waits. */
-async function alone(): Promise<{ group: Group; leader: Driver; others: number[] }> {
-  const group = new Group([1, 2, 3]);
+async function alone(memory?: MemoryBudget): Promise<{ group: Group; leader: Driver; others: number[] }> {
+  const group = new Group([1, 2, 3], { memory });
   const leader = await group.elect();
   await group.put('/registry/a/first');
   const others = [1, 2, 3].filter((id) => id !== leader.status().id);
@@ -45,6 +46,22 @@ describe('queues are bounded', { timeout: 60_000 }, () => {
     expect(counts.get('done')).toBe(4_096);
     expect(group.keys(leader.status().id).filter((key) => key.startsWith('/registry/b/'))).toHaveLength(4_096);
     expect(await group.put('/registry/c/more')).toBe('done');
+  });
+
+  it('the leaders of one isolate share 16 MiB of uncommitted entries, and small writes still pass', async () => {
+    const memory = new MemoryBudget(48 << 20);
+    const [first, second, quiet] = [await alone(memory), await alone(memory), await alone(memory)];
+    const propose = async ({ group, leader }: typeof first, count: number, bytes: number) => {
+      const counts = tally(Array.from({ length: count }, () => leader.propose(group.proposal('/b', bytes), 0)));
+      await group.pass(1);
+      return counts.get('waiting');
+    };
+    expect(await propose(first, 10, 1_048_000)).toBe(10);
+    expect(await propose(second, 10, 1_048_000)).toBe(6);
+    expect(await propose(quiet, 1, 20_000)).toBe(1);
+    first.leader.stop();
+    await first.group.pass(1);
+    expect(await propose(second, 4, 1_048_000)).toBe(4);
   });
 
   it('a leader that always has more to append still finishes each step', async () => {

@@ -1,0 +1,38 @@
+import { type Condition, type Keyspace, PLAIN_META } from '../protocol/keyspace.ts';
+import { decodeLayout, encodeLayout, LAYOUT_KEY, type Layout } from '../protocol/layout.ts';
+import type { Location } from '../protocol/placement.ts';
+
+/** Reads and changes the {@link Layout} record of one shard. */
+export class LayoutStore {
+  readonly #shard: Keyspace;
+
+  constructor(shard: Keyspace) {
+    this.#shard = shard;
+  }
+
+  /** Reads with a quorum, which also wakes the group. */
+  read(): Promise<Layout | undefined> {
+    return this.update((layout) => layout);
+  }
+
+  /** Stores the result of `change` if it differs, retrying on conflict. */
+  async update<T extends Layout | undefined>(change: (layout: Layout | undefined) => T): Promise<T> {
+    const key = LAYOUT_KEY;
+    for (;;) {
+      const [record] = (await this.#shard.get([key], { type: 'linearizable' })).records;
+      const before = record && decodeLayout(record.value);
+      const after = change(before);
+      if (after === undefined || JSON.stringify(after) === JSON.stringify(before)) return after;
+      const condition: Condition = record
+        ? { type: 'revision', key, revision: record.modRevision }
+        : { type: 'absent', key };
+      const put = { type: 'put', key, value: encodeLayout(after), meta: PLAIN_META } as const;
+      if ((await this.#shard.propose({ conditions: [condition], operations: [put] })).ok) return after;
+    }
+  }
+
+  /** Records the location of a new id in an existing layout, unless the id already has one. */
+  assign(id: number, location: Location): Promise<Layout | undefined> {
+    return this.update((layout) => layout && { ...layout, locations: { [id]: location, ...layout.locations } });
+  }
+}

@@ -1,0 +1,122 @@
+/** Real Replica objects over SQLite in memory, for tests with fake timers. Calls take 5 ms; there are no sockets. */
+import { vi } from 'vitest';
+import type { Sql } from '../../../durable-objects/replica/sql.ts';
+import { Replica } from '../../../durable-objects/replica.ts';
+import type { Bindings } from '../../../src/protocol/bindings.ts';
+import { emptySql, transactionSync } from '../../support/sqlite.ts';
+
+vi.mock('cloudflare:workers', () => import('../../simulation/cloudflare-workers.ts'));
+vi.mock('../../../durable-objects/replica/migrations.ts', async () => ({
+  MIGRATIONS: (await import('../../support/sqlite.ts')).migrations(),
+}));
+
+export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Advances the clock until `work` settles. */
+export async function run<T>(work: Promise<T>): Promise<T> {
+  let settled = false;
+  void Promise.allSettled([work]).then(() => {
+    settled = true;
+  });
+  while (!settled) await vi.advanceTimersByTimeAsync(20);
+  return work;
+}
+
+export class StoredObject {
+  readonly location: string | undefined;
+  readonly #create: () => Replica;
+  #sql = emptySql();
+  #replica: Replica | undefined;
+  alarm: ReturnType<typeof setTimeout> | undefined;
+  unreachable = false;
+
+  constructor(name: string, location: string | undefined, env: Bindings) {
+    this.location = location;
+    const ctx = { id: { name }, storage: this.#storage(), getWebSockets: () => [], waitUntil: () => undefined };
+    this.#create = () => new Replica(ctx as never, env);
+  }
+
+  get replica(): Replica {
+    this.#replica ??= this.#create();
+    return this.#replica;
+  }
+
+  get isPurged(): boolean {
+    return this.#column('SELECT name FROM sqlite_master').join() === 'identity' && this.alarm === undefined;
+  }
+
+  /** Only for an object without timers. */
+  evict(): void {
+    this.#replica = undefined;
+  }
+
+  #column(query: string): unknown[] {
+    return [...this.#sql.exec(query).raw()].flat();
+  }
+
+  #storage(): object {
+    const size = () => Number(this.#column('PRAGMA page_count')[0]) * 4096;
+    const deleteAlarm = async () => {
+      clearTimeout(this.alarm);
+      this.alarm = undefined;
+    };
+    return {
+      sql: {
+        exec: (...query: Parameters<Sql['exec']>) => this.#sql.exec(...query),
+        get databaseSize() {
+          return size();
+        },
+      },
+      transactionSync: (write: () => unknown) => {
+        const results: unknown[] = [];
+        transactionSync(this.#sql, () => results.push(write()));
+        return results[0];
+      },
+      sync: async () => undefined,
+      deleteAlarm,
+      setAlarm: async (at: number) => {
+        clearTimeout(this.alarm);
+        this.alarm = setTimeout(() => deleteAlarm().then(() => this.replica.alarm()), at - Date.now());
+      },
+      deleteAll: async () => {
+        this.#sql = emptySql();
+      },
+    };
+  }
+}
+
+/** The replicas of one shard, by id. */
+export class Objects extends Map<number, StoredObject> {
+  readonly #bindings: Bindings;
+
+  constructor(bindings: Bindings = {}) {
+    super();
+    this.#bindings = bindings;
+    vi.stubGlobal('scheduler', { wait: sleep });
+  }
+
+  /** `before` runs ahead of each call through these bindings, once the object exists. */
+  env(before?: (operation: string, body: Uint8Array) => unknown): Bindings {
+    const getByName = (name: string, options?: { locationHint: string }) => ({
+      fetch: () => Promise.reject(new Error('no sockets here')),
+      call: async (operation: string, body: Uint8Array, header: string) => {
+        const id = Number(name.split('/')[2]);
+        if (!this.has(id)) this.set(id, new StoredObject(name, options?.locationHint, this.#envOf(id)));
+        const copy = body.slice();
+        await before?.(operation, copy);
+        await sleep(5);
+        this.#requireReachable(id);
+        return (await this.get(id)!.replica.call(operation, copy, header)).slice();
+      },
+    });
+    return { ...this.#bindings, REPLICA: { getByName } as never };
+  }
+
+  #envOf(id: number): Bindings {
+    return this.env(() => this.#requireReachable(id));
+  }
+
+  #requireReachable(id: number): void {
+    if (this.get(id)!.unreachable) throw new Error('unreachable');
+  }
+}
