@@ -59,12 +59,6 @@ const JITTER_MS = 5;
 /** Counts as the round trip of a replica that was not measured. */
 const UNMEASURED_MS = 10_000;
 
-/**
- * The isolate's only memory of shards, by tenant and shard. It is a hint about where to ask first and a floor for relaxed
- * reads, so losing it, or its being stale, costs a detour and never correctness.
- */
-const shards = new Map<string, ShardMemory>();
-
 /** Members and whereabouts of one shard. */
 export interface Route {
   readonly tenant: string;
@@ -103,7 +97,7 @@ export interface Route {
 
 /** How a route is used, where not as by default. */
 export interface RouteOptions {
-  /** Absent: the isolate's. */
+  /** Absent: the route has its own. */
   memory?: ShardMemory;
   /** The runtime's `waitUntil`; with it the calls of all requests share one connection to each replica. */
   keep?: Keep | undefined;
@@ -122,7 +116,7 @@ export function routeTo(
   shard: string,
   members: readonly number[],
   {
-    memory = remembered(`${tenant}/${shard}`),
+    memory = newMemory(),
     keep,
     together = false,
     create,
@@ -200,12 +194,6 @@ const isSpread = ({ replicas, locations }: Placement): boolean =>
 /** A replica's location, as far as the route knows it. */
 export function locationIn({ memory, placement }: Route, id: number): Location | undefined {
   return memory.layout?.locations[id] ?? (placement && locationOf(placement, id));
-}
-
-function remembered(key: string): ShardMemory {
-  const memory = shards.get(key) ?? newMemory();
-  shards.set(key, memory);
-  return memory;
 }
 
 /** The memory of an isolate that has not heard of the shard yet. */

@@ -3,7 +3,7 @@ import type { Bindings } from '../protocol/bindings.ts';
 import type { Keep } from '../protocol/channel.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
-import { newMemory, type Route, routeTo } from './route.ts';
+import { type Route, routeTo } from './route.ts';
 import { MAIN, type ShardSpec } from './shards.ts';
 import type { TenantMemory } from './tenant-memory.ts';
 
@@ -16,7 +16,7 @@ export interface ShardedTenant {
   create?: boolean;
   placement?: Placement;
   shards: readonly ShardSpec[];
-  /** Shared by all of the tenant's clients in an isolate. */
+  /** Shared by all of the tenant's clients in an isolate. Absent: each has its own. */
   memory?: TenantMemory;
   /** Wraps the client of `main`, below the isolate's caches. */
   decorate?: (client: Keyspace) => Keyspace;
@@ -40,5 +40,5 @@ export interface ShardRef {
 
 /** A route for one management task. It shares no memory and never creates the shard. */
 export function mainRoute(env: Bindings, { uid, members, placement }: ShardRef): Route {
-  return routeTo(env, uid, MAIN, members, { placement, create: false, memory: newMemory() });
+  return routeTo(env, uid, MAIN, members, { placement, create: false });
 }

@@ -1,4 +1,7 @@
 import type { ReconcileStep } from './operations.ts';
+import { reconcilePlacement } from './placement/step.ts';
 
 /** What the controller does for a ready cluster after applying its settings, in order. The names appear in conditions. */
-export const steps: Record<string, ReconcileStep> = {};
+export const steps: Record<string, ReconcileStep> = {
+  placement: reconcilePlacement,
+};

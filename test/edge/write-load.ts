@@ -13,7 +13,7 @@ export class WriteLoad implements AsyncDisposable {
   readonly #running: Promise<unknown>;
   #stopped = false;
 
-  constructor(rig: Rig, prefix: string) {
+  constructor(rig: Pick<Rig, 'fetch'>, prefix: string) {
     this.#running = this.#run(rig, prefix);
   }
 
@@ -28,14 +28,14 @@ export class WriteLoad implements AsyncDisposable {
     await this.#running;
   }
 
-  async #run(rig: Rig, prefix: string): Promise<unknown> {
+  async #run(rig: Pick<Rig, 'fetch'>, prefix: string): Promise<unknown> {
     const writes: Promise<unknown>[] = [];
     for (; !this.#stopped; await sleep(100))
       writes.push(this.#create(rig, `${prefix}-${writes.length}`).catch(() => this.failures.push(0)));
     return Promise.all(writes);
   }
 
-  async #create(rig: Rig, name: string): Promise<void> {
+  async #create(rig: Pick<Rig, 'fetch'>, name: string): Promise<void> {
     const response = await rig.fetch(CONFIG_MAPS, {
       method: 'POST',
       body: { metadata: { name, labels: { load: 'yes' } } },

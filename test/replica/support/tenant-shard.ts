@@ -1,6 +1,6 @@
 import { Client } from '../../../src/keyspace/client.ts';
 import { ShardMove } from '../../../src/keyspace/move.ts';
-import { newMemory, type Route, routeTo } from '../../../src/keyspace/route.ts';
+import { type Route, routeTo } from '../../../src/keyspace/route.ts';
 import { WORKER } from '../../../src/keyspace/surroundings.ts';
 import type { ShardRef } from '../../../src/keyspace/tenant-routes.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
@@ -31,7 +31,7 @@ export class TenantShard {
 
   route(env: Bindings = this.objects.env()): Route {
     const { uid, members, placement } = this.ref;
-    return routeTo(env, uid, 'main', members, { placement, memory: newMemory() });
+    return routeTo(env, uid, 'main', members, { placement });
   }
 
   client(reads?: 'passive'): Client {
