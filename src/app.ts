@@ -2,6 +2,7 @@ import { Hono, type MiddlewareHandler } from 'hono';
 import { audit } from './audit/stage.ts';
 import { authentication, impersonation } from './authn/stage.ts';
 import { authorization, policy } from './authz/stage.ts';
+import { limits } from './flowcontrol/limits/stage.ts';
 import { fairness } from './flowcontrol/stage.ts';
 import { observation } from './metrics/stage.ts';
 import { auditId, deadline, info, responseHeaders } from './request/stage.ts';
@@ -19,6 +20,7 @@ export const stages = Object.entries<(deps: AppDeps) => MiddlewareHandler>({
   deadline,
   authentication,
   audit,
+  limits,
   policy,
   impersonation,
   fairness,

@@ -1,4 +1,5 @@
 import { STATUSES } from '../../src/protocol/messages.ts';
+import { isManagedTenant } from '../../src/protocol/placement.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import {
   decodeControl,
@@ -185,7 +186,8 @@ export class WatchSockets implements HubSink {
 
   #keepSpec(id: string, bytes: Uint8Array): void {
     watchQuota.renew(this.#lease, this.#bytes);
-    if (!watchQuota.admits(watchBytes(bytes))) throw new Refusal('overloaded');
+    const held = isManagedTenant(this.#ctx.id.name ?? '') ? this.#bytes : 0;
+    if (!watchQuota.admits(watchBytes(bytes), held)) throw new Refusal('overloaded');
     this.#specs.set(id, bytes);
     this.#bytes += watchBytes(bytes);
     if (bytes.length > MAX_ATTACHED_SPEC) this.#sql.exec('INSERT INTO watches (id, spec) VALUES (?, ?)', id, bytes);

@@ -1,5 +1,6 @@
-import { ANONYMOUS } from '../api/identity.ts';
+import { ANONYMOUS, type UserInfo } from '../api/identity.ts';
 import { type Filter, timed } from '../audit/filter.ts';
+import { policySizeCheck } from '../flowcontrol/limits/policy-size.ts';
 import { unauthenticatedBudget } from '../keyspace/view.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { Verdict } from '../policy/authorizer.ts';
@@ -11,9 +12,10 @@ import { authorizerChain } from './chain.ts';
 import { authorizeClusterRequest, isClusterRequest } from './cluster-owner.ts';
 import { authorizeRequest } from './index.ts';
 
-export const policy: Filter<{ settingsRevision?: number }> = ({
+export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> = ({
   config,
   settingsRevision,
+  loopback,
   keep,
   now,
   outbound = unreachable,
@@ -23,7 +25,8 @@ export const policy: Filter<{ settingsRevision?: number }> = ({
   const anonymousBudget = unauthenticatedBudget();
   return async (c, next) => {
     const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;
-    const options = { budget, credential: c.get('credential'), issued: c.get('issued'), keep };
+    const checkPolicyWrite = policySizeCheck(config.limits, c.get('info'), loopback !== undefined);
+    const options = { budget, checkPolicyWrite, credential: c.get('credential'), issued: c.get('issued'), keep };
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();

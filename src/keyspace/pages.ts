@@ -156,7 +156,7 @@ export class Pages implements AsyncIterableIterator<ListPage, undefined> {
     const bytes = this.#memoryFor(request, page);
     if (bytes <= FIRST_READ_BYTES) return page;
     this.#memory?.release();
-    this.#memory = this.#budget.tryReserve(bytes, 'page');
+    this.#memory = this.#budget.tryReserve(bytes, 'page', this.#options.signal);
     return this.#memory === undefined ? bytes : page;
   }
 

@@ -1,4 +1,5 @@
 import { parseLeniently } from '../meta/cidr.ts';
+import { withBoundedText } from './bounded-text.ts';
 import { withDeadline } from './deadline.ts';
 import {
   allowsAddress,
@@ -27,10 +28,11 @@ export interface Ways {
  * The way out of this Worker: an egress service where there is one, by binding or by URL, which knows private
  * authorities and networks; otherwise the platform's `fetch`, which knows the public ones.
  */
-export function outboundOf(
-  { EGRESS, EGRESS_URL, EGRESS_KEY, GUNWALE_LOCAL_FETCH }: Ways,
-  policy?: EgressPolicy,
-): Outbound {
+export function outboundOf(ways: Ways, policy?: EgressPolicy): Outbound {
+  return policy ? withBoundedText(transportOf(ways, policy)) : transportOf(ways);
+}
+
+function transportOf({ EGRESS, EGRESS_URL, EGRESS_KEY, GUNWALE_LOCAL_FETCH }: Ways, policy?: EgressPolicy): Outbound {
   const key = EGRESS_KEY === undefined ? {} : { key: EGRESS_KEY };
   if (EGRESS !== undefined) return egressOutbound(EGRESS, { url: 'http://egress/', ...key }, policy);
   if (EGRESS_URL === undefined) return fetchOutbound(policy, Boolean(GUNWALE_LOCAL_FETCH));

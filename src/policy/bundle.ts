@@ -121,7 +121,7 @@ const SHARED_LOAD_MS = 3_000;
 
 const decoder = new TextDecoder();
 
-async function compile(record: StoredRecord): Promise<Compiled> {
+export async function compile(record: StoredRecord): Promise<Compiled> {
   const { part, share } = await shareOf(record);
   const expansion = EXPANSION[part];
   const bytes = RECORD_OVERHEAD + (expansion === undefined ? heapSize(share) : expansion * record.value.length);

@@ -64,7 +64,11 @@ export async function byPolicy<T>(
 const writesPolicy = ({ operations }: Batch): boolean =>
   operations.some((operation) => 'key' in operation && isPolicyKey(operation.key));
 
+/** Throws a StatusError if a batch of policy writes may not commit on top of the bundle. */
+export type PolicyWriteCheck = (bundle: PolicyBundle, batch: Batch) => Promise<void>;
+
 export interface GuardOptions {
+  checkPolicyWrite?: PolicyWriteCheck;
   /** For an anonymous request: its denials are checked by passive reads, as far as this budget allows. */
   budget?: TokenBucket;
   credential?: UnverifiedCredential;
@@ -362,8 +366,13 @@ export class RequestPolicy {
     this.#take(await policyFor(this.tenant, this.bare));
     await this.#recheck();
     if (!grouped) return this.bare.propose(batch, this.#checkedUnder.revision);
+    const { checkPolicyWrite } = this.#options;
+    await checkPolicyWrite?.(this.#bundle, batch).catch(async () => {
+      await this.confirm();
+      await checkPolicyWrite(this.#bundle, batch);
+    });
     const allowedBy = (bundle: PolicyBundle): Promise<boolean> =>
-      this.#check(bundle).then(
+      Promise.all([this.#check(bundle), checkPolicyWrite?.(bundle, batch)]).then(
         () => true,
         () => false,
       );

@@ -2,6 +2,7 @@ import type { Resource } from '../api/resource.ts';
 import { revocationOf } from '../authn/revocation.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
+import { leaseWatch } from '../flowcontrol/limits/watches.ts';
 import { remainingMs } from '../policy/issued-credentials.ts';
 import type { WatchRequest, WatchStream } from '../protocol/keyspace.ts';
 import { endsOnce } from '../request/ends-once.ts';
@@ -9,8 +10,8 @@ import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { endpoints, negotiateWatch } from '../request/negotiate.ts';
 import { collectionPrefix, selectorOf, singleName } from '../resources/keys.ts';
 import { badRequest } from '../status/status.ts';
-import { isolateMemory, MemoryExhaustedError } from '../util/memory-budget.ts';
-import { WatchLease, watchQuota } from '../util/watch-quota.ts';
+import { isolateMemory } from '../util/memory-budget.ts';
+import { type WatchLease, watchQuota } from '../util/watch-quota.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
 import { definitionChange } from './definition-watch.ts';
 import { WatchEncoder } from './watch-encoder.ts';
@@ -106,9 +107,7 @@ async function openWithinQuota(
 ): Promise<{ stream: WatchStream; lease: WatchLease }> {
   const { signal } = ctx.request;
   (await isolateMemory.reserve(bytes, { kind: 'page', signal })).release();
-  if (!watchQuota.admits(bytes)) throw new MemoryExhaustedError();
-  const lease = new WatchLease();
-  watchQuota.renew(lease, bytes);
+  const lease = leaseWatch(ctx, bytes);
   const release = endsOnce(signal, () => watchQuota.renew(lease, 0));
   const open = () => ctx.keyspace.watch(request, signal);
   // `openAwaited` may return before a distant leader has confirmed the policy, and a denial must still be a 403.

@@ -66,7 +66,7 @@ function admit(request: ClientRequest, result: GetResult): GetResult | number {
   if (largest === undefined || growIfLarge(request, largest)) return result;
   releaseMemory(request);
   const bytes = memoryFor(request, largest);
-  const reservation = isolateMemory.tryReserve(bytes);
+  const reservation = isolateMemory.tryReserve(bytes, 'request', request.signal);
   if (reservation === undefined) return bytes;
   hold(request, reservation, true);
   return result;

@@ -1,4 +1,5 @@
 /** One budget for the data that an isolate holds: request bodies, pages and events in flight, and caches. */
+import { MemoryShare } from './memory-share.ts';
 import { settledElsewhere } from './settled-elsewhere.ts';
 
 /**
@@ -13,6 +14,8 @@ const KINDS = Object.keys(CEILINGS) as WorkKind[];
 /** Reservations up to this share of the budget pass the queue and may fill it to `SMALL_CEILING`. */
 const SMALL_SHARE = 1 / 256;
 const SMALL_CEILING = 0.9;
+/** A tenant that holds this much of a kind's ceiling waits for its own work. Small reservations may go twice as far. */
+const TENANT_SHARE = 1 / 4;
 /** Caches use what work leaves free, between these shares of the budget. */
 const CACHE_SHARE = { least: 1 / 12, most: 1 / 2 };
 const MAX_QUEUED = 1_000;
@@ -47,7 +50,7 @@ export interface ReserveOptions {
   /** Default: `request`. */
   kind?: WorkKind;
   waitMs?: number;
-  /** Ends the wait. The caller releases a granted reservation. */
+  /** Ends the wait, and identifies the {@link MemoryShare}. The caller releases a granted reservation. */
   signal?: AbortSignal | undefined;
 }
 
@@ -59,19 +62,22 @@ export interface CacheAccount {
 interface Entry {
   bytes: number;
   kind: WorkKind | undefined;
+  share: MemoryShare | undefined;
   expires: number;
   stall: { until: number; reclaim: () => void } | undefined;
 }
 
 interface Waiter {
   bytes: number;
+  share: MemoryShare | undefined;
   deadline: number;
   result: PromiseWithResolvers<Reservation>;
 }
 
 interface Cache {
   bytes: number;
-  evictOldest: () => number;
+  /** Weak, so that the budget does not keep an evicted tenant or replica alive. */
+  account: WeakRef<{ evictOldest: () => number }>;
 }
 
 export class MemoryBudget {
@@ -106,11 +112,16 @@ export class MemoryBudget {
     bytes: number,
     { kind = 'request', waitMs = WAIT_MS, signal }: ReserveOptions = {},
   ): Promise<Reservation> {
-    const immediate = this.tryReserve(bytes, kind);
+    const immediate = this.tryReserve(bytes, kind, signal);
     if (immediate !== undefined) return immediate;
     const queue = this.#queues[kind];
     if (queue.size >= MAX_QUEUED || signal?.aborted) throw new MemoryExhaustedError();
-    const waiter = { bytes, deadline: Date.now() + waitMs, result: settledElsewhere<Reservation>() };
+    const waiter = {
+      bytes,
+      share: MemoryShare.of(signal),
+      deadline: Date.now() + waitMs,
+      result: settledElsewhere<Reservation>(),
+    };
     const leave = () => {
       this.#reject(queue, waiter);
       this.#grant();
@@ -121,6 +132,8 @@ export class MemoryBudget {
     };
     let timer = setTimeout(poll, POLL_MS);
     queue.add(waiter);
+    // Those ahead may only be waiting for their own tenant.
+    this.#grant();
     signal?.addEventListener('abort', leave);
     try {
       const reservation = await waiter.result.promise;
@@ -132,12 +145,13 @@ export class MemoryBudget {
     }
   }
 
-  tryReserve(bytes: number, kind: WorkKind = 'request'): Reservation | undefined {
-    if (!this.#admits(bytes, kind)) {
+  tryReserve(bytes: number, kind: WorkKind = 'request', signal?: AbortSignal): Reservation | undefined {
+    const share = MemoryShare.of(signal);
+    if (!this.#admits(bytes, kind, share)) {
       this.#sweep();
-      if (!this.#admits(bytes, kind)) return undefined;
+      if (!this.#admits(bytes, kind, share)) return undefined;
     }
-    return this.#open(bytes, kind, LEASE_MS);
+    return this.#open(bytes, kind, LEASE_MS, share);
   }
 
   /** Counts memory that is already in use, so that caches and new work give way. */
@@ -147,17 +161,25 @@ export class MemoryBudget {
 
   /** Registers a cache. `evictOldest` drops at least one entry and returns the bytes that remain; it must do no I/O. */
   cache(evictOldest: () => number): CacheAccount {
-    const cache = { bytes: 0, evictOldest };
-    return {
-      update: (bytes) => {
+    const account = {
+      evictOldest,
+      update: (bytes: number): void => {
         if (!this.#trimming) this.#caches.delete(cache);
         this.#setCached(cache, bytes);
         this.#trimCaches();
       },
     };
+    const cache: Cache = { bytes: 0, account: new WeakRef(account) };
+    return account;
   }
 
-  #admits(bytes: number, kind: WorkKind): boolean {
+  #exceedsShare(bytes: number, kind: WorkKind, share: MemoryShare | undefined): boolean {
+    const factor = bytes <= this.limit * SMALL_SHARE ? 2 : 1;
+    return share !== undefined && share.held(kind) >= this.limit * CEILINGS[kind] * TENANT_SHARE * factor;
+  }
+
+  #admits(bytes: number, kind: WorkKind, share: MemoryShare | undefined): boolean {
+    if (this.#exceedsShare(bytes, kind, share)) return false;
     if (bytes <= this.limit * SMALL_SHARE && this.#reserved + bytes <= this.limit * SMALL_CEILING) return true;
     return this.#queues[kind].size === 0 && this.#fits(bytes, kind);
   }
@@ -167,8 +189,8 @@ export class MemoryBudget {
     return this.#active[kind] <= this.limit * SMALL_SHARE * 4 || this.#reserved + bytes <= this.limit * CEILINGS[kind];
   }
 
-  #open(bytes: number, kind: WorkKind | undefined, leaseMs: number): Reservation {
-    const entry: Entry = { bytes: 0, kind, expires: Date.now() + leaseMs, stall: undefined };
+  #open(bytes: number, kind: WorkKind | undefined, leaseMs: number, share?: MemoryShare): Reservation {
+    const entry: Entry = { bytes: 0, kind, share, expires: Date.now() + leaseMs, stall: undefined };
     let released = false;
     const resize = (size: number) => {
       if (released) return;
@@ -201,7 +223,10 @@ export class MemoryBudget {
   #setReserved(entry: Entry, bytes: number): void {
     const growth = bytes - entry.bytes;
     this.#reserved += growth;
-    if (entry.kind !== undefined) this.#active[entry.kind] += growth;
+    if (entry.kind !== undefined) {
+      this.#active[entry.kind] += growth;
+      entry.share?.add(entry.kind, growth);
+    }
     entry.bytes = bytes;
     if (bytes > 0) this.#entries.add(entry);
     else this.#entries.delete(entry);
@@ -212,9 +237,10 @@ export class MemoryBudget {
     for (const kind of KINDS) {
       const queue = this.#queues[kind];
       for (const waiter of queue) {
+        if (this.#exceedsShare(waiter.bytes, kind, waiter.share)) continue;
         if (!this.#fits(waiter.bytes, kind)) break;
         queue.delete(waiter);
-        waiter.result.resolve(this.#open(waiter.bytes, kind, CLAIM_MS));
+        waiter.result.resolve(this.#open(waiter.bytes, kind, CLAIM_MS, waiter.share));
       }
     }
   }
@@ -259,7 +285,7 @@ export class MemoryBudget {
       for (const cache of this.#caches) {
         for (let before = Infinity; this.#cached > allowed && cache.bytes > 0 && cache.bytes < before; ) {
           before = cache.bytes;
-          this.#setCached(cache, cache.evictOldest());
+          this.#setCached(cache, cache.account.deref()?.evictOldest() ?? 0);
         }
         if (this.#cached <= allowed) return;
       }

@@ -10,6 +10,16 @@ const LEASE_MS = 150_000;
 export class WatchLease {
   bytes = 0;
   renewedAt = 0;
+  readonly owner: string;
+
+  constructor(owner = '') {
+    this.owner = owner;
+  }
+}
+
+interface Held {
+  count: number;
+  bytes: number;
 }
 
 export class WatchQuota {
@@ -17,6 +27,7 @@ export class WatchQuota {
   readonly #memory: Reservation;
   /** Least recently renewed first. */
   readonly #leases = new Set<WatchLease>();
+  readonly #owners = new Map<string, Held>();
   #bytes = 0;
 
   constructor(budget: MemoryBudget) {
@@ -30,9 +41,14 @@ export class WatchQuota {
     this.#memory.release();
   }
 
-  admits(bytes: number): boolean {
+  heldBy(owner: string): Readonly<Held> {
+    return this.#owners.get(owner) ?? { count: 0, bytes: 0 };
+  }
+
+  /** A tenant that has `heldBytes` must leave half as much free, so alone it gets two thirds of the quota. */
+  admits(bytes: number, heldBytes = 0): boolean {
     this.#expire();
-    return this.#bytes + bytes <= this.#limit;
+    return this.#bytes + bytes + heldBytes / 2 <= this.#limit;
   }
 
   /** Sets a holder's size, 0 to release it. Must be repeated every minute. */
@@ -40,8 +56,10 @@ export class WatchQuota {
     this.#drop(lease);
     lease.bytes = bytes;
     lease.renewedAt = Date.now();
-    this.#bytes += bytes;
-    if (bytes > 0) this.#leases.add(lease);
+    if (bytes > 0) {
+      this.#leases.add(lease);
+      this.#count(lease, 1);
+    }
     this.#expire();
   }
 
@@ -54,7 +72,14 @@ export class WatchQuota {
   }
 
   #drop(lease: WatchLease): void {
-    if (this.#leases.delete(lease)) this.#bytes -= lease.bytes;
+    if (this.#leases.delete(lease)) this.#count(lease, -1);
+  }
+
+  #count({ owner, bytes }: WatchLease, sign: 1 | -1): void {
+    const held = this.heldBy(owner);
+    this.#bytes += sign * bytes;
+    if (held.count + sign === 0) this.#owners.delete(owner);
+    else this.#owners.set(owner, { count: held.count + sign, bytes: held.bytes + sign * bytes });
   }
 }
 

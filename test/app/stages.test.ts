@@ -12,6 +12,7 @@ it('runs its stages in this order', () => {
     'deadline',
     'authentication',
     'audit',
+    'limits',
     'policy',
     'impersonation',
     'fairness',

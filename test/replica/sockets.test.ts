@@ -36,7 +36,7 @@ class Sleeper {
 
   constructor(state: StateMachine, open: readonly Socket[]) {
     this.#state = state;
-    const context = { storage: { sql: memorySql() }, getWebSockets: () => open };
+    const context = { id: {}, storage: { sql: memorySql() }, getWebSockets: () => open };
     this.sockets = new WatchSockets(context as unknown as DurableObjectState);
     const reading = { readable: () => Promise.resolve(), reached: () => Promise.resolve() };
     this.#driver = { state, hub: new Hub(state, this.sockets), asleep: true, reading } as unknown as Driver;

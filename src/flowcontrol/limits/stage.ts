@@ -1,0 +1,70 @@
+import { LRUCache } from 'lru-cache';
+import { ANONYMOUS, type UserInfo } from '../../api/identity.ts';
+import type { Filter } from '../../audit/filter.ts';
+import { NoSpaceError } from '../../protocol/keyspace.ts';
+import { endsOnce } from '../../request/ends-once.ts';
+import { pause } from '../../request/stage.ts';
+import { afterBody } from '../../request/streamed-response.ts';
+import type { StatusError } from '../../status/status.ts';
+import { MemoryShare } from '../../util/memory-share.ts';
+import { TokenBucket } from '../../util/token-bucket.ts';
+import { rateExceeded, shareExceeded, storageExceeded } from './errors.ts';
+import { isolateSeats } from './seats.ts';
+import { Throttle } from './throttle.ts';
+
+/** A 429 is held back this long, which slows down clients that ignore Retry-After. */
+const REJECTION_DELAY_MS = 500;
+/** Bounds the responses that the isolate holds back. */
+const delayedRejections = new TokenBucket(500, 1);
+/** Enough of the end of a token to tell it from others. */
+const TOKEN_SUFFIX = 24;
+
+interface Allowance {
+  owner: string;
+  throttle: Throttle;
+  memory: MemoryShare;
+}
+
+/** Deletions and unauthenticated requests are counted apart from the rest. */
+function allowancesOf(tenant: string, rate: number): Record<'general' | 'deletions' | 'unauthenticated', Allowance> {
+  const of = (owner: string): Allowance => ({ owner, throttle: new Throttle(rate), memory: new MemoryShare() });
+  return { general: of(tenant), deletions: of(`${tenant}/deletions`), unauthenticated: of('/unauthenticated') };
+}
+
+/** The operator's limits. They come before priority and fairness, which a cluster's own administrators configure. */
+export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now, sleep = pause }) => {
+  if (config.limits === undefined || loopback !== undefined) return (_, next) => next();
+  const { requestsPerSecond, storage } = config.limits;
+  const allowances = allowancesOf(config.tenant.uid, requestsPerSecond);
+  /** A revoked token passes this stage, and fails only with the request's read or write. */
+  const revoked = new LRUCache<string, true>({ max: 64 });
+
+  async function reject(error: StatusError): Promise<never> {
+    if (delayedRejections.take(Date.now())) await sleep(REJECTION_DELAY_MS);
+    throw error;
+  }
+
+  return async (c, next) => {
+    const { method, headers, signal } = c.req.raw;
+    const token = headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
+    const isKnown = c.get('user').name !== ANONYMOUS && !revoked.has(token);
+    const { owner, throttle, memory } = !isKnown
+      ? allowances.unauthenticated
+      : allowances[method === 'DELETE' ? 'deletions' : 'general'];
+    const delay = throttle.reserve(now().getTime());
+    if (delay === undefined) return reject(rateExceeded(requestsPerSecond));
+    if (!isolateSeats.take(owner)) return reject(shareExceeded('concurrent requests'));
+    const release = endsOnce(signal, () => isolateSeats.release(owner));
+    memory.include(signal);
+    if (delay >= 1) await sleep(delay);
+    await next();
+    afterBody(c.res, (streamed) => {
+      release();
+      const received = Number(headers.get('content-length')) || 0;
+      throttle.charge(received + (c.get('bytes') ?? streamed?.bytes ?? 0), now().getTime());
+    });
+    if (c.res.status === 401 && token !== '') revoked.set(token, true);
+    else if (c.res.ok) revoked.delete(token);
+    if (c.error instanceof NoSpaceError && storage === config.storageQuotaBytes) throw storageExceeded(storage);
+  };
+};
