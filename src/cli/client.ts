@@ -9,6 +9,8 @@ import { UsageError } from '../local/usage.ts';
 import type { Connection } from '../outbound/connection.ts';
 
 const REQUEST_MS = 30_000;
+/** workerd closes a connection that was idle for 5 s. */
+const MAX_IDLE_MS = 3000;
 const STATUS = v.pipe(v.string(), v.parseJson(), v.object({ kind: v.literal('Status'), message: v.string() }));
 const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
 
@@ -55,6 +57,7 @@ export class Client {
     this.#timeoutMs = timeoutMs;
     const proxy = LOOPBACK.test(new URL(target.server).hostname) ? {} : { proxyEnv: process.env };
     this.#agent = new Agent({ keepAlive: true, timeout: timeoutMs, ...proxy });
+    this.#agent.on('free', (socket) => socket.setTimeout(MAX_IDLE_MS));
   }
 
   /** A client of the same server with only these credentials. */

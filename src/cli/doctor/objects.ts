@@ -24,7 +24,7 @@ export const writeAndRead: Check = async (session) => {
   await client.text('PUT', pathOf(created), { ...created, data: { value: 'second' } });
   const written = Date.now();
   await read('second');
-  return `write ${written - started} ms, read ${Date.now() - written} ms, each on a new connection`;
+  return `write ${written - started} ms, read ${Date.now() - written} ms`;
 };
 
 /** Each write waits for the previous event, so no buffer can fill up and flush. */
