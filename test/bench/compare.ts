@@ -1,15 +1,14 @@
 // Throughput of the deploy bundle on bare workerd (a), beside kube-apiserver over three etcd members (b).
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Command, InvalidArgumentError } from 'commander';
 import { program } from '../runner/requirements.ts';
-import { startLocalCluster } from '../support/local-cluster.ts';
-import type { Server } from './processes.ts';
+import { residentMiB, type Server } from './processes.ts';
 import { referenceBinaries, startReference } from './reference.ts';
-import { startDeployed } from './workerd.ts';
+import { startDeployed, startLocal } from './workerd.ts';
 
 interface Options {
   seconds: number;
@@ -82,15 +81,9 @@ async function start(): Promise<void> {
   const missing = [program('go'), ...(options.alone ? [] : [referenceBinaries])].find(({ met }) => !met());
   if (missing) throw new Error(`needs ${missing.name}; see docs/performance.md`);
   await execute('go', ['build', '-buildvcs=false', '-o', generator], { cwd: join(import.meta.dirname, 'load') });
-  servers.push(await (local ? startLocal : startDeployed)(join(folder, 'gunwale')));
+  const [data, layout] = [join(folder, 'gunwale'), options.processes ? ['--processes', options.processes] : []];
+  servers.push(await (local ? startLocal(data, layout) : startDeployed(data)));
   if (!options.alone) servers.push(await startReference(join(folder, 'reference'), local ? 'certificate' : 'token'));
-}
-
-async function startLocal(data: string): Promise<Server> {
-  const cluster = await startLocalCluster(options.processes ? ['--processes', options.processes] : [], data);
-  const { kubeconfig, launcher, processes } = cluster.run();
-  const pids = [...new Set([launcher, ...Object.values(processes)])];
-  return { kubeconfig, pids, stop: async () => void (await cluster.stop()) };
 }
 
 async function compare(): Promise<void> {
@@ -131,11 +124,6 @@ async function run(workload: string, { kubeconfig, pids }: Server): Promise<Figu
   if (HAS_PROC) args.push(`-pids=${pids}`);
   const timeout = Math.ceil(options.seconds + GRACE_SECONDS) * 1000;
   return JSON.parse((await execute(generator, args, { signal: interrupted.signal, timeout })).stdout);
-}
-
-function residentMiB({ pids }: Server): number {
-  const kib = pids.map((pid) => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]));
-  return kib.reduce((sum, each) => sum + each) / 1024;
 }
 
 function printRow(workload: string, server: string, cells: string[]): void {

@@ -8,14 +8,16 @@ import { connectionOf } from '../e2e/api.ts';
 export interface Flood {
   kubeconfig: string;
   path: string;
-  user: string;
+  /** Impersonated. */
+  user?: string;
+  authorization?: string | undefined;
   connections: number;
 }
 
 /** What it has seen: whole answers by status code. */
 export type Answers = Record<string, number>;
 
-const { kubeconfig, path, user, connections } = workerData as Flood;
+const { kubeconfig, path, user, authorization, connections } = workerData as Flood;
 const { server, tls } = connectionOf(kubeconfig);
 const agent = new Agent({ ...tls, keepAlive: true, maxSockets: connections });
 const answers: Answers = {};
@@ -37,7 +39,11 @@ async function listUntilStopped(): Promise<void> {
 
 function list(): Promise<number> {
   return new Promise((resolve, reject) => {
-    const headers = { Accept: 'application/json', 'Impersonate-User': user };
+    const headers = {
+      Accept: 'application/json',
+      ...(user && { 'Impersonate-User': user }),
+      ...(authorization && { authorization }),
+    };
     const outgoing = request(new URL(path, server), { agent, headers }, (incoming) => {
       incoming.on('end', () => resolve(incoming.statusCode ?? 0));
       incoming.on('error', reject);

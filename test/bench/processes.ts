@@ -14,6 +14,16 @@ export interface Server {
 
 export const bearer = (token: string): Sent => ({ headers: { Authorization: `Bearer ${token}` } });
 
+export function residentMiB({ pids }: Pick<Server, 'pids'>): number {
+  const kib = pids.map((pid) => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]));
+  return kib.reduce((sum, each) => sum + each) / 1024;
+}
+
+/** CPU time of the main threads so far. */
+export function cpuMs({ pids }: Pick<Server, 'pids'>): number {
+  return pids.reduce((sum, pid) => sum + Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10) / 1e6, 0);
+}
+
 const READY_TIMEOUT_MS = 120_000;
 
 /** Processes that run in one folder and end together, at the latest when this one exits. */
@@ -40,7 +50,7 @@ export class Processes {
 
   /** Repeats a request until it succeeds. If a process ends or time runs out, stops all and throws with the log. */
   async waitFor(request: () => Promise<Answer>): Promise<Answer> {
-    for (const deadline = Date.now() + READY_TIMEOUT_MS; ; await sleep(250)) {
+    for (const deadline = Date.now() + READY_TIMEOUT_MS; ; await sleep(50)) {
       const result = await request().catch((error: Error) => error);
       if (!(result instanceof Error) && result.code < 300) return result;
       const ended = this.#started.find(({ child }) => child.exitCode !== null || child.signalCode !== null);

@@ -48,12 +48,13 @@ async function startEtcd(processes: Processes): Promise<string[]> {
 export async function startReference(
   folder: string,
   credential: 'certificate' | 'token' = 'certificate',
-): Promise<Server> {
+): Promise<Server & { startMs: number }> {
   if (!referenceBinaries.met()) throw new Error(`The reference needs ${referenceBinaries.name}.`);
   const { ca, admin } = await clusterKeys(join(folder, 'pki'), ['127.0.0.1']);
   const [port, token, file] = [await freePort(), randomUUID(), join(folder, 'kubeconfig')];
   writePrivately(join(folder, 'tokens.csv'), `${token},admin,admin,system:masters\n`);
   writePrivately(file, kubeconfig(`https://127.0.0.1:${port}`, ca.cert, credential === 'token' ? { token } : admin));
+  const started = performance.now();
   const processes = new Processes(folder);
   processes.start(
     join(BINARIES, 'kube-apiserver'),
@@ -77,5 +78,5 @@ export async function startReference(
   );
   const api = new Api(file);
   await processes.waitFor(() => api.get('/readyz', bearer(token)));
-  return { kubeconfig: file, pids: processes.pids, stop: () => processes.stop() };
+  return { kubeconfig: file, pids: processes.pids, stop: () => processes.stop(), startMs: performance.now() - started };
 }

@@ -4,11 +4,12 @@ import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
 import { clusterKeys } from '../../src/local/certificates.ts';
 import { writePrivately } from '../../src/local/files.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig, OPERATOR_KUBECONFIG, operatorKubeconfig } from '../../src/local/kubeconfig.ts';
 import type { Placement } from '../../src/protocol/placement.ts';
 import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
 import { Api } from '../e2e/api.ts';
 import { type Bundle, buildBundle } from '../edge/bundle.ts';
+import { startLocalCluster } from '../support/local-cluster.ts';
 import { freePort } from './heap.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
@@ -53,6 +54,15 @@ function writeConfig(folder: string, bundle: Bundle, port: number, rootKey: stri
   return file;
 }
 
+/** For comparison: `npm start`. */
+export async function startLocal(folder: string, args: string[] = []): Promise<Server> {
+  const cluster = await startLocalCluster(args, folder);
+  process.once('exit', () => cluster.child.kill());
+  const run = cluster.run();
+  const pids = [...new Set([run.launcher, ...Object.values(run.processes)])];
+  return { kubeconfig: run.kubeconfig, pids, stop: async () => void (await cluster.stop()) };
+}
+
 export interface DeployedOptions {
   /** Default: this checkout's. */
   bundle?: Bundle;
@@ -71,6 +81,10 @@ export async function startDeployed(folder: string, { bundle, inspectorPort }: D
   processes.start(WORKERD, ['serve', writeConfig(folder, bundle, port, rootKey), ...inspector]);
   const operator = await operatorToken(rootKey);
   logIn(operator);
+  writePrivately(
+    join(folder, OPERATOR_KUBECONFIG),
+    await operatorKubeconfig(`https://127.0.0.1:${port}`, ca.cert, rootKey),
+  );
   const api = new Api(file);
   const body = { settings: { serverCA: ca.cert } };
   const created = await processes.waitFor(() => api.put('/gunwale/v1/clusters/default', body, bearer(operator)));

@@ -1,0 +1,31 @@
+/** Applying real manifests with kubectl, against cloning the result. */
+import { globSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { Client } from '../../../src/cli/client.ts';
+import { launch, outputOf } from '../../cli/run.ts';
+import { materialPath } from '../../runner/requirements.ts';
+import { type Figure, timed } from './figures.ts';
+import type { Fleet } from './fleet.ts';
+
+export function manifestsIn(folder: string = materialPath('manifests')): string[] {
+  const files = globSync('*.yaml', { cwd: folder }).map((name) => resolve(folder, name));
+  if (files.length === 0) throw new Error(`${folder} has no YAML file: pass --manifests, or leave out clone`);
+  // Gatekeeper's webhook, which nothing serves here, would reject the namespaces of later files.
+  return files.sort().sort((a, b) => Number(a.endsWith('gatekeeper.yaml')) - Number(b.endsWith('gatekeeper.yaml')));
+}
+
+export async function* cloneSpeed(fleet: Fleet, manifests: string[]): AsyncGenerator<Figure> {
+  const kubectl = (client: Client, ...args: string[]): Promise<string> => {
+    const command = [process.env.KUBECTL ?? 'kubectl', ...args, ...manifests.map((file) => `--filename=${file}`)];
+    return outputOf(launch(command, fleet.data, { KUBECONFIG: fleet.kubeconfigOf(client) }));
+  };
+  const source = await fleet.create('source');
+  const applied = await timed(() => kubectl(source, 'apply', '--server-side', '--force-conflicts', '--output=name'));
+  const cloned = await timed(() => fleet.create('copy', { from: 'source' }));
+  if ((await kubectl(cloned.result, 'get', '--output=name')) !== applied.result)
+    throw new Error('the clone has other objects than its source');
+  const ratio = applied.ms / cloned.ms;
+  yield { name: `kubectl apply of ${applied.result.trim().split('\n').length} objects (ms)`, value: applied.ms };
+  yield { name: 'clone until the first write (ms)', value: cloned.ms };
+  yield { name: 'apply over clone', value: ratio, target: 'at least 5', met: ratio >= 5 };
+}
