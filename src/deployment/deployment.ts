@@ -1,5 +1,5 @@
 import type { TenantUid } from '../api/identity.ts';
-import { BundleCache } from '../policy/bundle-cache.ts';
+import { TenantCache } from '../policy/tenant-cache.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
@@ -27,7 +27,7 @@ export class IsolateDeployment implements Deployment {
   readonly defaultRuntime: TenantRuntime;
   readonly systemRuntime: TenantRuntime;
   readonly #platform: Platform;
-  readonly #runtimes = new BundleCache<TenantRuntime>(isolateMemory, (runtime) => runtime.release());
+  readonly #runtimes = new TenantCache<TenantRuntime>(isolateMemory, (runtime) => runtime.release());
 
   /** Throws 503 if a binding is missing or invalid. */
   constructor(platform: Platform) {
@@ -58,17 +58,19 @@ export class IsolateDeployment implements Deployment {
   runtimeOf(ref: TenantRef): TenantRuntime {
     const cached = this.#runtimes.get(ref.uid);
     cached?.relocate(ref);
+    if (cached !== undefined) this.measure(cached);
     const existing = cached ?? this.reserved(ref.uid);
     if (existing !== undefined) return existing;
-    const deps = { platform: this.#platform, environment: this.environment, resized: this.#resized };
+    const deps = { platform: this.#platform, environment: this.environment };
     const runtime = new TenantRuntime(ref, deps);
     this.#runtimes.set(ref.uid, runtime, runtime.bytes);
     return runtime;
   }
 
-  readonly #resized = (runtime: TenantRuntime): void => {
-    if (this.#runtimes.get(runtime.ref.uid) === runtime) this.#runtimes.set(runtime.ref.uid, runtime, runtime.bytes);
-  };
+  /** Reports what a runtime has grown to. */
+  measure(runtime: TenantRuntime): void {
+    this.#runtimes.resize(runtime.ref.uid, runtime, runtime.bytes);
+  }
 
   evict(uid: TenantUid): void {
     this.#runtimes.delete(uid);

@@ -112,6 +112,7 @@ export class Router {
     const runtime = this.deployment.runtimeOf(ref);
     const { doubts } = runtime;
     const response = await this.#serveTenant(ref, request);
+    this.deployment.measure(runtime);
     if (response.status < 400 || (!runtime.deleted && runtime.doubts === doubts)) return response;
     const current = await directory.lookUp(name, hasCredentials(request)).catch(() => ref);
     if (current?.uid === ref.uid && !runtime.deleted) return response;

@@ -19,7 +19,7 @@ import { configOf } from '../tenants/tenant-config.ts';
 import { type Environment, type Platform, requireRootKey } from './environment.ts';
 import { notServing } from './not-serving.ts';
 
-/** Measured size of a tenant's server, metrics and keyspace client. Policy and record caches count themselves. */
+/** Estimated size of a tenant's server and keyspace client. Policy and record caches count themselves. */
 const BASE_BYTES = 64 << 10;
 /** Memory for each byte of the settings record, which is held decrypted, parsed and compiled. */
 const SETTINGS_EXPANSION = 3;
@@ -29,7 +29,6 @@ export interface RuntimeDeps {
   environment: Environment;
   /** For `system` only. */
   deployment?: Deployment;
-  resized?(runtime: TenantRuntime): void;
 }
 
 type PolicySource = typeof policyFor;
@@ -46,7 +45,6 @@ export class TenantRuntime {
   deleted = false;
   /** Counts the responses that a newer directory entry could have changed. */
   doubts = 0;
-  bytes: number = BASE_BYTES;
   /** `GUNWALE_CONFIG`, if this is its tenant. */
   readonly configured: Config | undefined;
   readonly #deps: RuntimeDeps;
@@ -62,6 +60,7 @@ export class TenantRuntime {
   #instruments: Instruments | undefined;
   #latest: { revision: Revision; server: Server } | undefined;
   #absent = false;
+  #settingsBytes = 0;
 
   constructor(ref: TenantRef, deps: RuntimeDeps) {
     const { configured } = deps.environment;
@@ -72,6 +71,10 @@ export class TenantRuntime {
 
   get ref(): TenantRef {
     return this.#ref;
+  }
+
+  get bytes(): number {
+    return BASE_BYTES + this.#settingsBytes + (this.#instruments?.metrics.limit.bytes ?? 0);
   }
 
   /** Takes another directory entry of the same tenant. */
@@ -148,8 +151,7 @@ export class TenantRuntime {
       this.#latest = { revision, server: this.#build(config, stored, revision) };
       this.#memory.moved(stored?.moved);
       this.deleted ||= stored?.state === 'deleted';
-      this.bytes = BASE_BYTES + SETTINGS_EXPANSION * (record?.value.length ?? 0);
-      this.#deps.resized?.(this);
+      this.#settingsBytes = SETTINGS_EXPANSION * (record?.value.length ?? 0);
     }
     return this.#latest.server;
   }

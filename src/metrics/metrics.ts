@@ -82,6 +82,7 @@ const pick = (names: readonly string[], labels: Readonly<Record<string, string>>
  * The metrics of one isolate, under upstream's names and labels. Stages report what they do; `/metrics` renders it.
  */
 export class Metrics {
+  readonly limit: SeriesLimit = new SeriesLimit();
   readonly #startedAt: Date;
   readonly #requests = new Series(
     'counter',
@@ -135,8 +136,7 @@ export class Metrics {
 
   constructor(startedAt: Date) {
     this.#startedAt = startedAt;
-    const limit = new SeriesLimit();
-    for (const family of this.#families()) family.limit = limit;
+    for (const family of this.#families()) family.limit = this.limit;
     this.#inFlight.set(['mutating'], 0);
     this.#inFlight.set(['readOnly'], 0);
   }

@@ -21,12 +21,13 @@ import { heapSize } from '../util/heap-size.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import { Settlement } from '../util/settled-elsewhere.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
-import { BundleCache } from './bundle-cache.ts';
 import { customResources } from './custom-resources.ts';
+import { sharedRbacEntry } from './default-rbac.ts';
 import { FlowIndex, flowEntry } from './flow-schemas.ts';
 import { CREDENTIALS_PREFIX, type IssuedCredential, parseCredential } from './issued-credentials.ts';
 import { quotaOfMark } from './quota-marks.ts';
 import { type RbacEntry, RbacIndex, rbacEntry } from './rbac-index.ts';
+import { TenantCache } from './tenant-cache.ts';
 
 /** The parts of a bundle that are made of policy records. */
 interface Parts {
@@ -86,6 +87,8 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
 interface Compiled {
   modRevision: Revision;
   bytes: number;
+  /** Whether all tenants use the same copy. */
+  pooled?: boolean;
   part: Part;
   /** None where the record has no effect. */
   share?: Shares[Part] | undefined;
@@ -101,6 +104,8 @@ export interface PolicyBundle extends Parts {
 /** Estimated memory for each byte of JSON, for records that later gain compiled expressions and types of their own. */
 const EXPANSION: Readonly<Partial<Record<Part, number>>> = { resources: 2, admission: 16 };
 const RECORD_OVERHEAD = 200;
+/** A tenant with APIs of its own has its own discovery documents, which live as long as its bundle. */
+const CATALOG_BYTES = 64 << 10;
 
 interface Cached {
   bundle: PolicyBundle;
@@ -113,7 +118,7 @@ interface Cached {
  * run informers, so every keyspace answer carries the policy revision in force, and a bundle is only trusted for an
  * answer whose policy revision it was built from (see guard.ts). Holds values only, never a promise.
  */
-const cache = new BundleCache<Cached>(isolateMemory);
+const cache = new TenantCache<Cached>(isolateMemory);
 
 /** Loads in flight, which other requests wait for before they start their own. */
 const loading = new Map<TenantUid, Settlement>();
@@ -122,13 +127,13 @@ const SHARED_LOAD_MS = 3_000;
 const decoder = new TextDecoder();
 
 export async function compile(record: StoredRecord): Promise<Compiled> {
-  const { part, share } = await shareOf(record);
+  const { part, share, pooled } = await shareOf(record);
   const expansion = EXPANSION[part];
   const bytes = RECORD_OVERHEAD + (expansion === undefined ? heapSize(share) : expansion * record.value.length);
-  return { modRevision: record.modRevision, bytes, part, share };
+  return { modRevision: record.modRevision, bytes, part, share, pooled };
 }
 
-async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 'share'>> {
+async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 'share' | 'pooled'>> {
   const { key } = record;
   if (key === SETTINGS_KEY)
     return { part: 'settings', share: { ...record, value: record.value.slice(), meta: PLAIN_META } };
@@ -142,7 +147,9 @@ async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 's
   if (isAdmissionPolicy(object.kind)) return { part: 'admission', share: object as KubeObject };
   const flow = flowEntry(object);
   if (flow !== undefined) return { part: 'flows', share: flow };
-  return { part: 'rbac', share: rbacEntry(object) };
+  const entry = rbacEntry(object);
+  const shared = entry && sharedRbacEntry(object as KubeObject, entry);
+  return { part: 'rbac', share: shared ?? entry, pooled: shared !== undefined };
 }
 
 /**
@@ -327,8 +334,8 @@ export async function currentPolicy(tenant: TenantUid, keyspace: Keyspace): Prom
 function store(tenant: TenantUid, loaded: PolicyBundle): PolicyBundle {
   const latest = cache.get(tenant);
   if (latest !== undefined && latest.bundle.revision >= loaded.revision) return latest.bundle;
-  let bytes = 0;
-  for (const entry of loaded.compiled.values()) bytes += entry.bytes;
+  let bytes = loaded.resources.size + loaded.aggregated.size > 0 ? CATALOG_BYTES : 0;
+  for (const entry of loaded.compiled.values()) bytes += entry.pooled ? RECORD_OVERHEAD : entry.bytes;
   cache.set(tenant, { bundle: loaded, seen: Math.max(loaded.revision, latest?.seen ?? 0) }, bytes);
   return loaded;
 }

@@ -15,6 +15,10 @@ export class SeriesLimit {
   readonly #metrics = new Map<string, { series: number; bytes: number }>();
   #bytes = 0;
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Counts a new series, unless it does not fit. One that was rejected is never admitted later. */
   admit(metric: string, labels: string, values: number): boolean {
     const { series, bytes } = this.#metrics.get(metric) ?? { series: 0, bytes: 0 };

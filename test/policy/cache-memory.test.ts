@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import type { TenantUid } from '../../src/api/identity.ts';
 import { RecentRecords } from '../../src/keyspace/recent-records.ts';
 import { currentPolicy, forgetPolicy } from '../../src/policy/bundle.ts';
-import { BundleCache } from '../../src/policy/bundle-cache.ts';
+import { TenantCache } from '../../src/policy/tenant-cache.ts';
 import { PLAIN_META, type StoredRecord } from '../../src/protocol/keyspace.ts';
 import { ExpiringCache } from '../../src/util/cache.ts';
 import { heapSize } from '../../src/util/heap-size.ts';
@@ -69,7 +69,7 @@ test('compiled policy counts in the budget until it is dropped', async () => {
 test('memory pressure evicts the policy of idle tenants only', () => {
   vi.useFakeTimers();
   const budget = new MemoryBudget(1_000);
-  const cache = new BundleCache<string>(budget);
+  const cache = new TenantCache<string>(budget);
   const [active, idle] = ['active', 'idle'] as [TenantUid, TenantUid];
   for (const tenant of [active, active, idle]) cache.set(tenant, tenant, 200);
   vi.advanceTimersByTime(61_000);
@@ -77,4 +77,14 @@ test('memory pressure evicts the policy of idle tenants only', () => {
   expect(budget.usage.cached).toBe(400);
   budget.charge(1_000);
   expect([cache.get(active), cache.get(idle), budget.usage.cached]).toEqual(['active', undefined, 200]);
+});
+
+test('active tenants are evicted and released beyond half of the budget, except the last one used', () => {
+  const released: string[] = [];
+  const cache = new TenantCache<string>(new MemoryBudget(1_000), (value) => released.push(value));
+  for (const tenant of ['a', 'b', 'c'] as TenantUid[]) cache.set(tenant, tenant, 200);
+  expect(released).toEqual(['a']);
+  cache.resize('a' as TenantUid, 'a', 900);
+  cache.resize('b' as TenantUid, 'b', 900);
+  expect(released).toEqual(['a', 'c']);
 });

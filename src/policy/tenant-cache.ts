@@ -3,11 +3,13 @@ import type { TenantUid } from '../api/identity.ts';
 import type { CacheAccount, MemoryBudget } from '../util/memory-budget.ts';
 
 const MAX_TENANTS = 200;
-/** Requests hold on to a bundle that is in use, so evicting it would free nothing and load a second copy. */
+/** Requests hold on to an entry that is in use, so evicting it would free nothing and load a second copy. */
 const IN_USE_MS = 60_000;
+/** Beyond this share of the budget, active tenants are evicted too, except the last one used. */
+const MAX_SHARE = 1 / 2;
 
-/** Each tenant's compiled policy, counted in the memory budget. Idle tenants give way; so do other caches, to active ones. */
-export class BundleCache<V> {
+/** One value per tenant, counted in the memory budget. Idle tenants give way; so do other caches, to active ones. */
+export class TenantCache<V> {
   readonly #entries = new LRUCache<TenantUid, { value: V; bytes: number; usedAt: number }>({
     max: MAX_TENANTS,
     dispose: ({ value, bytes }, _tenant, reason) => {
@@ -23,7 +25,8 @@ export class BundleCache<V> {
     this.#release = release;
     this.#account = budget.cache(() => {
       const [oldest] = this.#entries.rvalues();
-      if (oldest && Date.now() - oldest.usedAt > IN_USE_MS) this.#entries.pop();
+      const full = this.#entries.size > 1 && this.#bytes > budget.limit * MAX_SHARE;
+      if (full || (oldest && Date.now() - oldest.usedAt > IN_USE_MS)) this.#entries.pop();
       return this.#bytes;
     });
   }
@@ -32,6 +35,12 @@ export class BundleCache<V> {
     const entry = this.#entries.get(tenant);
     if (entry !== undefined) entry.usedAt = Date.now();
     return entry?.value;
+  }
+
+  /** Updates the size of a value, unless it has been evicted. */
+  resize(tenant: TenantUid, value: V, bytes: number): void {
+    const entry = this.#entries.peek(tenant);
+    if (entry?.value === value && entry.bytes !== bytes) this.set(tenant, value, bytes);
   }
 
   set(tenant: TenantUid, value: V, bytes: number): void {
