@@ -1,5 +1,6 @@
 import { documentCache } from './aggregation/documents.ts';
 import type { TenantUid, UserInfo } from './api/identity.ts';
+import { isDefaultTenant } from './api/identity.ts';
 import { createApp } from './app.ts';
 import { Auditor } from './audit/index.ts';
 import { consoleSink, logBackend } from './audit/log.ts';
@@ -15,6 +16,7 @@ import type { Bindings } from './protocol/bindings.ts';
 import { type TelemetryClient, telemetryClient } from './protocol/telemetry.ts';
 import type { ClientRequest } from './request/client-request.ts';
 import type { AppDeps } from './routes/deps.ts';
+import { TENANCY_GROUP } from './tenants/cluster-resource.ts';
 
 /** Who the server is to itself. */
 const SERVER: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
@@ -97,5 +99,9 @@ function auditorOf(
     const enqueue = telemetry?.enqueueAudit;
     sinks.push(new AuditSink(webhookBackend(auditWebhook, outbound), auditWebhook, { ...runtime, enqueue }, metrics));
   }
-  return new Auditor(parseAuditPolicy(auditPolicy), sinks, metrics);
+  const { name, uid } = config.tenant;
+  const annotations = isDefaultTenant(uid)
+    ? undefined
+    : { [`${TENANCY_GROUP}/cluster`]: name, [`${TENANCY_GROUP}/uid`]: uid };
+  return new Auditor(parseAuditPolicy(auditPolicy), sinks, metrics, annotations);
 }

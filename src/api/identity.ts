@@ -1,3 +1,5 @@
+import { isManagedTenant } from '../protocol/placement.ts';
+
 declare const tenantBrand: unique symbol;
 /** A tenant's uid, made only where a request enters: whatever names a storage key takes one. */
 export type TenantUid = string & { readonly [tenantBrand]: true };
@@ -30,3 +32,6 @@ export interface RequestInfo {
 export const ANONYMOUS = 'system:anonymous';
 export const AUTHENTICATED = 'system:authenticated';
 export const UNAUTHENTICATED = 'system:unauthenticated';
+
+/** `GUNWALE_CONFIG` may give cluster `default` any uid. */
+export const isDefaultTenant = (uid: string): boolean => uid !== 'system' && !isManagedTenant(uid);

@@ -29,8 +29,16 @@ export class Auditor {
   readonly #policy: AuditPolicy;
   readonly #sinks: readonly Pick<AuditSink, 'write'>[];
   readonly #counts: AuditCounts;
+  readonly #annotations: [string, string][];
 
-  constructor(policy: AuditPolicy, sinks: readonly Pick<AuditSink, 'write'>[], counts: AuditCounts) {
+  /** `annotations` go into every event. */
+  constructor(
+    policy: AuditPolicy,
+    sinks: readonly Pick<AuditSink, 'write'>[],
+    counts: AuditCounts,
+    annotations: Record<string, string> = {},
+  ) {
+    this.#annotations = Object.entries(annotations);
     this.#policy = policy;
     this.#sinks = sinks;
     this.#counts = counts;
@@ -57,10 +65,12 @@ export class Auditor {
     if (config.level === 'None') return undefined;
     const uri = `${url.pathname}${url.search}`;
     const facts = { auditId, request, uri, info, user, received, sourceIPs: sourceIPs(request.headers) };
-    return new AuditRecord(facts, config, (event) => {
+    const record = new AuditRecord(facts, config, (event) => {
       this.#counts.auditEvents(1);
       for (const sink of this.#sinks) sink.write(event);
     });
+    for (const [key, value] of this.#annotations) record.annotate(key, value);
+    return record;
   }
 }
 

@@ -1,6 +1,9 @@
+import { isDefaultTenant } from '../api/identity.ts';
 import type { Config } from '../config/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { requestUrl } from '../request/url.ts';
 import { methodNotAllowed, notAcceptable } from '../status/status.ts';
+import { pathPrefixOf } from '../tenants/resolve.ts';
 import { serviceAccountKeys } from './service-account-keys.ts';
 
 const JWK_SET = 'application/jwk-set+json';
@@ -19,13 +22,20 @@ export async function serveKeys(config: Config, request: ClientRequest): Promise
   return new Response(JSON.stringify({ keys }), { headers: { 'Content-Type': JWK_SET, ...cacheable } });
 }
 
+/** The advertised address leads to `default`, so other clusters use the URL that the client used. */
+function clusterUrl({ tenant, advertiseAddress, securePort }: Config, request: ClientRequest): string {
+  if (isDefaultTenant(tenant.uid)) return `https://${advertiseAddress}:${securePort}`;
+  const { host, pathname } = requestUrl(request.url);
+  return `https://${host}${pathPrefixOf(pathname)}`;
+}
+
 /** `/.well-known/openid-configuration`: the issuer's discovery document (OpenID Connect Discovery 1.0, section 3). */
 export async function serveConfiguration(config: Config, request: ClientRequest): Promise<Response> {
   if (!accepts(request.headers.get('accept'), 'application/json')) throw notAcceptable(['application/json']);
   const algorithms = [...new Set((await serviceAccountKeys(config)).map((k) => k.alg))].sort();
   const document = {
     issuer: config.serviceAccountIssuer,
-    jwks_uri: `https://${config.advertiseAddress}:${config.securePort}/openid/v1/jwks`,
+    jwks_uri: `${clusterUrl(config, request)}/openid/v1/jwks`,
     response_types_supported: ['id_token'],
     subject_types_supported: ['public'],
     id_token_signing_alg_values_supported: algorithms,

@@ -9,6 +9,8 @@ import type { HealthProbes } from './health.ts';
 export interface DiscoveryRequest {
   /** Path below the tenant. */
   path: string;
+  /** What the client put before `path`. */
+  pathPrefix?: string;
   method: string;
   /** Without it, no document is streamed. */
   signal?: AbortSignal;

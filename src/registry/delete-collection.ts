@@ -54,7 +54,7 @@ async function deleteSnapshot(
     }
   } catch (error) {
     if (!(error instanceof CompactedError)) throw error;
-    if (revision === undefined) throw listError(error, rest!);
+    if (revision === undefined) throw listError(error, rest!, ctx.tenant);
     await deleteWithoutSnapshot(ctx, rest!, revision, remove);
     throw expired(NOT_LISTED);
   }

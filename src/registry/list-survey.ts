@@ -8,13 +8,13 @@ import { encodeContinue } from '../request/continue.ts';
 import type { ListEncoding } from './list-encoding.ts';
 
 /** The metadata of a list that ends with this page. */
-export function metadataOf({ prefix, selector }: ListRequest, page: ListPage): ListMetadata {
+export function metadataOf({ prefix, selector }: ListRequest, page: ListPage, tenant: string): ListMetadata {
   const { revision, remaining } = page;
   const last = page.records.at(-1);
   if (!page.more || last === undefined) return { resourceVersion: String(revision) };
   return {
     resourceVersion: String(revision),
-    continue: encodeContinue(prefix, { revision, after: last.key }),
+    continue: encodeContinue(prefix, { revision, after: last.key }, tenant),
     ...(selector === undefined && remaining !== undefined && { remainingItemCount: remaining }),
   };
 }
@@ -25,11 +25,13 @@ export class ListSurvey {
   /** Undefined if the encoding does not need it. */
   itemBytes: number | undefined;
   readonly #encoding: ListEncoding;
+  readonly #tenant: string;
   /** For the records that are not counted yet. */
   #rest: ListRequest | undefined;
   #needsValues = false;
 
-  constructor(request: ListRequest, encoding: ListEncoding) {
+  constructor(request: ListRequest, encoding: ListEncoding, tenant: string) {
+    this.#tenant = tenant;
     this.#rest = request;
     this.#encoding = encoding;
     this.itemBytes = encoding.storedLength && 0;
@@ -70,7 +72,7 @@ export class ListSurvey {
   #add(page: ListPage, bytes: number): void {
     const request = this.#rest!;
     this.#rest = requestAfter(request, page);
-    this.metadata = metadataOf(request, { ...page, more: page.more && this.#rest === undefined });
+    this.metadata = metadataOf(request, { ...page, more: page.more && this.#rest === undefined }, this.#tenant);
     if (this.itemBytes !== undefined) this.itemBytes += bytes;
   }
 }

@@ -24,7 +24,7 @@ import { formOf, presenterOf, respondEncoded, respondStreamed } from './present.
 /** The keyspace request for a list's options. Throws 400 for a bad continue token. */
 export function listRequestOf(ctx: RequestContext, resource: Resource, options: ListOptions): ListRequest {
   const prefix = collectionPrefix(resource, ctx.info.namespace, options.fields);
-  const token = options.continue === '' ? undefined : decodeContinue(prefix, options.continue);
+  const token = options.continue === '' ? undefined : decodeContinue(prefix, options.continue, ctx.tenant);
   if (token !== undefined && options.resourceVersion !== undefined && options.resourceVersion !== 0) {
     throw badRequest('specifying resource version is not allowed when using continue');
   }
@@ -43,13 +43,13 @@ const consistencyOf = ({ revision }: ContinueToken): Consistency =>
   revision < 0 ? { type: 'linearizable' } : { type: 'exact', revision };
 
 /** The error to report for a failed read: if the snapshot of a continue token is gone, a 410 with a new token. */
-export function listError(error: unknown, { prefix, after }: ListRequest): unknown {
+export function listError(error: unknown, { prefix, after }: ListRequest, tenant: string): unknown {
   if (!(error instanceof CompactedError)) return error;
   if (after === undefined) return expired('The resourceVersion for the provided list is too old.');
   const tooOld = expired(
     'The provided continue parameter is too old: list again without it, or go on with the token in this answer, which shows newer objects than the earlier pages did.',
   );
-  tooOld.status.metadata = { continue: encodeContinue(prefix, { revision: -1, after }) };
+  tooOld.status.metadata = { continue: encodeContinue(prefix, { revision: -1, after }, tenant) };
   return tooOld;
 }
 
@@ -100,13 +100,13 @@ class ListResponder {
       return this.whole(request, only);
     } catch (error) {
       cursor.suspend();
-      throw listError(error, request);
+      throw listError(error, request, this.#ctx.tenant);
     }
   }
 
   whole(request: ListRequest, page: ListPage): Response {
     const { records } = page;
-    const metadata = metadataOf(request, page);
+    const metadata = metadataOf(request, page, this.#ctx.tenant);
     const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
     this.#ctx.listed?.({ objects: records.length, bytes }, metadata.remainingItemCount ?? 0);
     const encoded = this.#shared(page, () => this.#encoding.whole(records, metadata));
@@ -114,7 +114,7 @@ class ListResponder {
   }
 
   async #streamed(request: ListRequest, cursor: RecordCursor): Promise<Response> {
-    const survey = new ListSurvey(request, this.#encoding);
+    const survey = new ListSurvey(request, this.#encoding, this.#ctx.tenant);
     await survey.run(this.#ctx, cursor);
     const { metadata, itemBytes } = survey;
     const frame = this.#encoding.frame(metadata, itemBytes ?? 0);

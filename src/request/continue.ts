@@ -1,3 +1,4 @@
+import { isDefaultTenant } from '../api/identity.ts';
 import { isObject, type JsonValue } from '../api/object.ts';
 import { jsonTypeName } from '../apply/json-type.ts';
 import { JsonSyntaxError, parseJson } from '../codec/json.ts';
@@ -11,12 +12,16 @@ export interface ContinueToken {
   after: string;
 }
 
+/** Tokens of `default` name no tenant, as in earlier releases. */
+const tenantMember = (tenant: string): string | undefined => (isDefaultTenant(tenant) ? undefined : tenant);
+
 /** Encodes a continue token: base64url JSON with the key relative to the list's prefix. */
-export function encodeContinue(prefix: string, token: ContinueToken): string {
+export function encodeContinue(prefix: string, token: ContinueToken, tenant = 'default'): string {
   const json = JSON.stringify({
     v: 'meta.k8s.io/v1',
     rv: token.revision,
     start: `${token.after.slice(prefix.length)}\u0000`,
+    cluster: tenantMember(tenant),
   });
   const bytes = new TextEncoder().encode(json);
   let binary = '';
@@ -61,8 +66,8 @@ function wrongMember(value: JsonValue, name: string, type: string): StatusError 
 }
 
 /** Decodes a continue token made for `prefix`. Throws 400. */
-export function decodeContinue(prefix: string, token: string): ContinueToken {
-  const { v = '', rv = 0, start = '' } = parsed(base64Url(token));
+export function decodeContinue(prefix: string, token: string, tenant = 'default'): ContinueToken {
+  const { v = '', rv = 0, start = '', cluster } = parsed(base64Url(token));
   if (typeof v !== 'string') throw wrongMember(v, 'v', 'string');
   if (typeof rv !== 'number' || !Number.isSafeInteger(rv)) throw wrongMember(rv, 'rv', 'int64');
   if (typeof start !== 'string') throw wrongMember(start, 'start', 'string');
@@ -71,5 +76,6 @@ export function decodeContinue(prefix: string, token: string): ContinueToken {
   if (start === '') throw refused(`${NOT_VALID}: encoded start key empty (version ${v})`);
   // A key that climbs, or that no key can be, could lead out of what its list may show.
   if (/(?:^|\/)\.{0,2}(?:\/|$)/.test(start.replace(/^\//, ''))) throw refused(`${NOT_VALID}: ${start}`);
+  if (cluster !== tenantMember(tenant)) throw refused('it was issued by another cluster');
   return { revision: rv, after: prefix + (start.endsWith('\u0000') ? start.slice(0, -1) : start) };
 }

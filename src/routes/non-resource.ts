@@ -11,6 +11,7 @@ import { unreachable } from '../outbound/index.ts';
 import { passivePolicy } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
+import { pathPrefixOf } from '../tenants/resolve.ts';
 import { ExpiringCache } from '../util/cache.ts';
 import type { AppDeps } from './deps.ts';
 import { healthProbes } from './health-probes.ts';
@@ -91,6 +92,7 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
   const answer = answerDiscovery(
     {
       path: info.path,
+      pathPrefix: pathPrefixOf(url.pathname),
       method,
       headers,
       signal,

@@ -3,6 +3,7 @@ import { mergeSwagger } from '../../aggregation/swagger.ts';
 import type { JsonObject } from '../../api/object.ts';
 import { bufferedResponse } from '../../request/buffered-response.ts';
 import type { ClientHeaders } from '../../request/client-request.ts';
+import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { type Catalog, derived, type GroupVersionRows } from '../catalog.ts';
 import { sha512 } from '../document.ts';
 import { builtinDefinitions, builtinFacts, builtinPaths, builtinTexts } from './builtin.ts';
@@ -15,6 +16,7 @@ import { withOwnKinds, writeV3 } from './v3.ts';
 /** What the answers depend on. */
 interface OpenApiRequest {
   path: string;
+  pathPrefix?: string;
   method: string;
   signal?: AbortSignal;
   headers: ClientHeaders;
@@ -73,7 +75,24 @@ interface OpenApiDocument {
   specification: () => JsonObject;
   /** When it was first sent. */
   since?: Date;
-  bodies: Map<string, Uint8Array>;
+  bodies: Bodies;
+}
+
+interface Bodies {
+  get(contentType: string): Uint8Array | undefined;
+  set(contentType: string, body: Uint8Array): void;
+}
+
+/** One CRD gives a tenant its own OpenAPI 2 document of several megabytes. */
+const tenantBodies = new BudgetedCache<string, Uint8Array>(16 << 20, (body) => body.buffer.byteLength);
+let lastDocumentId = 0;
+
+function evictableBodies(): Bodies {
+  const id = ++lastDocumentId;
+  return {
+    get: (contentType) => tenantBodies.get(`${id} ${contentType}`),
+    set: (contentType, body) => tenantBodies.set(`${id} ${contentType}`, body),
+  };
 }
 
 function bodyOf(document: OpenApiDocument, encoding: Encoding): Uint8Array {
@@ -151,7 +170,7 @@ async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenAp
         {
           hash: await hashOf(customFacts(rows)),
           specification: () => writeV3(customSpecification(rows)),
-          bodies: new Map(),
+          bodies: evictableBodies(),
         },
       ],
     ),
@@ -178,7 +197,8 @@ async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   const known = catalog.memo.get('openapi v2') as OpenApiDocument | undefined;
   if (known !== undefined) return known;
   const hash = await hashOf('v2', builtinFacts(), ...customVersions(catalog).map(customFacts));
-  return derived(catalog, 'openapi v2', () => ({ hash, specification: () => writeAll(catalog), bodies: new Map() }));
+  const bodies = catalog.custom.size + catalog.aggregated.length === 0 ? new Map() : evictableBodies();
+  return derived(catalog, 'openapi v2', () => ({ hash, specification: () => writeAll(catalog), bodies }));
 }
 
 /** Answers `/openapi/v2` and everything below `/openapi/v3`; `undefined` for other paths. */
@@ -219,7 +239,7 @@ async function merged(
   const hash = await hashOf(own.hash, ...others.map(({ document }) => JSON.stringify(document)));
   const known = catalog.memo.get('openapi v2 merged') as OpenApiDocument | undefined;
   if (known?.hash === hash) return known;
-  const made = { hash, specification: () => mergeSwagger(own.specification(), others), bodies: new Map() };
+  const made = { hash, specification: () => mergeSwagger(own.specification(), others), bodies: evictableBodies() };
   catalog.memo.set('openapi v2 merged', made);
   return made;
 }
@@ -233,6 +253,7 @@ async function answerIndex(catalog: Catalog, documents: AggregatedDocuments | un
   return new Response(JSON.stringify({ paths }), { headers: { 'Content-Type': 'text/plain; charset=utf-8' } });
 }
 
+/** Without the cluster's path prefix, which client-go adds itself. */
 const addressOf = (name: string, hash: string) => `${PREFIX}${name}?hash=${hash}`;
 
 async function answerV3(request: OpenApiRequest, catalog: Catalog, name: string): Promise<Response> {
@@ -243,7 +264,7 @@ async function answerV3(request: OpenApiRequest, catalog: Catalog, name: string)
   if (encoding === undefined) return new Response(null, { status: 406, headers });
   const asked = request.query.get('hash');
   if (asked !== null && asked !== '' && asked !== document.hash) {
-    headers.set('Location', addressOf(name, document.hash));
+    headers.set('Location', (request.pathPrefix ?? '') + addressOf(name, document.hash));
     headers.set('ETag', `"${document.hash}"`);
     headers.set('Content-Type', encoding.contentType);
     return new Response(null, { status: 301, headers });
@@ -262,5 +283,10 @@ function send(request: OpenApiRequest, document: OpenApiDocument, encoding: Enco
   headers.set('Content-Type', encoding.contentType);
   document.since ??= request.now;
   headers.set('Last-Modified', document.since.toUTCString());
-  return bufferedResponse(bodyOf(document, encoding), { headers }, request, 'static');
+  return bufferedResponse(
+    bodyOf(document, encoding),
+    { headers },
+    request,
+    document.bodies instanceof Map ? 'static' : 'page',
+  );
 }
