@@ -53,7 +53,6 @@ const GENERATED = 'each cluster generates its own keys';
 /** Settings that only `default` takes, and why. */
 const RESERVED: Readonly<Record<string, string>> = {
   explicitIdentity: OF_DEPLOYMENT,
-  flags: OF_DEPLOYMENT,
   serverCA: OF_DEPLOYMENT,
   maxRequestsInflight: OF_DEPLOYMENT,
   maxMutatingRequestsInflight: OF_DEPLOYMENT,
