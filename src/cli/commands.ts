@@ -5,6 +5,7 @@ import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
 import { declareKubeconfig } from './cluster/kubeconfig.ts';
 import { declareRevoke } from './cluster/revoke.ts';
+import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareUpdate } from './cluster/update.ts';
 
@@ -17,7 +18,7 @@ const group =
     for (const declare of commands) declare(command);
   };
 
-const clusterCommands: Declare[] = [declareKubeconfig, declareCredentials, declareRevoke];
+const clusterCommands: Declare[] = [declareKubeconfig, declareCredentials, declareRevoke, declareRotate];
 
 const snapshotCommands: Declare[] = [];
 

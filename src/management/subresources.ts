@@ -9,6 +9,7 @@ import type { Subresource } from './operations.ts';
 /** Loaded on first use. */
 const subresources: Record<string, () => Promise<Subresource>> = {
   kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
+  rotate: async () => (await import('./rotation/subresource.ts')).rotate,
   credentials: async () => (await import('./credentials/subresources.ts')).credentials,
 };
 

@@ -51,7 +51,10 @@ export const kubeconfig: Subresource = {
       expiresAt: new Date(now.getTime() + expirationSeconds * 1000).toISOString(),
       issuedBy: issuer.name.slice(0, MAX_ISSUER_LENGTH),
     };
-    return respondJson(await issueCredential(tenant, info, now), 201);
+    const issuing = issueCredential(tenant, info, now);
+    // Other policy writes may share its batch, so it must outlast a client that leaves.
+    deployment.keep(issuing.catch(() => undefined));
+    return respondJson(await issuing, 201);
   },
 };
 

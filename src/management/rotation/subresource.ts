@@ -1,0 +1,90 @@
+/** `clusters/NAME/rotate`. Both phases are idempotent, so repeating a request completes an interrupted one. */
+import * as v from 'valibot';
+import { authenticationData } from '../../bootstrap/objects.ts';
+import type { Config } from '../../config/index.ts';
+import { conflict, serviceUnavailable } from '../../status/status.ts';
+import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
+import { KEY_KINDS, type KeyKind, type RotationResult } from '../../tenants/credentials.ts';
+import type { StoredSettings } from '../../tenants/settings.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { readJson, respondJson } from '../json.ts';
+import type { Subresource } from '../operations.ts';
+import { type Keys, rotations } from './keys.ts';
+
+const requestSchema = v.strictObject({
+  phase: v.picklist(['begin', 'finish']),
+  keys: v.optional(v.pipe(v.array(v.picklist(KEY_KINDS)), v.nonEmpty('must not be empty')), [...KEY_KINDS]),
+});
+type RotationRequest = v.InferOutput<typeof requestSchema>;
+
+const CONFIG_MAP = 'extension-apiserver-authentication';
+
+const HOW_TO_ROTATE: Record<KeyKind, string> = {
+  ca: 'put the new CA in clusterSigning and both CAs in clientCA, and later remove the old one',
+  'service-account': 'put a new key first in serviceAccountKeys, and later remove the old one',
+};
+
+export const rotate: Subresource = {
+  GET: async ({ tenant }) => respondJson({ rotating: inProgress((await tenant.settings())?.keys) }),
+  async POST({ request, tenant, deployment }) {
+    const wanted = await readJson(request, requestSchema);
+    const stored = await tenant.settings();
+    const configured = tenant.ref.name === 'default' && Boolean(deployment.env.GUNWALE_CONFIG);
+    const supplied = wanted.keys.filter((kind) => configured || isSupplied(kind, stored));
+    if (supplied.length > 0) throw notGenerated(tenant, supplied, configured);
+    const result = await applyPhase(tenant, wanted, stored?.keys);
+    if (wanted.keys.includes('ca')) await publishAuthorities(tenant, await tenant.config());
+    return respondJson(result);
+  },
+};
+
+const inProgress = (keys: Keys | undefined): KeyKind[] =>
+  KEY_KINDS.filter((kind) => keys !== undefined && rotations[kind].inProgress(keys));
+
+function isSupplied(kind: KeyKind, stored: StoredSettings | undefined): boolean {
+  const { clusterSigning, serviceAccountKeys }: Partial<Config> = stored?.settings ?? {};
+  return (kind === 'ca' ? clusterSigning?.key : serviceAccountKeys) !== undefined;
+}
+
+function notGenerated({ ref }: Tenant, kinds: KeyKind[], configured: boolean): Error {
+  const source = configured ? 'GUNWALE_CONFIG' : 'the settings that it was deployed with';
+  const steps = kinds.map((kind) => `For ${kind}, ${HOW_TO_ROTATE[kind]}.`).join(' ');
+  const local = configured ? ' "gunwale start" takes them from the files in DATA/pki: see docs/clusters.md.' : '';
+  return conflict(CLUSTER_RESOURCE, ref.name, `its keys come from ${source}, so rotate them there. ${steps}${local}`);
+}
+
+async function applyPhase(
+  tenant: Tenant,
+  { phase, keys: kinds }: RotationRequest,
+  known?: Keys,
+): Promise<RotationResult> {
+  const due = (keys: Keys | undefined): KeyKind[] =>
+    KEY_KINDS.filter((kind) => kinds.includes(kind) && inProgress(keys).includes(kind) === (phase === 'finish'));
+  let changed = due(known);
+  if (changed.length === 0) return { changed, rotating: inProgress(known) };
+  const updated = await tenant.updateSettings(async (stored) => {
+    let { keys } = stored;
+    changed = due(keys);
+    for (const kind of changed) keys = await rotations[kind][phase](keys);
+    return { ...stored, keys };
+  });
+  return { changed, rotating: inProgress(updated.keys) };
+}
+
+/** Aggregated API servers read the CAs from this ConfigMap. */
+async function publishAuthorities(tenant: Tenant, config: Config): Promise<void> {
+  const url = `https://gunwale/api/v1/namespaces/kube-system/configmaps/${CONFIG_MAP}?fieldManager=kube-apiserver&force=true`;
+  const object = {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: CONFIG_MAP },
+    data: authenticationData({ config }),
+  };
+  const headers = { 'content-type': 'application/apply-patch+yaml' };
+  const response = await tenant.api(new Request(url, { method: 'PATCH', headers, body: JSON.stringify(object) }));
+  const { message } = (await response.json()) as { message?: string };
+  if (!response.ok)
+    throw serviceUnavailable(
+      `The keys were changed, but ConfigMap ${CONFIG_MAP} was not, so repeat this step: ${message}`,
+    );
+}

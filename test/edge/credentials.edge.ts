@@ -1,0 +1,150 @@
+/** Issued credentials across isolates and regions, with a loopback mock as the kubelet. */
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:https';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { WebSocket, WebSocketServer } from 'ws';
+import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
+import type { CredentialRequest, NewCredential, Revocation } from '../../src/tenants/credentials.ts';
+import { gunwale, listen, outputOf } from '../cli/run.ts';
+import { authority } from '../support/authority.ts';
+import { CORE, callsDuring, named, statusOf } from './api-support.ts';
+import { type Rig, startRig } from './rig.ts';
+import { createCluster, systemOf } from './tenant-support.ts';
+
+const MAPS = `${CORE}/configmaps`;
+const EXEC = `${CORE}/pods/app/exec?command=cat&stdin=true&stdout=true`;
+const LOG = `${CORE}/pods/app/log?follow=true`;
+const ISOLATES = [0, 1, 2];
+
+let rig: Rig;
+let kubelet: Server;
+let commands: WebSocketServer;
+
+beforeAll(async () => {
+  rig = await startRig({ settings: { controlLoops: 'none' } });
+  kubelet = createServer(await (await authority('kubelet')).issue(['127.0.0.1']), ({ url }, response) => {
+    response.write('line\n');
+    if (!url!.includes('follow')) response.end();
+  });
+  commands = new WebSocketServer({ server: kubelet });
+  commands.on('connection', (socket) => socket.on('message', (data) => socket.send(data)));
+  const status = {
+    addresses: [{ type: 'InternalIP', address: '127.0.0.1' }],
+    daemonEndpoints: { kubeletEndpoint: { Port: await listen(kubelet) } },
+  };
+  await rig.json('/api/v1/nodes', { body: named('node', { status }) });
+  await rig.json(`${CORE}/serviceaccounts`, { body: named('default') });
+  await rig.json(`${CORE}/pods`, {
+    body: named('app', { spec: { nodeName: 'node', containers: [{ name: 'c', image: 'app' }] } }),
+  });
+});
+afterAll(async () => {
+  await rig?.stop();
+  kubelet?.close().closeAllConnections();
+});
+
+const issue = (body: CredentialRequest = {}) =>
+  systemOf(rig).json<NewCredential>(`${CLUSTERS_PATH}/default/kubeconfig`, { body, isolate: 0 });
+const revoke = (id: string) =>
+  systemOf(rig).json<Revocation>(`${CLUSTERS_PATH}/default/credentials?id=${id}`, { method: 'DELETE', isolate: 0 });
+const everywhere = (token: string, path: string) =>
+  Promise.all(ISOLATES.map((isolate) => statusOf(rig, path, { token, isolate })));
+
+async function openSocket(token: string, path: string, protocols: string[] = []): Promise<WebSocket> {
+  const socket = new WebSocket(rig.url + path, protocols, {
+    ca: rig.ca,
+    headers: { authorization: `Bearer ${token}` },
+  });
+  await once(socket, 'open');
+  return socket;
+}
+const exec = (token: string) => openSocket(token, EXEC, ['v5.channel.k8s.io']);
+
+/** Opens every kind of stream. The set holds the names of those that have not ended. */
+async function openStreams(token: string): Promise<Set<string>> {
+  const open = new Set<string>();
+  const track = (name: string, ended: Promise<unknown>): void => {
+    open.add(name);
+    void Promise.allSettled([ended]).then(() => open.delete(name));
+  };
+  const read = async (name: string, path: string, headers = {}): Promise<void> => {
+    const response = await rig.fetch(path, { token, headers, isolate: 1 });
+    expect(response.status).toBe(200);
+    track(name, response.text());
+  };
+  await Promise.all([
+    read('watch', `${MAPS}?watch=1`),
+    read('impersonated watch', `${MAPS}?watch=1`, { 'impersonate-user': 'ann', 'impersonate-group': 'system:masters' }),
+    read('log', LOG),
+    openSocket(token, `${MAPS}?watch=1`).then((socket) => track('WebSocket watch', once(socket, 'close'))),
+    exec(token).then((socket) => track('exec', once(socket, 'close'))),
+  ]);
+  return open;
+}
+
+test('a warm request makes one call', async () => {
+  const options = { token: (await issue()).token, isolate: 1 };
+  await rig.json(MAPS, { ...options, body: named('first') });
+  expect(await callsDuring(rig, () => rig.json(`${MAPS}/first`, options))).toHaveLength(1);
+  expect(await callsDuring(rig, () => rig.json(MAPS, { ...options, body: named('second') }))).toHaveLength(1);
+});
+
+test('revocation ends the streams of that credential only', async () => {
+  const [first, second] = await Promise.all([issue(), issue()]);
+  const [ending, staying] = await Promise.all([openStreams(first.token), openStreams(second.token)]);
+  await revoke(first.id);
+  await expect.poll(() => [...ending]).toEqual([]);
+  await issue();
+  expect(staying.size).toBe(5);
+  await revoke(second.id);
+  await expect.poll(() => [...staying, ...commands.clients]).toEqual([]);
+});
+
+test('expiry ends streams', async () => {
+  // On a loaded machine the token may expire before the streams are open.
+  let open: Set<string> | undefined;
+  for (const expirationSeconds of [2, 10])
+    open ??= await openStreams((await issue({ expirationSeconds })).token).catch(() => undefined);
+  open ??= await openStreams((await issue({ expirationSeconds: 40 })).token);
+  await expect.poll(() => [...open]).toEqual([]);
+});
+
+test('relayed streams keep their data and their end', async () => {
+  const { token } = await issue();
+  expect(await (await rig.fetch(`${CORE}/pods/app/log`, { token })).text()).toBe('line\n');
+  const socket = await exec(token);
+  socket.send(Buffer.of(0, 255));
+  expect(await once(socket, 'message')).toEqual([Buffer.of(0, 255), true]);
+  for (const command of commands.clients) command.close(1000, 'done');
+  expect((await once(socket, 'close')).map(String)).toEqual(['1000', 'done']);
+});
+
+test('the commands issue, list, rotate and revoke', async () => {
+  await createCluster(rig, 'team');
+  const cli = (...args: string[]) => gunwale(['cluster', ...args, '--kubeconfig', rig.operatorKubeconfig], rig.data);
+  const user = 'a: "b" &all=true #';
+  const { users, clusters } = JSON.parse(await outputOf(cli('kubeconfig', 'team', '--user', user, '--group', 'dev')));
+  expect(clusters[0].cluster.server).toBe(`${rig.url}/clusters/team`);
+  await outputOf(cli('rotate', 'team'));
+  expect(await everywhere(users[0].user.token, '/clusters/team/api')).toEqual([200, 200, 200]);
+  const { items } = JSON.parse(await outputOf(cli('credentials', 'team', '-o', 'json')));
+  expect(items).toMatchObject([{ user: 'kubernetes-admin' }, { user, groups: ['dev'] }]);
+  expect((await cli('revoke', 'team', '--user', user).ended).stderr).toContain('Revoked 1 credential ');
+  expect(await everywhere(users[0].user.token, '/clusters/team/api')).toEqual([401, 401, 401]);
+});
+
+test('a revocation holds at once for stale reads from a replica outside the quorum', async () => {
+  await rig.configure({ rtt: { default: 300, 'wnam-enam': 10 } });
+  onTestFinished(() => rig.configure({ rtt: 0 }));
+  const { id, token } = await issue();
+  expect(await everywhere(token, `${MAPS}?resourceVersion=0`)).toEqual([200, 200, 200]);
+  await revoke(id);
+  expect(await everywhere(token, `${MAPS}?resourceVersion=0`)).toEqual([401, 401, 401]);
+});
+
+test('a revocation succeeds without one replica and reports it', async () => {
+  const { id, token } = await issue();
+  await rig.configure({ faults: [{ kind: 'retryable', to: 'default/main/3' }] });
+  expect(await revoke(id)).toMatchObject({ items: [{ id }], unconfirmedReplicas: 1 });
+  expect(await everywhere(token, MAPS)).toEqual([401, 401, 401]);
+});
