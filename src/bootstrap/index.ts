@@ -11,7 +11,7 @@ import { recordMeta, workOfPut } from '../resources/meta.ts';
 import { type BootstrapInput, type BootstrapObject, bootstrapObjects, timeOf } from './objects.ts';
 
 /** The record that says which version of the bootstrap objects a tenant has. */
-const MARKER = '/gunwale/bootstrap';
+export const MARKER = '/gunwale/bootstrap';
 /** Raised whenever the objects change: tenants of an older version get what they miss. */
 const VERSION = 1;
 const ATTEMPTS = 20;

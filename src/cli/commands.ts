@@ -8,6 +8,7 @@ import { declareRevoke } from './cluster/revoke.ts';
 import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareUpdate } from './cluster/update.ts';
+import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
 
 type Declare = (parent: Command) => void;
 
@@ -20,7 +21,7 @@ const group =
 
 const clusterCommands: Declare[] = [declareKubeconfig, declareCredentials, declareRevoke, declareRotate];
 
-const snapshotCommands: Declare[] = [];
+const snapshotCommands: Declare[] = [declareSave, declareRestore, declareSnapshotList, declareVerify];
 
 export const managementCommands: Declare[] = [
   group('cluster', 'create and manage the clusters of a deployment', [

@@ -8,6 +8,9 @@ import type { Subresource } from './operations.ts';
 
 /** Loaded on first use. */
 const subresources: Record<string, () => Promise<Subresource>> = {
+  snapshot: async () => (await import('./snapshots/download.ts')).snapshot,
+  snapshots: async () => (await import('./snapshots/download.ts')).snapshots,
+  restore: async () => (await import('./snapshots/upload.ts')).restore,
   kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
   rotate: async () => (await import('./rotation/subresource.ts')).rotate,
   credentials: async () => (await import('./credentials/subresources.ts')).credentials,

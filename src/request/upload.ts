@@ -12,16 +12,16 @@ const BODY_LIMIT = 3 * 1024 * 1024;
 const PROGRESS_BYTES = 64 << 10;
 const PROGRESS_MS = 4_000;
 
-const tooLarge = () => requestEntityTooLarge(`Request entity too large: limit is ${BODY_LIMIT}`);
+const tooLarge = (limit: number) => requestEntityTooLarge(`Request entity too large: limit is ${limit}`);
 
-/** Throws 413 as soon as the body is known to exceed {@link BODY_LIMIT}, and `MemoryExhaustedError`. */
-export async function receiveBody(request: ClientRequest): Promise<Uint8Array> {
+/** Throws 413 as soon as the body is known to exceed `limit`, and `MemoryExhaustedError`. */
+export async function receiveBody(request: ClientRequest, limit = BODY_LIMIT): Promise<Uint8Array> {
   const declared = Number(request.headers.get('content-length') ?? Number.NaN);
-  if (declared > BODY_LIMIT) throw tooLarge();
+  if (declared > limit) throw tooLarge(limit);
   if (!(declared >= 0 && declared <= LARGE_BYTES))
-    return new Upload(request, declared > 0 ? declared : BODY_LIMIT).read();
+    return new Upload(request, declared > 0 ? declared : limit).read(limit);
   const body = new Uint8Array(await request.arrayBuffer());
-  if (body.length > BODY_LIMIT) throw tooLarge();
+  if (body.length > limit) throw tooLarge(limit);
   await reserveForBody(request, body);
   return body;
 }
@@ -41,9 +41,9 @@ class Upload {
     this.#expected = expected;
   }
 
-  async read(): Promise<Uint8Array> {
+  async read(limit: number): Promise<Uint8Array> {
     try {
-      await this.#receive();
+      await this.#receive(limit);
       if (this.#chunks === undefined) throw new MemoryExhaustedError();
       const body = concatBytes(this.#chunks.splice(0));
       this.#endStall?.();
@@ -55,11 +55,11 @@ class Upload {
     }
   }
 
-  async #receive(): Promise<void> {
+  async #receive(limit: number): Promise<void> {
     let [size, checkpoint] = [0, LARGE_BYTES];
     for await (const chunk of this.#request.body ?? []) {
       size += chunk.length;
-      if (size > BODY_LIMIT) throw tooLarge();
+      if (size > limit) throw tooLarge(limit);
       // A short read is a view that would keep a larger buffer alive.
       this.#chunks?.push(chunk.length < chunk.buffer.byteLength ? chunk.slice() : chunk);
       if (size <= checkpoint || this.#chunks === undefined) continue;

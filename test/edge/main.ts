@@ -12,6 +12,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => p
 try {
   const rig = await startRig({
     ...parseRigFlags(process.argv.slice(2)),
+    bucket: true,
     onLog: ({ message }) => console.error(message),
   });
   const usage = join(rig.data, 'usage.json');

@@ -34,6 +34,8 @@ export interface RigOptions extends PlatformOptions {
   withRootKey?: boolean;
   /** Deploys with exactly these variables and secrets, without an egress service, and sends no request. */
   bindings?: Record<string, string>;
+  /** Binds an R2 bucket for scheduled snapshots. */
+  bucket?: boolean;
   /** Bundles by name. Every party starts on the first. Default: this checkout's. */
   versions?: Record<string, Bundle>;
 }
@@ -141,7 +143,12 @@ async function start(options: RigOptions, resources: AsyncDisposableStack): Prom
   const [egress, egressKey] = [join(scratch, 'egress.sock'), randomUUID()];
   resources.adopt(await openEgress(egress, egressKey), (service) => service.close());
   if (options.legacyConfig) rig.adminToken = randomUUID();
-  await rig.deploy({ versions, egress, bindings: { ...clusterBindings(rig, keys, options), EGRESS_KEY: egressKey } });
+  await rig.deploy({
+    versions,
+    egress,
+    bucket: options.bucket,
+    bindings: { ...clusterBindings(rig, keys, options), EGRESS_KEY: egressKey },
+  });
   if (options.provision !== false) await (options.legacyConfig ? rig.ready() : rig.provision(options.settings, true));
   return rig;
 }

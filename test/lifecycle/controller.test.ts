@@ -171,5 +171,5 @@ test('an expiry that crashes at any write leaks nothing', async () => {
     await m.settle();
     expect(await m.inventory()).toEqual(before);
   }
-  expect(write).toBe(9);
+  expect(write).toBe(10);
 });

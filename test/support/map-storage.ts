@@ -166,12 +166,13 @@ export class MapStorage implements Storage {
   }
 
   sweep({ compacted }: Scalars): boolean {
-    for (; this.#swept < compacted; this.#swept++) {
-      const version = this.#versions.get(this.#swept + 1);
-      if (version === undefined) continue;
+    if (this.#swept >= compacted) return false;
+    for (const version of [...this.#versions.values()]) {
+      if (version.revision <= this.#swept || version.revision > compacted) continue;
       this.#versions.delete(version.previous);
       if (version.deleted) this.#versions.delete(version.revision);
     }
+    this.#swept = compacted;
     return false;
   }
 }

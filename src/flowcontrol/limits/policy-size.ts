@@ -8,7 +8,7 @@ import { policySizeExceeded } from './errors.ts';
 type Put = Extract<Operation, { type: 'put' }>;
 
 /** The control loops may go this far, to aggregate a role that only just fitted. */
-const SERVER_FACTOR = 1.25;
+export const SERVER_FACTOR = 1.25;
 /** No record compiles to more than this multiple of its key and value, so most writes need not be compiled here. */
 const MAX_EXPANSION = 64;
 

@@ -55,7 +55,7 @@ const spec = object('The desired state. Every field is optional.', {
     "Scheduled snapshots to the deployment's R2 bucket.",
     {
       interval: string('Time between snapshots, for example 6h. An unchanged cluster is skipped.'),
-      retain: integer('Number of snapshots to keep.', { minimum: 1 }),
+      retain: integer('Number of snapshots to keep. Default: 7.', { minimum: 1, maximum: 1000 }),
     },
     { required: ['interval'] },
   ),

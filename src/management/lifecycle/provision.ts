@@ -6,6 +6,8 @@ import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
+import { cloneInto } from '../snapshots/clone.ts';
+import { sourceOf } from './clone-source.ts';
 import { initialRef, publishedTenant } from './objects.ts';
 
 /** The settings of `default` belong to `gunwale deploy` or GUNWALE_CONFIG. */
@@ -36,6 +38,8 @@ export async function provision(deployment: Deployment, cluster: ClusterObject):
     await applySettings(managed);
     if ((await tenant.settings())?.state !== 'provisioning') return managed;
   }
+  const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
+  if (copy.pending !== undefined) return { ...managed, ...copy };
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), { fillNamespaces: true });
   await tenant.updateSettings(({ state: _, ...rest }) => rest);
   return managed;

@@ -1,6 +1,7 @@
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { CLUSTER_FINALIZER, CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { forgetRestore } from '../snapshots/marker.ts';
 import { callSystem, initialRef, publishedTenant, readCluster } from './objects.ts';
 import { READY, unmet, updateStatus } from './status.ts';
 
@@ -12,6 +13,7 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
   await updateStatus(deployment, cluster, {}, [unmet(READY, 'Deleting', 'the cluster is being deleted')]);
   const ref = tenant?.ref ?? initialRef(cluster);
   await deployment.purge(ref);
+  await forgetRestore(deployment, ref);
   await deployment.unpublish(ref);
   await removeFinalizer(deployment, cluster);
 }

@@ -23,6 +23,7 @@ export function specErrors(cluster: ClusterObject, old: ClusterObject | undefine
   const { spec } = cluster;
   return [
     ...ttlErrors(cluster),
+    ...scheduleErrors(cluster),
     ...settingsErrors(cluster),
     ...restrictionErrors(spec),
     ...(old === undefined ? [] : changeErrors(spec, old)),
@@ -32,9 +33,19 @@ export function specErrors(cluster: ClusterObject, old: ClusterObject | undefine
 function ttlErrors({ metadata, spec: { ttl } }: ClusterObject): StatusCause[] {
   if (ttl === undefined) return [];
   if (isBuiltIn(metadata.name)) return [causes.forbidden('spec.ttl', 'a built-in cluster cannot expire')];
-  const milliseconds = durationMilliseconds(ttl) ?? 0;
+  return durationErrors('spec.ttl', ttl);
+}
+
+function scheduleErrors({ metadata, spec: { snapshots } }: ClusterObject): StatusCause[] {
+  if (snapshots === undefined) return [];
+  if (metadata.name === 'system') return [causes.forbidden('spec.snapshots', '"system" cannot be restored')];
+  return durationErrors('spec.snapshots.interval', snapshots.interval);
+}
+
+function durationErrors(field: string, text: string): StatusCause[] {
+  const milliseconds = durationMilliseconds(text) ?? 0;
   if (milliseconds >= MIN_TTL_MS && milliseconds <= MAX_TTL_HOURS * 3_600_000) return [];
-  return [causes.invalid('spec.ttl', ttl, `must be a duration from 1s to ${MAX_TTL_HOURS}h, such as 90m or 48h`)];
+  return [causes.invalid(field, text, `must be a duration from 1s to ${MAX_TTL_HOURS}h, such as 90m or 48h`)];
 }
 
 function settingsErrors({ metadata, spec: { settings = {} } }: ClusterObject): StatusCause[] {

@@ -15,6 +15,8 @@ export interface Deployment {
   bindings: Record<string, string>;
   /** Unix socket behind the EGRESS binding, which stands for a Workers VPC service. */
   egress?: string | undefined;
+  /** Binds an R2 bucket as SNAPSHOTS. */
+  bucket?: boolean | undefined;
 }
 
 export interface LogLine {
@@ -147,6 +149,7 @@ function workerOptions(
       PLATFORM: servePlatform,
       ...(deployment.egress && { EGRESS: { external: { address: `unix:${deployment.egress}`, http: {} } } }),
     },
+    r2Buckets: deployment.bucket ? ['SNAPSHOTS'] : [],
     durableObjects: Object.fromEntries(
       OBJECT_ISOLATES.map((scriptName) => [scriptName, { className: 'ObjectHost', scriptName, useSQLite: true }]),
     ),

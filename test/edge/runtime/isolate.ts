@@ -20,6 +20,7 @@ interface RigBindings {
   VARIABLES: Record<string, string>;
   PLATFORM: Fetcher;
   EGRESS?: Fetcher;
+  SNAPSHOTS?: R2Bucket;
   /** One namespace for each isolate that runs objects. */
   [isolate: string]: unknown;
 }

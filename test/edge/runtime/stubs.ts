@@ -21,12 +21,17 @@ type StubOptions = { locationHint?: ObjectAddress['hint'] };
 const placed = new Map<string, PlacedObject>();
 
 export function environmentOf(caller: Caller): object {
-  const { VARIABLES, EGRESS } = bindings;
+  const { VARIABLES, EGRESS, SNAPSHOTS } = bindings;
   const namespaces = [...isolate.versions.values()]
     .flatMap(({ durableObjects }) => Object.entries(durableObjects))
     .map(([binding, className]) => [binding, namespaceOf(caller, className)]);
   const fetch: Fetcher['fetch'] = (input, init) => EGRESS!.fetch(input, init).finally(tick);
-  return { ...VARIABLES, ...Object.fromEntries(namespaces), ...(EGRESS && { EGRESS: { fetch } }) };
+  return {
+    ...VARIABLES,
+    ...Object.fromEntries(namespaces),
+    ...(EGRESS && { EGRESS: { fetch } }),
+    ...(SNAPSHOTS && { SNAPSHOTS }),
+  };
 }
 
 /** The host's name carries the whole placement, so that an object woken by an alarm knows it too. */

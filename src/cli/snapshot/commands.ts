@@ -1,0 +1,79 @@
+import type { Command } from 'commander';
+import { UsageError } from '../../local/usage.ts';
+import type { ScheduledSnapshot } from '../../management/snapshots/bucket.ts';
+import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { outputOption, printJson, printTable } from '../output.ts';
+import type { TargetFlags } from '../target.ts';
+import type { KeyFlags } from './source.ts';
+
+type Flags = TargetFlags & KeyFlags & { scheduled?: string };
+
+export const withSnapshotKeyFlags = (command: Command): Command =>
+  command.option(
+    '--key-file <file>',
+    'passphrase of the snapshot (default: $GUNWALE_SNAPSHOT_PASSPHRASE), or the root key for a file from R2',
+  );
+
+export function declareSave(parent: Command): void {
+  managementCommand(parent, 'save <name> <file>', "save a cluster's objects to a file")
+    .option('--key-file <file>', 'encrypt with the passphrase in this file (default: $GUNWALE_SNAPSHOT_PASSPHRASE)')
+    .option('--scheduled <snapshot>', 'download a scheduled snapshot instead of taking a new one')
+    .action(async (name: string, file: string, flags: Flags) => {
+      const [{ saveSnapshot }, { download }] = await Promise.all([import('./save.ts'), import('./source.ts')]);
+      await saveSnapshot(download(systemClient(flags), name, flags.scheduled), file, flags);
+    });
+}
+
+export function declareRestore(parent: Command): void {
+  withSnapshotKeyFlags(
+    managementCommand(parent, 'restore <name> [file]', 'replace all objects of a cluster with those of a snapshot'),
+  )
+    .option('--scheduled <snapshot>', "restore one of the cluster's scheduled snapshots instead of a file")
+    .action(async (name: string, file: string | undefined, flags: Flags) => {
+      if ((file === undefined) === (flags.scheduled === undefined))
+        throw new UsageError('Give either a file or --scheduled.');
+      const [{ restoreSnapshot }, { download, openSnapshot }] = await Promise.all([
+        import('./restore.ts'),
+        import('./source.ts'),
+      ]);
+      const system = systemClient(flags);
+      await restoreSnapshot(
+        system,
+        name,
+        file === undefined ? download(system, name, flags.scheduled) : await openSnapshot(file, flags),
+      );
+    });
+}
+
+export function declareSnapshotList(parent: Command): void {
+  managementCommand(parent, 'list <name>', "list a cluster's scheduled snapshots")
+    .addOption(outputOption())
+    .action(async (name: string, flags: TargetFlags & { output?: string }) => {
+      const list = await systemClient(flags).json<{ items: ScheduledSnapshot[] }>(
+        'GET',
+        clusterPath(name, 'snapshots'),
+      );
+      if (flags.output === 'json') printJson(list);
+      else
+        printTable([
+          ['NAME', 'TIME', 'BYTES'],
+          ...list.items.map((item) => [item.name, item.time, String(item.sizeBytes)]),
+        ]);
+    });
+}
+
+export function declareVerify(parent: Command): void {
+  withSnapshotKeyFlags(
+    parent.command('verify <file>').description('check that a snapshot file is intact, without a server'),
+  )
+    .addOption(outputOption())
+    .action(async (file: string, flags: KeyFlags & { output?: string }) => {
+      const { header, objects } = await (await import('./source.ts')).openSnapshot(file, flags);
+      if (flags.output === 'json') printJson({ ...header, objects });
+      else
+        printTable([
+          ['CLUSTER', 'TIME', 'REVISION', 'OBJECTS'],
+          [header.cluster, header.createdAt, header.revision, objects].map(String),
+        ]);
+    });
+}

@@ -1,0 +1,61 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { UsageError } from '../../local/usage.ts';
+import { initialReadState } from '../../management/snapshots/format.ts';
+import type { RestoreStatus } from '../../management/snapshots/restore-record.ts';
+import { type Client, hasStatus, RequestError } from '../client.ts';
+import { clusterPath } from '../management.ts';
+import { say } from '../output.ts';
+import { retry } from '../retry.ts';
+import { partsOf, progressPrinter, type SnapshotSource } from './source.ts';
+
+const RETRY_MS = 60_000;
+const POLL_MS = { first: 50, longest: 1_000 };
+/** How long the command waits without any progress. */
+const STALL_MS = 30 * 60_000;
+
+const isTransient = (error: unknown): boolean =>
+  hasStatus(error, 429, 500, 502, 503, 504) || (error instanceof RequestError && error.status === undefined);
+
+/** Returns when the cluster serves the snapshot's objects. */
+export async function restoreSnapshot(
+  system: Pick<Client, 'json'>,
+  name: string,
+  source: SnapshotSource,
+): Promise<void> {
+  const { id } = await system.json<RestoreStatus>('POST', clusterPath(name, 'restore'));
+  const path = `${clusterPath(name, 'restore')}?id=${id}`;
+  const call = (method: string, query = '', body?: Uint8Array): Promise<RestoreStatus> =>
+    retry(RETRY_MS, () => system.json(method, path + query, body), isTransient);
+  const undecided = `The server may still finish the restore: see "gunwale cluster get ${name}".`;
+  const state = initialReadState();
+  try {
+    let index = 0;
+    for await (const part of partsOf(source, state, 'Uploading')) await call('PUT', `&part=${index++}`, part);
+  } catch (error) {
+    const aborted = await system.json('DELETE', path).catch(() => undefined);
+    const unchanged = aborted !== undefined || !state.complete || !isTransient(error);
+    throw new UsageError(`${(error as Error).message}\n${unchanged ? 'Nothing was restored.' : undecided}`);
+  }
+  const { phase, message } = await awaitEnd(() => call('GET')).catch((error: Error) => {
+    throw new UsageError(`${error.message}\n${undecided}`);
+  });
+  if (phase === 'Aborted') throw new UsageError(`Nothing was restored: ${message}.`);
+  if (message !== undefined) say(`Warning: ${message}.`);
+  say(
+    `Restored ${state.objects} objects of ${state.header!.cluster}, saved at ${state.header!.createdAt}, to ${name}.`,
+  );
+}
+
+async function awaitEnd(poll: () => Promise<RestoreStatus>): Promise<RestoreStatus> {
+  const progress = progressPrinter();
+  let last = { line: '', at: 0 };
+  for (let pause = POLL_MS.first; ; pause = Math.min(1.5 * pause, POLL_MS.longest)) {
+    await sleep(pause);
+    const status = await poll();
+    if (status.phase === 'Done' || status.phase === 'Aborted') return status;
+    const line = `Restoring: ${status.partsWritten} of ${status.parts} parts written`;
+    if (line !== last.line) last = { line, at: Date.now() };
+    if (Date.now() - last.at > STALL_MS) throw new Error('The restore makes no progress.');
+    progress(line);
+  }
+}

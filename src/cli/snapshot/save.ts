@@ -1,0 +1,54 @@
+import { randomUUID } from 'node:crypto';
+import { realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { constants } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { UsageError } from '../../local/usage.ts';
+import { encrypted } from '../../management/snapshots/envelope.ts';
+import { initialReadState } from '../../management/snapshots/format.ts';
+import { say } from '../output.ts';
+import { failure, type KeyFlags, partsOf, type SnapshotSource, secretOf } from './source.ts';
+
+const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+
+export async function saveSnapshot(source: SnapshotSource, path: string, flags: KeyFlags): Promise<void> {
+  const secret = secretOf(flags);
+  const state = initialReadState();
+  const plain = partsOf(source, state, 'Saving');
+  await replaceFile(path, secret === undefined ? plain : encrypted(plain, 'passphrase', secret)).catch(
+    (error: unknown) => {
+      throw failure(`write ${path}`, error);
+    },
+  );
+  say(`Saved ${state.objects} objects at revision ${state.header!.revision} to ${path}.`);
+  say(
+    secret === undefined
+      ? "The file holds the cluster's Secrets unencrypted, and is readable only by you. Use --key-file to encrypt it."
+      : 'The file is encrypted, and cannot be restored without its passphrase.',
+  );
+}
+
+/** Follows a symbolic link, which a rename would replace. */
+function destinationOf(path: string): string {
+  const existing = statSync(path, { throwIfNoEntry: false });
+  if (path === '-' || existing?.isFile() === false) throw new UsageError(`${path} is not a regular file.`);
+  return existing === undefined ? join(realpathSync(dirname(path)), basename(path)) : realpathSync(path);
+}
+
+/** The file changes only once all of its content is on disk. */
+async function replaceFile(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+  const destination = destinationOf(path);
+  const temporary = join(dirname(destination), `.gunwale-${randomUUID()}.partial`);
+  const interrupt = (signal: NodeJS.Signals): void => {
+    rmSync(temporary, { force: true });
+    process.exit(128 + constants.signals[signal]);
+  };
+  for (const signal of SIGNALS) process.on(signal, interrupt);
+  try {
+    await writeFile(temporary, content, { flag: 'wx', mode: 0o600, flush: true });
+    renameSync(temporary, destination);
+  } finally {
+    for (const signal of SIGNALS) process.off(signal, interrupt);
+    rmSync(temporary, { force: true });
+  }
+}

@@ -1,0 +1,106 @@
+/** Reads a snapshot from a file or a server. */
+import { isUtf8 } from 'node:buffer';
+import { createReadStream, readFileSync, statSync } from 'node:fs';
+import { UsageError } from '../../local/usage.ts';
+import { decrypted, type SecretSource } from '../../management/snapshots/envelope.ts';
+import {
+  type Chunks,
+  chunksOf,
+  initialReadState,
+  type ReadState,
+  type SnapshotHeader,
+  verifiedLines,
+} from '../../management/snapshots/format.ts';
+import type { Client } from '../client.ts';
+import { clusterPath } from '../management.ts';
+import { say } from '../output.ts';
+
+const PART_BYTES = 1 << 20;
+const PROGRESS_MS = 1_000;
+
+export interface KeyFlags {
+  keyFile?: string | undefined;
+}
+
+export interface SnapshotSource {
+  label: string;
+  /** The plain file. */
+  open(): Promise<Chunks>;
+}
+
+export interface SnapshotFile extends SnapshotSource {
+  header: SnapshotHeader;
+  objects: number;
+}
+
+export const failure = (action: string, error: unknown): UsageError =>
+  error instanceof UsageError ? error : new UsageError(`Cannot ${action}: ${(error as Error).message}.`);
+
+/** Prints at most one line per second. */
+export function progressPrinter(): (line: string) => void {
+  let printedAt = Date.now();
+  return (line) => {
+    if (Date.now() - printedAt < PROGRESS_MS) return;
+    printedAt = Date.now();
+    say(line);
+  };
+}
+
+export function secretOf({ keyFile }: KeyFlags): string | undefined {
+  const secret = (keyFile === undefined ? process.env.GUNWALE_SNAPSHOT_PASSPHRASE : readKeyFile(keyFile))?.trim();
+  if (secret === '') throw new UsageError(`${keyFile ?? 'GUNWALE_SNAPSHOT_PASSPHRASE'} is empty.`);
+  return secret;
+}
+
+/** Decoding random bytes as text would lose most of them. */
+function readKeyFile(path: string): string {
+  try {
+    const bytes = readFileSync(path);
+    return bytes.toString(isUtf8(bytes) ? 'utf8' : 'base64');
+  } catch (error) {
+    throw failure('read the key file', error);
+  }
+}
+
+/** Verified chunks of whole lines, with progress. */
+export async function* partsOf(
+  source: SnapshotSource,
+  state: ReadState,
+  activity: string,
+): AsyncGenerator<Uint8Array, void> {
+  const progress = progressPrinter();
+  let bytes = 0;
+  try {
+    for await (const part of chunksOf(verifiedLines(await source.open(), state), PART_BYTES)) {
+      bytes += part.length;
+      progress(`${activity}: ${state.objects} objects, ${(bytes / 2 ** 20).toFixed(1)} MiB`);
+      yield part;
+    }
+  } catch (error) {
+    throw failure(`read ${source.label}`, error);
+  }
+}
+
+/** Reads the whole file once, so that a damaged one is refused before anything is sent. */
+export async function openSnapshot(path: string, flags: KeyFlags): Promise<SnapshotFile> {
+  const secret = secretOf(flags);
+  const secretFor: SecretSource = (kind) => {
+    if (secret !== undefined) return secret;
+    const needed = kind === 'root-key' ? 'the root key of the deployment that saved it' : 'its passphrase';
+    throw new UsageError(`${path} is encrypted: pass --key-file with ${needed}.`);
+  };
+  const open = async (): Promise<Chunks> => {
+    if (!statSync(path).isFile()) throw new UsageError(`${path} is not a regular file.`);
+    return decrypted(createReadStream(path), secretFor);
+  };
+  const source = { label: path, open };
+  const state = initialReadState();
+  for await (const _ of partsOf(source, state, 'Verifying'));
+  return { ...source, header: state.header!, objects: state.objects };
+}
+
+export function download(system: Client, name: string, scheduled?: string): SnapshotSource {
+  const query = scheduled === undefined ? '' : `?${new URLSearchParams({ scheduled })}`;
+  const path = clusterPath(name, 'snapshot') + query;
+  return { label: `the snapshot of ${name}`, open: async () => (await system.transfer('GET', path)).body };
+}

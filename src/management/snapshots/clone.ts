@@ -1,0 +1,74 @@
+/** Copies a cluster's objects and settings, but none of its credentials, into one that is being provisioned. */
+import { mapOf } from '../../api/fields.ts';
+import { MARKER as BOOTSTRAP_MARKER } from '../../bootstrap/index.ts';
+import { decodeStored } from '../../codec/stored.ts';
+import type { Config } from '../../config/index.ts';
+import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import type { ManagedCluster, StepResult } from '../operations.ts';
+import { builtinAt, type Entry, encodeEntry } from './entries.ts';
+import { type Job, runJob } from './jobs.ts';
+import { ObjectReader } from './reader.ts';
+import { type Commit, clearObjects, writeEntries } from './writer.ts';
+
+const INHERITED: readonly (keyof Config)[] = [
+  'serviceClusterIPRange',
+  'controlLoops',
+  'eventTTLSeconds',
+  'compactionIntervalSeconds',
+  'maxRequestsInflight',
+  'maxMutatingRequestsInflight',
+  'auditPolicy',
+  'auditLog',
+  'admissionPlugins',
+  'admission',
+  'authorization',
+];
+
+/** Authorization and admission webhooks stay without their credentials: dropping them would permit more. */
+async function inheritedSettings({ env }: Deployment, source: Tenant): Promise<Record<string, unknown>> {
+  const stored = await source.settings();
+  // As given, because a parsed configuration is not valid input.
+  const configured = source.ref.name === 'default' && env.GUNWALE_CONFIG;
+  const given: Partial<Config> = configured ? JSON.parse(configured) : { ...stored?.inherited, ...stored?.settings };
+  const { requestHeader: _proxy, tokenWebhook: _webhook, ...authentication } = given.authentication ?? {};
+  const settings = { ...Object.fromEntries(INHERITED.map((name) => [name, given[name]])), authentication };
+  const withoutCredentials = (name: string, value: unknown): unknown => {
+    if (typeof value !== 'object') return value;
+    if (name === 'connection') return { ...value, identity: undefined, authorization: '' };
+    return name === 'credentials' ? {} : value;
+  };
+  return JSON.parse(JSON.stringify(settings, withoutCredentials));
+}
+
+/** The token in a service account's Secret would give readers of the clone access to the source. */
+function* entriesOf(records: StoredRecord[]): Generator<Entry> {
+  for (const record of records) {
+    const { key, value, meta } = record;
+    const object = decodeStored(record);
+    if (key.startsWith('/registry/secrets/') && object.type === 'kubernetes.io/service-account-token') {
+      const { token: _token, 'ca.crt': _ca, ...data } = mapOf(object.data);
+      delete object.metadata.annotations?.['kubectl.kubernetes.io/last-applied-configuration'];
+      yield encodeEntry(builtinAt(key)!, { ...object, data });
+    } else yield { key, value, meta, object };
+  }
+}
+
+async function* copy({ deployment, tenant: target }: ManagedCluster, source: Tenant): Job {
+  const commit: Commit = (operations) => target.keyspace().propose({ conditions: [], operations });
+  // An earlier attempt may have copied a part of another revision.
+  yield* clearObjects(target.keyspace(), commit);
+  // With the marker, bootstrap adds nothing that the source does not have.
+  const [marker] = (await source.keyspace().get([BOOTSTRAP_MARKER], { type: 'linearizable' })).records;
+  const reader = await ObjectReader.open(source);
+  const inherited = await inheritedSettings(deployment, source);
+  await target.updateSettings((current) => ({ ...current, inherited }));
+  const config = await target.config();
+  for (; !reader.done; yield) await reader.nextPage((records) => writeEntries(entriesOf(records), config, commit));
+  if (marker !== undefined) await commit([{ type: 'put', key: marker.key, value: marker.value, meta: marker.meta }]);
+  return {};
+}
+
+export function cloneInto(managed: ManagedCluster, source: Tenant): Promise<StepResult> {
+  return runJob(managed, `copying cluster ${source.ref.name}`, () => copy(managed, source));
+}

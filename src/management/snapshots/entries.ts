@@ -1,0 +1,131 @@
+/** Converts between stored records and the object lines of a snapshot. A file names no keys, offsets or index terms. */
+import { Buffer } from 'node:buffer';
+import * as v from 'valibot';
+import { toStorage } from '../../api/conversion.ts';
+import type { JsonObject, KubeObject } from '../../api/object.ts';
+import { builtins, type Resource } from '../../api/resource.ts';
+import { parseRawJson, parseTree, plainValue } from '../../codec/json.ts';
+import { keepsRawJson } from '../../codec/plan.ts';
+import { encodeStored } from '../../codec/stored.ts';
+import { decodeTyped, decodeUntyped } from '../../codec/typed.ts';
+import { REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
+import { keyOf } from '../../resources/keys.ts';
+import { recordMeta } from '../../resources/meta.ts';
+import { SnapshotError } from './format.ts';
+
+export type PlainRecord = Pick<StoredRecord, 'key' | 'value' | 'meta'>;
+
+/** An object with the record that stores it. */
+export interface Entry extends PlainRecord {
+  object: KubeObject;
+}
+
+const OBJECT_END = Buffer.from('}');
+const MAX_NAME = 16 << 10;
+const CUSTOM_API_VERSION = /^[a-z0-9-]+(\.[a-z0-9-]+)+\/[a-z0-9-]+$/;
+
+const byPrefix: ReadonlyMap<string, Resource> = new Map(
+  [...builtins.values()].flatMap((rows) =>
+    [...rows.values()].flatMap((row) => (row.storage ? [[row.storage.prefix, row] as const] : [])),
+  ),
+);
+
+const shortText = v.pipe(
+  v.string(),
+  v.minLength(1),
+  v.maxLength(MAX_NAME),
+  v.check((text) => !/\p{Cs}/u.test(text)),
+);
+
+const lineSchema = v.object({
+  resource: v.pipe(v.string(), v.regex(/^[a-z0-9-]{1,63}$/)),
+  /** Of a custom resource's definition when the object was last written. */
+  definition: v.optional(
+    v.object({
+      generation: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(2 ** 31)),
+      selectableFields: v.pipe(v.array(shortText), v.maxLength(8)),
+    }),
+  ),
+  object: v.object({
+    apiVersion: shortText,
+    kind: v.pipe(v.string(), v.regex(/^[\w-]{1,63}$/)),
+    metadata: v.object({
+      name: shortText,
+      namespace: v.optional(shortText),
+      uid: shortText,
+      labels: v.optional(v.record(shortText, v.pipe(v.string(), v.maxLength(63)))),
+      ownerReferences: v.optional(v.array(v.object({ uid: shortText }))),
+    }),
+  }),
+});
+type Line = v.InferOutput<typeof lineSchema>;
+
+export function builtinAt(key: string): Resource | undefined {
+  const parts = key.split('/', 4);
+  return byPrefix.get(parts.join('/')) ?? byPrefix.get(parts.slice(0, 3).join('/'));
+}
+
+/** False for node port and quota markers, which are derived from their objects. */
+export const isApiObject = ({ meta }: PlainRecord): boolean => meta.tag.storageVersion !== '';
+
+export function lineOf({ key, value, meta }: PlainRecord): Buffer {
+  const selectableFields = Object.keys(meta.fields).filter((field) => !field.startsWith('metadata.'));
+  const generation = meta.tag.schema;
+  const head =
+    generation === 0
+      ? { resource: builtinAt(key)!.resource }
+      : { resource: key.split('/')[3], definition: { generation, selectableFields } };
+  return Buffer.concat([Buffer.from(`${JSON.stringify(head).slice(0, -1)},"object":`), value, OBJECT_END]);
+}
+
+/** Checks identity and field types, but not the rules for new objects, which existing ones need not meet. */
+export function entryOf(bytes: Buffer): Entry {
+  const text = bytes.toString();
+  const tree = parseTree(text) as JsonObject;
+  const parsed = v.safeParse(lineSchema, tree);
+  if (!parsed.success) throw new SnapshotError(`${v.getDotPath(parsed.issues[0])} is missing or invalid`);
+  const line = parsed.output;
+  const object = tree.object as KubeObject;
+  if (line.definition !== undefined) {
+    decodeUntyped(plainValue(object));
+    return encodeEntry(customResource(line), object, line.definition.generation);
+  }
+  const resource = builtinResource(line);
+  const { groupVersion, kind } = resource;
+  decodeTyped(plainValue(object), groupVersion, kind);
+  const exact = keepsRawJson(groupVersion, kind) ? ((parseRawJson(text) as JsonObject).object as KubeObject) : object;
+  return encodeEntry(resource, toStorage(exact, resource));
+}
+
+export function encodeEntry(resource: Resource, object: KubeObject, generation = 0): Entry {
+  const { namespace = '', name = '' } = object.metadata;
+  if (resource.namespaced !== (namespace !== ''))
+    throw new SnapshotError(`${resource.resource} ${resource.namespaced ? 'need a' : 'have no'} namespace`);
+  const { value, tag } = encodeStored(object, generation);
+  return { key: keyOf(resource, namespace, name), value, meta: recordMeta(resource, object, tag), object };
+}
+
+function builtinResource({ resource, object: { apiVersion, kind } }: Line): Resource {
+  const found = builtins.get(apiVersion)?.get(resource);
+  if (found?.storage !== undefined && found.kind === kind) return found;
+  throw new SnapshotError(`this server does not store ${apiVersion} ${kind} as ${resource}`);
+}
+
+/** As much of a resource as keys and record metadata need. Objects can outlive their definition, so it is not consulted. */
+function customResource({ resource, definition, object: { apiVersion, metadata } }: Line): Resource {
+  const [group] = apiVersion.split('/');
+  const prefix = `${REGISTRY_PREFIX}${group}/${resource}`;
+  if (!CUSTOM_API_VERSION.test(apiVersion) || builtinAt(prefix) !== undefined)
+    throw new SnapshotError(`${apiVersion} ${resource} cannot be a custom resource`);
+  const fields: readonly string[] = ['metadata.name', 'metadata.namespace', ...definition!.selectableFields];
+  const namespaced = metadata.namespace !== undefined;
+  return {
+    group,
+    groupVersion: apiVersion,
+    resource,
+    namespaced,
+    fields,
+    storage: { apiVersion, prefix },
+    custom: {},
+  } as Resource;
+}

@@ -1,0 +1,151 @@
+/** The snapshot file: a header, one line per object and a trailer, as JSON Lines. Runs in Node.js and in the Worker. */
+import { Buffer } from 'node:buffer';
+import { createHash } from 'node:crypto';
+import * as v from 'valibot';
+
+export const FORMAT = { format: 'gunwale-snapshot', version: 1 } as const;
+/** The largest object is 3 MiB. */
+export const MAX_LINE_BYTES: number = (3 << 20) + (64 << 10);
+
+const NEWLINE = Buffer.from('\n');
+const BYTE_ORDER_MARK = Buffer.from('\uFEFF');
+const OBJECT_START = Buffer.from('{"resource":');
+const WHITESPACE = Buffer.from(' \t\r');
+
+/** The input is not an intact snapshot that this version can restore. */
+export class SnapshotError extends Error {}
+
+const headerSchema = v.object({
+  cluster: v.pipe(v.string(), v.regex(/^[\w.-]{1,253}$/)),
+  createdAt: v.pipe(v.string(), v.isoTimestamp()),
+  // The bound leaves room for later writes below 2^53.
+  revision: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 ** 50)),
+  settings: v.object({ serviceClusterIPRange: v.pipe(v.string(), v.regex(/^[\da-f.:/,]{1,100}$/i)) }),
+});
+
+export type SnapshotHeader = v.InferOutput<typeof headerSchema>;
+
+/** How far a snapshot has been read. Plain data, so that another request can continue. */
+export interface ReadState {
+  header?: SnapshotHeader;
+  objects: number;
+  checksum: string;
+  complete: boolean;
+}
+
+export const initialReadState = (): ReadState => ({ objects: 0, checksum: '', complete: false });
+
+/** Chained by line, because the state of one running hash could not be kept between the parts of an upload. */
+export const nextChecksum = (previous: string, line: Uint8Array): string =>
+  createHash('sha256').update(previous).update(line).digest('hex');
+
+export const jsonLine = (value: object): Buffer => Buffer.from(JSON.stringify(value));
+
+export const joinLines = (lines: readonly Uint8Array[]): Buffer =>
+  Buffer.concat(lines.flatMap((line) => [line, NEWLINE]));
+
+const startsWith = (line: Buffer, start: Buffer): boolean => start.equals(line.subarray(0, start.length));
+
+/** Empty if the line is not a JSON object. */
+export function fieldsOf(line: Buffer): Record<string, unknown> {
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), v.looseObject({})), line.toString());
+  return parsed.success ? parsed.output : {};
+}
+
+export function requireFormat({ format, version }: Record<string, unknown>): void {
+  if (format !== FORMAT.format || typeof version !== 'number')
+    throw new SnapshotError(
+      'this is not a Gunwale snapshot, or it was compressed, reformatted or converted from UTF-8',
+    );
+  if (version !== FORMAT.version)
+    throw new SnapshotError(
+      `the snapshot has format version ${version}, and this Gunwale reads version ${FORMAT.version}: upgrade it`,
+    );
+}
+
+function parseHeader(line: Buffer): SnapshotHeader {
+  const fields = fieldsOf(line);
+  requireFormat(fields);
+  const parsed = v.safeParse(headerSchema, fields);
+  if (parsed.success) return parsed.output;
+  throw new SnapshotError(`the snapshot is damaged: its header has no valid ${v.getDotPath(parsed.issues[0])}`);
+}
+
+function checkTrailer(state: ReadState, line: Buffer): void {
+  const { objects, checksum, error } = fieldsOf(line);
+  if (typeof error === 'string')
+    throw new SnapshotError(`the snapshot is incomplete: ${error.replace(/\p{Cc}/gu, ' ')}`);
+  if (checksum === undefined)
+    throw new SnapshotError(`the snapshot is damaged or truncated after ${state.objects} objects`);
+  if (objects !== state.objects || checksum !== state.checksum)
+    throw new SnapshotError('the snapshot is damaged: its checksum does not match');
+}
+
+/** Advances `state` by one line. Returns whether the line holds an object. */
+export function readLine(state: ReadState, line: Buffer): boolean {
+  if (state.complete) throw new SnapshotError('the snapshot is damaged: data follows its checksum');
+  const isObject = state.header !== undefined && startsWith(line, OBJECT_START);
+  if (isObject) state.objects++;
+  else if (state.header === undefined) state.header = parseHeader(line);
+  else {
+    checkTrailer(state, line);
+    state.complete = true;
+  }
+  state.checksum = nextChecksum(state.checksum, line);
+  return isObject;
+}
+
+export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/** The lines of a whole snapshot. The trailer is yielded only if everything was intact. */
+export async function* verifiedLines(chunks: Chunks, state: ReadState): AsyncGenerator<Buffer, void> {
+  let trailer: Buffer | undefined;
+  for await (const line of linesOf(chunks)) {
+    readLine(state, line);
+    if (state.complete) trailer = line;
+    else yield line;
+  }
+  if (state.header === undefined) throw new SnapshotError('the snapshot is empty');
+  if (trailer === undefined) throw new SnapshotError(`the snapshot is truncated after ${state.objects} objects`);
+  yield trailer;
+}
+
+/** Ignores what Git or an editor may add: a byte order mark, carriage returns, trailing spaces and blank lines. */
+export async function* linesOf(chunks: Chunks): AsyncGenerator<Buffer, void> {
+  const pending: Uint8Array[] = [];
+  let size = 0;
+  for await (const chunk of chunks) {
+    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+    for (let start = 0; start < bytes.length; ) {
+      const end = bytes.indexOf(NEWLINE, start);
+      pending.push(bytes.subarray(start, end < 0 ? undefined : end));
+      size += pending.at(-1)!.length;
+      if (size >= MAX_LINE_BYTES) throw new SnapshotError('this is not an intact Gunwale snapshot: a line is too long');
+      if (end < 0) break;
+      yield* trimmed(Buffer.concat(pending.splice(0)));
+      [start, size] = [end + 1, 0];
+    }
+  }
+  yield* trimmed(Buffer.concat(pending));
+}
+
+function trimmed(line: Buffer): Buffer[] {
+  const start = startsWith(line, BYTE_ORDER_MARK) ? BYTE_ORDER_MARK.length : 0;
+  const end = line.findLastIndex((byte) => !WHITESPACE.includes(byte)) + 1;
+  return start < end ? [line.subarray(start, end)] : [];
+}
+
+/** Joins lines into chunks. Only a chunk of one line exceeds `maxBytes`. */
+export async function* chunksOf(lines: Chunks, maxBytes: number): AsyncGenerator<Buffer, void> {
+  const pending: Uint8Array[] = [];
+  let size = 0;
+  for await (const line of lines) {
+    if (size > 0 && size + line.length >= maxBytes) {
+      yield joinLines(pending.splice(0));
+      size = 0;
+    }
+    pending.push(line);
+    size += line.length + 1;
+  }
+  if (size > 0) yield joinLines(pending);
+}

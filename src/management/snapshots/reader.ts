@@ -1,0 +1,121 @@
+/** Reads all objects of a cluster at one revision per shard, while it takes writes. */
+import type { Buffer } from 'node:buffer';
+import type { Config } from '../../config/index.ts';
+import { prefixesOf } from '../../keyspace/shards.ts';
+import { visitPage } from '../../keyspace/single-page.ts';
+import {
+  CompactedError,
+  type Keyspace,
+  type ListRequest,
+  REGISTRY_PREFIX,
+  type Revision,
+  type StoredRecord,
+} from '../../protocol/keyspace.ts';
+import { expired, serviceUnavailable } from '../../status/status.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
+import { FORMAT, joinLines, jsonLine, nextChecksum } from './format.ts';
+
+interface Range {
+  prefix: string;
+  revision: Revision;
+  after?: string;
+}
+
+/** Bootstrap tokens are credentials of one cluster. They are never copied, and a restore leaves them alone. */
+export const isBootstrapToken = ({ key, meta }: PlainRecord): boolean =>
+  key.startsWith('/registry/secrets/kube-system/') && meta.fields.type === 'bootstrap.kubernetes.io/token';
+
+/** One key in each shard. */
+export const shardKeys = ({ tenant }: Config): string[] => [
+  REGISTRY_PREFIX,
+  ...tenant.shards.flatMap((shard) => prefixesOf(shard).slice(0, 1)),
+];
+
+export async function revisionAt(keyspace: Keyspace, key: string): Promise<Revision> {
+  return (await keyspace.get([key], { type: 'linearizable' })).revision;
+}
+
+export class ObjectReader {
+  readonly config: Config;
+  /** The highest among the shards. */
+  readonly revision: Revision;
+  readonly #tenant: Tenant;
+  readonly #ranges: Range[];
+
+  private constructor(tenant: Tenant, config: Config, ranges: Range[]) {
+    this.config = config;
+    this.revision = Math.max(...ranges.map(({ revision }) => revision));
+    this.#tenant = tenant;
+    this.#ranges = ranges;
+  }
+
+  static async open(tenant: Tenant): Promise<ObjectReader> {
+    const config = await tenant.config();
+    // `main` comes last, because only its history is kept for as long as the read takes.
+    const shards = [...config.tenant.shards.map(prefixesOf), [REGISTRY_PREFIX]];
+    const revisions = await Promise.all(shards.map(([key = '']) => revisionAt(tenant.keyspace(), key)));
+    // Checked second: a restore that is not seen here has compacted any revision that shows a part of it.
+    const state = (await tenant.settings())?.state;
+    if (state !== undefined)
+      throw serviceUnavailable(`cluster ${tenant.ref.name} cannot be copied while it is ${state}`);
+    const ranges = shards.flatMap((prefixes, i) => prefixes.map((prefix) => ({ prefix, revision: revisions[i]! })));
+    return new ObjectReader(tenant, config, ranges);
+  }
+
+  get done(): boolean {
+    return this.#ranges.length === 0;
+  }
+
+  /** Holds memory only until `visit` is finished. */
+  async nextPage(visit: (records: StoredRecord[]) => unknown, signal?: AbortSignal): Promise<void> {
+    const { revision, ...query } = this.#ranges[0]!;
+    const mainOnly = query.prefix === REGISTRY_PREFIX;
+    // The leader serves exact reads, and so learns that the history is still needed.
+    const list = (request: ListRequest) =>
+      this.#tenant
+        .keyspace()
+        .list({ ...request, mainOnly, consistency: { type: 'exact', revision } })
+        .catch(explainCompaction);
+    const isCopied = (record: StoredRecord): boolean => isApiObject(record) && !isBootstrapToken(record);
+    const after = await visitPage({ list }, query, (records) => visit(records.filter(isCopied)), signal);
+    if (after === undefined) this.#ranges.shift();
+    else this.#ranges[0]!.after = after;
+  }
+}
+
+function explainCompaction(error: unknown): never {
+  throw error instanceof CompactedError
+    ? expired('the cluster was restored or compacted while it was being read: try again')
+    : error;
+}
+
+/** The plain file, a page at a time. */
+export async function* snapshotChunks(
+  reader: ObjectReader,
+  now: Date,
+  signal?: AbortSignal,
+): AsyncGenerator<Buffer, void> {
+  const { tenant, serviceClusterIPRange } = reader.config;
+  const { revision } = reader;
+  const header = jsonLine({
+    ...FORMAT,
+    cluster: tenant.name,
+    createdAt: now.toISOString(),
+    revision,
+    settings: { serviceClusterIPRange },
+  });
+  const trailer = { objects: 0, checksum: nextChecksum('', header) };
+  const chunks = [joinLines([header])];
+  const encode = (records: StoredRecord[]): void => {
+    const lines = records.map(lineOf);
+    trailer.objects += lines.length;
+    trailer.checksum = lines.reduce(nextChecksum, trailer.checksum);
+    chunks.push(joinLines(lines));
+  };
+  while (!reader.done) {
+    await reader.nextPage(encode, signal);
+    while (chunks.length > 0) yield chunks.shift()!;
+  }
+  yield joinLines([jsonLine(trailer)]);
+}

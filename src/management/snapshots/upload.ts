@@ -1,0 +1,179 @@
+/** Subresource `restore`: receives a snapshot in parts, and stages it without touching any object. */
+import type { Buffer } from 'node:buffer';
+import { gzipSync } from 'node:zlib';
+import type { Config } from '../../config/index.ts';
+import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
+import { MAX_VALUE } from '../../keyspace/client.ts';
+import { compile } from '../../policy/bundle.ts';
+import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../protocol/commands.ts';
+import { ENCRYPTION_OVERHEAD, isSensitiveKey } from '../../protocol/encrypted-value.ts';
+import { isPolicyKey, NoSpaceError, PLAIN_META } from '../../protocol/keyspace.ts';
+import { receiveBody } from '../../request/upload.ts';
+import { badRequest, conflict, forbidden } from '../../status/status.ts';
+import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
+import { respondJson } from '../json.ts';
+import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
+import { entryOf } from './entries.ts';
+import {
+  initialReadState,
+  joinLines,
+  linesOf,
+  MAX_LINE_BYTES,
+  nextChecksum,
+  readLine,
+  SnapshotError,
+} from './format.ts';
+import { restoreMarker } from './marker.ts';
+import { isBootstrapToken } from './reader.ts';
+import { isCommitted, partKey, type Restore, RestoreRecord, type RestoreStatus } from './restore-record.ts';
+import { operationsOf, putJson } from './writer.ts';
+
+/** An upload is abandoned after this long without a part. */
+export const UPLOAD_IDLE_MS = 300_000;
+
+const statusOf = ({ id, phase, parts, partsWritten, message }: RestoreStatus): RestoreStatus => ({
+  id,
+  phase,
+  parts,
+  partsWritten,
+  message,
+});
+
+const expiry = ({ deployment }: ManagedCluster): number => deployment.now().getTime() + UPLOAD_IDLE_MS;
+
+const conflictOf = ({ cluster }: ManagedCluster, why: string): Error =>
+  conflict(CLUSTER_RESOURCE, cluster.metadata.name, why);
+
+const overLimit = ({ tenant }: Config, limit: string): Error =>
+  forbidden(CLUSTER_RESOURCE, tenant.name, `the snapshot does not fit the cluster's ${limit}`);
+
+/** Replaces an unfinished upload, so that a killed client blocks nobody. */
+async function begin(managed: ManagedCluster): Promise<RestoreStatus> {
+  const { tenant, deployment } = managed;
+  if (tenant.ref.uid === deployment.system.ref.uid) throw badRequest('cluster system cannot be restored');
+  const current = await RestoreRecord.read(tenant);
+  if (current !== undefined && (current.value.phase === 'Verified' || isCommitted(current.value)))
+    throw conflictOf(managed, 'another restore is in progress');
+  const fresh: Restore = {
+    id: crypto.randomUUID(),
+    phase: 'Uploading',
+    parts: 0,
+    partsWritten: 0,
+    message: undefined,
+    read: initialReadState(),
+    bytes: 0,
+    policyBytes: 0,
+    lastPart: '',
+    expiresAt: expiry(managed),
+    previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
+  };
+  await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
+  await deployment.system.keyspace().propose({ conditions: [], operations: [putJson(restoreMarker(tenant.ref), {})] });
+  await deployment.requestReconcile(tenant.ref.name);
+  return fresh;
+}
+
+function requireOwn(request: SubresourceRequest, record: RestoreRecord | undefined): RestoreRecord {
+  if (record?.value.id === request.url.searchParams.get('id')) return record;
+  throw conflictOf(request, 'the restore is unknown, or another has replaced it');
+}
+
+async function status(request: SubresourceRequest): Promise<RestoreStatus> {
+  const record = await RestoreRecord.read(request.tenant);
+  const previous = record?.value.previous;
+  return previous?.id === request.url.searchParams.get('id') ? previous : requireOwn(request, record).value;
+}
+
+async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
+  const record = requireOwn(request, await RestoreRecord.read(request.tenant));
+  if (isCommitted(record.value) || record.value.phase === 'Done') throw conflictOf(request, 'the restore is committed');
+  await record.update({ phase: 'Aborted', message: 'the upload was cancelled' });
+  await request.deployment.requestReconcile(request.tenant.ref.name);
+  return record.value;
+}
+
+/** A part consists of whole lines. The one with the trailer starts the restore. */
+async function receivePart(request: SubresourceRequest): Promise<RestoreStatus> {
+  const { tenant, url, deployment } = request;
+  const body = await receiveBody(request.request, MAX_LINE_BYTES);
+  const [current, config] = await Promise.all([RestoreRecord.read(tenant), tenant.config()]);
+  const record = requireOwn(request, current);
+  const { phase, parts, message } = record.value;
+  const index = url.searchParams.get('part') ?? '';
+  const lastPart = nextChecksum(index, body);
+  if (phase === 'Aborted') throw conflictOf(request, message!);
+  if (lastPart !== record.value.lastPart) {
+    if (phase !== 'Uploading') throw conflictOf(request, 'the upload is complete');
+    if (index !== String(parts)) throw conflictOf(request, `expected part ${parts} of the snapshot`);
+    const next = { ...structuredClone(record.value), parts: parts + 1, lastPart, expiresAt: expiry(request) };
+    try {
+      const value = gzipSync(joinLines(await acceptLines(next, body, config)), { level: 1 });
+      await record.update(next, [{ type: 'put', key: partKey(parts), value, meta: PLAIN_META }]);
+    } catch (error) {
+      if (error instanceof NoSpaceError)
+        throw overLimit(
+          config,
+          'storage limit beside its current objects: raise the limit, or restore into a new cluster',
+        );
+      throw error instanceof SnapshotError ? badRequest(error.message) : error;
+    }
+  }
+  if (record.value.phase === 'Verified') await deployment.requestReconcile(tenant.ref.name);
+  return record.value;
+}
+
+/** Advances `restore` by a part, and returns its object lines. */
+async function acceptLines(restore: Restore, body: Uint8Array, config: Config): Promise<Buffer[]> {
+  const { read } = restore;
+  const policySize = config.limits?.policySize ?? Infinity;
+  const accepted: Buffer[] = [];
+  for await (const line of linesOf([body])) {
+    if (!readLine(read, line)) continue;
+    const { bytes, policyBytes } = await measure(line, read.objects, config);
+    restore.bytes += bytes;
+    if (restore.bytes > config.storageQuotaBytes)
+      throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
+    restore.policyBytes += policyBytes;
+    if (restore.policyBytes > policySize * SERVER_FACTOR)
+      throw overLimit(config, `policy size limit of ${policySize} bytes`);
+    accepted.push(line);
+  }
+  if (read.complete) restore.phase = 'Verified';
+  const [saved, own] = [read.header?.settings.serviceClusterIPRange, config.serviceClusterIPRange];
+  if (saved !== undefined && saved !== own)
+    restore.message = `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
+  return accepted;
+}
+
+/** Does all that writing the object will do, because nothing may be rejected once the restore is committed. */
+async function measure(
+  line: Buffer,
+  position: number,
+  config: Config,
+): Promise<Pick<Restore, 'bytes' | 'policyBytes'>> {
+  try {
+    const entry = entryOf(line);
+    if (isBootstrapToken(entry)) throw new SnapshotError('bootstrap tokens cannot be restored');
+    const operations = operationsOf(entry, config);
+    const bytes = encodeProposal(new Uint8Array(PROPOSAL_ID_LENGTH), { conditions: [], operations }, undefined).length;
+    const limit = MAX_VALUE - (isSensitiveKey(entry.key) ? ENCRYPTION_OVERHEAD : 0);
+    if (bytes > 2 * MAX_VALUE || operations.some((each) => each.type === 'put' && each.value.length > limit))
+      throw new SnapshotError('it is too large');
+    const policy = isPolicyKey(entry.key) ? await compile({ ...entry, createRevision: 0, modRevision: 0 }) : undefined;
+    return { bytes, policyBytes: policy?.bytes ?? 0 };
+  } catch (error) {
+    throw new SnapshotError(`object ${position} of the snapshot is invalid: ${(error as Error).message}`);
+  }
+}
+
+const responding =
+  (handle: (request: SubresourceRequest) => Promise<RestoreStatus>) =>
+  async (request: SubresourceRequest): Promise<Response> =>
+    respondJson(statusOf(await handle(request)));
+
+export const restore: Subresource = {
+  POST: responding(begin),
+  PUT: responding(receivePart),
+  GET: responding(status),
+  DELETE: responding(abort),
+};
