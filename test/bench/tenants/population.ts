@@ -5,6 +5,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../src/cli/client.ts';
 import { say } from '../../../src/cli/output.ts';
+import { isManagedTenant } from '../../../src/protocol/placement.ts';
 import { cpuMs, residentMiB } from '../processes.ts';
 import { startReference } from '../reference.ts';
 import { atMost, type Figure, percentile, timed } from './figures.ts';
@@ -32,7 +33,7 @@ export async function createMany(fleet: Fleet, count: number): Promise<{ clients
     const [p50, used] = [percentile(times.slice(-REPORT_EVERY), 0.5), cpuMs(fleet) - cpu];
     cpu += used;
     say(
-      `${i} clusters: p50 ${Math.round(p50)} ms, CPU ${Math.round(used / REPORT_EVERY)} ms each, ${residentMiB(fleet)} MiB`,
+      `${i} clusters: p50 ${Math.round(p50)} ms, CPU ${Math.round(used / REPORT_EVERY)} ms each, ${Math.round(residentMiB(fleet))} MiB`,
     );
   }
   return { clients, times };
@@ -80,24 +81,30 @@ export async function idleCost(fleet: Fleet, clusters: number, seconds: number):
     (sum, file) => sum + (statSync(join(fleet.data, file), { throwIfNoEntry: false })?.size ?? 0),
     0,
   );
+  const alarms = alarmsIn(fleet.data);
+  const managed = alarms.filter(isManagedTenant).length;
   return [
     atMost(`${clusters} idle clusters: objects with a timer or request`, awake, 0),
-    atMost('alarms set', alarmsIn(fleet.data), 0),
+    atMost('alarms of these clusters', managed, 0),
+    { name: 'alarms of default and system', value: alarms.length - managed },
     atMost('resident (MiB)', residentMiB(fleet), 700),
     atMost('disk of all objects, per replica (MB)', bytes / 1e6 / (3 * clusters), 2),
   ];
 }
 
-/** workerd schedules a namespace's alarms in metadata.sqlite, and locks it, so this reads a copy. */
-function alarmsIn(data: string): number {
+/** Names of the objects with an alarm. workerd locks its table of them, so this reads a copy. */
+function alarmsIn(data: string): string[] {
   const files = globSync('**/metadata.sqlite', { cwd: data }).map((file) => join(data, file));
   if (files.length === 0) throw new Error("workerd's alarm database was not found");
-  return files.reduce((sum, file, i) => {
+  return files.flatMap((file, i) => {
     const copy = join(data, `alarms-${i}`);
     for (const suffix of ['', '-wal']) if (existsSync(file + suffix)) copyFileSync(file + suffix, copy + suffix);
     using database = new DatabaseSync(copy);
-    return sum + Number(database.prepare('SELECT count(*) AS n FROM _cf_ALARM').get()!.n);
-  }, 0);
+    return database
+      .prepare('SELECT actor_name FROM _cf_ALARM')
+      .all()
+      .map((row) => String(row.actor_name));
+  });
 }
 
 /** A linearizable list on a new connection, to the clusters that have been idle longest. */
