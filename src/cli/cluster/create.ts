@@ -10,11 +10,15 @@ import {
 import type { Client } from '../client.ts';
 import { clusterName, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, say } from '../output.ts';
+import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
+import type { KeyFlags } from '../snapshot/source.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
-import { declareSpecFlags } from './spec-flags.ts';
+import { deleteCluster } from './delete.ts';
+import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
-interface CreateFlags extends TargetFlags, WaitFlags {
+interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags {
+  fromSnapshot?: string;
   output?: 'json';
 }
 
@@ -24,13 +28,42 @@ export function declareCreate(parent: Command): void {
   )
     .addOption(outputOption())
     .option('--from <cluster>', "copy this cluster's objects", clusterName)
+    .addOption(new Option('--from-snapshot <file>', 'restore this snapshot into it').conflicts(['from', 'wait']))
     .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS));
-  const change = declareSpecFlags(command);
+  const change = declareSpecFlags(withSnapshotKeyFlags(command));
   command.action(async (name: string, flags: CreateFlags) => {
     const system = systemClient(flags);
+    if (flags.fromSnapshot !== undefined)
+      return report(system, await createFromSnapshot(system, name, change, flags), flags);
     const created = await postCluster(system, name, change({}));
     report(system, flags.wait ? await untilSettled(system, created, flags) : created, flags);
   });
+}
+
+/** A failure deletes the cluster, so that an empty one is not mistaken for the restored one. */
+async function createFromSnapshot(
+  system: Client,
+  name: string,
+  change: SpecChange,
+  flags: CreateFlags,
+): Promise<ClusterObject> {
+  const [{ openSnapshot }, { restoreSnapshot }] = await Promise.all([
+    import('../snapshot/source.ts'),
+    import('../snapshot/restore.ts'),
+  ]);
+  const snapshot = await openSnapshot(flags.fromSnapshot!, flags);
+  const created = await postCluster(system, name, change({ settings: snapshot.header.settings }));
+  try {
+    await untilSettled(system, created, flags);
+    await restoreSnapshot(system, name, snapshot);
+  } catch (error) {
+    await deleteCluster(system, created.metadata, flags).then(
+      () => say(`The restore failed, so cluster ${name} was deleted.`),
+      ({ message }: Error) => say(`The restore failed, and cluster ${name} could not be deleted: ${message}`),
+    );
+    throw error;
+  }
+  return untilSettled(system, created, flags);
 }
 
 export function postCluster(system: Client, name: string, spec: ClusterSpec): Promise<ClusterObject> {
