@@ -1,6 +1,7 @@
 import { objects } from '../../src/api/fields.ts';
 import { requirementsOf } from '../../src/api/label-selector.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../src/api/object.ts';
+import { AGGREGATION_MANAGER } from '../../src/bootstrap/aggregated-roles.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { recordsOf } from '../../src/keyspace/pages.ts';
 import type { ListRequest, Requirement } from '../../src/protocol/keyspace.ts';
@@ -9,7 +10,6 @@ import type { Outcome } from './outcome.ts';
 
 const PREFIX = '/registry/clusterroles/';
 const PATH = '/apis/rbac.authorization.k8s.io/v1/clusterroles';
-const MANAGER = 'clusterrole-aggregation-controller';
 /** Roles may aggregate aggregated roles (view into edit into admin): so many turns at most. */
 const MAX_TURNS = 10;
 
@@ -62,7 +62,7 @@ export class ClusterRoleAggregation {
     const { name = '' } = role.metadata;
     const applied = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: { name }, rules };
     await unlessMissing(
-      this.#api.apply(`${PATH}/${encodeURIComponent(name)}?fieldManager=${MANAGER}&force=true`, applied),
+      this.#api.apply(`${PATH}/${encodeURIComponent(name)}?fieldManager=${AGGREGATION_MANAGER}&force=true`, applied),
     );
     return true;
   }

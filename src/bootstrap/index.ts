@@ -47,7 +47,7 @@ function statusEntry(resource: Resource, now: Date): ManagedFieldsEntry[] {
 }
 
 function managedFields(
-  { object, sent, manager }: BootstrapObject,
+  { object, sent, manager, applied }: BootstrapObject,
   resource: Resource,
   now: Date,
 ): ManagedFieldsEntry[] {
@@ -58,7 +58,7 @@ function managedFields(
   };
   const options = { manager, subresource: '', now, groupVersion: resource.groupVersion, kind, resetFields };
   const { managedFields: own } = updateManagedFields(undefined, sent ?? object, options).metadata;
-  return [...statusEntry(resource, now), ...(own ?? [])];
+  return [...statusEntry(resource, now), ...(applied ? [applied] : []), ...(own ?? [])];
 }
 
 /** The object as the server keeps it, members in the order of the API's types. */
@@ -113,17 +113,19 @@ export async function bootstrap(
   tenant: TenantUid,
   keyspace: Keyspace,
   now: Date,
-  { fillNamespaces }: Pick<BootstrapInput, 'fillNamespaces'> = {},
+  { withLoopResults }: Pick<BootstrapInput, 'withLoopResults'> = {},
 ): Promise<void> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const [marker] = (await keyspace.get([MARKER], { type: 'linearizable' })).records;
     if (isCurrent(marker)) return;
-    const entries = bootstrapObjects({ config, now, fillNamespaces, identity: await identityOf(tenant) });
+    const entries = bootstrapObjects({ config, now, withLoopResults, identity: await identityOf(tenant) });
     const rows = entries.map(rowOf);
     const keys = entries.map(({ object }, i) =>
       keyOf(rows[i]!, object.metadata.namespace ?? '', object.metadata.name ?? ''),
     );
-    const { records } = await keyspace.get(keys, { type: 'linearizable' });
+    // A new tenant without a marker is empty. If it is not, a condition fails and the next attempt reads.
+    const assumeEmpty = withLoopResults && marker === undefined && attempt === 0;
+    const records = assumeEmpty ? [] : (await keyspace.get(keys, { type: 'linearizable' })).records;
     const conditions: Condition[] = [
       marker === undefined
         ? { type: 'absent', key: MARKER }
@@ -138,8 +140,7 @@ export async function bootstrap(
       conditions.push({ type: 'absent', key: keys[i]! });
       // The FlowSchemas say already that their levels, which come with them, are there.
       const work = workOfPut(keys[i]!, object, undefined).filter(
-        ({ loop, item }) =>
-          loop !== 'flowschema' && !(fillNamespaces && loop === 'namespace') && !noted.has(`${loop} ${item}`),
+        ({ loop, item }) => !withLoopResults && loop !== 'flowschema' && !noted.has(`${loop} ${item}`),
       );
       for (const { loop, item } of work) noted.add(`${loop} ${item}`);
       operations.push({ type: 'put', key: keys[i]!, value, meta: recordMeta(rows[i]!, object, tag), work });

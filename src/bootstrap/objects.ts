@@ -1,9 +1,10 @@
 import table from '#tables/bootstrap';
 import { objects } from '../api/fields.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject, type ManagedFieldsEntry } from '../api/object.ts';
 import { isLoopOn } from '../config/control-loops.ts';
 import type { Config } from '../config/index.ts';
 import { danglingCondition } from '../flowcontrol/dangling.ts';
+import { AGGREGATION_MANAGER, aggregatedRules } from './aggregated-roles.ts';
 import { CONTENT_LOOPS, namespaceContent } from './namespace-content.ts';
 
 /** What bootstrap objects depend on besides the table. */
@@ -12,8 +13,8 @@ export interface BootstrapInput {
   now: Date;
   /** Name of the server's identity lease. */
   identity: string;
-  /** Includes what the control loops would add to the namespaces, so that pods can be created at once. */
-  fillNamespaces?: boolean;
+  /** Includes what the control loops would add first, so that pods and the aggregated roles work at once. */
+  withLoopResults?: boolean;
 }
 
 /** An object with the resource that serves it. */
@@ -25,6 +26,8 @@ export interface BootstrapObject {
   manager: string;
   /** The object as its creator sent it, where the server has filled in more; managedFields are made from it. */
   sent?: KubeObject;
+  /** Fields that a control loop owns. */
+  applied?: ManagedFieldsEntry;
 }
 
 type Table = Record<string, JsonValue>;
@@ -152,6 +155,26 @@ function asSent(resource: string, object: KubeObject): { sent?: KubeObject } {
   return { sent: { ...object, spec } };
 }
 
+function aggregated(
+  role: KubeObject,
+  roles: KubeObject[],
+  { config, now, withLoopResults }: BootstrapInput,
+): Partial<BootstrapObject> {
+  if (!role.aggregationRule || !withLoopResults || !isLoopOn(config.controlLoops, 'clusterrole-aggregation')) return {};
+  return {
+    object: { ...role, rules: aggregatedRules(role, roles) },
+    sent: role,
+    applied: {
+      manager: AGGREGATION_MANAGER,
+      operation: 'Apply',
+      apiVersion: role.apiVersion!,
+      time: timeOf(now),
+      fieldsType: 'FieldsV1',
+      fieldsV1: { 'f:rules': {} },
+    },
+  };
+}
+
 function fromTable(input: BootstrapInput): BootstrapObject[] {
   return resources.flatMap(({ groupVersion, resource, manager }) => {
     const rows = (facts[resource] ?? []) as unknown as KubeObject[];
@@ -163,6 +186,7 @@ function fromTable(input: BootstrapInput): BootstrapObject[] {
         manager,
         object,
         ...asSent(resource, object),
+        ...aggregated(object, rows, input),
       };
     });
   });
@@ -241,6 +265,6 @@ export function bootstrapObjects(input: BootstrapInput): BootstrapObject[] {
     ...fromTable(input),
     ...endpoints(input),
     identityLease(input),
-    ...(input.fillNamespaces ? namespaceContents(input) : []),
+    ...(input.withLoopResults ? namespaceContents(input) : []),
   ];
 }

@@ -99,7 +99,9 @@ export class Router {
     const { system, systemRuntime } = this.deployment;
     const origin = `https://${requestUrl(request.url).host}`;
     const stored = (await system.settings()) ?? (await system.updateSettings((first) => ({ origin, ...first })));
-    await bootstrap(await systemRuntime.configOf(stored), system.ref.uid, system.keyspace(), new Date());
+    await bootstrap(await systemRuntime.configOf(stored), system.ref.uid, system.keyspace(), new Date(), {
+      withLoopResults: true,
+    });
     await (await import('../management/lifecycle/install.ts')).installManagement(this.deployment);
     this.#systemCreated = true;
   }

@@ -40,7 +40,9 @@ export async function provision(deployment: Deployment, cluster: ClusterObject):
   }
   const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
   if (copy.pending !== undefined) return { ...managed, ...copy };
-  await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), { fillNamespaces: true });
+  await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {
+    withLoopResults: true,
+  });
   await tenant.updateSettings(({ state: _, ...rest }) => rest);
   return managed;
 }
