@@ -5,6 +5,7 @@ import type { Outbound } from '../../src/outbound/index.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
 import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
 import type { Deployment } from '../../src/tenants/tenant.ts';
+import type { SizeReports } from './size-reporter.ts';
 
 /** What the control loops need of the process that they live in. */
 export interface LoopConnection {
@@ -22,8 +23,7 @@ export interface LoopConnection {
   outbound: Outbound;
   /** Only for `system`, whose loops include the Cluster controller. */
   deployment?: Deployment;
-  /** Sets the size in the tenant's Cluster object. False if there is none. */
-  reportSize?: (bytes: number) => Promise<boolean>;
+  sizeReports?: SizeReports;
 }
 
 /** A refusal by the API: the code and Status reason. */

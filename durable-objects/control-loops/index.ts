@@ -94,15 +94,19 @@ export class ControlLoopsObject {
   constructor(ctx: DurableObjectState, connection: LoopConnection) {
     this.#ctx = ctx;
     this.#connection = connection;
-    const { deployment, reportSize } = connection;
+    const { deployment, sizeReports } = connection;
     this.#clusters = deployment && new ClusterScheduler(deployment, () => this.#poke());
-    this.#size = reportSize && new SizeReporter(ctx.storage, reportSize);
+    this.#size = sizeReports && new SizeReporter(ctx.storage, sizeReports);
   }
 
-  /** `/purge`, or a poke, which gets its response before the work is done. */
+  /** `/purge`, `/report-sizes`, or a poke, which gets its response before the work is done. */
   async fetch(request: Request): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === '/purge') return this.#purge();
+    if (pathname === '/report-sizes') {
+      await this.#size?.enable();
+      return new Response(null, { status: 204 });
+    }
     const size = Number(searchParams.get('size'));
     if (this.#size !== undefined && size > 0) this.#ctx.waitUntil(this.#size.note(size));
     this.#queue.notify(this.#now());

@@ -4,18 +4,25 @@ const KEY = 'reportedSize';
 /** A smaller relative change is not worth a write in `system`. */
 const MIN_CHANGE = 0.1;
 
+export interface SizeReports {
+  /** Sets the size in the tenant's Cluster object. False if there is none. */
+  send(bytes: number): Promise<boolean>;
+  /** Nothing is sent before {@link SizeReporter.enable}. */
+  onRequest: boolean;
+}
+
 /** Passes the size in a leader's notification on to the Cluster object. The next notification repeats a failed report. */
 export class SizeReporter {
   readonly #storage: DurableObjectStorage;
-  readonly #send: (bytes: number) => Promise<boolean>;
-  #reported: number | undefined;
+  readonly #reports: SizeReports;
+  #reported: number | 'disabled' | undefined;
   #latest: number | undefined;
   #queue: Promise<void> = Promise.resolve();
   #stopped = false;
 
-  constructor(storage: DurableObjectStorage, send: (bytes: number) => Promise<boolean>) {
+  constructor(storage: DurableObjectStorage, reports: SizeReports) {
     this.#storage = storage;
-    this.#send = send;
+    this.#reports = reports;
   }
 
   note(bytes: number): Promise<void> {
@@ -24,6 +31,11 @@ export class SizeReporter {
       .then(() => this.#report())
       .catch((error: unknown) => logPlatformError('size report', error));
     return this.#queue;
+  }
+
+  async enable(): Promise<void> {
+    this.#reported = 0;
+    await this.#storage.put(KEY, 0);
   }
 
   /** Nothing is stored afterwards. */
@@ -35,9 +47,10 @@ export class SizeReporter {
     const bytes = this.#latest;
     if (bytes === undefined) return;
     this.#latest = undefined;
-    this.#reported ??= (await this.#storage.get<number>(KEY)) ?? 0;
+    this.#reported ??= (await this.#storage.get<number>(KEY)) ?? (this.#reports.onRequest ? 'disabled' : 0);
+    if (this.#reported === 'disabled') return;
     if (Math.abs(bytes - this.#reported) <= this.#reported * MIN_CHANGE) return;
-    if (!(await this.#send(bytes)) || this.#stopped) return;
+    if (!(await this.#reports.send(bytes)) || this.#stopped) return;
     this.#reported = bytes;
     await this.#storage.put(KEY, bytes);
   }

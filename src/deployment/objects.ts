@@ -69,7 +69,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     now: () => deployment.now(),
     outbound: (request) => outboundOf(deployment.env, config.egress)(request),
     ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),
-    ...(isManagedTenant(uid) && { reportSize }),
+    sizeReports: { send: reportSize, onRequest: !isManagedTenant(uid) },
   };
 }
 

@@ -1,8 +1,10 @@
 /** Operations on a cluster, served at `clusters/NAME/SUBRESOURCE` in `system`. */
 import type { RequestContext } from '../context/context.ts';
+import { METHOD_VERBS } from '../request/info.ts';
 import { badRequest, conflict, methodNotSupported, notFound } from '../status/status.ts';
 import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
+import { requireEscalate } from './lifecycle/admission.ts';
 import { publishedTenant, readCluster } from './lifecycle/objects.ts';
 import type { Subresource } from './operations.ts';
 
@@ -22,9 +24,11 @@ export const isOperation = (subresource: string): boolean => Object.hasOwn(subre
 export async function serveOperation(ctx: RequestContext, deployment: Deployment): Promise<Response> {
   const { request, url, user, info } = ctx;
   const handler = (await subresources[info.subresource]!())[request.method as keyof Subresource];
-  if (handler === undefined)
+  // The /watch/ and /proxy/ path prefixes are authorized under their own verb, whatever the method.
+  if (handler === undefined || info.verb !== METHOD_VERBS.get(request.method))
     throw methodNotSupported({ ...CLUSTER_RESOURCE, name: `clusters/${info.subresource}` }, info.verb);
   if (url.searchParams.has('dryRun')) throw badRequest(`clusters/${info.subresource} does not support dryRun`);
+  if (info.name === 'system') await requireEscalate(ctx, info.name, `clusters/${info.subresource}`);
   const cluster = await readCluster(ctx.keyspace, info.name);
   if (cluster === undefined) throw notFound(CLUSTER_RESOURCE, info.name);
   if (cluster.metadata.deletionTimestamp !== undefined)

@@ -29,6 +29,13 @@ const placementSchema = v.object({
 
 export type Placement = v.InferOutput<typeof placementSchema>;
 
+export const LOCATIONS_WITHIN: Record<NonNullable<Placement['jurisdiction']>, Location[]> = {
+  eu: ['weur', 'eeur'],
+  us: ['wnam', 'enam'],
+  fedramp: ['wnam', 'enam'],
+  'fedramp-high': ['wnam', 'enam'],
+};
+
 const placementText = v.pipe(v.string(), v.parseJson(), placementSchema);
 
 /** Throws an Error that names the invalid field. */

@@ -5,7 +5,7 @@ import { queryFlag } from './numbers.ts';
 /** A path that names a special verb and nothing else; upstream answers 500 in plain text. */
 export class UnreadablePathError extends Error {}
 
-const METHOD_VERBS: ReadonlyMap<string, string> = new Map([
+export const METHOD_VERBS: ReadonlyMap<string, string> = new Map([
   ['POST', 'create'],
   ['GET', 'get'],
   ['HEAD', 'get'],

@@ -5,6 +5,7 @@ import { builtins, type Resource } from '../api/resource.ts';
 import { namesDecided } from '../extensions/establish.ts';
 import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
 import type { RecordMeta, ValueTag, WorkItem } from '../protocol/keyspace.ts';
+import { isBuiltIn } from '../tenants/cluster-resource.ts';
 import { apiServiceTerms, apiServiceWork } from './api-service-work.ts';
 
 /** Seconds that an event lives after its last write. */
@@ -209,6 +210,15 @@ export function workOfPut(key: string, object: KubeObject, old: KubeObject | und
     }
   }
   return work;
+}
+
+/** A deletion raises the generation too. The built-in clusters exist before their objects do. */
+export function clusterWork(
+  { metadata: { name = '', generation } }: KubeObject,
+  old: KubeObject | undefined,
+): WorkItem[] {
+  const changed = old === undefined ? !isBuiltIn(name) : generation !== old.metadata.generation;
+  return changed ? [{ loop: 'cluster', item: name }] : [];
 }
 
 /** Credentials that the control loops sign or remove when their time has come. */

@@ -9,7 +9,7 @@ import type { WriteOptions } from '../request/options.ts';
 import { badRequest, plainError, type StatusError, type Subject } from '../status/status.ts';
 import { CLUSTERS_PREFIX } from '../tenants/cluster-resource.ts';
 import { customToStorage } from './custom.ts';
-import { recordMeta, ttlOf, workOfPut } from './meta.ts';
+import { clusterWork, recordMeta, ttlOf, workOfPut } from './meta.ts';
 
 export const OPTIMISTIC_LOCK =
   'the object has been modified; please apply your changes to the latest version and try again';
@@ -109,13 +109,7 @@ function encodeWithinLimit(scope: Scope, object: KubeObject) {
 export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined) {
   const ttlSeconds = ttlOf(scope.resource, scope.ctx.config?.eventTTLSeconds);
   const work = workOfPut(key, object, old);
-  // The start of a deletion raises the generation too.
-  if (
-    scope.ctx.tenant === 'system' &&
-    key.startsWith(CLUSTERS_PREFIX) &&
-    object.metadata.generation !== old?.metadata.generation
-  )
-    work.push({ loop: 'cluster', item: object.metadata.name! });
+  if (scope.ctx.tenant === 'system' && key.startsWith(CLUSTERS_PREFIX)) work.push(...clusterWork(object, old));
   return {
     type: 'put',
     key,

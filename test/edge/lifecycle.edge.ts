@@ -67,6 +67,15 @@ test('a cluster takes a pod at once, reports its size, and its deletion ends wat
   expect(new Set(purged)).toEqual(new Set(objects));
 });
 
+test('the size of default follows when its control loops have work', async () => {
+  const { status } = await awaitCluster(rig, 'default');
+  for (const name of ['x', 'y', 'z'])
+    await rig.json(`${NAMESPACE}/configmaps`, { body: { metadata: { name }, data: { a: name.repeat(900_000) } } });
+  await rig.json('/api/v1/namespaces', { body: { metadata: { name: 'work' } } });
+  const size = async (): Promise<number> => (await awaitCluster(rig, 'default')).status!.sizeBytes ?? 0;
+  await expect.poll(size, EVENTUALLY).toBeGreaterThan((status!.sizeBytes ?? 0) + 1_000_000);
+});
+
 test('listing calls no replica of a tenant, and a TTL fires after every object has restarted', async () => {
   const created = await system.json<ClusterObject>(CLUSTERS_PATH, { body: manifest('brief', { ttl: '1h' }) });
   await awaitCluster(rig, 'brief');

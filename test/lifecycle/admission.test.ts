@@ -21,6 +21,7 @@ test.each([
   ['a', { replicas: 2 }, 'spec.replicas'],
   ['a', { locations: [] }, 'spec.locations'],
   ['a', { locations: ['mars'] }, 'spec.locations[0]'],
+  ['a', { jurisdiction: 'eu', locations: ['wnam'] }, 'only weur and eeur'],
   ['a', { settings: [] }, 'spec.settings'],
   ['a', { settings: { colour: 1 } }, 'unknown setting "colour"'],
   ['a', { settings: { eventTTLSeconds: 'x' } }, 'eventTTLSeconds'],
@@ -56,6 +57,22 @@ test('a cluster cannot be moved or cloned before it is ready', async () => {
   expect((await m.call('PATCH', `${CLUSTERS}/early`, { spec: { replicas: 1 } })).status).toBe(422);
   expect((await m.call('POST', CLUSTERS, manifest('a', { from: 'early' }))).body.message).toContain('not ready');
   await m.settle();
+});
+
+test('the default locations lie within the jurisdiction', async () => {
+  const { body } = await m.call('POST', `${CLUSTERS}?dryRun=All`, manifest('a', { jurisdiction: 'eu' }));
+  expect(body.spec.locations).toEqual(['weur', 'eeur']);
+});
+
+test.each([
+  ['POST', 'clusters/missing/kubeconfig', 404],
+  ['POST', 'clusters/live/unknown', 404],
+  ['PUT', 'clusters/live/kubeconfig', 405],
+  ['POST', 'watch/clusters/live/kubeconfig', 405],
+  ['POST', 'clusters/live/kubeconfig?dryRun=All', 400],
+  ['POST', 'clusters/system/kubeconfig', 201],
+])('%s %s is %i', async (method, path, status) => {
+  expect((await m.call(method, CLUSTERS.replace(/clusters$/, path), {})).status).toBe(status);
 });
 
 test('a dry run creates nothing', async () => {

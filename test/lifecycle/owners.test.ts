@@ -81,6 +81,12 @@ test('what affects the operator needs the verb escalate', async () => {
   expect(body.message).toContain('"escalate"');
 });
 
+test('credentials for all clusters do not include system', async () => {
+  await m.grant('eve', 'create', 'clusters/kubeconfig');
+  expect((await m.call('POST', `${CLUSTERS}/anns/kubeconfig`, {}, 'eve')).status).toBe(201);
+  expect((await m.call('POST', `${CLUSTERS}/system/kubeconfig`, {}, 'eve')).status).toBe(403);
+});
+
 test('cloning needs ownership of the source or access to its snapshot', async () => {
   const clone = async (user: string): Promise<number> =>
     (await m.call('POST', `${CLUSTERS}?dryRun=All`, manifest('x', { from: 'anns' }), user)).status;

@@ -1,16 +1,10 @@
 /** Chooses the placement of a new deployment and protects that of an existing one. */
 import { UsageError } from '../../local/usage.ts';
-import type { Location, Placement } from '../../protocol/placement.ts';
+import { LOCATIONS_WITHIN, type Location, type Placement } from '../../protocol/placement.ts';
 
 export const PLACEMENT_FLAGS = ['replicas', 'locations', 'jurisdiction'] as const;
 
 const DEFAULT_LOCATIONS: Location[] = ['wnam', 'enam', 'weur'];
-const WITHIN: Record<NonNullable<Placement['jurisdiction']>, Location[]> = {
-  eu: ['weur', 'eeur'],
-  us: ['wnam', 'enam'],
-  fedramp: ['wnam', 'enam'],
-  'fedramp-high': ['wnam', 'enam'],
-};
 
 export function choosePlacement(given: Partial<Placement>, existing: Placement | undefined): Placement {
   if (existing === undefined) return newPlacement(given);
@@ -29,7 +23,7 @@ export function choosePlacement(given: Partial<Placement>, existing: Placement |
 }
 
 function newPlacement({ replicas = 3, locations: given, jurisdiction }: Partial<Placement>): Placement {
-  const allowed = jurisdiction && WITHIN[jurisdiction];
+  const allowed = jurisdiction && LOCATIONS_WITHIN[jurisdiction];
   const locations = given ?? (allowed ?? DEFAULT_LOCATIONS).slice(0, replicas);
   if (locations.length > replicas)
     throw new UsageError(

@@ -1,16 +1,17 @@
 /** Admission in `system`: defaults, validation and permissions for Cluster objects, and protection of their definition. */
 import { refusal } from '../../admission/chain.ts';
 import { requireAny } from '../../admission/permission.ts';
-import { at } from '../../api/fields.ts';
+import { at, int, list } from '../../api/fields.ts';
 import type { UserInfo } from '../../api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { isSuperuser } from '../../authz/index.ts';
-import type { Attributes, Plugin } from '../../context/context.ts';
-import type { Placement } from '../../protocol/placement.ts';
-import { invalid } from '../../status/status.ts';
+import type { Attributes, Plugin, RequestContext } from '../../context/context.ts';
+import { JURISDICTIONS, LOCATIONS_WITHIN, type Placement } from '../../protocol/placement.ts';
+import { forbidden, invalid } from '../../status/status.ts';
 import {
   CLUSTER_FINALIZER,
   CLUSTER_KIND,
+  CLUSTER_RESOURCE,
   type ClusterObject,
   isBuiltIn,
   OWNER_ANNOTATION,
@@ -37,8 +38,8 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     await setMetadata(object, old, attributes.ctx.user);
     object.spec ??= {};
     if (!isObject(object.spec)) return;
-    setSpecDefaults(object.spec, old, deployment.placement);
     if (old === undefined) await admitClone(attributes, object.spec, deployment);
+    setSpecDefaults(object.spec, old, deployment.placement);
   },
   validate,
 });
@@ -46,12 +47,19 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
 /** The schema has not been checked yet, so fields may have any type. */
 function setSpecDefaults(spec: JsonObject, old: KubeObject | undefined, placement: Placement): void {
   const defaults = (old?.spec ?? placement) as JsonObject;
-  for (const field of ['replicas', 'locations', 'jurisdiction'])
-    if (defaults[field] !== undefined) spec[field] ??= structuredClone(defaults[field]);
+  for (const field of ['replicas', 'jurisdiction']) if (defaults[field] !== undefined) spec[field] ??= defaults[field];
+  spec.locations ??= old === undefined ? defaultLocations(spec, placement) : [...list(defaults.locations)];
   const range = at(defaults, 'settings', 'serviceClusterIPRange');
   if (range === undefined) return;
   spec.settings ??= {};
   if (isObject(spec.settings)) spec.settings.serviceClusterIPRange ??= range;
+}
+
+function defaultLocations(spec: JsonObject, { locations }: Placement): string[] {
+  const jurisdiction = JURISDICTIONS.find((known) => known === spec.jurisdiction);
+  const allowed = jurisdiction === undefined ? locations : LOCATIONS_WITHIN[jurisdiction];
+  const preferred = locations.every((location) => allowed.includes(location)) ? locations : allowed;
+  return preferred.slice(0, Math.max(1, int(spec.replicas)));
 }
 
 /** Restores what a client removed rather than refusing it, because `kubectl replace` sends none of it. */
@@ -76,15 +84,19 @@ async function validate(attributes: Attributes): Promise<void> {
     if (isBuiltIn(name)) throw refusal({ ...attributes, name }, 'a built-in cluster cannot be deleted');
     return;
   }
+  if (isServer(ctx.user)) return;
   const errors = [
-    ...(old === undefined && !isServer(ctx.user) ? nameErrors(name) : []),
+    ...(old === undefined ? nameErrors(name) : []),
     ...(differs(cluster.spec, old?.spec) ? specErrors(cluster, old) : []),
   ];
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
   const change = privilegedChange(cluster, old, ctx.user);
-  if (change === undefined) return;
-  await requireAny(ctx, [{ verb: 'escalate', group: TENANCY_GROUP, resource: 'clusters', name }], () =>
-    refusal(attributes, `${change} requires the verb "escalate" on the cluster`),
+  if (change !== undefined) await requireEscalate(ctx, name, change);
+}
+
+export function requireEscalate(ctx: RequestContext, name: string, action: string): Promise<void> {
+  return requireAny(ctx, [{ verb: 'escalate', group: TENANCY_GROUP, resource: 'clusters', name }], () =>
+    forbidden(CLUSTER_RESOURCE, name, `${action} requires the verb "escalate" on the cluster`),
   );
 }
 

@@ -1,6 +1,8 @@
+import { shardSize } from '../../keyspace/size.ts';
 import { PLAIN_META } from '../../protocol/keyspace.ts';
+import { tenantObject } from '../../protocol/placement.ts';
 import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
-import type { Deployment } from '../../tenants/tenant.ts';
+import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import { clusterDefinition, DEFINITION_NAME, DEFINITION_VERSION } from './definition.ts';
 import { callSystem, isConflict, readCluster } from './objects.ts';
 import { READY, RECONCILED, readyStatus, updateStatus } from './status.ts';
@@ -28,6 +30,15 @@ async function addBuiltIn(deployment: Deployment, name: string): Promise<void> {
     if (!isConflict(error)) throw error;
   });
   const cluster = (await readCluster(deployment.system.keyspace(), name))!;
-  if (cluster.status?.conditions === undefined)
-    await updateStatus(deployment, cluster, await readyStatus(deployment, cluster, ref), [READY, RECONCILED]);
+  if (cluster.status?.conditions !== undefined) return;
+  const status = { ...(await readyStatus(deployment, cluster, ref)), sizeBytes: await followSize(deployment, ref) };
+  await updateStatus(deployment, cluster, status, [READY, RECONCILED]);
+}
+
+/** A built-in cluster runs without its object, so its control loops report sizes only once they are asked to. */
+async function followSize({ env }: Deployment, ref: TenantRef): Promise<number | undefined> {
+  if (env.LOOPS === undefined) return undefined;
+  const loops = tenantObject(env, env.LOOPS, ref.uid, ref.uid);
+  const [size] = await Promise.all([shardSize(env, ref), loops.fetch('http://loops/report-sizes', { method: 'POST' })]);
+  return size;
 }

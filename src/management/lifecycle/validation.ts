@@ -3,9 +3,11 @@ import { deepEqual, type JsonValue } from '../../api/object.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import { canonicalCidrErrors } from '../../meta/cidr.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
+import { LOCATIONS_WITHIN } from '../../protocol/placement.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { type ClusterObject, type ClusterSpec, isBuiltIn, isReady } from '../../tenants/cluster-resource.ts';
 import { restrictionErrors } from '../../tenants/limits.ts';
+import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
 import { tenantSettingsError } from '../../tenants/settings.ts';
 
 const MIN_TTL_MS = 1_000;
@@ -24,6 +26,7 @@ export function specErrors(cluster: ClusterObject, old: ClusterObject | undefine
   return [
     ...ttlErrors(cluster),
     ...scheduleErrors(cluster),
+    ...locationErrors(spec),
     ...settingsErrors(cluster),
     ...restrictionErrors(spec),
     ...(old === undefined ? [] : changeErrors(spec, old)),
@@ -48,12 +51,22 @@ function durationErrors(field: string, text: string): StatusCause[] {
   return [causes.invalid(field, text, `must be a duration from 1s to ${MAX_TTL_HOURS}h, such as 90m or 48h`)];
 }
 
+function locationErrors({ jurisdiction, locations = [] }: ClusterSpec): StatusCause[] {
+  const allowed = jurisdiction && LOCATIONS_WITHIN[jurisdiction];
+  const outside = allowed && locations.find((location) => !allowed.includes(location));
+  return outside
+    ? [causes.invalid('spec.locations', outside, `jurisdiction ${jurisdiction} has only ${allowed.join(' and ')}`)]
+    : [];
+}
+
 function settingsErrors({ metadata, spec: { settings = {} } }: ClusterObject): StatusCause[] {
   if (Object.keys(settings).length === 0) return [];
   if (metadata.name === 'default') {
     const why = 'set the settings of "default" with "gunwale deploy", the flags of "gunwale start" or GUNWALE_CONFIG';
     return [causes.forbidden('spec.settings', why)];
   }
+  if (new TextEncoder().encode(JSON.stringify(settings)).length > MAX_SETTINGS_BYTES)
+    return [causes.forbidden('spec.settings', `may be at most ${MAX_SETTINGS_BYTES} bytes as JSON`)];
   const error = tenantSettingsError(settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
