@@ -200,11 +200,11 @@ export class StateMachine {
   }
 
   /** Flushes, and drops some of the compacted history. Returns whether another call is due. */
-  sweep(): boolean {
+  sweep(dropSpares = false): boolean {
     this.flush();
     let more = false;
     this.#transaction(() => {
-      more = !this.pinned && this.#storage.sweep(this.#scalars);
+      more = !this.pinned && this.#storage.sweep(this.#scalars, dropSpares);
     });
     return more;
   }

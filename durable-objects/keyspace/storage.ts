@@ -167,7 +167,7 @@ export interface Storage {
   /** `reuse`: new versions may overwrite those that compaction has made unreadable. */
   write(changes: Changes, reuse?: boolean): void;
   /** Drops a bounded amount of what compaction made unreadable. Returns whether another call is due. */
-  sweep(scalars: Readonly<Scalars>): boolean;
+  sweep(scalars: Readonly<Scalars>, dropSpares?: boolean): boolean;
 }
 
 /** The range of keys below a prefix that ends in `/`, or of the one key that does not. */

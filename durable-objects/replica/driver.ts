@@ -32,6 +32,7 @@ import { Refusal } from './refusal.ts';
 import { type Report, Reports } from './reports.ts';
 import { RoundTrips } from './round-trips.ts';
 import { SeatLedger } from './seat-ledger.ts';
+import { zeroStaleSecrets } from './stale-secrets.ts';
 import type { Staging } from './state-sink.ts';
 import { StoredLayout } from './stored-layout.ts';
 import { StateTransfer, type TransferOwner } from './transfer.ts';
@@ -231,11 +232,12 @@ export class Driver {
   async propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
     await this.#findLeader(suspect);
     const entry = this.#encode(KIND.batch, payload);
-    const { keys, level } = inspectBatch(entry, this.#format);
+    const { keys, level, command } = inspectBatch(entry, this.#format);
     if (!this.#node.isLeader) throw new Refusal('notLeader');
     try {
       if (this.#proposals.full) throw new Refusal('overloaded');
       this.#host.checkQuota?.(this.state, payload);
+      zeroStaleSecrets(this.state, command);
       if (level <= this.state.scalars.level) return await this.#append(entry);
       if (this.#reports.level(this.#log.members, this.#host.id, this.#format.level) < level)
         throw new Refusal('unavailable');
@@ -253,6 +255,15 @@ export class Driver {
   forward(suspect: number, payload: Uint8Array): Promise<Uint8Array> | undefined {
     if (!this.#search.follows(suspect) || this.#forwarder.isFull) return undefined;
     return this.#forwarder.send(suspect, payload, this.roundTrips.timeouts.forward);
+  }
+
+  /** One step of deleting the log up to `index` and all compacted history, spare rows included. Returns whether it is done. */
+  async sweep(index: number): Promise<boolean> {
+    while (this.#busy && !this.#stopped) await this.#running;
+    if (this.#stopped) throw new Refusal('unavailable');
+    const done = this.#housekeeping.sweep(index);
+    this.turn();
+    return done;
   }
 
   #keepHouse(now: number): void {

@@ -105,6 +105,19 @@ export class Housekeeping {
     this.#core.propose(KIND.compact, encodeCompact(target, floor), now);
   }
 
+  /** See `Driver.sweep`. The log floor reaches `index` once every member has that entry. */
+  sweep(index: number): boolean {
+    const { node, log, transfer } = this.#core;
+    const state = this.#core.state();
+    const { compacted, logFloor } = state.scalars;
+    if (logFloor < index && node.isLeader && this.#unneeded() >= index)
+      this.#core.propose(KIND.compact, encodeCompact(compacted, index), this.#core.now());
+    state.pinned = transfer.pinned;
+    if (logFloor < index || state.pinned) return false;
+    const moreVersions = state.sweep(true);
+    return !log.truncate(index, false) && !moreVersions;
+  }
+
   /** Holds the oldest revision that lists here have read since the last call, and returns it for the peers. */
   holdPaged(): number | undefined {
     const state = this.#core.state();

@@ -90,6 +90,14 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ],
   ['state', async (driver, body, peer) => answerWriter(driver.leader).raw(driver.transfer.serve(peer, body)).finish()],
   [
+    'sweep',
+    async (driver, body, suspect) => {
+      await driver.reading.readable({ type: 'linearizable' }, suspect);
+      const done = await driver.sweep(new Reader(body).f64());
+      return answerWriter(driver.leader).u8(Number(done)).finish();
+    },
+  ],
+  [
     'work',
     async (driver, body, suspect) => {
       await driver.reading.readable({ type: 'linearizable' }, suspect);

@@ -1,4 +1,4 @@
-import { type Format, levelOf } from '../../src/protocol/commands.ts';
+import { type Command, type Format, levelOf } from '../../src/protocol/commands.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import type { Entry } from '../raft/types.ts';
 import { Refusal } from './refusal.ts';
@@ -54,12 +54,12 @@ export class Proposals {
  * The keys of a batch's conditions, and the level it needs. Refuses a payload that cannot be decoded: it must not get into the
  * log, where it would stop every replica.
  */
-export function inspectBatch(entry: Uint8Array, format: Format): { keys: string[]; level: number } {
+export function inspectBatch(entry: Uint8Array, format: Format): { keys: string[]; level: number; command: Command } {
   if (entry.length > MAX_PROPOSAL_BYTES) throw new Refusal('tooLarge');
   try {
     const command = format.decode(entry);
-    if (command.kind !== 'batch') return { keys: [], level: 0 };
-    return { keys: command.conditions.map(({ key }) => key), level: levelOf(command) };
+    if (command.kind !== 'batch') return { keys: [], level: 0, command };
+    return { keys: command.conditions.map(({ key }) => key), level: levelOf(command), command };
   } catch {
     throw new Refusal('malformed');
   }

@@ -112,13 +112,13 @@ export class SqlStorage extends SqlReads implements Storage {
     this.#writeScalars(changes.scalars, to);
   }
 
-  sweep(scalars: Scalars): boolean {
+  sweep(scalars: Scalars, dropSpares = false): boolean {
     const { compacted, time } = scalars;
-    if (this.#sweptFor === compacted) return false;
+    if (this.#sweptFor === compacted && !dropSpares) return false;
     const swept = sweptRevision(this.#sql);
     const rows = unswept(this.#sql, swept, compacted, STEP_ROWS);
     const sizes = rows.map(({ bytes }) => bytes);
-    const { count, more } = planDeletion(sizes, keepsSpares(scalars));
+    const { count, more } = planDeletion(sizes, keepsSpares(scalars) && !dropSpares);
     const to = rows[count - 1]?.revision;
     if (to !== undefined) {
       this.#writeAnswers([...this.#carried(swept, to)], time);

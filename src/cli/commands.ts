@@ -3,11 +3,13 @@ import type { Command } from 'commander';
 import { declareCreate } from './cluster/create.ts';
 import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
+import { declareEncrypt } from './cluster/encrypt.ts';
 import { declareKubeconfig } from './cluster/kubeconfig.ts';
 import { declareRevoke } from './cluster/revoke.ts';
 import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareUpdate } from './cluster/update.ts';
+import { declareRootKeyRotate } from './root-key/command.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
 
 type Declare = (parent: Command) => void;
@@ -30,7 +32,9 @@ export const managementCommands: Declare[] = [
     declareGet,
     declareUpdate,
     declareDelete,
+    declareEncrypt,
     ...clusterCommands,
   ]),
+  group('root-key', "manage the deployment's root key", [declareRootKeyRotate]),
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
 ];

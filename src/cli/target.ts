@@ -13,6 +13,8 @@ export interface TargetFlags {
 }
 
 export interface FoundTarget {
+  /** The kubeconfig. */
+  file: string;
   connection: Connection;
   /** The data folder, if `gunwale start` runs this deployment. */
   localData: string | undefined;
@@ -50,19 +52,19 @@ export function findTarget({ kubeconfig, data }: TargetFlags): FoundTarget {
 
 /** For commands about one cluster: `--cluster`, else the kubeconfig's own, where `system` stands for `default`. */
 export function findCluster(flags: TargetFlags & { cluster?: string }): FoundTarget & { name: string } {
-  const { connection, localData } = findTarget(flags);
+  const { file, connection, localData } = findTarget(flags);
   const own = clusterAt(connection.server);
   const name = flags.cluster ?? (own === 'system' ? 'default' : own);
-  if (name === own) return { connection, localData, name };
+  if (name === own) return { file, connection, localData, name };
   const admin = localData && join(localData, KUBECONFIG);
   // The certificate lets the doctor test client certificates.
   if (name === 'default' && admin && existsSync(admin)) return { ...read(admin), name };
-  return { connection: { ...connection, server: clusterUrl(connection.server, name) }, localData, name };
+  return { file, connection: { ...connection, server: clusterUrl(connection.server, name) }, localData, name };
 }
 
 function read(file: string): FoundTarget {
   const connection = connectionOf('kubeconfig', file);
   const run = join(dirname(file), 'run.json');
   const url = existsSync(run) && (JSON.parse(readFileSync(run, 'utf8')) as { url: string }).url;
-  return { connection, localData: url === clusterUrl(connection.server, 'default') ? dirname(file) : undefined };
+  return { file, connection, localData: url === clusterUrl(connection.server, 'default') ? dirname(file) : undefined };
 }

@@ -22,7 +22,7 @@ export async function changeLocalRootKey(data: string, ring: string): Promise<vo
   if (changed.length > 0 && existsSync(config)) utimesSync(config, new Date(), new Date());
 }
 
-function replaceIn(file: string, before: string, after: string): boolean {
+export function replaceIn(file: string, before: string, after: string): boolean {
   const text = existsSync(file) ? readFileSync(file, 'utf8') : '';
   if (!text.includes(before)) return false;
   writePrivately(file, text.replace(before, after));

@@ -1,3 +1,4 @@
+import { reconcileEncryption } from './encryption/step.ts';
 import type { ReconcileStep } from './operations.ts';
 import { reconcilePlacement } from './placement/step.ts';
 
@@ -6,4 +7,5 @@ export const steps: Record<string, ReconcileStep> = {
   placement: reconcilePlacement,
   restore: async (managed) => (await import('./snapshots/restore.ts')).finishRestore(managed),
   snapshots: async (managed) => (await import('./snapshots/schedule.ts')).scheduledSnapshots(managed),
+  encryption: reconcileEncryption,
 };

@@ -13,6 +13,7 @@ const subresources: Record<string, () => Promise<Subresource>> = {
   snapshot: async () => (await import('./snapshots/download.ts')).snapshot,
   snapshots: async () => (await import('./snapshots/download.ts')).snapshots,
   restore: async () => (await import('./snapshots/upload.ts')).restore,
+  rewrap: async () => (await import('./encryption/rewrap.ts')).rewrap,
   kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
   rotate: async () => (await import('./rotation/subresource.ts')).rotate,
   credentials: async () => (await import('./credentials/subresources.ts')).credentials,

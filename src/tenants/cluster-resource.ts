@@ -47,6 +47,8 @@ export interface ClusterSpec extends Partial<Placement> {
   limits?: ClusterLimits;
   /** Destinations in the operator's network that the cluster may call. */
   egress?: { allow?: string[] };
+  /** Raising the version encrypts all Secrets with a new data key. */
+  encryption?: { keyVersion: number };
   /** `interval` is a duration, `retain` a count. */
   snapshots?: { interval: string; retain?: number };
 }
@@ -71,6 +73,8 @@ export interface ClusterStatus {
   size?: string;
   /** Where the replicas are now. */
   placement?: Placement;
+  /** Version 0: not encrypted. */
+  encryption?: { keyVersion: number; migrating: boolean };
   members?: number[];
   lastSnapshot?: { name: string; time: string; revision: number };
 }

@@ -167,6 +167,16 @@ test('a later deploy resets settings, rotates the token and returns to the defau
   expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
 });
 
+test('the root key rotates, and the old operator token ends with it', async () => {
+  const [oldKey, oldToken] = [read(KEY), tokenIn('.gunwale/operator.kubeconfig')];
+  await kubectl('create', 'secret', 'generic', 'kept', '--from-literal=key=value');
+  await outputOf(gunwale(['root-key', 'rotate', '--overlap=1s'], folder, env));
+  expect(read(KEY)).not.toContain(oldKey);
+  expect(cloudflare.values.GUNWALE_ROOT_KEY).toBe(read(KEY));
+  expect([await statusFor(oldToken), await statusFor(tokenIn('.gunwale/operator.kubeconfig'))]).toEqual([401, 200]);
+  expect(await kubectl('get', 'secret', 'kept', '-o=jsonpath={.data.key}')).toBe(btoa('value'));
+});
+
 test('a plain wrangler deploy keeps the key and the placement', async () => {
   const command = [process.execPath, wranglerScript(), 'deploy'];
   await outputOf(launch(command, projectFile(), { ...env, HOME: join(folder, '.home'), WRANGLER_CACHE_DIR: folder }));

@@ -4,7 +4,10 @@ import { HEADROOM_BYTES, StorageQuota } from '../../durable-objects/replica/quot
 import { encodeProposal } from '../../src/protocol/commands.ts';
 import { type Operation, PLAIN_META, SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
 import { encodeBody, stampRecord } from '../../src/protocol/records.ts';
+import { Cipher } from '../../src/tenants/encryption/cipher.ts';
+import { newEncryption } from '../../src/tenants/encryption/settings.ts';
 
+const SECRET = '/registry/secrets/default/a';
 const QUOTA = 2 ** 30;
 const KEY = '/registry/pods/default/a';
 const put = (key: string, metadata: object) =>
@@ -16,9 +19,9 @@ const remove = { type: 'delete', key: KEY } as const;
 
 vi.spyOn(console, 'error').mockImplementation(() => {});
 
-function outcome(quota: StorageQuota, operations: Operation[]): string {
+function outcome(quota: StorageQuota, operations: Operation[], stored = state): string {
   try {
-    quota.check(state, encodeProposal(new Uint8Array(12), { conditions: [], operations }, undefined), QUOTA);
+    quota.check(stored, encodeProposal(new Uint8Array(12), { conditions: [], operations }, undefined), QUOTA);
     return 'ok';
   } catch (error) {
     return (error as Error).message;
@@ -49,4 +52,19 @@ it('reads the size rarely while far below the quota, and every time near it', ()
   expect(outcome(quota, [create])).toBe('noSpace');
   size.mockReturnValue(QUOTA - 1);
   expect(outcome(quota, [create])).toBe('ok');
+});
+
+it('lets a full cluster encrypt a Secret and mark it as deleted, but not grow it', async () => {
+  const cipher = await Cipher.of(newEncryption().keys);
+  const encrypted = async (metadata: object) => ({
+    ...put(SECRET, {}),
+    value: await cipher.encrypt(SECRET, put(SECRET, metadata).value),
+  });
+  const after = async ({ value }: { value: Uint8Array }, metadata: object) => {
+    const get = () => ({ record: stampRecord(encodeBody(SECRET, PLAIN_META, value), 1, 1) }) as Version;
+    return outcome(new StorageQuota(() => QUOTA), [await encrypted(metadata)], { get });
+  };
+  expect(await after(put(SECRET, {}), {})).toBe('ok');
+  expect(await after(await encrypted({}), { deletionTimestamp: 'x' })).toBe('ok');
+  expect(await after(await encrypted({}), { labels: { deletionTimestamp: 'x' } })).toBe('noSpace');
 });

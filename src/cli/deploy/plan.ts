@@ -92,7 +92,7 @@ async function optionalRootKey(inputs: Inputs, { keyId }: Metadata): Promise<str
   return hasKey || inputs.flags.enableClusters ? chooseRootKey(inputs, keyId) : undefined;
 }
 
-function metadataOf(inputs: Inputs): Metadata {
+export function metadataOf(inputs: Inputs): Metadata {
   const text = bindingOf(inputs, 'GUNWALE_DEPLOYMENT')?.text ?? '{}';
   const stored = v.safeParse(v.pipe(v.string(), v.parseJson(), metadataSchema), text);
   if (!stored.success)

@@ -51,6 +51,16 @@ const spec = object('The desired state. Every field is optional.', {
       },
     ),
   }),
+  encryption: object(
+    'Encryption of Secrets at rest. New clusters start with key version 1.',
+    {
+      keyVersion: integer('Raising it encrypts all Secrets with a new data key. Lowering it has no effect.', {
+        minimum: 1,
+        maximum: 2 ** 31 - 1,
+      }),
+    },
+    { required: ['keyVersion'] },
+  ),
   snapshots: object(
     "Scheduled snapshots to the deployment's R2 bucket.",
     {
@@ -87,6 +97,10 @@ const status = object('The observed state. Reading it does not wake the cluster.
   size: string('sizeBytes, rounded for display.'),
   placement: object('Where the replicas are now.', placement),
   members: array('Ids of the replicas.', { items: { type: 'integer' } }),
+  encryption: object('Encryption of Secrets at rest.', {
+    keyVersion: integer('The latest data key that all Secrets were encrypted with. 0 if the cluster is not encrypted.'),
+    migrating: field('boolean')('Whether the change to a new data key is in progress.'),
+  }),
   lastSnapshot: object('The latest scheduled snapshot.', {
     name: string('Its name in the bucket.'),
     time: time('When it was taken.'),

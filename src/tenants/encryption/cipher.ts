@@ -32,6 +32,10 @@ export class Cipher {
     return new Cipher(imported);
   }
 
+  has(keyId: number): boolean {
+    return this.#keys.has(keyId);
+  }
+
   /** Without a data key, returns the value unchanged. */
   async encrypt(key: string, value: Uint8Array): Promise<Uint8Array> {
     const dataKey = this.#keys.get(this.newestId);

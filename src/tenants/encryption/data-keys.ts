@@ -8,6 +8,8 @@ type OpenSettings = (record: StoredRecord) => Promise<EncryptionSettings | undef
 export class DataKeys {
   readonly #open: OpenSettings;
   #known: { record: StoredRecord | undefined; cipher?: Cipher } | undefined;
+  /** For responses that were in flight when their key was dropped. */
+  #previous: Cipher | undefined;
 
   /** `open` throws if the root key is wrong. */
   constructor(open: OpenSettings) {
@@ -16,8 +18,10 @@ export class DataKeys {
 
   /** Takes the result of any read of the settings record, which saves one here. Older results are ignored. */
   note(record: StoredRecord | undefined): void {
-    if (this.#known === undefined || (record?.modRevision ?? 0) > (this.#known.record?.modRevision ?? 0))
+    if (this.#known === undefined || (record?.modRevision ?? 0) > (this.#known.record?.modRevision ?? 0)) {
+      this.#previous = this.#known?.cipher ?? this.#previous;
       this.#known = { record };
+    }
   }
 
   /** The cached keys, and a condition that holds while they are current. */
@@ -32,6 +36,7 @@ export class DataKeys {
 
   /** Reads the settings again if the key is newer than the cached ones. */
   async forRead(keyspace: Keyspace, keyId: number): Promise<Cipher> {
+    if (this.#previous?.has(keyId)) return this.#previous;
     // A read at resourceVersion=0 must work without a quorum, so any replica is tried first.
     for (const type of ['any', 'linearizable'] as const) {
       const cipher = this.#known && (await this.#cipher());

@@ -2,7 +2,7 @@
 import { randomSecret } from '../root-key.ts';
 
 export interface DataKey {
-  /** Counts from 1. */
+  /** The key version, 1 or more. */
   id: number;
   /** 256 bits as base64url. */
   secret: string;
@@ -13,9 +13,11 @@ export interface EncryptionSettings {
   keys: DataKey[];
 }
 
-export const newEncryption = (): EncryptionSettings => withNewKey(undefined);
+export const newEncryption = (): EncryptionSettings => withNewKey(undefined, 1);
 
-export function withNewKey(current: EncryptionSettings | undefined): EncryptionSettings {
-  const keys = current?.keys ?? [];
-  return { keys: [{ id: (keys[0]?.id ?? 0) + 1, secret: randomSecret() }, ...keys] };
+/** 0 for a cluster that is not encrypted. */
+export const keyVersionOf = (settings: EncryptionSettings | undefined): number => settings?.keys[0]?.id ?? 0;
+
+export function withNewKey(current: EncryptionSettings | undefined, id: number): EncryptionSettings {
+  return { keys: [{ id, secret: randomSecret() }, ...(current?.keys ?? [])] };
 }

@@ -1,0 +1,106 @@
+/** The two places that hold a root key: a local data folder, and a Worker's secret on Cloudflare. */
+import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { changeLocalRootKey, replaceIn } from '../../local/change-root-key.ts';
+import { DEPLOYMENT } from '../../local/data-folder.ts';
+import { writePrivately } from '../../local/files.ts';
+import { lockFolder } from '../../local/folder-lock.ts';
+import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
+import { parseOptions } from '../../local/options.ts';
+import { localRootKey, localRootKeyFile } from '../../local/root-key.ts';
+import { UsageError } from '../../local/usage.ts';
+import { portableConfig } from '../../local/wrangler.ts';
+import { fingerprintOf, operatorToken } from '../../tenants/root-key.ts';
+import { Client } from '../client.ts';
+import { type Inputs, metadataOf, planDeploy } from '../deploy/plan.ts';
+import { readRecord, readRootKey, rootKeyFile } from '../deploy/state.ts';
+import { deployedBindings, upload } from '../deploy/wrangler.ts';
+import { clusterPath } from '../management.ts';
+import { clusterUrl, type FoundTarget, findTarget, type TargetFlags } from '../target.ts';
+import type { KeyHost } from './rotation.ts';
+
+type Access = Pick<KeyHost, 'call' | 'updateKubeconfigs'>;
+type Storage = Omit<KeyHost, keyof Access>;
+
+const REQUEST_MS = 60_000;
+
+/** The kubeconfig selects the deployment, and its folder has the key. */
+export async function withKeyHost(flags: TargetFlags, use: (host: KeyHost) => Promise<void>): Promise<void> {
+  const target = findTarget(flags);
+  const folder = dirname(target.file);
+  const data = basename(folder) === DEPLOYMENT && !existsSync(join(folder, DEPLOYMENT)) ? dirname(folder) : folder;
+  if (existsSync(join(data, DEPLOYMENT)) && readRecord(data).url === clusterUrl(target.connection.server, 'default')) {
+    const lock = await lockFolder(join(data, DEPLOYMENT));
+    try {
+      return await use({ ...accessTo(target, data), ...(await cloudflareStorage(data)) });
+    } finally {
+      lock.close();
+    }
+  }
+  if (!existsSync(localRootKeyFile(folder)))
+    throw new UsageError(`${folder} has no root key: pass --data with the folder of gunwale start or gunwale deploy.`);
+  return use({ ...accessTo(target, folder), ...(await folderStorage(folder)) });
+}
+
+function accessTo({ connection, file }: FoundTarget, data: string): Access {
+  const server = clusterUrl(connection.server, 'system');
+  const clients = new Map<string, Client>();
+  return {
+    async call(key, body) {
+      const authorization = `Bearer ${await operatorToken(key)}`;
+      if (!clients.has(key)) clients.set(key, new Client({ ...connection, server, authorization }, REQUEST_MS));
+      return clients.get(key)!.json(body ? 'POST' : 'GET', clusterPath('system', 'rewrap'), body);
+    },
+    async updateKubeconfigs(oldKey, newKey) {
+      for (const path of [file, join(data, OPERATOR_KUBECONFIG), join(data, DEPLOYMENT, OPERATOR_KUBECONFIG)])
+        replaceIn(path, await operatorToken(oldKey), await operatorToken(newKey));
+    },
+  };
+}
+
+async function folderStorage(data: string): Promise<Storage> {
+  const ring = await localRootKey(data);
+  return {
+    keyFile: localRootKeyFile(data),
+    ring,
+    fingerprint: await fingerprintOf(ring),
+    gradual: false,
+    install: (next) => changeLocalRootKey(data, next),
+  };
+}
+
+async function cloudflareStorage(data: string): Promise<Storage> {
+  const keyFile = rootKeyFile(data);
+  // During a rotation the file is ahead of the variable.
+  const resumes = existsSync(keyFile) && existsSync(`${keyFile}.rotation`);
+  const ring = readRootKey(data, resumes ? undefined : process.env.GUNWALE_ROOT_KEY);
+  if (ring === undefined) throw new UsageError(`Put the current root key in ${keyFile} or GUNWALE_ROOT_KEY.`);
+  return {
+    keyFile,
+    ring,
+    fingerprint: metadataOf(await deployInputs(data, ring)).keyId ?? (await fingerprintOf(ring)),
+    gradual: true,
+    async install(next, current) {
+      if (next !== current) await uploadRing(await deployInputs(data, current), next);
+      writePrivately(keyFile, `${next}\n`, { flush: true });
+    },
+  };
+}
+
+/** Those of a `gunwale deploy` without flags. */
+async function deployInputs(data: string, rootKey: string): Promise<Inputs> {
+  const record = readRecord(data);
+  const base = portableConfig();
+  const config = { ...base, name: record.name ?? base.name, account_id: record.accountId ?? base.account_id };
+  const deployed = await deployedBindings(config);
+  if (deployed === undefined) throw new UsageError(`The Worker ${config.name} does not exist in this account.`);
+  const flags = { data, timeoutMs: REQUEST_MS, cluster: parseOptions([]) };
+  return { flags, config, record, rootKey, egressKey: undefined, deployed };
+}
+
+/** Unlike `wrangler secret put`, an upload changes the secret and its fingerprint in one version. */
+async function uploadRing(inputs: Inputs, ring: string): Promise<void> {
+  const { config } = await planDeploy(inputs);
+  const GUNWALE_DEPLOYMENT = JSON.stringify({ ...metadataOf(inputs), keyId: await fingerprintOf(ring) });
+  await upload({ ...config, vars: { ...config.vars, GUNWALE_DEPLOYMENT } }, { GUNWALE_ROOT_KEY: ring }, []);
+}

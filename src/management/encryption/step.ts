@@ -1,0 +1,30 @@
+/** Brings a cluster's data key up to `spec.encryption.keyVersion`. */
+import type { ManagedCluster, StepResult } from '../operations.ts';
+import { type Eraser, eraserOf } from './erase.ts';
+import { advanceMigration } from './migration.ts';
+
+/** Bounds of one run. The platform's clock stands still during CPU work, hence the count. */
+const WORK_MS = 2_000;
+const WORK_STEPS = 32;
+const WAIT_MS = 500;
+
+export async function reconcileEncryption(managed: ManagedCluster, eraser?: Eraser): Promise<StepResult> {
+  const { deployment, cluster, tenant } = managed;
+  const wanted = cluster.spec.encryption?.keyVersion ?? 0;
+  const known = cluster.status?.encryption;
+  if (known !== undefined && !known.migrating && known.keyVersion >= wanted) return {};
+  // Only `default` can have been created without a data key.
+  if (known === undefined && wanted <= 1 && cluster.metadata.name !== 'default')
+    return { status: { encryption: { keyVersion: 1, migrating: false } } };
+  if (known === undefined && wanted === 0 && (await tenant.settings()) === undefined)
+    return { status: { encryption: { keyVersion: 0, migrating: false } } };
+  const now = (): number => deployment.now().getTime();
+  const deadline = now() + WORK_MS;
+  const status = { encryption: { keyVersion: known?.keyVersion ?? 0, migrating: true } };
+  for (let steps = 1; ; steps++) {
+    const { pending, waiting, ...result } = await advanceMigration(tenant, wanted, eraser ?? eraserOf(managed));
+    Object.assign(status, result.status);
+    if (waiting) return { status, pending, dueAt: now() + WAIT_MS };
+    if (pending === undefined || steps >= WORK_STEPS || now() >= deadline) return { status, pending };
+  }
+}
