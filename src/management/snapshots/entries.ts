@@ -21,7 +21,6 @@ export interface Entry extends PlainRecord {
 }
 
 const OBJECT_END = Buffer.from('}');
-const MAX_NAME = 16 << 10;
 const CUSTOM_API_VERSION = /^[a-z0-9-]+(\.[a-z0-9-]+)+\/[a-z0-9-]+$/;
 
 const byPrefix: ReadonlyMap<string, Resource> = new Map(
@@ -30,10 +29,9 @@ const byPrefix: ReadonlyMap<string, Resource> = new Map(
   ),
 );
 
-const shortText = v.pipe(
+const identifier = v.pipe(
   v.string(),
   v.minLength(1),
-  v.maxLength(MAX_NAME),
   v.check((text) => !/\p{Cs}/u.test(text)),
 );
 
@@ -43,18 +41,18 @@ const lineSchema = v.object({
   definition: v.optional(
     v.object({
       generation: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(2 ** 31)),
-      selectableFields: v.pipe(v.array(shortText), v.maxLength(8)),
+      selectableFields: v.pipe(v.array(identifier), v.maxLength(8)),
     }),
   ),
   object: v.object({
-    apiVersion: shortText,
+    apiVersion: identifier,
     kind: v.pipe(v.string(), v.regex(/^[\w-]{1,63}$/)),
     metadata: v.object({
-      name: shortText,
-      namespace: v.optional(shortText),
-      uid: shortText,
-      labels: v.optional(v.record(shortText, v.pipe(v.string(), v.maxLength(63)))),
-      ownerReferences: v.optional(v.array(v.object({ uid: shortText }))),
+      name: identifier,
+      namespace: v.optional(identifier),
+      uid: identifier,
+      labels: v.optional(v.record(identifier, v.pipe(v.string(), v.maxLength(63)))),
+      ownerReferences: v.optional(v.array(v.object({ uid: identifier }))),
     }),
   }),
 });

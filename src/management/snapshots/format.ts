@@ -76,9 +76,9 @@ function checkTrailer(state: ReadState, line: Buffer): void {
   if (typeof error === 'string')
     throw new SnapshotError(`the snapshot is incomplete: ${error.replace(/\p{Cc}/gu, ' ')}`);
   if (checksum === undefined)
-    throw new SnapshotError(`the snapshot is damaged or truncated after ${state.objects} objects`);
+    throw new SnapshotError(`the snapshot is damaged, edited or truncated after ${state.objects} objects`);
   if (objects !== state.objects || checksum !== state.checksum)
-    throw new SnapshotError('the snapshot is damaged: its checksum does not match');
+    throw new SnapshotError('the snapshot is damaged or edited: its checksum does not match');
 }
 
 /** Advances `state` by one line. Returns whether the line holds an object. */

@@ -43,6 +43,7 @@ async function* save(
   revision: number,
   retain: number,
 ): Job {
+  if ((await tenant.settings())?.state === 'restoring') return { pending: 'a snapshot is due after the restore' };
   const now = deployment.now();
   // After a crash before the status was written, a second copy would push an older snapshot out.
   const saved = (await bucket.list()).find((each) => each.revision === revision);
