@@ -1,6 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { reconcileCluster } from '../../src/management/lifecycle/reconcile.ts';
 import { reportSize } from '../../src/management/lifecycle/status.ts';
 import { replaceTimers } from '../../src/management/lifecycle/timers.ts';
+import { makeAuthority } from '../../src/tenants/pki.ts';
 import { adminToken, CLUSTERS, Management, manifest } from './support.ts';
 
 const HOUR = 3_600_000;
@@ -34,6 +36,29 @@ test('changed settings replace the earlier ones', async () => {
   await m.update('a', { settings: adminToken('second') });
   expect((await m.call('GET', pods('a'), undefined, 'first')).status).toBe(401);
   expect((await m.call('GET', pods('a'), undefined, 'second')).status).toBe(200);
+});
+
+test('a new client CA is published for aggregated API servers', async () => {
+  await m.create('a', { settings: adminToken('t') });
+  const { cert } = await makeAuthority();
+  await m.update('a', { settings: { clientCA: cert } });
+  const path = '/clusters/a/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication';
+  expect((await m.call('GET', path, undefined, 't')).body.data['client-ca-file']).toContain(cert);
+});
+
+test('a clone never copies a later cluster with the name of its source', async () => {
+  vi.spyOn(console, 'error').mockReturnValue();
+  await m.create('source');
+  await m.call('POST', CLUSTERS, manifest('copy', { from: 'source' }));
+  await m.call('DELETE', `${CLUSTERS}/source`);
+  await reconcileCluster(m.deployment, 'source', {});
+  await m.call('POST', CLUSTERS, manifest('source'));
+  await reconcileCluster(m.deployment, 'source', {});
+  await m.settle();
+  expect(await m.condition('copy', 'Ready')).toMatchObject({
+    reason: 'ProvisioningFailed',
+    message: expect.stringContaining('was deleted'),
+  });
 });
 
 test('the object of default sets its limits and leaves its settings alone', async () => {

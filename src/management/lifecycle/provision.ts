@@ -5,6 +5,7 @@ import { bootstrap } from '../../bootstrap/index.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { publishAuthentication } from '../authentication-config-map.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
 import { cloneInto } from '../snapshots/clone.ts';
 import { sourceOf } from './clone-source.ts';
@@ -21,6 +22,8 @@ export async function applySettings({ cluster, tenant }: ManagedCluster): Promis
   const stored = (await tenant.settings()) as JsonObject | undefined;
   if (Object.entries(wanted as JsonObject).some(([name, value]) => !deepEqual(value, stored?.[name])))
     await tenant.updateSettings((current) => ({ ...current, ...wanted }));
+  // Provisioning and restores write the ConfigMap themselves.
+  if (wanted.settings !== undefined && stored?.state === undefined) await publishAuthentication(tenant);
 }
 
 /**

@@ -1,12 +1,12 @@
 /** `clusters/NAME/rotate`. Both phases are idempotent, so repeating a request completes an interrupted one. */
 import * as v from 'valibot';
-import { authenticationData } from '../../bootstrap/objects.ts';
 import type { Config } from '../../config/index.ts';
 import { conflict, serviceUnavailable } from '../../status/status.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import { KEY_KINDS, type KeyKind, type RotationResult } from '../../tenants/credentials.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
+import { publishAuthentication } from '../authentication-config-map.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource } from '../operations.ts';
 import { type Keys, rotations } from './keys.ts';
@@ -16,8 +16,6 @@ const requestSchema = v.strictObject({
   keys: v.optional(v.pipe(v.array(v.picklist(KEY_KINDS)), v.nonEmpty('must not be empty')), [...KEY_KINDS]),
 });
 type RotationRequest = v.InferOutput<typeof requestSchema>;
-
-const CONFIG_MAP = 'extension-apiserver-authentication';
 
 const HOW_TO_ROTATE: Record<KeyKind, string> = {
   ca: 'put the new CA in clusterSigning and both CAs in clientCA, and later remove the old one',
@@ -33,7 +31,7 @@ export const rotate: Subresource = {
     const supplied = wanted.keys.filter((kind) => configured || isSupplied(kind, stored));
     if (supplied.length > 0) throw notGenerated(tenant, supplied, configured);
     const result = await applyPhase(tenant, wanted, stored?.keys);
-    if (wanted.keys.includes('ca')) await publishAuthorities(tenant, await tenant.config());
+    if (wanted.keys.includes('ca')) await publishAuthentication(tenant).catch(askToRepeat);
     return respondJson(result);
   },
 };
@@ -71,20 +69,6 @@ async function applyPhase(
   return { changed, rotating: inProgress(updated.keys) };
 }
 
-/** Aggregated API servers read the CAs from this ConfigMap. */
-async function publishAuthorities(tenant: Tenant, config: Config): Promise<void> {
-  const url = `https://gunwale/api/v1/namespaces/kube-system/configmaps/${CONFIG_MAP}?fieldManager=kube-apiserver&force=true`;
-  const object = {
-    apiVersion: 'v1',
-    kind: 'ConfigMap',
-    metadata: { name: CONFIG_MAP },
-    data: authenticationData({ config }),
-  };
-  const headers = { 'content-type': 'application/apply-patch+yaml' };
-  const response = await tenant.api(new Request(url, { method: 'PATCH', headers, body: JSON.stringify(object) }));
-  const { message } = (await response.json()) as { message?: string };
-  if (!response.ok)
-    throw serviceUnavailable(
-      `The keys were changed, but ConfigMap ${CONFIG_MAP} was not, so repeat this step: ${message}`,
-    );
+function askToRepeat({ message }: Error): never {
+  throw serviceUnavailable(`The keys were changed but not published, so repeat this step: ${message}`);
 }
