@@ -14,10 +14,21 @@ export function manifestsIn(folder: string = materialPath('manifests')): string[
   return files.sort().sort((a, b) => Number(a.endsWith('gatekeeper.yaml')) - Number(b.endsWith('gatekeeper.yaml')));
 }
 
+/** One list per run of kubectl. The guestbook needs another namespace, because two manifests have a Deployment `frontend`. */
+function fileArguments(manifests: string[]): string[][] {
+  const flags = manifests.map((file) => `--filename=${file}`);
+  const { apart, rest } = Object.groupBy(flags, (flag) => (flag.endsWith('guestbook.yaml') ? 'apart' : 'rest'));
+  return [apart && [...apart, '--namespace=kube-public'], rest].filter((args) => args !== undefined);
+}
+
 export async function* cloneSpeed(fleet: Fleet, manifests: string[]): AsyncGenerator<Figure> {
-  const kubectl = (client: Client, ...args: string[]): Promise<string> => {
-    const command = [process.env.KUBECTL ?? 'kubectl', ...args, ...manifests.map((file) => `--filename=${file}`)];
-    return outputOf(launch(command, fleet.data, { KUBECONFIG: fleet.kubeconfigOf(client) }));
+  const kubectl = async (client: Client, ...args: string[]): Promise<string> => {
+    let output = '';
+    for (const files of fileArguments(manifests)) {
+      const command = [process.env.KUBECTL ?? 'kubectl', ...args, ...files];
+      output += await outputOf(launch(command, fleet.data, { KUBECONFIG: fleet.kubeconfigOf(client) }));
+    }
+    return output;
   };
   const source = await fleet.create('source');
   const applied = await timed(() => kubectl(source, 'apply', '--server-side', '--force-conflicts', '--output=name'));
