@@ -10,6 +10,8 @@ const folder = mkdtempSync(join(tmpdir(), 'gunwale dev '));
 const read = (path: string): string => readFileSync(join(folder, path), 'utf8');
 const kubectl = (...args: string[]): Promise<string> => kubectlIn(folder, '.gunwale/dev/kubeconfig', ...args);
 const run = (...command: string[]): Promise<string> => outputOf(launch(command, folder, { PATH }));
+const cluster = (...args: string[]): Promise<string> =>
+  outputOf(gunwale(['cluster', ...args, '--data=.gunwale/dev'], folder));
 
 beforeAll(() => copyCheckout(folder));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -20,12 +22,15 @@ function serve(...command: string[]): Promise<string> {
   return running.printed('Ready on');
 }
 
-test('the first run names a kubeconfig that works, and watches stream', async () => {
+test('the first run names a kubeconfig that works, watches stream, and clusters can be created', async () => {
   expect(await serve('npx', 'wrangler', 'dev')).toContain('.gunwale/dev/kubeconfig');
   expect(await kubectl('create', 'configmap', 'plain')).toContain('created');
   expect(
     await outputOf(gunwale(['doctor', '--kubeconfig=.gunwale/dev/operator.kubeconfig', '--timeout=1m'], folder)),
   ).toMatch(/^ok +watch/m);
+  await cluster('create', 'second');
+  writeFileSync(join(folder, '.gunwale/second'), await cluster('kubeconfig', 'second'));
+  expect(await kubectlIn(folder, '.gunwale/second', 'create', 'configmap', 'plain')).toContain('created');
 });
 
 test('npm run dev shares the keys, keeps its own objects and passes text through unchanged', async () => {
@@ -34,13 +39,21 @@ test('npm run dev shares the keys, keeps its own objects and passes text through
   await serve('npm', 'run', 'dev', '--', `--port=${await freePort()}`, '--token-auth-file=.gunwale/tokens.csv');
   expect(await kubectl('get', 'configmaps', `--token=${token}`)).not.toContain('plain');
   expect(await kubectl('auth', 'whoami', '--token=secret')).toContain("o'brien #$HOME");
+  expect(await cluster('create', 'second')).toContain('is ready');
 });
 
 test("a run with --port finds the data again and keeps the user's variables", async () => {
   appendFileSync(join(folder, '.dev.vars'), 'MINE=1\n');
   await serve('npx', 'wrangler', 'dev', '--port', String(await freePort()));
   expect(await kubectl('get', 'configmaps')).toContain('plain');
-  expect(read('.dev.vars').match(/^\w+(?==)/gm)).toEqual(['GUNWALE_CONFIG', 'MINE']);
+  expect(read('.dev.vars').match(/^\w+(?==)/gm)).toEqual([
+    'GUNWALE_CONFIG',
+    'GUNWALE_ROOT_KEY',
+    'GUNWALE_LOCAL_FETCH',
+    'GUNWALE_URL',
+    'MINE',
+  ]);
+  expect(await cluster('delete', 'second')).toContain('is deleted');
 });
 
 test('no development key is in an upload or visible to git', async () => {
@@ -48,11 +61,12 @@ test('no development key is in an upload or visible to git', async () => {
   await run('npm', 'run', 'deploy', '--', '--dry-run', '--data=unused', '--outdir=build/out');
   const secrets = [
     read('.gunwale/dev/token'),
+    read('.gunwale/dev/root.key').trim(),
     read('.gunwale/dev/pki/ca.key').split('\n')[2],
     JSON.parse(read('.gunwale/dev/pki/service-account.json'))[0].privateJwk.d,
   ];
   const found = (path: string): number => secrets.filter((secret) => read(path).includes(secret)).length;
-  expect(['.dev.vars', 'build/upload', 'build/out/worker.js'].map(found)).toEqual([3, 0, 0]);
+  expect(['.dev.vars', 'build/upload', 'build/out/worker.js'].map(found)).toEqual([4, 0, 0]);
   expect(await run('git', 'status', '--porcelain', '--', ':!.home', ':!node_modules')).toBe('');
 });
 

@@ -4,6 +4,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
+import { kubectlIn } from '../cli/checkout.ts';
+import { gunwale, outputOf } from '../cli/run.ts';
 import { Api, type Tree, until } from '../e2e/api.ts';
 import { configMap, definition, gizmo, gizmosOf } from '../e2e/user-reports.ts';
 import { findDataFolders } from '../support/data-folders.ts';
@@ -135,6 +137,21 @@ describe.each(['1', '2'])('a data folder of the release with %s shard(s), after 
     const spec = { clusterIP: '10.0.0.77', ports: [{ port: 80 }] };
     const { json } = await api.post(`${CORE}/services`, { metadata: { name: 'second' }, spec });
     expect(json.message).toContain('already allocated');
+  });
+
+  test('becomes cluster default, can be cloned, and still opens in the release', async () => {
+    const { folder } = cluster;
+    const cli = (...args: string[]): Promise<string> => outputOf(gunwale(['cluster', ...args, '--data=data'], folder));
+    await cli('create', 'copy', '--from=default');
+    expect(await cli('get', 'default')).toContain(` ${parse(kubeconfig).clusters[0].cluster.server}\n`);
+    writeFileSync(join(folder, 'copy'), await cli('kubeconfig', 'copy'));
+    expect(await kubectlIn(folder, 'copy', 'get', '-n=kept', 'secret/reader', 'lease/last-39', '-o=json')).toContain(
+      'AP8A/w==',
+    );
+    const secret = await create(api, `/clusters/default${CORE}/secrets`, { metadata: { name: 'later' } });
+    await cluster.stop();
+    cluster = await startLocalCluster([], folder, releaseFolder());
+    expect((await new Api(cluster.run().kubeconfig).get(`${CORE}/secrets/later`)).json).toEqual(secret);
   });
 
   test('is recognized by the static checks', () => {
