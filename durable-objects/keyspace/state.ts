@@ -108,6 +108,7 @@ export class StateMachine {
       if (Outcomes.accepts(answered.id, this.#scalars.time)) this.#outcomes.set(answered);
     }
     this.#nextExpiry = storage.nextExpiry();
+    if (this.#scalars.applied === 0) this.#filter.learn(storage);
   }
 
   get scalars(): Readonly<Scalars> {

@@ -37,12 +37,6 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   return { status: { placement, members } };
 }
 
-/** The highest id that a member of `main` ever had. */
-export async function highestReplicaId(managed: ManagedCluster): Promise<number> {
-  const { main } = await shardsOf(managed);
-  return (await main.show()).highestId;
-}
-
 /** A run that a TTL or a schedule causes must not wake the cluster. */
 function isReconciled({ metadata, status }: ClusterObject): boolean {
   const condition = status?.conditions?.find(({ type }) => type === 'Reconciled');
