@@ -37,9 +37,9 @@ export class Level {
   readonly executing = new Set<Admitted>();
   readonly counts: LevelCounts = { dispatched: 0, rejected: 0, timedOut: 0, cancelled: 0 };
 
-  constructor(config: PriorityLevel) {
+  constructor(config: PriorityLevel, queues: QueueSet<Admitted> | undefined) {
     this.config = config;
-    if (config.queuing !== undefined) this.queues = new QueueSet(config.queuing);
+    this.queues = queues;
   }
 
   get waiting(): number {
@@ -73,6 +73,8 @@ export class Level {
 
 /** Share of the seats in demand that is claimed beyond them. */
 const HEADROOM = 0.25;
+/** Divided among a cluster's levels. The API accepts millions per level, which would exhaust an isolate. */
+const MAX_QUEUES = 16_384;
 
 /**
  * The levels of a tenant in this isolate: who may run, who waits, who is refused. A level always gets its own seats;
@@ -100,10 +102,10 @@ export class Levels {
       if (!index.levels.has(name) && level.executing.size === 0 && level.waiting === 0) this.#levels.delete(name);
     }
     for (const [name, config] of index.levels) {
-      const level = this.#levels.get(name) ?? new Level(config);
+      const level = this.#levels.get(name) ?? new Level(config, queuesOf(config, index));
       this.#levels.set(name, level);
       if (!sameQueuing(level.config, config) && level.waiting === 0 && level.executing.size === 0)
-        level.queues = config.queuing && new QueueSet(config.queuing);
+        level.queues = queuesOf(config, index);
       level.config = config;
       level.nominal = shares === 0 ? 0 : Math.ceil((this.#total * config.shares) / shares);
       this.#grant(level, level.nominal);
@@ -234,6 +236,10 @@ export class Levels {
     }
     return wanted - level.seats <= lent - borrowed;
   }
+}
+
+function queuesOf({ queuing }: PriorityLevel, { levels }: FlowIndex): QueueSet<Admitted> | undefined {
+  return queuing && new QueueSet({ ...queuing, queues: Math.min(queuing.queues, Math.ceil(MAX_QUEUES / levels.size)) });
 }
 
 function sameQueuing(a: PriorityLevel, b: PriorityLevel): boolean {

@@ -41,7 +41,8 @@ const REMEMBERED = 1_000;
 export class QueueSet<T extends Ticket> {
   readonly #queues: Queue<T>[];
   readonly #settings: QueueSettings;
-  readonly #hands = new LRUCache<string, readonly number[]>({ max: REMEMBERED });
+  /** Bounded by size, because `max` preallocates. */
+  readonly #hands = new LRUCache<string, readonly number[]>({ maxSize: REMEMBERED, sizeCalculation: () => 1 });
   #waiting = 0;
   /** Seats taken and waited for, and the queues that they belong to. */
   #demand = 0;

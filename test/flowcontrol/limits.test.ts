@@ -146,6 +146,15 @@ describe('one tenant leaves the others', () => {
     expect(rejected.map(({ body }) => body.message)).toEqual([expect.stringContaining('concurrent requests')]);
   });
 
+  it('memory, however many queues its priority levels ask for', async () => {
+    const { call } = await limited({});
+    const limitResponse = { type: 'Queue', queuing: { queues: 100_000, handSize: 1 } };
+    const level = { metadata: { name: 'wide' }, spec: { type: 'Limited', limited: { limitResponse } } };
+    await call('POST', '/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations', level);
+    const { body } = await call('GET', '/debug/api_priority_and_fairness/dump_queues');
+    expect(body.match(/^wide,/gm).length).toBeLessThanOrEqual(16_384);
+  });
+
   it('watch quota', () => {
     const quota = new WatchQuota(new MemoryBudget(1_200));
     for (const owner of 'ab')

@@ -65,6 +65,9 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
     });
     if (c.res.status === 401 && token !== '') revoked.set(token, true);
     else if (c.res.ok) revoked.delete(token);
-    if (c.error instanceof NoSpaceError && storage === config.storageQuotaBytes) throw storageExceeded(storage);
+    if (!(c.error instanceof NoSpaceError)) return;
+    // The leader may have applied a newer limit than the one in these settings.
+    await c.get('policy').confirm();
+    if (storage === config.storageQuotaBytes) throw storageExceeded(storage);
   };
 };
