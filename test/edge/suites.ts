@@ -15,6 +15,12 @@ export function edgeTests(filters: readonly string[] = []): Suite {
 export function edgeShort(): Suite[] {
   return [
     edgeTests(),
+    {
+      name: 'egress',
+      command: vitest('--config', 'test/egress/vitest.config.ts'),
+      isolate: true,
+      requires: [networkNamespace],
+    },
     { ...clients('edge-clients', SHORT_RTT), alongside: 'edge-transcripts' },
     transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS),
   ];
@@ -22,6 +28,7 @@ export function edgeShort(): Suite[] {
 
 export function edgeFull(): Suite[] {
   return [
+    { name: 'edge-mutations', command: node('test/robustness/mutations.ts', '--rig'), isolate: true },
     clients('edge-clients-far', FULL_RTT),
     transcripts('edge-transcripts-all', FULL_RTT, []),
     onRig('edge-manifests', FULL_RTT, node('test/suites/manifests.ts'), material('manifests')),

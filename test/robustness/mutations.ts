@@ -1,6 +1,7 @@
 // Breaks a copy of the tree in one known way after the other, and shows that the tests notice each: a seed of the
 // simulation, else a unit test. Which one is in mutations/seeds.json; the same must be green without a mutation.
-// usage: npm run test:mutations -- [NAME...] [--find N]
+// usage: npm run test:mutations -- [NAME...] [--find N] [--rig]
+// --rig: takes the mutations of mutations/rig instead, which a test on the edge rig must notice.
 // --find N: looks for the first seed from 1 on that notices, N at most, and writes it down.
 import { spawn } from 'node:child_process';
 import { cp, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -11,7 +12,8 @@ import { isDataFolder } from '../support/data-folders.ts';
 
 /** What the simulation needs of the tree. */
 const PARTS = ['durable-objects', 'src', 'test', 'migrations', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
-const UNIT_TESTS = ['test/raft', 'test/keyspace', 'test/replica'];
+const RIG_PARTS = [...PARTS, 'wrangler.toml', 'package-lock.json'];
+const UNIT_TESTS = ['test/raft', 'test/keyspace', 'test/replica', 'test/tenants', 'test/flowcontrol'];
 const OPERATIONS = 1_000;
 /** Seeds that are searched when the known one no longer notices a mutation: other changes shift what a seed does. */
 const TRIES = 300;
@@ -28,9 +30,12 @@ interface Played {
 }
 
 const root = join(import.meta.dirname, '../..');
-const patches = join(import.meta.dirname, 'mutations');
+const { values, positionals } = parseArgs({
+  options: { find: { type: 'string' }, rig: { type: 'boolean' } },
+  allowPositionals: true,
+});
+const patches = join(import.meta.dirname, 'mutations', values.rig ? 'rig' : '');
 const seedsFile = join(patches, 'seeds.json');
-const { values, positionals } = parseArgs({ options: { find: { type: 'string' } }, allowPositionals: true });
 const seeds = JSON.parse(await readFile(seedsFile, 'utf8')) as Record<string, Notice>;
 const all = (await readdir(patches)).filter((file) => file.endsWith('.patch')).map((file) => file.slice(0, -6));
 const names = all.sort().filter((name) => positionals.length === 0 || positionals.includes(name));
@@ -94,7 +99,17 @@ function fileOf(notice: Notice | undefined): string | undefined {
 
 function unitTests(folder: string, files: readonly string[]): Promise<Played> {
   const vitest = join(root, 'node_modules/vitest/vitest.mjs');
-  return run(folder, process.execPath, [vitest, 'run', '--root', folder, '--reporter=tap-flat', '--bail=1', ...files]);
+  const config = values.rig ? ['--config', 'test/edge/vitest.config.ts'] : [];
+  return run(folder, process.execPath, [
+    vitest,
+    'run',
+    '--root',
+    folder,
+    '--reporter=tap-flat',
+    '--bail=1',
+    ...config,
+    ...files,
+  ]);
 }
 
 /** The tree as it is passes every seed by which a mutation was noticed. */
@@ -122,7 +137,7 @@ function play(folder: string, seed: number, count = 1): Promise<Played> {
 
 async function copyOfTree(): Promise<string> {
   const copy = await mkdtemp(join(tmpdir(), 'gunwale-mutation-'));
-  for (const part of PARTS)
+  for (const part of values.rig ? RIG_PARTS : PARTS)
     await cp(join(root, part), join(copy, part), { recursive: true, filter: (path) => !isDataFolder(path) });
   await symlink(join(root, 'node_modules'), join(copy, 'node_modules'));
   return copy;
