@@ -3,11 +3,12 @@ import type { Command } from 'commander';
 import { UsageError } from '../local/usage.ts';
 import { CLUSTERS_PATH } from '../tenants/cluster-resource.ts';
 import { Client } from './client.ts';
+import { ignoreClosedPipe } from './output.ts';
 import { clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';
 
 /** `usage` is the name and arguments, such as `get <name>`. */
 export function managementCommand(parent: Command, usage: string, summary: string): Command {
-  return withTargetFlags(parent.command(usage).description(summary));
+  return withTargetFlags(parent.command(usage).description(summary)).hook('preAction', ignoreClosedPipe);
 }
 
 /** A client of cluster `system`, whichever cluster of the deployment the kubeconfig's path names. */

@@ -7,6 +7,13 @@ export function say(line: string): void {
   process.stderr.write(`${line}\n`);
 }
 
+/** A reader such as `head` may close the pipe early. */
+export function ignoreClosedPipe(): void {
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') throw error;
+  });
+}
+
 export function printJson(value: unknown): void {
   process.stdout.write(`${JSON.stringify(value, null, 2)}\n`);
 }

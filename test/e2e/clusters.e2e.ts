@@ -38,6 +38,9 @@ test('a new cluster has its own settings and objects, and is listed', async () =
   expect(await kubectl('data/kubeconfig', 'get secrets -o name')).toBe('');
   expect(await cli('cluster list')).toMatch(/^a +True +Ready +\w+ +in 1\d\dm .*\ndefault /m);
   await expect(cli('cluster create a')).rejects.toThrow('already exists');
+  const unread = gunwale(['cluster', 'list', '--data=data'], server.folder);
+  unread.child.stdout!.destroy();
+  expect((await unread.ended).code).toBe(0);
 });
 
 test('Secrets are encrypted on disk, in default too', async () => {
@@ -114,6 +117,6 @@ test('deletion ends watches and returns the disk space', async () => {
   await cli('cluster delete a');
   await watch.ended;
   expect(before - diskBytes()).toBeGreaterThan(3e6);
-  await expect(kubectl('a', 'get --raw /clusters/a/api/v1/secrets')).rejects.toThrow('NotFound');
+  await expect(kubectl('a', 'get secrets')).rejects.toThrow('"a" not found');
   expect(await cli('cluster delete a --ignore-not-found')).toBe('');
 });
