@@ -41,7 +41,7 @@ export async function requestHeader(
 ): Promise<Authenticated | undefined> {
   const proxy = deps.config.authentication.requestHeader;
   if (proxy === undefined || !deps.config.edgeClientCertificates) return undefined;
-  const subject = await certifiedSubject(request, proxy.clientCA, deps.now().getTime());
+  const subject = await certifiedSubject(request, proxy, deps.now().getTime());
   if (subject === undefined) return undefined;
   if (proxy.allowedNames.length > 0 && !proxy.allowedNames.includes(subject.name)) throw unauthorized();
   const { headers } = request;

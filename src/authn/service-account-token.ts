@@ -146,10 +146,15 @@ function faultOf(claims: Claims, records: (StoredRecord | undefined)[], now: num
   return `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`;
 }
 
-/** Faults of revoked tokens. Uids are never reused, so revocation is final, and a client that retries wakes no replica. */
-const revoked = new ExpiringCache<string>(1_000, 3_600_000);
+/**
+ * Faults of revoked tokens, so that a client that retries wakes no replica. Only a restore brings a uid back, and it also
+ * replaces the configuration.
+ */
+const revocations = new WeakMap<Config, ExpiringCache<string>>();
 
 async function checkObjects(claims: Claims, deps: TokenDeps, now: number): Promise<void> {
+  const revoked = revocations.get(deps.config) ?? new ExpiringCache<string>(1_000, 3_600_000);
+  revocations.set(deps.config, revoked);
   const bound = boundTo(claims);
   const wanted = [keys.serviceAccount(claims.namespace, claims.serviceAccount.name), ...(bound ? [bound.key] : [])];
   const id = JSON.stringify([deps.tenant, wanted, claims.serviceAccount.uid, bound?.ref.uid]);

@@ -1,4 +1,3 @@
-import { LRUCache } from 'lru-cache';
 import type { ClientRequest } from '../request/client-request.ts';
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
@@ -11,6 +10,11 @@ import { ExpiringCache, hex } from '../util/cache.ts';
 import { chainTo } from './certificate-chain.ts';
 import type { Authenticated, AuthenticationDeps } from './types.ts';
 
+interface Trust {
+  /** PEM certificates. */
+  readonly clientCA: string;
+}
+
 /** A verified certificate: who it is, and for how long it and its chain are good. */
 interface Verified {
   user: UserInfo;
@@ -19,16 +23,16 @@ interface Verified {
 }
 
 /**
- * Certificates that this isolate has verified, by the CA bundle of the configuration, and then by the certificate and its
+ * Certificates that this isolate has verified, by the settings that hold the CA bundle, then by the certificate and its
  * chain: a signature check per request would cost more than most requests. Validity in time is still checked on each.
  */
-const verified = new LRUCache<string, ExpiringCache<Verified>>({ max: 400 });
+const verified = new WeakMap<Trust, ExpiringCache<Verified>>();
 
-function verifiedBy(roots: string): ExpiringCache<Verified> {
-  const known = verified.get(roots);
+function verifiedBy(trust: Trust): ExpiringCache<Verified> {
+  const known = verified.get(trust);
   if (known !== undefined) return known;
   const made = new ExpiringCache<Verified>(1000, 10 * 60 * 1000, 2048);
-  verified.set(roots, made);
+  verified.set(trust, made);
   return made;
 }
 
@@ -60,12 +64,12 @@ function byteSequences(header: string): Uint8Array<ArrayBuffer>[] {
 
 /**
  * The subject of the certificate that the edge passes on as `request.cf.tlsClientAuth.certRFC9440`; undefined without
- * one. Throws Unauthorized where it does not chain to the PEM certificates `roots`, is not in its validity or is not
+ * one. Throws Unauthorized where it does not chain to `trust`, is not in its validity or is not
  * meant for client authentication.
  */
 export async function certifiedSubject(
   request: ClientRequest,
-  roots: string,
+  trust: Trust,
   now: number,
 ): Promise<UserInfo | undefined> {
   const tls = (request.cf as { tlsClientAuth?: { certRFC9440?: string; certChainRFC9440?: string } } | undefined)
@@ -74,7 +78,7 @@ export async function certifiedSubject(
   if (header === '') return undefined;
   const chain = tls?.certChainRFC9440 ?? '';
   const key = chain === '' ? header : `${header}\n${chain}`;
-  const cache = verifiedBy(roots);
+  const cache = verifiedBy(trust);
   const known = cache.get(key, now);
   if (known !== undefined) {
     if (known.notBefore > now || known.notAfter < now) throw unauthorized();
@@ -82,7 +86,7 @@ export async function certifiedSubject(
   }
   const [der] = byteSequences(header);
   if (der === undefined) throw unauthorized();
-  const result = await verify(der, byteSequences(chain), roots, now).catch(() => {
+  const result = await verify(der, byteSequences(chain), trust.clientCA, now).catch(() => {
     throw unauthorized();
   });
   cache.set(key, result, now);
@@ -98,6 +102,6 @@ export async function clientCertificate(
   const user =
     clientCA === '' || !edgeClientCertificates
       ? undefined
-      : await certifiedSubject(request, clientCA, deps.now().getTime());
+      : await certifiedSubject(request, deps.config, deps.now().getTime());
   return user === undefined || user.name === '' ? undefined : { user };
 }
