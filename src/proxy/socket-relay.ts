@@ -30,6 +30,8 @@ class Backlog {
   #measure(): void {
     clearTimeout(this.#timer);
     this.#memory.resize(this.#socket.readyState === WebSocket.CLOSED ? 0 : this.#socket.bufferedAmount);
+    // The polls stop when the runtime ends the request and frees the messages. Other work may then take the memory.
+    this.#memory.stalled(() => undefined, 2 * POLL_MS);
     if (this.#memory.bytes > 0) this.#timer = setTimeout(() => this.#measure(), POLL_MS);
   }
 }
