@@ -20,7 +20,7 @@ import { type Environment, type Platform, requireRootKey } from './environment.t
 import { notServing } from './not-serving.ts';
 
 /** Estimated size of a tenant's server and keyspace client. Policy and record caches count themselves. */
-const BASE_BYTES = 64 << 10;
+const BASE_BYTES = 96 << 10;
 /** Memory for each byte of the settings record, which is held decrypted, parsed and compiled. */
 const SETTINGS_EXPANSION = 3;
 

@@ -2,7 +2,7 @@ import { LRUCache } from 'lru-cache';
 import type { TenantUid } from '../api/identity.ts';
 import type { CacheAccount, MemoryBudget } from '../util/memory-budget.ts';
 
-const MAX_TENANTS = 200;
+const MAX_TENANTS = 128;
 /** Requests hold on to an entry that is in use, so evicting it would free nothing and load a second copy. */
 const IN_USE_MS = 60_000;
 /** Beyond this share of the budget, active tenants are evicted too, except the last one used. */

@@ -37,7 +37,7 @@ test("eviction and deletion free a tenant's runtime, configuration and policy", 
     { length: 1_000 },
     (_, i) => new WeakRef(deployment.runtimeOf({ ...ref, uid: `other-${i}` as TenantUid })),
   );
-  expect(await alive(others)).toBe(200);
+  expect(await alive(others)).toBe(128);
   await expect.poll(() => alive(evicted), { timeout: 30_000 }).toBe(0);
   const deleted = await use(deployment, ref);
   await deployment.purge(ref);
