@@ -1,8 +1,9 @@
 import type { Command } from 'commander';
+import { FORMAT, updateRecord } from '../../local/data-folder.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { say } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { findTarget, type TargetFlags } from '../target.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
 export function declareEncrypt(parent: Command): void {
@@ -29,6 +30,9 @@ async function encrypt(name: string, flags: TargetFlags & WaitFlags & { rotateKe
   }
   const patch = { metadata: { uid: cluster.metadata.uid }, spec: { encryption: { keyVersion } } };
   const changed = await system.json<ClusterObject>('PATCH', clusterPath(name), patch);
+  const { localData } = findTarget(flags);
+  // Earlier versions must refuse the folder from now on.
+  if (name === 'default' && localData !== undefined) updateRecord(localData, { format: FORMAT });
   if (flags.wait) await untilSettled(system, changed, flags);
   say(`Cluster ${name} is ${flags.wait ? '' : 'being '}encrypted with data key ${keyVersion}.`);
 }
