@@ -47,7 +47,7 @@ export function requireRootKey(env: Bindings): string {
   const rootKey = env.GUNWALE_ROOT_KEY?.trim();
   if (!rootKey) {
     const remedy = env.GUNWALE_CONFIG
-      ? 'upload it with "wrangler secret put GUNWALE_ROOT_KEY"; a new one is 32 random bytes in unpadded base64url'
+      ? 'run "gunwale deploy --enable-clusters", or upload it with "wrangler secret put GUNWALE_ROOT_KEY"'
       : 'run "gunwale deploy" to set it up';
     throw serviceUnavailable(`This Worker has no root key (secret GUNWALE_ROOT_KEY): ${remedy}.`);
   }

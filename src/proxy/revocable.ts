@@ -1,13 +1,13 @@
 /**
  * Ends the proxied streams of an issued credential when it is revoked or expires. The runtime stops a request's code once it
- * only forwards a backend's body or WebSocket, so these streams have to pass through the Worker.
+ * only forwards a backend's body, so these streams have to pass through the Worker. WebSockets are left alone: a Worker
+ * cannot pause one, so relaying them would break large transfers such as `kubectl cp`.
  */
 import { revocationOf } from '../authn/revocation.ts';
 import type { RequestContext } from '../context/context.ts';
 import { type Outbound, unreachable } from '../outbound/index.ts';
 import { type IssuedCredential, remainingMs } from '../policy/issued-credentials.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
-import { relaySocket } from './socket-relay.ts';
 
 /** A shorter response is not worth a watch of its credential. */
 const UNWATCHED_MS = 500;
@@ -21,13 +21,7 @@ export function revocableOutbound({ outbound = unreachable, policy, now, request
     const backend = new AbortController();
     const response = await outbound({ ...sent, signal: AbortSignal.any([request.signal, backend.signal]) });
     const { webSocket, body, headers, status, statusText } = response;
-    if (webSocket)
-      return new Response(null, {
-        status,
-        headers,
-        webSocket: relaySocket(webSocket, lifetimeOf(issued, bare, now())),
-      });
-    if (body === null || headers.has('content-length')) return response;
+    if (webSocket || body === null || headers.has('content-length')) return response;
     const lifetime = lifetimeOf(issued, bare, now());
     lifetime.signal.addEventListener('abort', () => backend.abort());
     request.signal.addEventListener('abort', () => lifetime.abort());

@@ -23,7 +23,7 @@ function once(value: string, previous: string | undefined): string {
 }
 
 export function declareRevoke(parent: Command): void {
-  managementCommand(parent, 'revoke <name>', 'revoke issued credentials and end their watches and streams')
+  managementCommand(parent, 'revoke <name>', 'revoke issued credentials and end their watches and log streams')
     .option('--user <name>', 'all credentials of this user', once)
     .option('--id <id>', 'one credential, as listed by "cluster credentials"', once)
     .option('--all', 'all credentials issued by "cluster kubeconfig"')
