@@ -47,7 +47,7 @@ function isSupplied(kind: KeyKind, stored: StoredSettings | undefined): boolean 
 function notGenerated({ ref }: Tenant, kinds: KeyKind[], configured: boolean): Error {
   const source = configured ? 'GUNWALE_CONFIG' : 'the settings that it was deployed with';
   const steps = kinds.map((kind) => `For ${kind}, ${HOW_TO_ROTATE[kind]}.`).join(' ');
-  const local = configured ? ' "gunwale start" takes them from the files in DATA/pki: see docs/clusters.md.' : '';
+  const local = configured ? ' "gunwale start" takes them from the files in DATA/pki: see docs/credentials.md.' : '';
   return conflict(CLUSTER_RESOURCE, ref.name, `its keys come from ${source}, so rotate them there. ${steps}${local}`);
 }
 
