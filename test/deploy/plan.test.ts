@@ -189,6 +189,7 @@ test('a header row in the token file gets a warning', () => {
 test('the wildcard route is kept until it is dropped, and needs a domain in its zone', async () => {
   const deployed = await after('--domain k8s.example.test --wildcard-zone example.test');
   const { routes, vars } = (await plan('', { deployed })).config;
+  expect(deployed.map(({ text }) => text)).toContain(vars!.GUNWALE_DEPLOYMENT);
   expect(routes).toContainEqual({ pattern: '*.k8s.example.test/*', zone_name: 'example.test' });
   expect(vars).toMatchObject({ GUNWALE_HOST: 'k8s.example.test', GUNWALE_URL: 'https://k8s.example.test' });
   expect((await plan('--no-wildcard-zone', { deployed })).config.routes).toHaveLength(1);

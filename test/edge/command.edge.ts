@@ -40,7 +40,7 @@ function liveProcesses(group: number): string[] {
 test('serves both kubeconfigs, ends on Ctrl-C, and keeps its data', async () => {
   const first = await start('--rtt', '10', '--control-loops', 'none');
   expect(kubectl('kubeconfig', 'create', 'configmap', 'kept')).toContain('configmap/kept created');
-  expect(kubectl('operator.kubeconfig', 'get', 'configmaps', '-o', 'name')).toBe('configmap/kept\n');
+  expect(kubectl('operator.kubeconfig', 'get', 'clusters', '-o', 'name')).toContain('/default\n');
   expect(run().stderr).toContain('is in use');
   await expect.poll(() => JSON.parse(readFileSync(join(data, 'usage.json'), 'utf8')).rowsWritten).toBeGreaterThan(0);
   expect(liveProcesses(first.pid!).join()).toContain('workerd');

@@ -95,6 +95,8 @@ test('the first deploy uses the saved key, waits for its route and gives kubectl
   const { code, stdout, stderr } = await deploy([
     '--jurisdiction=eu',
     `--domain=${CUSTOM_HOST}`,
+    '--wildcard-zone=example.test',
+    '--snapshot-bucket=backups',
     '--token-auth-file=tokens.csv',
     '--anonymous-auth=false',
     '--egress-vpc-service=service',
@@ -104,6 +106,7 @@ test('the first deploy uses the saved key, waits for its route and gives kubectl
   expect(stdout).toMatch(/export KUBECONFIG=.*\.gunwale\/kubeconfig\n {2}kubectl get namespaces/);
   expect([read(KEY), cloudflare.values.GUNWALE_ROOT_KEY]).toEqual([key, key]);
   expect(cloudflare.domains).toEqual([CUSTOM_HOST]);
+  expect(cloudflare.routes).toEqual([{ pattern: `*.${CUSTOM_HOST}/*`, zone_name: 'example.test' }]);
   expect(JSON.parse(read('.gunwale/kubeconfig')).clusters[0].cluster).toEqual({ server: `https://${CUSTOM_HOST}` });
   expect(await kubectl('create', 'configmap', 'kept')).toContain('created');
   expect([await statusFor('token-499'), await statusFor(null)]).toEqual([200, 401]);
@@ -126,6 +129,14 @@ test('the replicas are where the flags said, and gunwale replicas lists them', a
     'default/main/3 weur eu',
   ]);
   expect(JSON.parse(await outputOf(gunwale(['replicas', '-o', 'json'], folder, env))).voters).toEqual([1, 2, 3]);
+});
+
+test('a further cluster is served on its subdomain', async () => {
+  await outputOf(gunwale(['cluster', 'create', 'team', '--service-cluster-ip-range=10.9.0.0/24'], folder, env));
+  writeFileSync(join(folder, 'team'), await outputOf(gunwale(['cluster', 'kubeconfig', 'team'], folder, env)));
+  expect(await kubectl('--kubeconfig=team', `--server=https://team.${CUSTOM_HOST}`, 'get', 'services')).toContain(
+    '10.9.0.1',
+  );
 });
 
 test('kube-root-ca.crt holds public roots', async () => {
@@ -154,6 +165,12 @@ test('a machine with only the key upgrades and keeps data, settings, domain, pla
   expect(cloudflare.uploads.at(-1)!.bindings.filter(({ type }) => type === 'secret_text')).toEqual([]);
   expect(cloudflare.values).toEqual(before);
   expect(cloudflare.bindings).toContainEqual({ name: 'EGRESS', type: 'vpc_service', service_id: 'service' });
+  expect(cloudflare.bindings).toContainEqual({
+    name: 'SNAPSHOTS',
+    type: 'r2_bucket',
+    bucket_name: 'backups',
+    jurisdiction: 'eu',
+  });
   expect(read('ci/kubeconfig')).toBe(read('.gunwale/kubeconfig'));
   expect(existsSync(join(folder, 'ci/cloudflare/root.key'))).toBe(false);
   expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
@@ -204,7 +221,17 @@ test('a released deployment with GUNWALE_CONFIG gets the new code and nothing el
   cloudflare.rig = rig;
   await expect.poll(async () => (await rig.fetch('/readyz', { token: 'old' })).status).toBe(200);
   const created = await rig.json(CONFIG_MAPS, { method: 'POST', token: 'old', body: { metadata: { name: 'old' } } });
-  expect(await outputOf(deploy(['--data=old'], await cloudflare.listen()))).toContain('configured by GUNWALE_CONFIG');
+  Object.assign(env, await cloudflare.listen());
+  expect(await outputOf(deploy(['--data=old']))).toContain('configured by GUNWALE_CONFIG');
   expect(cloudflare.values).toEqual({ GUNWALE_CONFIG: text, GUNWALE_DEPLOYMENT: '{}' });
   expect(await rig.json(`${CONFIG_MAPS}/old`, { token: 'old' })).toEqual(created);
+});
+
+test('--enable-clusters makes that deployment cluster default of many', async () => {
+  await outputOf(deploy(['--data=old', '--enable-clusters']));
+  const cluster = (...args: string[]): Promise<string> =>
+    outputOf(gunwale(['cluster', ...args, '--data=old'], folder, env));
+  await cluster('create', 'second');
+  expect((await cluster('list')).match(/^\w+/gm)).toEqual(['NAME', 'default', 'second', 'system']);
+  expect((await cloudflare.rig!.fetch(`${CONFIG_MAPS}/old`, { token: 'old' })).status).toBe(200);
 });

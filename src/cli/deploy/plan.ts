@@ -98,9 +98,11 @@ export function metadataOf(inputs: Inputs): Metadata {
   if (!stored.success)
     throw new UsageError("The Worker's variable GUNWALE_DEPLOYMENT is damaged: delete it in the Cloudflare dashboard.");
   const { domain, server, wildcardZone = domain !== false && stored.output.wildcardZone } = inputs.flags;
-  const kept = { ...stored.output, wildcardZone: wildcardZone || undefined };
-  if (domain !== undefined) return { ...kept, domain: domain || undefined, server: undefined };
-  return { ...kept, ...(server && { server: server.replace(/\/$/, '') }) };
+  const address =
+    domain === undefined
+      ? server && { server: server.replace(/\/$/, '') }
+      : { domain: domain || undefined, server: undefined };
+  return { ...stored.output, ...address, wildcardZone: wildcardZone || undefined };
 }
 
 async function planCluster(inputs: Inputs, { keyId, domain, server }: Metadata): Promise<Plan['cluster']> {
