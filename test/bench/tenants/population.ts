@@ -44,6 +44,7 @@ export function* creationFigures(times: number[], referenceMs: number | undefine
   if (referenceMs !== undefined) yield { name: 'start-up of the reference (ms)', value: referenceMs };
   yield referenceMs === undefined ? { name, value } : atMost(name, value, referenceMs / 12);
   yield { name: 'the first, which also creates system (ms)', value: times[0]! };
+  yield { name: 'the slowest (ms)', value: Math.max(...times) };
   const growth = percentile(times.slice(-9), 0.5) / percentile(times.slice(5, 14), 0.5);
   yield atMost(`cluster ${times.length} over cluster 10, medians of nine`, growth, 1.5);
 }
