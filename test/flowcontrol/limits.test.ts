@@ -65,8 +65,9 @@ describe('request rate', () => {
 
   it('counts large transfers, and forgives them after a while', () => {
     const throttle = new Throttle(100);
-    throttle.charge(10 * 65_536, 0);
-    expect(times(100, () => throttle.reserve(0)).filter((delay) => delay === 0)).toHaveLength(90);
+    throttle.charge(4 * 65_536, 0);
+    const delays = times(200, () => throttle.reserve(0)).filter((delay) => delay !== undefined);
+    expect([delays.length, ...delays.slice(5, 8)]).toEqual([146, 0, 10, 20]);
     times(1_000, () => throttle.charge(1e9, 0));
     expect([throttle.reserve(0), throttle.reserve(5_000)]).toEqual([undefined, 0]);
   });
