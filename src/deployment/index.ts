@@ -15,7 +15,7 @@ import { IsolateDeployment } from './deployment.ts';
 import { auditTarget, loopConnection } from './objects.ts';
 import { errorResponse, Router } from './router.ts';
 
-/** Bindings never change while an isolate lives. */
+/** Bindings never change while an isolate lives, except by {@link replaceRootKey}. */
 const routers = new WeakMap<Bindings, Router>();
 let fanOut: FanOut | undefined;
 
@@ -48,6 +48,15 @@ function routerOf(env: Bindings): Router {
     routers.set(env, router);
   }
   return router;
+}
+
+/** For the local entry point, which has no second process to take over during a change of bindings. */
+export function replaceRootKey(env: Bindings, ring: string): void {
+  env.GUNWALE_ROOT_KEY = ring;
+  const { environment, defaultRuntime, systemRuntime } = routerOf(env).deployment;
+  environment.rootKey = ring;
+  // Their servers hold the operator tokens.
+  for (const runtime of [defaultRuntime, systemRuntime]) runtime.resetServer();
 }
 
 export async function serve(request: ClientRequest, env: Bindings): Promise<Response> {

@@ -88,6 +88,11 @@ export class TenantRuntime {
     forgetPolicy(this.#ref.uid);
   }
 
+  /** Makes the next request build the server again. */
+  resetServer(): void {
+    if (this.#latest !== undefined) this.#latest.revision = -1;
+  }
+
   readonly keyspace = (): KeyspaceView => {
     this.#connection ??= this.#deps.platform.connect(this.#shards());
     return this.#connection();

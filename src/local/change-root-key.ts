@@ -8,7 +8,7 @@ import { projectFile } from './project.ts';
 import { localRootKey, localRootKeyFile } from './root-key.ts';
 import { isCheckout } from './wrangler.ts';
 
-/** `ring` must hold the current first key. A running `start` or `wrangler dev` restarts its Worker soon after. */
+/** `ring` must hold the current first key. A running `start` or `wrangler dev` picks it up soon after. */
 export async function changeLocalRootKey(data: string, ring: string): Promise<void> {
   const previous = await localRootKey(data);
   writePrivately(localRootKeyFile(data), `${ring}\n`, { flush: true });

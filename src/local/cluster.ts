@@ -4,6 +4,7 @@ import { request } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseAuditPolicy, passedOver } from '../config/audit/policy.ts';
 import { openAuditLog } from './audit-log.ts';
 import { type ClusterKeys, clusterKeys, serverNames } from './certificates.ts';
@@ -31,6 +32,7 @@ import { type ClusterWiring, workerdConfig } from './workerd-config.ts';
 const DEFAULT_PROCESSES = 1;
 const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 10;
+const ROOT_KEY_RETRY_MS = 500;
 
 /** A running local cluster. */
 export interface LocalCluster {
@@ -110,9 +112,10 @@ export async function startCluster(
   const useRootKey = async (key: string): Promise<void> => {
     if (key === variables.GUNWALE_ROOT_KEY) return;
     variables.GUNWALE_ROOT_KEY = key;
-    say('The root key has changed: restarting the API process.');
     writeConfigs(wiring, runFolder, options.inspect);
-    await supervisor.restart('api');
+    const headers = { [cfBlobHeader]: JSON.stringify({ rootKey: key }) };
+    while (variables.GUNWALE_ROOT_KEY === key && (await probe(socket('api'), headers)) !== 204)
+      await sleep(ROOT_KEY_RETRY_MS, undefined, { ref: false });
   };
   const unwatch = watchRootKey(data, useRootKey, say);
   const stop = async () => {

@@ -27,7 +27,6 @@ interface Slot {
   child: ChildProcess | undefined;
   backoffMs: number;
   timer: NodeJS.Timeout | undefined;
-  restarting?: boolean;
 }
 
 /** Keeps a set of processes running, restarting with back-off each that ends by itself. */
@@ -54,16 +53,6 @@ export class Supervisor {
     await Promise.all(this.#slots.map((slot) => end(slot)));
   }
 
-  /** Makes a process read its configuration again. */
-  async restart(role: string): Promise<void> {
-    const slot = this.#slots.find(({ spec }) => spec.role === role);
-    if (slot === undefined || slot.restarting) return;
-    slot.restarting = true;
-    await end(slot, 0);
-    slot.restarting = false;
-    if (!this.#stopping) this.#launch(slot);
-  }
-
   #launch(slot: Slot): void {
     const { spec } = slot;
     for (const path of spec.sockets) rmSync(path, { force: true });
@@ -79,7 +68,7 @@ export class Supervisor {
       ended = true;
       slot.child = undefined;
       this.#report();
-      if (!this.#stopping && !slot.restarting) this.#relaunch(slot, reason, performance.now() - startedAt);
+      if (!this.#stopping) this.#relaunch(slot, reason, performance.now() - startedAt);
     };
     child.on('error', (error) => onEnd(error.message));
     child.on('exit', (code, signal) => onEnd(signal ?? `exit code ${code}`));
@@ -101,13 +90,13 @@ export class Supervisor {
   }
 }
 
-async function end(slot: Slot, graceMs = STOP_GRACE_MS): Promise<void> {
+async function end(slot: Slot): Promise<void> {
   clearTimeout(slot.timer);
   const { child } = slot;
   if (!child || child.exitCode !== null || child.signalCode !== null) return;
   const gone = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGTERM');
-  const kill = setTimeout(() => child.kill('SIGKILL'), graceMs);
+  const kill = setTimeout(() => child.kill('SIGKILL'), STOP_GRACE_MS);
   await gone;
   clearTimeout(kill);
 }

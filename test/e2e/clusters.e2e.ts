@@ -97,12 +97,28 @@ test('an identity that may only create manages its own cluster and no other', as
   expect(await cli('cluster delete mine', 'ci')).toContain('is deleted');
 });
 
+test('the root key rotates without ending a watch, and the old operator token ends', async () => {
+  save('old', readFileSync(join(server.folder, OPERATOR)));
+  const watch = launch([process.env.KUBECTL ?? 'kubectl', '--kubeconfig=b', 'get', 'secrets', '-w'], server.folder);
+  onTestFinished(async () => void (await watch.stop()));
+  await watch.printed('only-in-a');
+  await cli('root-key rotate --data data');
+  await kubectl('b', 'create secret generic after-rotation');
+  await watch.printed('after-rotation');
+  await expect(cli('cluster list', 'old')).rejects.toThrow(/401|Unauthorized/);
+  await cli('cluster create d --from b');
+  const [{ name }] = JSON.parse(await cli('snapshot list b -o json')).items;
+  await cli(`snapshot restore b --scheduled ${name}`);
+});
+
 test('clusters survive a restart', async () => {
   const { port } = server.run();
   await server.stop();
   await expect(cli('cluster list --data data')).rejects.toThrow('No cluster runs');
   server = await startLocalCluster(['--port', String(port)], server.folder);
   expect(await kubectl('b', 'get secrets')).toContain('only-in-a');
+  save('d', await cli('cluster kubeconfig d'));
+  expect(await kubectl('d', 'get secrets')).toContain('after-rotation');
 });
 
 test('deletion ends watches and returns the disk space', async () => {

@@ -1,6 +1,6 @@
 /** The entry point of `gunwale start`: the deployed Worker plus request multiplexing and fan-out for the local TLS proxy. */
 
-import { serve, useFanOut } from '../../deployment/index.ts';
+import { replaceRootKey, serve, useFanOut } from '../../deployment/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
 import { FanOut, isForFanOut } from './fan-out.ts';
@@ -16,6 +16,12 @@ watchQuota.disable();
 export default {
   async fetch(request, env): Promise<Response> {
     if (isForFanOut(request)) return fanOut.serve(request.signal);
+    // Only the launcher can set `cf`.
+    const rootKey = request.cf?.rootKey;
+    if (typeof rootKey === 'string') {
+      replaceRootKey(env, rootKey);
+      return new Response(null, { status: 204 });
+    }
     const offer = sharedRequestsOffer(request);
     if (offer === undefined) return serve(request, env);
     const { 0: proxy, 1: socket } = new WebSocketPair();
