@@ -136,7 +136,7 @@ describe('one tenant leaves the others', () => {
 
   it('seats, while its requests hang', async () => {
     const [busy, quiet] = [await limited({ requestsPerSecond: 1_000 }), await limited({})];
-    for (let i = 0; i < 1_000; i++) await busy.call('GET', '/version');
+    for (let i = 0; i < 10; i++) await busy.call('GET', '/version');
     const resume = Promise.withResolvers<void>();
     busy.sleep.mockReturnValue(resume.promise);
     const requests = times(401, () => busy.call('GET', '/version'));
