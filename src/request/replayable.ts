@@ -22,6 +22,10 @@ export class ReplayableRequest implements ClientRequest {
     return this.#request.cf;
   }
 
+  get decodesAnswer(): ClientRequest['decodesAnswer'] {
+    return this.#request.decodesAnswer;
+  }
+
   get body(): ClientRequest['body'] {
     const { body } = this.#request;
     if (body !== null) this.canReplay = false;
