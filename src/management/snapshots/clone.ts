@@ -16,8 +16,6 @@ const INHERITED: readonly (keyof Config)[] = [
   'controlLoops',
   'eventTTLSeconds',
   'compactionIntervalSeconds',
-  'maxRequestsInflight',
-  'maxMutatingRequestsInflight',
   'auditPolicy',
   'auditLog',
   'admissionPlugins',
