@@ -60,6 +60,11 @@ export class Client {
     this.#agent.on('free', (socket) => socket.setTimeout(MAX_IDLE_MS));
   }
 
+  /** A client of another URL with the same credentials and timeout. */
+  at(server: string): Client {
+    return new Client({ ...this.target, server }, this.#timeoutMs);
+  }
+
   /** A client of the same server with only these credentials. */
   withCredentials(credentials: Pick<Target, 'authorization' | 'identity'>): Client {
     return new Client({ ...this.target, authorization: '', identity: undefined, ...credentials }, this.#timeoutMs);

@@ -1,7 +1,7 @@
 /** What the checks share, and the record of the objects they create. */
 import { randomBytes } from 'node:crypto';
 import type { ClusterInfo } from '../../tenants/management.ts';
-import { Client, hasStatus } from '../client.ts';
+import { type Client, hasStatus } from '../client.ts';
 import { getCluster } from '../cluster-api.ts';
 import { clusterUrl } from '../target.ts';
 
@@ -54,8 +54,7 @@ export class Session {
 
   /** Describes `default`. Undefined for a local cluster, one configured by GUNWALE_CONFIG, or credentials other than the operator's. */
   deployment(): Promise<ClusterInfo | undefined> {
-    const { target } = this.operator;
-    const root = new Client({ ...target, server: clusterUrl(target.server, 'default') }, this.timeoutMs);
+    const root = this.operator.at(clusterUrl(this.operator.target.server, 'default'));
     return getCluster(root).catch((error: unknown) => {
       if (hasStatus(error, 401, 403, 404, 409)) return undefined;
       throw error;
