@@ -7,6 +7,8 @@ import { helmSource } from './acceptance/helm.ts';
 const SHORT_RTT = ['--rtt', '20'];
 const FULL_RTT = ['--rtt', '100'];
 const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
+/** Long files that tolerate a busy machine. */
+const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge.ts'];
 
 export function edgeTests(filters: readonly string[] = []): Suite {
   return { name: 'edge', command: vitest('--config', 'test/edge/vitest.config.ts', ...filters), isolate: true };
@@ -14,7 +16,9 @@ export function edgeTests(filters: readonly string[] = []): Suite {
 
 export function edgeShort(): Suite[] {
   return [
-    edgeTests(),
+    edgeTests([DEPLOY, DELETION].map((file) => `--exclude=${file}`)),
+    { ...edgeTests([DEPLOY]), name: 'edge-deploy', alongside: 'package' },
+    { ...edgeTests([DELETION]), name: 'edge-deletion', alongside: 'wrangler-dev' },
     {
       name: 'egress',
       command: vitest('--config', 'test/egress/vitest.config.ts'),
