@@ -5,7 +5,7 @@ import type { FanOut } from '../context/fan-out.ts';
 import type { ShardedTenant } from '../keyspace/client.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import { type Placement, parsePlacement } from '../protocol/placement.ts';
+import { firstMembers, type Placement, parsePlacement } from '../protocol/placement.ts';
 import { serviceUnavailable } from '../status/status.ts';
 import { isRootKeyRing } from '../tenants/root-key.ts';
 import { DEFAULT_TENANT, SYSTEM_TENANT } from '../tenants/settings.ts';
@@ -77,7 +77,7 @@ export function readEnvironment(env: Bindings): Environment {
   const configured = env.GUNWALE_CONFIG ? readConfig(env.GUNWALE_CONFIG) : undefined;
   const rootKey = configured && !isRootKeyRing(env.GUNWALE_ROOT_KEY ?? '') ? undefined : requireRootKey(env);
   const placement = readPlacement(env, configured);
-  const members = Array.from({ length: placement.replicas }, (_, index) => index + 1);
+  const members = firstMembers(placement);
   const { uid = DEFAULT_TENANT, replicas = members } = configured?.tenant ?? {};
   if (rootKey !== undefined && (uid === SYSTEM_TENANT || configured?.tenant.name === SYSTEM_TENANT))
     throw serviceUnavailable('GUNWALE_CONFIG calls its tenant "system", which is reserved: remove GUNWALE_ROOT_KEY.');

@@ -1,15 +1,17 @@
 /** Ownership of clusters. It is part of the object, so it starts and ends with it and adds nothing to the RBAC policy. */
+
 import type { RequestContext } from '../../context/context.ts';
 import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
 import { parseLabelSelector } from '../../request/selectors.ts';
 import { forbidden } from '../../status/status.ts';
 import { CLUSTER_RESOURCE, OWNER_LABEL } from '../../tenants/cluster-resource.ts';
+import { hex } from '../../util/cache.ts';
 import { clusterKey } from './objects.ts';
 
 /** A user name as a label value: 160 bits of its SHA-256. */
 export async function ownerId(userName: string): Promise<string> {
   const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(userName));
-  return Array.from(new Uint8Array(digest, 0, 20), (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return hex(digest.slice(0, 20));
 }
 
 /** Filters a list or watch by owner, and makes any other request fail on another user's cluster. */
