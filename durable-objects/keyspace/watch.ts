@@ -146,11 +146,19 @@ export class Hub {
     if (this.#roundRevision < (compacted + this.#state.scalars.revision) / 2) this.#startRound();
   }
 
+  /** Tells idle watchers of writes since the last round: by `now` if its period is over, and always before a sleep. */
+  catchUp(now: number, sleeping: boolean): void {
+    const period = Math.floor(now / PROGRESS_MS);
+    if (this.#roundRevision >= this.#state.scalars.revision || (!sleeping && period <= this.#roundPeriod)) return;
+    this.#startRound();
+    if (!sleeping) this.#roundPeriod = period;
+  }
+
   /** Takes in what was just applied; call it directly after apply, with every version since the last call. */
   publish(changes: readonly Change[]): void {
     if (this.#state.advancedTo > this.#advancedTo) this.#expireAll();
     if (changes.length === 0) return;
-    if (this.#period() !== this.#roundPeriod) this.#startRound();
+    if (this.#period() > this.#roundPeriod) this.#startRound();
     if (this.#watchers.size === 0) return;
     for (const change of changes) {
       this.#held.push(change);
@@ -313,7 +321,7 @@ export class Hub {
     const bytes = cursor.phase === 'state' ? this.#feedState(watcher, cursor) : this.#feedEvents(watcher, cursor);
     if (watcher.cursor.phase === 'events' && watcher.cursor.revision === revision) {
       watcher.group.live.add(watcher);
-      if (watcher.wantsProgress) this.#tell(watcher);
+      if (watcher.wantsProgress || watcher.told < this.#roundRevision) this.#tell(watcher);
     }
     this.#schedule(watcher);
     return QUERY_BYTES + bytes;

@@ -496,6 +496,7 @@ export class Driver {
       next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));
     this.#host.setTimer(next);
     this.#asleep = next === undefined;
+    this.hub.catchUp(now, this.#asleep);
     if (next !== undefined) return;
     this.#log.cache.clear();
     if (!this.#node.isLeader) this.#host.sleep(undefined);

@@ -34,6 +34,8 @@ export class WatchEncoder {
   readonly #options: Pick<ListOptions, 'allowWatchBookmarks' | 'sendInitialEvents' | 'resourceVersion'>;
   readonly #table: Table | undefined;
   #revision = 0;
+  /** The revision of the initial state, or the one that the client resumed from. */
+  #start: number;
   /** The initial state is in key order, so no revision is complete before its end. */
   #synced: boolean;
 
@@ -50,6 +52,7 @@ export class WatchEncoder {
     this.#form = form;
     this.#options = kept;
     this.#synced = !initial;
+    this.#start = options.resourceVersion ?? 0;
     if (form.as?.kind !== 'Table') return;
     const presenter = presenterOf({ url, now }, resource, form);
     this.#table = { presenter, includeObject: url.searchParams.get('includeObject'), now, sentColumns: false };
@@ -58,6 +61,10 @@ export class WatchEncoder {
   /** Up to which revision the client has everything; 0 while that is unknown. */
   get revision(): number {
     return this.#synced ? this.#revision : 0;
+  }
+
+  get hasAdvanced(): boolean {
+    return this.revision > this.#start;
   }
 
   encode(events: readonly WatchEvent[]): Encoded[] {
@@ -89,6 +96,7 @@ export class WatchEncoder {
       return this.#event('ERROR', status);
     }
     this.#revision = Math.max(this.#revision, revision);
+    if (type === 'synced') this.#start = revision;
     this.#synced = true;
     return type === 'synced' && sendInitialEvents === true ? this.bookmark({ [INITIAL_EVENTS_END]: 'true' }) : [];
   }

@@ -133,6 +133,23 @@ describe('idle watches', () => {
     expect(shard.sent).toHaveLength(2_000);
   });
 
+  test.each([
+    ['before the replica sleeps', 3_000, true],
+    ['while reads keep the replica awake', 30_000, false],
+  ])('learn of the last write once, %s', (_, later, sleeping) => {
+    const shard = idle();
+    for (let i = 0; i < 5; i++) shard.put('x/other');
+    shard.hub.catchUp(shard.time, false);
+    shard.drain();
+    expect(shard.sent).toEqual([]);
+    for (const time of [later, 100_000]) {
+      shard.hub.catchUp(shard.time + time, sleeping);
+      shard.drain();
+      const frames = shard.sent.map(({ frame }) => decodeFrame(frame));
+      expect(frames).toEqual(Array(1_000).fill({ type: 'progress', revision: shard.present.revision }));
+    }
+  });
+
   test('stay ahead of compaction', () => {
     const shard = idle();
     for (let revision = 1; revision <= 500; revision++) {
