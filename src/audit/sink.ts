@@ -3,6 +3,7 @@ import { logPlatformError } from '../protocol/platform-errors.ts';
 import { within } from '../protocol/within.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import { Settlement } from '../util/settled-elsewhere.ts';
+import { shutdown } from '../util/shutdown.ts';
 import type { AuditEvent } from './event.ts';
 
 /** Where finished events go, as their JSON texts. Rejects when they were not taken. */
@@ -124,7 +125,11 @@ export class AuditSink {
       done: new Settlement(),
     };
     this.#batches.push(batch);
-    keep(this.#run(batch, gatherMs, deliveryMs));
+    const unregister = shutdown.onFlush(() => {
+      this.#close(batch);
+      return batch.done.wait();
+    });
+    keep(this.#run(batch, gatherMs, deliveryMs).finally(unregister));
     return batch;
   }
 

@@ -1,4 +1,5 @@
 /** Answers of `/healthz`, `/livez` and `/readyz`, whole and check by check. */
+import { shutdown } from '../util/shutdown.ts';
 
 /** What the checks stand on. Each throws when it fails; none is called more than once for one request. */
 export interface HealthProbes {
@@ -11,7 +12,7 @@ export interface HealthProbes {
 }
 
 export type HealthEndpoint = 'healthz' | 'livez' | 'readyz';
-type Probe = keyof HealthProbes | 'alive';
+type Probe = keyof HealthProbes | 'alive' | 'shutdown';
 
 export interface Check {
   name: string;
@@ -60,7 +61,7 @@ const checks: readonly Check[] = [
   { name: 'autoregister-completion', probe: 'policy' },
   hook('apiservice-openapi-controller', 'policy'),
   hook('apiservice-openapiv3-controller', 'policy'),
-  { name: 'shutdown', probe: 'alive', only: ['readyz'] },
+  { name: 'shutdown', probe: 'shutdown', only: ['readyz'] },
 ];
 
 export const healthEndpoints: readonly HealthEndpoint[] = ['healthz', 'livez', 'readyz'];
@@ -79,7 +80,8 @@ export async function runChecks(wanted: readonly Check[], probes: HealthProbes):
   await Promise.all(
     needed.map(async (probe) => {
       try {
-        if (probe !== 'alive') await probes[probe]();
+        if (probe === 'shutdown' && shutdown.started) throw new Error('process is shutting down');
+        if (probe !== 'alive' && probe !== 'shutdown') await probes[probe]();
         reasons.set(probe, undefined);
       } catch (error) {
         reasons.set(probe, error instanceof Error ? error.message : String(error));

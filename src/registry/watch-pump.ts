@@ -1,6 +1,7 @@
 /** Moves events from a keyspace stream to the client, with backpressure, bookmarks and a time limit. */
 import type { SharedAnswer } from '../context/fan-out.ts';
 import type { WatchEvent, WatchStream } from '../protocol/keyspace.ts';
+import { shutdown } from '../util/shutdown.ts';
 import { type WatchLease, watchQuota } from '../util/watch-quota.ts';
 import type { Encoded } from './encoded-events.ts';
 import type { WatchEncoder } from './watch-encoder.ts';
@@ -9,6 +10,8 @@ import { HttpTransport, type WatchTransport, WebSocketTransport } from './watch-
 
 /** Milliseconds between bookmarks of a watch that asked for them, as upstream's watch cache sends them. */
 const BOOKMARK_MS = 60_000;
+/** Upstream's last bookmark comes this long before the timeout, so a shorter watch gets none. */
+const LAST_BOOKMARK_MS = 2_000;
 /** Milliseconds between questions how far a stream is that is about to end. */
 const PROGRESS_MS = 50;
 
@@ -32,6 +35,7 @@ export class WatchPump {
   #last: number | undefined;
   /** Cancels the watches that decide when this one ends. */
   #conditions: AbortController | undefined;
+  #unregister: (() => void) | undefined;
 
   constructor(options: PumpOptions) {
     this.#options = options;
@@ -80,6 +84,7 @@ export class WatchPump {
     const { stream, signal, timeoutMs } = this.#options;
     this.#transport = transport;
     this.#schedule(timeoutMs);
+    this.#unregister = shutdown.onEndWatches(() => this.#stop());
     // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
     signal.addEventListener('abort', () => this.#disconnected());
     if (signal.aborted) this.#stop();
@@ -142,8 +147,9 @@ export class WatchPump {
 
   #tick(remainingMs: number): void {
     const { encoder, lease, timeoutMs } = this.#options;
-    // A long watch also ends with a bookmark, from which its client resumes.
-    if (timeoutMs >= BOOKMARK_MS && this.#output === undefined) this.#send(encoder.bookmark());
+    // A watch also ends with a bookmark, from which its client resumes; a short one only if it has advanced.
+    const isDue = timeoutMs >= BOOKMARK_MS || (timeoutMs > LAST_BOOKMARK_MS && encoder.hasAdvanced);
+    if (isDue && this.#output === undefined) this.#send(encoder.bookmark());
     watchQuota.renew(lease, lease.bytes);
     if (remainingMs > 0) this.#schedule(remainingMs);
     else this.#stop();
@@ -171,6 +177,7 @@ export class WatchPump {
     watchQuota.renew(lease, 0);
     stream.close();
     this.#conditions?.abort();
+    this.#unregister?.();
     ended();
     void this.#closeTransport();
   }
