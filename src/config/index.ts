@@ -10,16 +10,16 @@ import { authenticationFaults } from './authn/jwt.ts';
 import { parseTokenFile } from './authn/token-file.ts';
 import { authorizationFaults, authorizationSchema } from './authz/configuration.ts';
 import { loopNames } from './control-loops.ts';
+import { gateFields } from './fields/gates.ts';
+import { keyFields } from './fields/keys.ts';
+import { lifecycleFields } from './fields/lifecycle.ts';
+import { metricFields } from './fields/metrics.ts';
+import { networkFields } from './fields/network.ts';
+import { positive } from './fields/numbers.ts';
 import type { Restrictions } from './restrictions.ts';
 import { textReadBy } from './text.ts';
 
-/** A service account signing key: a private JWK and its key id; the first in the list signs, all verify. */
-const signingKey = v.object({ kid: v.string(), privateJwk: v.record(v.string(), v.unknown()) });
-
-/** The issuer of service account tokens where none is configured. */
-export const SERVICE_ACCOUNT_ISSUER = 'https://kubernetes.default.svc';
-
-const positive = v.pipe(v.number(), v.integer(), v.minValue(1));
+export { SERVICE_ACCOUNT_ISSUER } from './fields/keys.ts';
 
 const replicaIds = v.pipe(v.array(positive), v.minLength(1));
 
@@ -57,10 +57,11 @@ const fields = v.object({
   serverCA: v.optional(v.string(), ''),
   /** Static token file: CSV lines `token,user,uid,"group1,group2"`. */
   staticTokens: textReadBy(parseTokenFile),
-  serviceAccountKeys: v.optional(v.array(signingKey), []),
-  serviceAccountIssuer: v.optional(v.string(), SERVICE_ACCOUNT_ISSUER),
-  serviceClusterIPRange: v.optional(v.string(), '10.0.0.0/24'),
-  advertiseAddress: v.optional(v.string(), '127.0.0.1'),
+  ...keyFields,
+  ...networkFields,
+  ...gateFields,
+  ...metricFields,
+  ...lifecycleFields,
   securePort: v.optional(v.number(), 6443),
   /** Flags that the server was started with, for `/flagz`. */
   flags: v.optional(v.record(v.string(), v.string()), {}),
@@ -101,26 +102,6 @@ const fields = v.object({
   ),
   /** Configuration of single admission plugins, by name, in upstream's formats. */
   admission: v.optional(settingsSchema, {}),
-  /** How kubelets are known and called. */
-  kubelet: v.optional(
-    v.object({
-      /** PEM certificates that theirs must chain to; empty: any certificate is taken. */
-      authority: v.optional(v.string(), ''),
-      /** PEM certificate and key to show to them. */
-      identity: v.exactOptional(v.object({ certificate: v.string(), key: v.string() })),
-      /** Kinds of node addresses, the preferred first. */
-      addressTypes: v.exactOptional(v.array(v.string())),
-    }),
-    {},
-  ),
-  /** The authority that signs requests for certificates of clients and kubelets: PEM, the key in PKCS #8. */
-  clusterSigning: v.exactOptional(
-    v.object({ certificate: v.string(), key: v.string(), durationSeconds: v.optional(positive, 365 * 24 * 3600) }),
-  ),
-  /** PEM certificates by which aggregated API servers know this one, where there is no other front proxy. */
-  frontProxyCA: v.optional(v.string(), ''),
-  /** PEM certificate and key by which aggregated API servers know this one, and believe it who a request's user is. */
-  proxyClient: v.exactOptional(v.object({ certificate: v.string(), key: v.string() })),
   /** Ways in besides certificates, the token file and the cluster's own tokens. */
   authentication: v.optional(authenticationSchema, {}),
   /** Who decides what users may do, in order. */

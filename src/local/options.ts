@@ -7,6 +7,7 @@ import { MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../protocol/replica-settings.t
 import { type AuditWebhookFlags, auditWebhookFlags } from './audit-flags.ts';
 import { type AuthenticationFlags, authenticationFlags } from './authentication-flags.ts';
 import { type AuthorizationFlags, authorizationFlags } from './authorization-flags.ts';
+import { flagTable } from './flags/table.ts';
 import { type IdentityFlags, identityFlags } from './identity-flags.ts';
 import { type Flag, names, UsageError } from './usage.ts';
 
@@ -16,6 +17,7 @@ export { UsageError } from './usage.ts';
 export interface Options {
   /** What the flags were given, by name. */
   given: Record<string, string>;
+  values: Record<string, unknown>;
   port: number;
   bindAddress: string;
   data: string;
@@ -49,7 +51,7 @@ export interface Options {
   inspect: number | undefined;
 }
 
-export const flags: Flag<Options>[] = [
+const ownFlags: Flag<Options>[] = [
   {
     name: 'port',
     value: 'N',
@@ -249,10 +251,30 @@ export const flags: Flag<Options>[] = [
   ...identityFlags,
 ];
 
+export const flags: Flag<Options>[] = [
+  ...ownFlags.filter(({ name }) => !flagTable.has(name)),
+  ...[...flagTable].map(
+    ([name, { type, help }]): Flag<Options> => ({
+      name,
+      help,
+      value: type.placeholder,
+      set: (o, text) => {
+        try {
+          o.values[name] = type.read(text, o.values[name]);
+        } catch (error) {
+          throw new UsageError(`invalid argument ${JSON.stringify(text)} for --${name}: ${(error as Error).message}.`);
+        }
+        ownFlags.find((own) => own.name === name)?.set(o, text);
+      },
+    }),
+  ),
+];
+
 /** Reads `--name value` and `--name=value`. Throws UsageError naming the first flag that is wrong. */
 export function parseOptions(args: string[]): Options {
   const options: Options = {
     given: {},
+    values: {},
     port: 6443,
     bindAddress: '127.0.0.1',
     data: resolve('.gunwale'),

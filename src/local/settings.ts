@@ -1,4 +1,5 @@
 /** Turns flags into fields of the Worker's configuration (src/config/index.ts). */
+
 import { parseAuditPolicy } from '../config/audit/policy.ts';
 import { parseTokenFile } from '../config/authn/token-file.ts';
 import { SERVICE_ACCOUNT_ISSUER } from '../config/index.ts';
@@ -7,6 +8,7 @@ import { auditWebhookOf } from './audit-flags.ts';
 import { authenticationOf } from './authentication-flags.ts';
 import { authorizationOf } from './authorization-flags.ts';
 import { readCertificates, readChecked } from './files.ts';
+import { groups as declared, flagTable } from './flags/table.ts';
 import { clusterSigningOf, proxyClientOf } from './identity-flags.ts';
 import type { Options } from './options.ts';
 import { UsageError } from './usage.ts';
@@ -16,7 +18,7 @@ export type Settings = Record<string, unknown>;
 /** Flags that are stored together, so that giving one replaces them all. */
 type Group = readonly [flags: RegExp, read: (options: Options) => Settings];
 
-const groups: readonly Group[] = [
+const ownGroups: readonly Group[] = [
   [
     /^(authentication-|anonymous-auth$|oidc-|requestheader-)/,
     (o) => ({ authentication: authenticationOf(o.authentication, SERVICE_ACCOUNT_ISSUER) }),
@@ -43,6 +45,13 @@ const groups: readonly Group[] = [
   [/^event-ttl$/, ({ eventTTLSeconds }) => ({ eventTTLSeconds })],
   [/^etcd-compaction-interval$/, ({ compactionIntervalSeconds }) => ({ compactionIntervalSeconds })],
   [/^quota-backend-bytes$/, ({ storageQuotaBytes }) => ({ storageQuotaBytes })],
+];
+
+const groups: readonly Group[] = [
+  ...ownGroups.filter(([flags]) => ![...flagTable.keys()].some((name) => flags.test(name))),
+  ...declared.flatMap(({ flags, settings }): Group[] =>
+    settings ? [[new RegExp(`^(${Object.keys(flags).join('|')})$`), settings]] : [],
+  ),
 ];
 
 const groupOf = (flag: string): Group | undefined => groups.find(([flags]) => flags.test(flag));

@@ -1,0 +1,3 @@
+import type * as v from 'valibot';
+
+export const lifecycleFields = {} satisfies v.ObjectEntries;

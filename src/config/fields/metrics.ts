@@ -1,0 +1,3 @@
+import type * as v from 'valibot';
+
+export const metricFields = {} satisfies v.ObjectEntries;

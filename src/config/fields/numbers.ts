@@ -1,0 +1,3 @@
+import * as v from 'valibot';
+
+export const positive = v.pipe(v.number(), v.integer(), v.minValue(1));
