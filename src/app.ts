@@ -5,6 +5,7 @@ import { authorization, policy } from './authz/stage.ts';
 import { limits } from './flowcontrol/limits/stage.ts';
 import { fairness } from './flowcontrol/stage.ts';
 import { observation } from './metrics/stage.ts';
+import { browserHeaders } from './request/browser-headers.ts';
 import { auditId, deadline, info, responseHeaders } from './request/stage.ts';
 import type { AppDeps } from './routes/deps.ts';
 import { dispatch, type Env, onError } from './routes/stage.ts';
@@ -14,6 +15,7 @@ import { tenant } from './tenants/stage.ts';
 export const stages = Object.entries<(deps: AppDeps) => MiddlewareHandler>({
   auditId,
   responseHeaders,
+  browserHeaders,
   tenant,
   info,
   observation,

@@ -3,9 +3,7 @@ import type { TenantUid, UserInfo } from './api/identity.ts';
 import { isDefaultTenant } from './api/identity.ts';
 import { createApp } from './app.ts';
 import { Auditor } from './audit/index.ts';
-import { consoleSink, logBackend } from './audit/log.ts';
-import { AuditSink, LOG_BATCHING } from './audit/sink.ts';
-import { webhookBackend } from './audit/webhook.ts';
+import { auditSinks } from './audit/sinks.ts';
 import { parseAuditPolicy } from './config/audit/policy.ts';
 import { FlowControl } from './flowcontrol/index.ts';
 import { membersClient, type ShardedTenant, seatClaimer } from './keyspace/client.ts';
@@ -63,7 +61,11 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
   const deps: AppDeps = {
     ...options,
     members: (_: TenantUid, shard: string) => membersClient(env, shards(), shard),
-    flowControl: new FlowControl(seats, { now: clock.now, metrics: metrics.flows, claim, keep }),
+    flowControl: new FlowControl(
+      seats,
+      { now: clock.now, metrics: metrics.flows, claim, keep },
+      config.requestTimeoutMilliseconds,
+    ),
     now: () => new Date(),
     outbound,
     documents: documentCache(),
@@ -87,18 +89,10 @@ function auditorOf(
   { config, metrics, telemetry, keep }: ServerOptions,
   outbound: Outbound,
 ): Auditor | undefined {
-  const runtime = { ...clock, keep };
-  const { auditPolicy, auditLog, auditWebhook } = config;
+  const { auditPolicy } = config;
   if (auditPolicy === '') return undefined;
-  const sinks: Pick<AuditSink, 'write'>[] = [];
-  if (auditLog)
-    sinks.push(
-      env.AUDIT_LOG ? new AuditSink(logBackend(env.AUDIT_LOG), LOG_BATCHING, runtime, metrics) : consoleSink(metrics),
-    );
-  if (auditWebhook) {
-    const enqueue = telemetry?.enqueueAudit;
-    sinks.push(new AuditSink(webhookBackend(auditWebhook, outbound), auditWebhook, { ...runtime, enqueue }, metrics));
-  }
+  const runtime = { ...clock, keep, enqueue: telemetry?.enqueueAudit };
+  const sinks = auditSinks(config, { logService: env.AUDIT_LOG, outbound, runtime, counts: metrics });
   const { name, uid } = config.tenant;
   const annotations = isDefaultTenant(uid)
     ? undefined

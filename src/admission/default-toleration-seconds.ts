@@ -2,8 +2,11 @@ import { objectAt, objectsAt } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Plugin } from '../context/context.ts';
 
-/** Taints of nodes that have failed, which every pod tolerates for five minutes. */
-const TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'];
+/** Taints of nodes that have failed, with the setting for how long pods tolerate them. */
+const TAINTS = [
+  ['node.kubernetes.io/not-ready', 'notReadyTolerationSeconds'],
+  ['node.kubernetes.io/unreachable', 'unreachableTolerationSeconds'],
+] as const;
 const SECONDS = 300;
 
 const tolerates = (toleration: JsonObject, taint: string) =>
@@ -14,12 +17,17 @@ export const defaultTolerationSeconds: Plugin = {
   name: 'DefaultTolerationSeconds',
   resources: ['/pods'],
   operations: ['CREATE', 'UPDATE'],
-  admit: ({ object }) => {
+  admit: ({ object, ctx }) => {
     const spec = objectAt(object!, 'spec');
     const tolerations = objectsAt(spec, 'tolerations');
-    const missing = TAINTS.filter((taint) => !tolerations.some((toleration) => tolerates(toleration, taint)));
+    const missing = TAINTS.filter(([taint]) => !tolerations.some((toleration) => tolerates(toleration, taint)));
     if (missing.length === 0) return;
-    const added = missing.map((key) => ({ key, operator: 'Exists', effect: 'NoExecute', tolerationSeconds: SECONDS }));
+    const added = missing.map(([key, setting]) => ({
+      key,
+      operator: 'Exists',
+      effect: 'NoExecute',
+      tolerationSeconds: ctx.config?.[setting] ?? SECONDS,
+    }));
     spec.tolerations = [...tolerations, ...added];
   },
 };

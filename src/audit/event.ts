@@ -43,6 +43,8 @@ export class AuditRecord {
   readonly #received: Date;
   /** What the request has waited for. */
   readonly latency = new Latency();
+  /** Writes to blocking sinks; false fails the request. */
+  readonly blocking: Promise<boolean>[] = [];
   #answer: { body: Uint8Array; contentType: string } | undefined;
 
   constructor(received: Received, config: AuditConfig, write: (event: AuditEvent) => void) {

@@ -2,7 +2,7 @@ import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import { type AuditLevel, type AuditPolicy, auditConfig } from '../config/audit/policy.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
 import { AuditRecord } from './event.ts';
-import type { AuditSink } from './sink.ts';
+import type { EventWriter } from './sink.ts';
 
 /** Told of every request, with the level that the policy gives it, and of every event that was made. */
 export interface AuditCounts {
@@ -27,14 +27,14 @@ const NOBODY: UserInfo = { name: '', groups: [], extra: {} };
 /** Auditing of one isolate: which requests are recorded, and where the records go. */
 export class Auditor {
   readonly #policy: AuditPolicy;
-  readonly #sinks: readonly Pick<AuditSink, 'write'>[];
+  readonly #sinks: readonly EventWriter[];
   readonly #counts: AuditCounts;
   readonly #annotations: [string, string][];
 
   /** `annotations` go into every event. */
   constructor(
     policy: AuditPolicy,
-    sinks: readonly Pick<AuditSink, 'write'>[],
+    sinks: readonly EventWriter[],
     counts: AuditCounts,
     annotations: Record<string, string> = {},
   ) {
@@ -65,9 +65,12 @@ export class Auditor {
     if (config.level === 'None') return undefined;
     const uri = `${url.pathname}${url.search}`;
     const facts = { auditId, request, uri, info, user, received, sourceIPs: sourceIPs(request.headers) };
-    const record = new AuditRecord(facts, config, (event) => {
+    const record: AuditRecord = new AuditRecord(facts, config, (event) => {
       this.#counts.auditEvents(1);
-      for (const sink of this.#sinks) sink.write(event);
+      for (const sink of this.#sinks) {
+        const written = sink.write(event);
+        if (written instanceof Promise) record.blocking.push(written);
+      }
     });
     for (const [key, value] of this.#annotations) record.annotate(key, value);
     return record;

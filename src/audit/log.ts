@@ -1,5 +1,7 @@
 import { stringifyJson } from '../codec/json.ts';
+import type { AuditEvent } from './event.ts';
 import type { AuditBackend, AuditSink, SinkCounts } from './sink.ts';
+import { byteLength, withoutBodies } from './truncate.ts';
 
 /** Cloudflare truncates the log of a request at 256 KB. */
 const MAX_LOG_BYTES = 256_000;
@@ -14,14 +16,15 @@ export function logBackend(service: Pick<Fetcher, 'fetch'>): AuditBackend {
 }
 
 /** Writes each event to the Worker's log within its own request. One that is too large loses its bodies and is counted. */
-export function consoleSink(counts: SinkCounts): Pick<AuditSink, 'write'> {
+export function consoleSink(
+  counts: SinkCounts,
+  encode: (event: AuditEvent) => string = stringifyJson,
+): Pick<AuditSink, 'write'> {
   return {
     write(event) {
-      const line = stringifyJson(event);
-      if (new TextEncoder().encode(line).length <= MAX_LOG_BYTES) return console.log(line);
-      const { requestObject: _request, responseObject: _response, ...metadata } = event;
-      const annotations = { ...(event.annotations as object | undefined), 'audit.k8s.io/truncated': 'true' };
-      console.log(stringifyJson({ ...metadata, annotations }));
+      const line = encode(event);
+      if (byteLength(line) <= MAX_LOG_BYTES) return console.log(line);
+      console.log(encode(withoutBodies(event)));
       counts.auditErrors('truncate', 1);
     },
   };

@@ -10,8 +10,13 @@ import type { AuditEvent } from './event.ts';
 export interface AuditBackend {
   /** Upstream's name of it, in metrics. */
   name: 'log' | 'webhook';
+  /** Absent: JSON. */
+  encode?(event: AuditEvent): string;
   send(events: readonly string[]): Promise<void>;
 }
+
+/** A blocking sink returns whether the request may proceed. */
+export type EventWriter = { write(event: AuditEvent): void } | { write(event: AuditEvent): Promise<boolean> };
 
 /** How events are put together. */
 export interface Batching {
@@ -34,7 +39,7 @@ export const LOG_BATCHING: Batching = {
 };
 
 /** `waitUntil` lasts 30 s: a third each for gathering, delivery and the hand-over to the durable queue. */
-const PHASE_MS = 10_000;
+export const PHASE_MS = 10_000;
 /** Time for delivery where there is no queue to fall back on. */
 const UNQUEUED_DELIVERY_MS = 600_000;
 /** After a failed delivery, batches go straight to the queue for this long. */
@@ -42,7 +47,7 @@ const BYPASS_MS = 60_000;
 const MAX_BATCH_BYTES = 1 << 20;
 const MAX_BUFFER_BYTES = 16 << 20;
 /** Tries for one batch. */
-const TRIES = 3;
+export const TRIES = 3;
 
 /** What the sink needs of the runtime. */
 export interface SinkRuntime {
@@ -100,7 +105,7 @@ export class AuditSink {
       this.#counts.auditErrors('buffered', 1);
       return;
     }
-    const text = stringifyJson(event);
+    const text = (this.#backend.encode ?? stringifyJson)(event);
     this.#open ??= this.#begin();
     const batch = this.#open;
     batch.events.push(text);

@@ -1,3 +1,4 @@
+import { plainInternalError } from '../request/error-response.ts';
 import { isLasting } from '../request/info.ts';
 import type { Filter } from './filter.ts';
 
@@ -7,9 +8,15 @@ export const audit: Filter = (deps) => async (c, next) => {
   const record = deps.auditor?.begin({ ...c.var, request: c.req.raw }, received, now);
   record?.latency.took('authentication', now.getTime() - received.getTime());
   c.set('audit', record);
+  if (record?.blocking.length && (await Promise.all(record.blocking)).includes(false)) {
+    const { pathname, search } = c.get('url');
+    c.res = plainInternalError(pathname + search, 'failed to store audit event');
+    return;
+  }
   await next();
   if (record === undefined) return;
   const response = record.answer(c.res, c.error, isLasting(c.get('info')), deps.now);
   // Assigning copies a response, after which the outer stages could not tell that it is streamed.
   if (response !== c.res) c.res = response;
+  if (record.blocking.length > 0) await Promise.all(record.blocking);
 };

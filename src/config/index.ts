@@ -3,6 +3,7 @@ import { shardsFault } from '../keyspace/shards.ts';
 import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../protocol/replica-settings.ts';
 import { settingsFault, settingsSchema } from './admission/configuration.ts';
 import { choiceFault } from './admission/order.ts';
+import { auditLogSchema } from './audit/backend.ts';
 import { parseAuditPolicy } from './audit/policy.ts';
 import { auditWebhookSchema } from './audit/webhook.ts';
 import { authenticationSchema } from './authn/configuration.ts';
@@ -15,7 +16,8 @@ import { keyFields } from './fields/keys.ts';
 import { lifecycleFields } from './fields/lifecycle.ts';
 import { metricFields } from './fields/metrics.ts';
 import { networkFields } from './fields/network.ts';
-import { positive } from './fields/numbers.ts';
+import { nonNegative, positive } from './fields/numbers.ts';
+import { requestFields } from './fields/requests.ts';
 import type { Restrictions } from './restrictions.ts';
 import { textReadBy } from './text.ts';
 
@@ -57,6 +59,7 @@ const fields = v.object({
   serverCA: v.optional(v.string(), ''),
   /** Static token file: CSV lines `token,user,uid,"group1,group2"`. */
   staticTokens: textReadBy(parseTokenFile),
+  ...requestFields,
   ...keyFields,
   ...networkFields,
   ...gateFields,
@@ -68,14 +71,15 @@ const fields = v.object({
   /** Which controller-manager loops run: the server's own are always on. */
   controlLoops: v.optional(v.union([v.picklist(['all', 'none']), v.array(v.picklist(loopNames))]), 'all'),
   /** Requests served side by side in an isolate, together the seats of priority and fairness. */
-  maxRequestsInflight: v.optional(positive, 400),
-  maxMutatingRequestsInflight: v.optional(positive, 200),
+  maxRequestsInflight: v.optional(nonNegative, 400),
+  maxMutatingRequestsInflight: v.optional(nonNegative, 200),
   /** Text of the audit policy file (audit.k8s.io/v1 Policy); empty: nothing is audited. */
   auditPolicy: textReadBy(parseAuditPolicy),
   /** Whether audit events are logged, a JSON line each. */
   auditLog: v.optional(v.boolean(), true),
-  /** A webhook that audit events go to. */
-  auditWebhook: v.exactOptional(auditWebhookSchema),
+  auditLogOptions: v.optional(auditLogSchema, {}),
+  /** A webhook that audit events go to; null removes a stored one. */
+  auditWebhook: v.exactOptional(v.nullable(auditWebhookSchema)),
   /** Where Services are reached that webhooks name, by `namespace/name` or `namespace/name:port`: `host:port`. */
   serviceRoutes: v.optional(v.record(v.string(), v.string()), {}),
   /**
@@ -83,8 +87,8 @@ const fields = v.object({
    * streamed until its end.
    */
   explicitIdentity: v.optional(v.boolean(), false),
-  /** How long events are kept. */
-  eventTTLSeconds: v.optional(positive, 3600),
+  /** How long events are kept; 0: forever. */
+  eventTTLSeconds: v.optional(nonNegative, 3600),
   /** How long a shard keeps history for watches to resume and pages to stay consistent. */
   compactionIntervalSeconds: v.optional(positive, DEFAULT_COMPACTION_SECONDS),
   /** Size of a replica's database from which writes that grow it are refused. */
@@ -120,6 +124,10 @@ const schema = v.pipe(
       addIssue({ message: `authentication.${fault}` });
     for (const fault of authorizationFaults(authorization.authorizers)) addIssue({ message: `authorization.${fault}` });
   }),
+  v.check(
+    (config) => !config.priorityAndFairness || config.maxRequestsInflight + config.maxMutatingRequestsInflight > 0,
+    '--max-requests-inflight and --max-mutating-requests-inflight can both be 0 only with --enable-priority-and-fairness=false',
+  ),
 );
 
 export type Config = v.InferOutput<typeof schema> & Restrictions;

@@ -71,7 +71,10 @@ async function requestTo(
   };
   if (service === undefined) return request;
   try {
-    return { ...request, dial: await resolveService(ctx.keyspace, service, ctx.config?.serviceRoutes) };
+    return {
+      ...request,
+      dial: await resolveService(ctx.keyspace, service, ctx.config?.serviceRoutes, ctx.config?.aggregatorRouting),
+    };
   } catch (error) {
     if (!(error instanceof ServiceError)) throw error;
     throw new HookError(new OutboundError(request, error.message).message, UNREACHABLE_CODE);

@@ -10,8 +10,9 @@ import { RetryAfter } from './retry-after.ts';
 
 export type { Classification } from '../policy/flow-schemas.ts';
 
-/** How long a request waits for seats (upstream: a quarter of the request's 60 s). */
-const MAX_WAIT_MS = 15_000;
+/** A request waits for seats for a quarter of the request timeout, up to a limit. */
+const DEFAULT_WAIT_MS = 15_000;
+const MAX_WAIT_MS = 60_000;
 /** How often an isolate under load claims its seats, and how long what it was granted holds. */
 const CLAIM_MS = 250;
 const GRANT_MS = 1_000;
@@ -52,11 +53,13 @@ interface Tenant {
  */
 export class FlowControl {
   readonly #total: number;
+  readonly #waitMs: number;
   readonly #surroundings: FlowSurroundings;
   readonly #tenants = new Map<TenantUid, Tenant>();
 
   /** `total`: requests that are served side by side for a tenant, in seats. */
-  constructor(total: number, surroundings: FlowSurroundings) {
+  constructor(total: number, surroundings: FlowSurroundings, requestTimeoutMs = 0) {
+    this.#waitMs = Math.min(requestTimeoutMs / 4 || DEFAULT_WAIT_MS, MAX_WAIT_MS);
     this.#total = total;
     this.#surroundings = surroundings;
   }
@@ -147,7 +150,7 @@ export class FlowControl {
   async #wait(levels: Levels, ticket: Admitted, turn: PromiseWithResolvers<boolean>): Promise<boolean> {
     const timer = setTimeout(() => {
       if (levels.abandon(ticket, 'timedOut', this.#surroundings.now())) turn.resolve(false);
-    }, MAX_WAIT_MS);
+    }, this.#waitMs);
     try {
       return await turn.promise;
     } finally {

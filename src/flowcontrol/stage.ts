@@ -1,5 +1,6 @@
 import { type Filter, timed } from '../audit/filter.ts';
-import { isLongRunning } from '../request/info.ts';
+import { endsOnce } from '../request/ends-once.ts';
+import { isLasting, isLongRunning } from '../request/info.ts';
 import { afterBody, StreamedResponse } from '../request/streamed-response.ts';
 import { tooManyFlows } from './answer.ts';
 import type { FlowControl, Pass } from './index.ts';
@@ -11,7 +12,7 @@ function releaseAfter(response: Response, { done }: Pass): void {
 }
 
 /** Priority and fairness: every request that ends soon, and every watch until it is open, takes seats. */
-export const fairness: Filter<{ flowControl: FlowControl }> = (deps) => async (c, next) => {
+const queueing: Filter<{ flowControl: FlowControl }> = (deps) => async (c, next) => {
   const [info, user] = [c.get('info'), c.get('user')];
   const { flows } = c.get('policy').bundle;
   const classification = isLongRunning(info) ? undefined : flows.classify(user, info);
@@ -24,3 +25,20 @@ export const fairness: Filter<{ flowControl: FlowControl }> = (deps) => async (c
   c.res.headers.set('X-Kubernetes-Pf-Flowschema-Uid', classification.schema.uid);
   c.res.headers.set('X-Kubernetes-Pf-Prioritylevel-Uid', classification.level.uid);
 };
+
+/** Without priority and fairness: one limit for reads and one for writes, per isolate. 0 is no limit. */
+const maxInflight: Filter = ({ config }) => {
+  const reads = { free: config.maxRequestsInflight || Infinity };
+  const writes = { free: config.maxMutatingRequestsInflight || Infinity };
+  return async (c, next) => {
+    const info = c.get('info');
+    if (isLasting(info)) return next();
+    const seats = info.verb === 'get' || info.verb === 'list' ? reads : writes;
+    if (seats.free === 0) return c.get('user').groups.includes('system:masters') ? next() : tooManyFlows(1);
+    seats.free--;
+    const done = endsOnce(c.req.raw.signal, () => seats.free++);
+    return next().finally(() => releaseAfter(c.res, { done }));
+  };
+};
+
+export const fairness: typeof queueing = (deps) => (deps.config.priorityAndFairness ? queueing : maxInflight)(deps);

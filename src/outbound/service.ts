@@ -26,6 +26,7 @@ export async function resolveService(
   keyspace: Pick<Keyspace, 'get' | 'list'>,
   service: { namespace: string; name: string; port: number },
   routes: Readonly<Record<string, string>> = {},
+  toEndpoints = true,
 ): Promise<ServiceAddress> {
   const { namespace, name, port } = service;
   const route = routes[`${namespace}/${name}:${port}`] ?? routes[`${namespace}/${name}`];
@@ -37,7 +38,7 @@ export async function resolveService(
   if (spec.clusterIP === 'None') throw new ServiceError('cannot route to service with ClusterIP "None"');
   const found = objects(spec.ports).find((one) => int(one.port) === port);
   if (found === undefined) throw new ServiceError(`no service port ${port} found for service ${JSON.stringify(name)}`);
-  const endpoints = await readyEndpoints(keyspace, namespace, name, text(found.name));
+  const endpoints = toEndpoints ? await readyEndpoints(keyspace, namespace, name, text(found.name)) : [];
   const chosen = endpoints[Math.floor(Math.random() * endpoints.length)];
   return chosen ?? { host: text(spec.clusterIP), port };
 }

@@ -27,6 +27,7 @@ import {
 import { defaultName, prepareForCreate } from '../resources/strategy.ts';
 import { alreadyExists, forbidden, invalid, plainError, StatusError } from '../status/status.ts';
 import { validateCreate } from '../validation/index.ts';
+import { privilegeErrors } from '../validation/privileged.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 import { namespaceConditions, requireLiveNamespace } from './live-namespace.ts';
@@ -129,6 +130,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   ensureNamespace(scope, object);
   prepareForCreate(resource, object, { now, user: ctx.user, warnings: ctx.warnings });
   const own = [...(await deviceAccessFaults(ctx, resource, '', object)), ...validateCreate(resource, object)];
+  if (ctx.config?.allowPrivileged === false) own.push(...privilegeErrors(resource, '', object));
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
   ctx.warnings.push(...warningsAbout(resource, '', object));

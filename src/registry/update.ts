@@ -28,6 +28,7 @@ import {
 import { prepareForUpdate, strategyOf } from '../resources/strategy.ts';
 import { causes, conflict, invalid, notFound, plainError, StatusError } from '../status/status.ts';
 import { validateUpdate } from '../validation/index.ts';
+import { privilegeErrors } from '../validation/privileged.ts';
 import { releasesOf } from './allocation.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
@@ -258,6 +259,8 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
     ...(update.internal ? [] : await deviceAccessFaults(ctx, resource, subresource, object, old)),
     ...validateUpdate(resource, subresource, object, old, ctx.warnings),
   ];
+  if (ctx.config?.allowPrivileged === false && !update.internal)
+    own.push(...privilegeErrors(resource, subresource, object));
   const isChecked = own.length === 0 && subresource === '' && !update.internal;
   const faults = isChecked ? await paramAccessFaults(ctx, resource, object, old) : own;
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);

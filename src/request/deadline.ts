@@ -3,13 +3,15 @@ import { parseDuration } from './numbers.ts';
 
 /** What kube-apiserver gives a request at most, and where the client names no time. */
 const LONGEST_MS = 60_000;
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
-/** Milliseconds in which a client wants its answer, by its `timeout`; undefined where it names none. Throws 400. */
-export function deadlineOf(text: string): number | undefined {
-  if (text === '') return undefined;
+/** The shorter of the client's `timeout` and the server's (0: none), in milliseconds. Throws 400. */
+export function deadlineOf(text: string, serverMs = 0): number | undefined {
+  const limit = Math.min(serverMs, MAX_TIMER_MS) || undefined;
+  if (text === '') return limit;
   const given = parseDuration(text);
   if (typeof given === 'string') throw badRequest(`invalid timeout specified in the request URL - ${given}`);
-  return given > 0 && given < LONGEST_MS ? given : undefined;
+  return given > 0 && given < (limit ?? LONGEST_MS) ? given : limit;
 }
 
 /** Whether `work` ends within so many milliseconds; it goes on in any case. Rejects as it does. */

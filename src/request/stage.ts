@@ -54,12 +54,20 @@ export const info: Stage = () => (c, next) => {
   return next();
 };
 
+interface DeadlineDeps {
+  config: { requestTimeoutMilliseconds: number };
+  /** The server's own requests are exempt from its timeout. */
+  loopback?: UserInfo;
+  keep?: (work: Promise<unknown>) => void;
+}
+
 /** Answers when the time is over that the client gives; what is under way goes on. Requests that last have no such time. */
-export const deadline: Stage<{ keep?: (work: Promise<unknown>) => void }> =
-  ({ keep }) =>
+export const deadline: Stage<DeadlineDeps> =
+  ({ config, loopback, keep }) =>
   async (c, next) => {
-    const given = isLasting(c.get('info')) ? '' : (c.get('url').searchParams.get('timeout') ?? '');
-    const milliseconds = deadlineOf(given);
+    if (isLasting(c.get('info'))) return next();
+    const given = c.get('url').searchParams.get('timeout') ?? '';
+    const milliseconds = deadlineOf(given, loopback ? 0 : config.requestTimeoutMilliseconds);
     if (milliseconds === undefined) return next();
     const end = Date.now() + milliseconds;
     const work = milliseconds < 1 ? undefined : next();

@@ -86,8 +86,10 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
   const documents = documentsOf(ctx, deps);
   const describer = await describerOf(ctx, documents);
   if (describer !== undefined) return serveAggregated(ctx, describer);
-  const dump = dumpOf(info.path, url.searchParams, deps.flowControl.levels(ctx.tenant, policy.bundle.flows).all);
-  if (dump !== undefined) return dump;
+  const dump =
+    deps.config.priorityAndFairness &&
+    dumpOf(info.path, url.searchParams, deps.flowControl.levels(ctx.tenant, policy.bundle.flows).all);
+  if (dump) return dump;
   const { method, headers, signal } = request;
   const answer = answerDiscovery(
     {

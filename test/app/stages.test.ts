@@ -6,6 +6,7 @@ it('runs its stages in this order', () => {
   expect(stages.map(([name]) => name)).toEqual([
     'auditId',
     'responseHeaders',
+    'browserHeaders',
     'tenant',
     'info',
     'observation',

@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { connectionSchema } from '../../outbound/connection.ts';
+import { backendFields } from './backend.ts';
 
 const count = v.pipe(v.number(), v.integer(), v.minValue(1));
 const milliseconds = v.pipe(v.number(), v.minValue(0));
@@ -9,6 +10,7 @@ const milliseconds = v.pipe(v.number(), v.minValue(0));
  * work for 30 s altogether once it has answered, so both are shorter here.
  */
 export const auditWebhookSchema = v.object({
+  ...backendFields,
   connection: connectionSchema,
   bufferSize: v.optional(count, 10_000),
   maxSize: v.optional(count, 400),

@@ -11,8 +11,8 @@ const text = v.optional(v.string(), '');
 
 /** Milliseconds of a duration such as `1m30s`; undefined for what is none. */
 export function durationMilliseconds(duration: string): number | undefined {
-  const parsed = /^(\d+(\.\d+)?(ms|s|m|h))+$/.test(duration) ? parseDuration(duration) : undefined;
-  return typeof parsed === 'number' ? parsed : undefined;
+  const parsed = parseDuration(duration);
+  return typeof parsed === 'number' && parsed >= 0 ? parsed : undefined;
 }
 
 const duration = (usual: string) =>

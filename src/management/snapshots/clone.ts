@@ -1,7 +1,9 @@
 /** Copies a cluster's objects and settings, but none of its credentials, into one that is being provisioned. */
+
 import { mapOf } from '../../api/fields.ts';
 import { MARKER as BOOTSTRAP_MARKER } from '../../bootstrap/index.ts';
 import { decodeStored } from '../../codec/stored.ts';
+import { requestFields } from '../../config/fields/requests.ts';
 import type { Config } from '../../config/index.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
@@ -18,6 +20,8 @@ const INHERITED: readonly (keyof Config)[] = [
   'compactionIntervalSeconds',
   'auditPolicy',
   'auditLog',
+  'auditLogOptions',
+  ...(Object.keys(requestFields) as (keyof Config)[]),
   'admissionPlugins',
   'admission',
   'authorization',
