@@ -2,7 +2,9 @@
 import { Command } from 'commander';
 import manifest from '../../package.json' with { type: 'json' };
 import { USAGE as EGRESS_USAGE } from '../local/commands/egress.ts';
-import { usage } from '../local/options.ts';
+import { localNotices } from '../local/flags/commands.ts';
+import { usage, versionText } from '../local/flags/describe.ts';
+import { parseFlags, printNotices } from '../local/flags/parse.ts';
 import { managementCommands } from './commands.ts';
 import { declareDeployFlags } from './deploy/flags.ts';
 import { clusterName } from './management.ts';
@@ -50,8 +52,8 @@ function addLocalCommands(program: Command): void {
   const dev: Run = async (args) => (await import('../local/commands/dev.ts')).dev(args);
   const egress: Run = async (args) => (await import('../local/commands/egress.ts')).egress(args);
   const login: Run = async (args) => (await import('./deploy/wrangler.ts')).login(args);
-  add('start', start, 'run a cluster on this machine', usage());
-  add('dev', dev, 'run a cluster under wrangler dev', DEV_USAGE);
+  add('start', serverCommand('start', start), 'run a cluster on this machine', usage());
+  add('dev', serverCommand('dev', dev), 'run a cluster under wrangler dev', DEV_USAGE);
   add('egress', egress, 'call webhooks and kubelets on behalf of a deployment', EGRESS_USAGE);
   add(
     'login',
@@ -63,6 +65,19 @@ function addLocalCommands(program: Command): void {
   add('configure-wrangler-dev', async () =>
     (await import('../local/commands/configure-wrangler-dev.ts')).configureWranglerDev(),
   );
+}
+
+/** Handles `--version` and prints the notices about flags. */
+function serverCommand(name: 'start' | 'dev', run: Run): Run {
+  return async (args) => {
+    const parsed = parseFlags(args);
+    if (parsed.values.version) {
+      process.stdout.write(`${versionText(parsed.values.version === 'raw')}\n`);
+      return 0;
+    }
+    printNotices(localNotices(name, parsed));
+    return run(args);
+  };
 }
 
 function addDeploy(command: Command): void {

@@ -1,60 +1,104 @@
-import { resolve } from 'node:path';
-import type { AuditWebhook } from '../config/audit/webhook.ts';
-import { durationMilliseconds } from '../config/authz/configuration.ts';
-import { type Flag, UsageError } from './usage.ts';
+import { AUDIT_FORMATS, AUDIT_MODES } from '../config/audit/backend.ts';
+import { parseAuditPolicy } from '../config/audit/policy.ts';
+import { readChecked } from './files.ts';
+import { alias, type Flag, type FlagGroup, flagGroup, type ParsedFlags, type Settings } from './flags/group.ts';
+import { bool, converted, duration, file, integer, oneOf, string } from './flags/values.ts';
+import { UsageError } from './usage.ts';
 import { connectionOf } from './webhook-kubeconfig.ts';
 
-const texts = {
-  'audit-webhook-config-file': ['FILE', 'kubeconfig of the webhook that audit events go to'],
-  'audit-webhook-batch-buffer-size': ['N', 'events that wait for the webhook at most (10000)'],
-  'audit-webhook-batch-max-size': ['N', 'events that are sent to it together at most (400)'],
-  'audit-webhook-batch-max-wait': ['DURATION', 'how long events gather for it (2s)'],
-  'audit-webhook-initial-backoff': ['DURATION', 'pause before it is tried a second time (1s)'],
-  'audit-webhook-version': ['audit.k8s.io/v1', 'version of its events'],
-} as const satisfies Record<string, readonly [string, string]>;
+type Backend = 'audit-log' | 'audit-webhook';
+type FlagValues = ParsedFlags['values'];
 
-type AuditFlag = keyof typeof texts;
+/** The flags that the log and the webhook both have. */
+const backendFlags = (prefix: Backend, batchSize: string, batchWait: string): Record<string, Flag> => ({
+  [`${prefix}-mode`]: {
+    type: oneOf(...AUDIT_MODES),
+    default: 'batch',
+    help: 'blocking: a request waits for its events; blocking-strict: it also fails if RequestReceived is not delivered',
+  },
+  [`${prefix}-version`]: { type: oneOf('audit.k8s.io/v1'), help: 'version of the events' },
+  [`${prefix}-batch-buffer-size`]: { type: integer(1), default: '10000', help: 'most events that wait to be sent' },
+  [`${prefix}-batch-max-size`]: { type: integer(1), default: batchSize, help: 'most events in a batch' },
+  [`${prefix}-batch-max-wait`]: { type: duration, default: batchWait, help: 'how long a batch collects events' },
+  [`${prefix}-truncate-enabled`]: { type: bool, default: 'false', help: 'apply the next two limits' },
+  [`${prefix}-truncate-max-event-size`]: {
+    type: integer(1),
+    default: '102400',
+    help: 'bytes above which an event loses its bodies, or is dropped if that is not enough',
+  },
+  [`${prefix}-truncate-max-batch-size`]: {
+    type: integer(1),
+    default: '10485760',
+    help: prefix === 'audit-log' ? 'upper bound for the event size' : 'bytes above which a batch is split',
+  },
+});
 
-/** What these flags were given, by name; those that were not are absent. */
-export type AuditWebhookFlags = Partial<Record<AuditFlag, string>>;
+function backendSettings(prefix: Backend, values: FlagValues): Settings {
+  const maxEventBytes = Number(values[`${prefix}-truncate-max-event-size`]);
+  const maxBatchBytes = Number(values[`${prefix}-truncate-max-batch-size`]);
+  if (maxEventBytes > maxBatchBytes)
+    throw new UsageError(`--${prefix}-truncate-max-event-size must not exceed --${prefix}-truncate-max-batch-size.`);
+  return {
+    mode: values[`${prefix}-mode`],
+    bufferSize: values[`${prefix}-batch-buffer-size`],
+    maxSize: values[`${prefix}-batch-max-size`],
+    maxWaitMilliseconds: values[`${prefix}-batch-max-wait`],
+    ...(values[`${prefix}-truncate-enabled`] === true && { truncate: { maxEventBytes, maxBatchBytes } }),
+  };
+}
 
-/** Flags of kube-apiserver for the audit webhook, with their names. */
-export const auditWebhookFlags: Flag<{ auditWebhook: AuditWebhookFlags }>[] = Object.entries(texts).map(
-  ([name, [value, help]]) => ({
-    name,
-    value,
-    help,
-    set: (options, text) => {
-      options.auditWebhook = { ...options.auditWebhook, [name]: value === 'FILE' ? resolve(text) : text };
+/** Events are logged unless only a webhook is configured. */
+export const wantsAuditLog = ({ values }: ParsedFlags): boolean =>
+  values['audit-log-path'] !== undefined || values['audit-webhook-config-file'] === undefined;
+
+/** Empty without a webhook. Throws UsageError. */
+export function auditWebhookOf(values: FlagValues): Settings {
+  const path = values['audit-webhook-config-file'];
+  if (typeof path !== 'string') return {};
+  const auditWebhook = {
+    connection: connectionOf('audit webhook configuration', path),
+    initialBackoffMilliseconds: values['audit-webhook-initial-backoff'],
+    ...backendSettings('audit-webhook', values),
+  };
+  return { auditWebhook };
+}
+
+export const auditPolicyFlags = flagGroup(
+  { 'audit-policy-file': { type: file, help: 'audit.k8s.io/v1 Policy; without one nothing is audited' } },
+  (values) => ({ auditPolicy: readChecked('audit policy', values['audit-policy-file'], parseAuditPolicy) }),
+);
+
+export const auditDestinationFlags = flagGroup(
+  {
+    'audit-log-path': {
+      type: converted(string('FILE'), (text) => (text === '-' ? text : file.read(text))),
+      help: 'log file (start only), or - for standard output or Workers Logs; by default audit.log in the data folder, or no log if there is a webhook',
     },
+    'audit-webhook-config-file': { type: file, help: 'kubeconfig of the webhook that receives events' },
+    'audit-webhook-initial-backoff': { type: duration, default: '1s', help: 'pause before the first retry' },
+    'audit-webhook-batch-initial-backoff': alias(duration, 'audit-webhook-initial-backoff'),
+    ...backendFlags('audit-webhook', '400', '2s'),
+  },
+  (values, parsed) => ({
+    auditLog: wantsAuditLog(parsed),
+    auditWebhook: parsed.given['audit-webhook-config-file'] === '' ? null : undefined,
+    ...auditWebhookOf(values),
   }),
 );
 
-function countOf(flags: AuditWebhookFlags, name: AuditFlag): number | undefined {
-  const text = flags[name];
-  if (text !== undefined && !/^[1-9]\d{0,6}$/.test(text)) throw new UsageError(`--${name} must be a positive number.`);
-  return text === undefined ? undefined : Number(text);
-}
+const logFlags = flagGroup(
+  {
+    'audit-log-format': { type: oneOf(...AUDIT_FORMATS), default: 'json', help: 'format of a line' },
+    ...backendFlags('audit-log', '10000', '50ms'),
+  },
+  (values) => ({ auditLogOptions: { format: values['audit-log-format'], ...backendSettings('audit-log', values) } }),
+);
 
-function durationOf(flags: AuditWebhookFlags, name: AuditFlag): number | undefined {
-  const text = flags[name];
-  const duration = text === undefined ? undefined : durationMilliseconds(text);
-  if (text !== undefined && duration === undefined) throw new UsageError(`--${name} must be a duration such as 2s.`);
-  return duration;
-}
+export const auditFileFlags = flagGroup({
+  'audit-log-maxsize': { type: integer(0), default: '100', help: 'MiB at which FILE is rotated to FILE.1; 0 is never' },
+  'audit-log-maxbackup': { type: integer(0), default: '10', help: 'rotated logs to keep; 0 is all' },
+  'audit-log-maxage': { type: integer(0), default: '0', help: 'days to keep a rotated log; 0 is no limit' },
+  'audit-log-compress': { type: bool, default: 'false', help: 'gzip rotated logs' },
+});
 
-/** What the Worker is told of the audit webhook; nothing without one. Throws UsageError. */
-export function auditWebhookOf(flags: AuditWebhookFlags): { auditWebhook?: Partial<AuditWebhook> } {
-  const path = flags['audit-webhook-config-file'];
-  const given = {
-    bufferSize: countOf(flags, 'audit-webhook-batch-buffer-size'),
-    maxSize: countOf(flags, 'audit-webhook-batch-max-size'),
-    maxWaitMilliseconds: durationOf(flags, 'audit-webhook-batch-max-wait'),
-    initialBackoffMilliseconds: durationOf(flags, 'audit-webhook-initial-backoff'),
-  };
-  if ((flags['audit-webhook-version'] ?? 'audit.k8s.io/v1') !== 'audit.k8s.io/v1')
-    throw new UsageError('--audit-webhook-version must be audit.k8s.io/v1.');
-  if (path === undefined) return {};
-  const told = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  return { auditWebhook: { connection: connectionOf('audit webhook configuration', path), ...told } };
-}
+export const auditFlags: readonly FlagGroup[] = [auditPolicyFlags, auditDestinationFlags, logFlags, auditFileFlags];

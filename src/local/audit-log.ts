@@ -1,14 +1,20 @@
-import { appendFileSync, existsSync, renameSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import type { Options } from './options.ts';
+import { rotatingFile } from './rotating-file.ts';
+import { UsageError } from './usage.ts';
 
 /** The open audit log. */
 export interface AuditLog {
   close(): void;
 }
 
-type Where = Pick<Options, 'data' | 'auditLogPath' | 'auditLogMaxSize' | 'auditLogMaxBackup'>;
+type Where = Pick<
+  Options,
+  'data' | 'auditLogPath' | 'auditLogMaxSize' | 'auditLogMaxBackup' | 'auditLogMaxAge' | 'auditLogCompress'
+>;
+
+const DAY_MS = 86_400_000;
 
 /** Takes audit events from the Worker on a unix socket and appends them to a file that rotates, or to standard output. */
 export async function openAuditLog(where: Where, socket: string): Promise<AuditLog> {
@@ -17,9 +23,9 @@ export async function openAuditLog(where: Where, socket: string): Promise<AuditL
   const server = createServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
-    request.on('end', () => {
+    request.on('end', async () => {
       try {
-        write(Buffer.concat(chunks));
+        await write(Buffer.concat(chunks));
         response.writeHead(204).end();
       } catch {
         response.writeHead(507).end();
@@ -38,23 +44,15 @@ export async function openAuditLog(where: Where, socket: string): Promise<AuditL
   };
 }
 
-function appender(path: string, { auditLogMaxSize, auditLogMaxBackup }: Where): (lines: Buffer) => void {
-  const limit = auditLogMaxSize << 20;
-  let size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  return (lines) => {
-    if (size > 0 && size + lines.length > limit) {
-      rotate(path, auditLogMaxBackup);
-      size = 0;
-    }
-    appendFileSync(path, lines, { mode: 0o600 });
-    size += lines.length;
-  };
-}
-
-/** `log` becomes `log.1`, `log.1` becomes `log.2` …; the one past the last goes. */
-function rotate(path: string, backups: number): void {
-  rmSync(`${path}.${backups}`, { force: true });
-  for (let i = backups - 1; i >= 1; i--) if (existsSync(`${path}.${i}`)) renameSync(`${path}.${i}`, `${path}.${i + 1}`);
-  if (backups === 0) rmSync(path);
-  else renameSync(path, `${path}.1`);
+function appender(path: string, where: Where): (lines: Buffer) => Promise<void> {
+  try {
+    return rotatingFile(path, {
+      maxBytes: (where.auditLogMaxSize || Infinity) * 2 ** 20,
+      maxBackups: where.auditLogMaxBackup || Infinity,
+      maxAgeMs: (where.auditLogMaxAge || Infinity) * DAY_MS,
+      compress: where.auditLogCompress ?? false,
+    });
+  } catch (error) {
+    throw new UsageError(`The audit log ${path} cannot be written (${(error as NodeJS.ErrnoException).code}).`);
+  }
 }

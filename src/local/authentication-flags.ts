@@ -1,95 +1,109 @@
-import { resolve } from 'node:path';
 import * as v from 'valibot';
 import type { authenticationSchema } from '../config/authn/configuration.ts';
 import { authenticationFaults, authenticationFile, jwtAndAnonymous, SIGNING_ALGORITHMS } from '../config/authn/jwt.ts';
-import { durationMilliseconds } from '../config/authz/configuration.ts';
+import { parseTokenFile } from '../config/authn/token-file.ts';
+import { SERVICE_ACCOUNT_ISSUER } from '../config/index.ts';
 import { parseConfigFile } from '../config/text.ts';
-import { readCertificates, readGiven } from './files.ts';
-import { type Flag, names, UsageError } from './usage.ts';
+import { readCertificates, readChecked, readGiven } from './files.ts';
+import {
+  type FlagGroup,
+  flagGroup,
+  givenValues,
+  type ParsedFlags,
+  toggle,
+  type Values,
+  withDefaults,
+} from './flags/group.ts';
+import { bool, checked, duration, file, list, oneOf, orEmpty, pair, repeated, string } from './flags/values.ts';
+import { UsageError } from './usage.ts';
 import { connectionOf } from './webhook-kubeconfig.ts';
 
 /** What the flags of authentication were given, by the flags' names; those that were not are absent. */
-export type AuthenticationFlags = Partial<Record<AuthenticationFlag, string[]>>;
+export type AuthenticationFlags = Partial<Values<typeof authenticationFlags>>;
 
 const jwtList = jwtAndAnonymous.jwt;
 
 /** What the Worker is given of them. */
 type Given = v.InferInput<typeof authenticationSchema>;
 
-const texts = {
-  'authentication-config': ['FILE', 'AuthenticationConfiguration: OpenID issuers, the anonymous user'],
-  'anonymous-auth': ['true|false', 'whether requests without credentials are those of system:anonymous (true)'],
-  'oidc-issuer-url': ['URL', 'OpenID issuer whose tokens are taken'],
-  'oidc-client-id': ['ID', 'audience of its tokens'],
-  'oidc-ca-file': ['FILE', "PEM certificates of the issuer's authority (the public ones)"],
-  'oidc-username-claim': ['CLAIM', 'claim that names the user (sub)'],
-  'oidc-username-prefix': ['TEXT', "before the user's name; -: nothing (the issuer and #, but for email)"],
-  'oidc-groups-claim': ['CLAIM', 'claim that names the groups'],
-  'oidc-groups-prefix': ['TEXT', 'before each group'],
-  'oidc-signing-algs': ['ALG,…', 'algorithms of the issuer (RS256)'],
-  'oidc-required-claim': ['KEY=VALUE', 'what tokens must claim; may be repeated'],
-  'authentication-token-webhook-config-file': ['FILE', 'kubeconfig of the webhook that is asked by TokenReview'],
-  'authentication-token-webhook-version': ['v1|v1beta1', 'version of the TokenReview (v1beta1)'],
-  'authentication-token-webhook-cache-ttl': ['DURATION', 'how long its answers are remembered (2m0s)'],
-  'requestheader-client-ca-file': ['FILE', "PEM certificates of the front proxy's authority"],
-  'requestheader-allowed-names': ['NAME,…', 'common names of the front proxy (any)'],
-  'requestheader-username-headers': ['NAME,…', 'headers in which the front proxy names the user'],
-  'requestheader-uid-headers': ['NAME,…', 'the same for the uid'],
-  'requestheader-group-headers': ['NAME,…', 'the same for the groups'],
-  'requestheader-extra-headers-prefix': ['NAME,…', 'prefixes of headers with more about the user'],
-} as const satisfies Record<string, readonly [string, string]>;
+const optional = orEmpty(string());
+const names = list(checked(string('NAME'), (name) => name.trim() === '' && 'has a blank name'));
+const requiredClaim = checked(pair(string('VALUE')), ([claim]) => claim === '' && 'must be KEY=VALUE');
 
-export type AuthenticationFlag = keyof typeof texts;
+export const authenticationFlags = {
+  'authentication-config': { type: file, help: 'AuthenticationConfiguration: OpenID issuers and anonymous access' },
+  'anonymous-auth': { type: bool, default: 'true', help: 'serve requests without credentials as system:anonymous' },
+  'oidc-issuer-url': { type: optional, help: 'OpenID issuer whose tokens are accepted' },
+  'oidc-client-id': { type: optional, help: 'audience of its tokens' },
+  'oidc-ca-file': { type: file, help: "the issuer's CA, in place of the public roots" },
+  'oidc-username-claim': { type: optional, default: 'sub', help: 'claim with the user name' },
+  'oidc-username-prefix': {
+    type: optional,
+    help: 'prefix of user names, or - for none; by default the issuer and #, except for the email claim',
+  },
+  'oidc-groups-claim': { type: optional, help: 'claim with the groups' },
+  'oidc-groups-prefix': { type: optional, help: 'prefix of groups' },
+  'oidc-signing-algs': {
+    type: list({ ...oneOf(...SIGNING_ALGORITHMS), placeholder: 'ALG' }),
+    default: 'RS256',
+    help: 'accepted signature algorithms',
+  },
+  'oidc-required-claim': { type: repeated(requiredClaim), help: 'claim that tokens must have; may be repeated' },
+  'authentication-token-webhook-config-file': { type: file, help: 'kubeconfig of the TokenReview webhook' },
+  'authentication-token-webhook-version': {
+    type: oneOf('v1', 'v1beta1'),
+    default: 'v1beta1',
+    help: 'version of the TokenReview',
+  },
+  'authentication-token-webhook-cache-ttl': {
+    type: duration,
+    default: '2m',
+    help: 'how long its responses are cached',
+  },
+  'requestheader-client-ca-file': { type: file, help: "the front proxy's CA" },
+  'requestheader-allowed-names': { type: names, help: 'common names of the front proxy; any if empty' },
+  'requestheader-username-headers': {
+    type: names,
+    help: 'headers with the user name',
+    notice: (_: string[], { given }: ParsedFlags) =>
+      !given['requestheader-client-ca-file'] && 'no effect without --requestheader-client-ca-file',
+  },
+  'requestheader-uid-headers': { type: names, help: 'headers with the uid' },
+  'requestheader-group-headers': { type: names, help: 'headers with the groups' },
+  'requestheader-extra-headers-prefix': { type: names, help: 'prefixes of headers with extra attributes' },
+};
 
-/** The flags, with kube-apiserver's names. */
-export const authenticationFlags: Flag<{ authentication: AuthenticationFlags }>[] = Object.entries(texts).map(
-  ([name, [value, help]]) => ({
-    name,
-    value,
-    help,
-    set: (options, text) => {
-      const flag = name as AuthenticationFlag;
-      const given = value === 'FILE' ? resolve(text) : text;
-      options.authentication = { ...options.authentication, [flag]: [...(options.authentication[flag] ?? []), given] };
-    },
+export const authenticationGroups: readonly FlagGroup[] = [
+  flagGroup(authenticationFlags, (_, parsed) => {
+    const [issuer = SERVICE_ACCOUNT_ISSUER] = (parsed.values['service-account-issuer'] ?? []) as string[];
+    return { authentication: authenticationOf(givenValues(authenticationFlags, parsed), issuer) };
   }),
-);
+  flagGroup({ 'token-auth-file': { type: file, help: 'CSV lines: token,user,uid,"group1,group2"' } }, (values) => ({
+    staticTokens: readChecked('token file', values['token-auth-file'], parseTokenFile),
+  })),
+  flagGroup(
+    { 'client-ca-file': { type: file, help: "CAs of client certificates, in addition to the cluster's" } },
+    ({ 'client-ca-file': path }) => ({ clientCA: path ? readCertificates('client CA file', path) : '' }),
+  ),
+  toggle('enable-bootstrap-token-auth', 'bootstrapTokenAuth', 'accept the bootstrap tokens stored in kube-system'),
+];
 
-const last = (flags: AuthenticationFlags, name: AuthenticationFlag) => flags[name]?.at(-1);
-const all = (flags: AuthenticationFlags, name: AuthenticationFlag) => (flags[name] ?? []).flatMap(names);
-
-function anonymousAuth(flags: AuthenticationFlags): boolean | undefined {
-  const text = last(flags, 'anonymous-auth');
-  if (text === undefined) return undefined;
-  if (text !== 'true' && text !== 'false') throw new UsageError('--anonymous-auth must be true or false.');
-  return text === 'true';
-}
-
-function requiredClaims(flags: AuthenticationFlags) {
-  return (flags['oidc-required-claim'] ?? []).map((pair) => {
-    const [claim = '', ...rest] = pair.split('=');
-    if (claim === '' || rest.length === 0) throw new UsageError('--oidc-required-claim must be KEY=VALUE.');
-    return { claim, requiredValue: rest.join('=') };
-  });
-}
+const requiredClaims = (flags: AuthenticationFlags): { claim: string; requiredValue: string }[] =>
+  [...new Map(flags['oidc-required-claim'])].map(([claim, requiredValue]) => ({ claim, requiredValue }));
 
 /** The one issuer of the flags `--oidc-…`, with upstream's defaults. */
 function flagIssuer(flags: AuthenticationFlags): Pick<Given, 'jwt' | 'signingAlgorithms'> {
-  const url = last(flags, 'oidc-issuer-url');
-  const audience = last(flags, 'oidc-client-id');
+  const url = flags['oidc-issuer-url'];
+  const audience = flags['oidc-client-id'];
   if (!Object.keys(flags).some((flag) => flag.startsWith('oidc-'))) return {};
   if (url === undefined || audience === undefined)
     throw new UsageError('--oidc-issuer-url and --oidc-client-id must be given together.');
-  const claim = last(flags, 'oidc-username-claim') ?? 'sub';
-  const wanted = last(flags, 'oidc-username-prefix') ?? '';
+  const claim = flags['oidc-username-claim'] ?? 'sub';
+  const wanted = flags['oidc-username-prefix'] ?? '';
   const prefix = wanted === '-' ? '' : wanted === '' && claim !== 'email' ? `${url}#` : wanted;
-  const groups = last(flags, 'oidc-groups-claim');
-  const authority = last(flags, 'oidc-ca-file');
-  const algorithms = all(flags, 'oidc-signing-algs');
-  const known: readonly string[] = SIGNING_ALGORITHMS;
-  const unknown = algorithms.find((algorithm) => !known.includes(algorithm));
-  if (unknown !== undefined)
-    throw new UsageError(`--oidc-signing-algs: ${unknown} is none of ${SIGNING_ALGORITHMS.join(', ')}.`);
+  const groups = flags['oidc-groups-claim'];
+  const authority = flags['oidc-ca-file'];
+  const algorithms = flags['oidc-signing-algs'] ?? [];
   const issuer = {
     url,
     audiences: [audience],
@@ -97,11 +111,11 @@ function flagIssuer(flags: AuthenticationFlags): Pick<Given, 'jwt' | 'signingAlg
   };
   const mappings = {
     username: { claim, prefix },
-    ...(groups && { groups: { claim: groups, prefix: last(flags, 'oidc-groups-prefix') ?? '' } }),
+    ...(groups && { groups: { claim: groups, prefix: flags['oidc-groups-prefix'] ?? '' } }),
   };
   return {
     jwt: [{ issuer, claimMappings: mappings, claimValidationRules: requiredClaims(flags) }],
-    signingAlgorithms: (algorithms.length > 0 ? algorithms : ['RS256']) as Given['signingAlgorithms'],
+    signingAlgorithms: algorithms.length > 0 ? algorithms : ['RS256'],
   };
 }
 
@@ -121,30 +135,28 @@ function readConfiguration(path: string): v.InferOutput<typeof authenticationFil
 }
 
 function requestHeader(flags: AuthenticationFlags): Pick<Given, 'requestHeader'> {
-  const path = last(flags, 'requestheader-client-ca-file');
+  const path = flags['requestheader-client-ca-file'];
   if (path === undefined) return {};
   const clientCA = readCertificates('front proxy CA file', path);
   return {
     requestHeader: {
       clientCA,
-      allowedNames: all(flags, 'requestheader-allowed-names'),
-      usernameHeaders: all(flags, 'requestheader-username-headers'),
-      uidHeaders: all(flags, 'requestheader-uid-headers'),
-      groupHeaders: all(flags, 'requestheader-group-headers'),
-      extraHeaderPrefixes: all(flags, 'requestheader-extra-headers-prefix'),
+      allowedNames: flags['requestheader-allowed-names'] ?? [],
+      usernameHeaders: flags['requestheader-username-headers'] ?? [],
+      uidHeaders: flags['requestheader-uid-headers'] ?? [],
+      groupHeaders: flags['requestheader-group-headers'] ?? [],
+      extraHeaderPrefixes: flags['requestheader-extra-headers-prefix'] ?? [],
     },
   };
 }
 
 function tokenWebhook(flags: AuthenticationFlags): Pick<Given, 'tokenWebhook'> {
-  const path = last(flags, 'authentication-token-webhook-config-file');
+  const path = flags['authentication-token-webhook-config-file'];
   if (path === undefined) return {};
-  const version = last(flags, 'authentication-token-webhook-version') ?? 'v1beta1';
-  if (version !== 'v1' && version !== 'v1beta1')
-    throw new UsageError('--authentication-token-webhook-version must be v1 or v1beta1.');
-  const cacheMilliseconds = durationMilliseconds(last(flags, 'authentication-token-webhook-cache-ttl') ?? '2m0s');
-  if (cacheMilliseconds === undefined)
-    throw new UsageError('--authentication-token-webhook-cache-ttl must be a duration such as 2m0s.');
+  const {
+    'authentication-token-webhook-version': version,
+    'authentication-token-webhook-cache-ttl': cacheMilliseconds,
+  } = withDefaults(authenticationFlags, flags);
   return { tokenWebhook: { version, cacheMilliseconds, connection: connectionOf('webhook configuration', path) } };
 }
 
@@ -153,8 +165,8 @@ function tokenWebhook(flags: AuthenticationFlags): Pick<Given, 'tokenWebhook'> {
  * path and the reason for a file or flag that is wrong.
  */
 export function authenticationOf(flags: AuthenticationFlags, ownIssuer: string): Given {
-  const path = last(flags, 'authentication-config');
-  const anonymous = anonymousAuth(flags);
+  const path = flags['authentication-config'];
+  const anonymous = flags['anonymous-auth'];
   const file = path === undefined ? undefined : readConfiguration(path);
   const issuer = flagIssuer(flags);
   if (file !== undefined && file.jwt.length > 0 && issuer.jwt !== undefined)

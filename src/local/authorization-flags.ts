@@ -1,4 +1,4 @@
-import { isAbsolute, resolve } from 'node:path';
+import { isAbsolute } from 'node:path';
 import * as v from 'valibot';
 import { parseAbacPolicy } from '../config/authz/abac.ts';
 import {
@@ -9,70 +9,86 @@ import {
 } from '../config/authz/configuration.ts';
 import { parseConfigFile } from '../config/text.ts';
 import { readChecked, readGiven } from './files.ts';
-import { type Flag, names, UsageError } from './usage.ts';
+import { flagGroup, givenValues, type Values, withDefaults } from './flags/group.ts';
+import { converted, duration, file, list, oneOf } from './flags/values.ts';
+import { UsageError } from './usage.ts';
 import { connectionOf } from './webhook-kubeconfig.ts';
 
 /** What the flags of authorization were given, by the flags' names; those that were not are absent. */
-export type AuthorizationFlags = Partial<Record<AuthorizationFlag, string>>;
+export type AuthorizationFlags = Partial<Values<typeof authorizationFlags>>;
 
 /** What the Worker is given of them. */
 type Given = v.InferInput<typeof authorizationSchema>;
 type GivenAuthorizer = NonNullable<Given['authorizers']>[number];
 
-const texts = {
-  'authorization-mode': ['TYPE,…', `who decides, in order (Node,RBAC): ${AUTHORIZER_TYPES.join(', ')}`],
-  'authorization-policy-file': ['FILE', 'policy of ABAC: a JSON object a line'],
-  'authorization-webhook-config-file': ['FILE', 'kubeconfig of the webhook that is asked by SubjectAccessReview'],
-  'authorization-webhook-version': ['v1|v1beta1', 'version of the SubjectAccessReview (v1beta1)'],
-  'authorization-webhook-cache-authorized-ttl': ['DURATION', 'how long a yes is remembered (5m0s)'],
-  'authorization-webhook-cache-unauthorized-ttl': ['DURATION', 'how long a no is remembered (30s)'],
-  'authorization-config': ['FILE', 'AuthorizationConfiguration: the same and more, instead of these flags'],
-} as const satisfies Record<string, readonly [string, string]>;
+const durationText = converted(duration, (_, text) => text);
+const modeList = list<string>({ ...oneOf(...AUTHORIZER_TYPES), placeholder: 'TYPE' });
 
-export type AuthorizationFlag = keyof typeof texts;
+/** A repeated flag adds modes. If it names one again, which kube-apiserver rejects, it replaces them. */
+function readModes(text: string, previous: string[] = []): string[] {
+  const modes = modeList.read(text);
+  return modes.some((mode) => previous.includes(mode)) ? modes : [...previous, ...modes];
+}
 
-/** The flags, with kube-apiserver's names. */
-export const authorizationFlags: Flag<{ authorization: AuthorizationFlags }>[] = Object.entries(texts).map(
-  ([name, [value, help]]) => ({
-    name,
-    value,
-    help,
-    set: (options, text) => {
-      options.authorization = { ...options.authorization, [name]: value === 'FILE' ? resolve(text) : text };
-    },
-  }),
-);
+export const authorizationFlags = {
+  'authorization-mode': {
+    type: { ...modeList, read: readModes },
+    default: 'Node,RBAC',
+    help: `authorizers, in order: ${AUTHORIZER_TYPES.join(', ')}`,
+    notice: (modes: string[]) =>
+      modes.slice(0, -1).includes('AlwaysAllow') && 'the modes after AlwaysAllow have no effect',
+  },
+  'authorization-policy-file': { type: file, help: 'ABAC policy, one JSON object per line' },
+  'authorization-webhook-config-file': { type: file, help: 'kubeconfig of the SubjectAccessReview webhook' },
+  'authorization-webhook-version': {
+    type: oneOf('v1', 'v1beta1'),
+    default: 'v1beta1',
+    help: 'version of the SubjectAccessReview',
+  },
+  'authorization-webhook-cache-authorized-ttl': {
+    type: durationText,
+    default: '5m0s',
+    help: 'how long an approval is cached',
+  },
+  'authorization-webhook-cache-unauthorized-ttl': {
+    type: durationText,
+    default: '30s',
+    help: 'how long a denial is cached',
+  },
+  'authorization-config': { type: file, help: 'AuthorizationConfiguration, in place of the mode and webhook flags' },
+};
+
+export const authorizationGroup = flagGroup(authorizationFlags, (_, parsed) => ({
+  authorization: authorizationOf(givenValues(authorizationFlags, parsed)),
+}));
 
 const LEGACY = /^authorization-(mode|webhook-.*)$/;
 const WEBHOOK_TIMEOUT = '30s';
 
-function flagWebhook(flags: AuthorizationFlags): NonNullable<GivenAuthorizer['webhook']> {
+function flagWebhook(flags: Values<typeof authorizationFlags>): NonNullable<GivenAuthorizer['webhook']> {
   const path = flags['authorization-webhook-config-file'];
   if (path === undefined)
     throw new UsageError('--authorization-mode=Webhook needs --authorization-webhook-config-file.');
   return {
-    authorizedTTL: flags['authorization-webhook-cache-authorized-ttl'] ?? '5m0s',
-    unauthorizedTTL: flags['authorization-webhook-cache-unauthorized-ttl'] ?? '30s',
+    authorizedTTL: flags['authorization-webhook-cache-authorized-ttl'],
+    unauthorizedTTL: flags['authorization-webhook-cache-unauthorized-ttl'],
     timeout: WEBHOOK_TIMEOUT,
-    subjectAccessReviewVersion: flags['authorization-webhook-version'] ?? 'v1beta1',
+    subjectAccessReviewVersion: flags['authorization-webhook-version'],
     failurePolicy: 'NoOpinion',
     connection: connectionOf('webhook configuration', path),
   };
 }
 
 function byFlags(flags: AuthorizationFlags): GivenAuthorizer[] | undefined {
-  const modes = names(flags['authorization-mode'] ?? '');
+  const modes = flags['authorization-mode'] ?? [];
   if (flags['authorization-webhook-config-file'] !== undefined && !modes.includes('Webhook'))
     throw new UsageError('--authorization-webhook-config-file needs --authorization-mode=Webhook.');
   if (modes.length === 0) return undefined;
-  const known: readonly string[] = AUTHORIZER_TYPES;
-  const unknown = modes.find((mode) => !known.includes(mode));
-  if (unknown !== undefined) throw new UsageError(`--authorization-mode: ${unknown} is none of ${known.join(', ')}.`);
   if (new Set(modes).size < modes.length) throw new UsageError('--authorization-mode names one twice.');
   return modes.map((type) => ({
     type,
     name: type.toLowerCase(),
-    ...(type === 'Webhook' && { webhook: flagWebhook(flags) }),
+    ...(type === 'Webhook' && { webhook: flagWebhook(withDefaults(authorizationFlags, flags)) }),
   }));
 }
 

@@ -8,8 +8,7 @@ import { deploySettings, edgeDefaults, warningsOf } from '../../src/cli/deploy/s
 import { readRecord, readRootKey, saveRootKey } from '../../src/cli/deploy/state.ts';
 import type { Binding } from '../../src/cli/deploy/wrangler.ts';
 import { openDataFolder } from '../../src/local/data-folder.ts';
-import { parseOptions, flags as startFlags } from '../../src/local/options.ts';
-import { isSetting } from '../../src/local/settings.ts';
+import { parseOptions } from '../../src/local/options.ts';
 import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 
@@ -124,15 +123,6 @@ test('an egress URL removes the binding that would take precedence', async () =>
 
 test('--server is kept for later deploys', async () => {
   expect((await plan('', { deployed: await after('--server https://own.test') })).url).toBe('https://own.test');
-});
-
-test('every flag of start is a setting, except those about local processes and files', () => {
-  expect(
-    startFlags
-      .map(({ name }) => name)
-      .filter((name) => !isSetting(name))
-      .join(' '),
-  ).toBe('port bind-address data replicas processes shards audit-log-maxsize audit-log-maxbackup inspect');
 });
 
 test('only given flags become settings', () => {

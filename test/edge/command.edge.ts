@@ -63,7 +63,7 @@ test('--help lists the flags', () => {
 test.each([
   ['--rtt=-1', 'whole number'],
   ['--regions=moon', 'Choose from wnam'],
-  ['--processes=2', 'npm start only'],
+  ['--processes=2', 'only to gunwale start'],
 ])('rejects %s', (flag, message) => {
   expect(run(flag)).toMatchObject({ status: 1, stderr: expect.stringContaining(message) });
 });

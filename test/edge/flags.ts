@@ -1,15 +1,10 @@
 import { resolve } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { parseOptions } from '../../src/local/options.ts';
-import { isSetting, settingsOf } from '../../src/local/settings.ts';
+import { declareSettingFlags } from '../../src/cli/setting-flags.ts';
+import { settingsOf } from '../../src/local/settings.ts';
 import { LOCATIONS, type Location } from '../../src/protocol/placement.ts';
 import { DEFAULT_REGIONS } from './platform/index.ts';
 import type { RigOptions } from './rig.ts';
-
-const SETTINGS_HELP = `
-Cluster settings take the flags of \`npm start\`, for example:
-  --control-loops all|none|NAME,...
-  --token-auth-file FILE`;
 
 /** Reads the flags of `npm run edge`. Exits for `--help` and for an invalid rig flag; throws for an invalid setting. */
 export function parseRigFlags(args: string[]): RigOptions {
@@ -20,16 +15,11 @@ export function parseRigFlags(args: string[]): RigOptions {
     .option('--rtt <MS>', 'round trip between two regions', integer(0, 10_000), 0)
     .option('--regions <NAME,...>', 'regions of Workers and replicas', regions, DEFAULT_REGIONS)
     .option('--isolates <N>', 'Worker isolates (default: one per region, at least 2)', integer(1, 16))
-    .addHelpText('after', SETTINGS_HELP)
-    .allowUnknownOption()
-    .allowExcessArguments()
-    .parse(args, { from: 'user' });
-  const start = parseOptions(command.args);
-  const local = Object.keys(start.given).find((flag) => !isSetting(flag));
-  if (local !== undefined) throw new Error(`--${local} applies to npm start only.`);
-  if ((start.auditLogPath ?? '-') !== '-') throw new Error('A Worker has no files: --audit-log-path must be "-".');
+    .optionsGroup('Cluster settings:');
+  const settingFlags = declareSettingFlags(command);
+  command.parse(args, { from: 'user' });
   const options = command.opts<RigOptions & { data: string }>();
-  return { ...options, data: resolve(options.data), settings: settingsOf(start) };
+  return { ...options, data: resolve(options.data), settings: settingsOf(settingFlags()) };
 }
 
 export function integer(min: number, max: number): (text: string) => number {

@@ -1,11 +1,12 @@
 /** The flags of `cluster create` and `cluster update`, and the spec that they make. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { parseOptions } from '../../local/options.ts';
+import type { ParsedFlags } from '../../local/flags/group.ts';
 import { names, UsageError } from '../../local/usage.ts';
 import { LOCATIONS, type Placement } from '../../protocol/placement.ts';
 import type { ClusterSpec } from '../../tenants/cluster-resource.ts';
-import { declareStartFlags, locationList, replicaCount } from '../deploy/flags.ts';
+import { locationList, replicaCount } from '../deploy/flags.ts';
 import { deploySettings } from '../deploy/settings.ts';
+import { declareSettingFlags } from '../setting-flags.ts';
 
 /** `false` comes from a `--no-` flag and removes the field. */
 interface SpecFlags extends Partial<Placement> {
@@ -46,8 +47,8 @@ export function declareSpecFlags(command: Command): SpecChange {
     .optionsGroup('Cluster settings:')
     .option('--client-certificates', 'accept client certificates; on Cloudflare this needs mTLS')
     .option('--no-client-certificates', 'do not accept them');
-  const startArgs = declareStartFlags(command);
-  return (current) => specOf(current, command.opts<SpecFlags>(), startArgs);
+  const settingFlags = declareSettingFlags(command);
+  return (current) => specOf(current, command.opts<SpecFlags>(), settingFlags());
 }
 
 /** Follows {@link declareSpecFlags}. */
@@ -61,7 +62,7 @@ export function declareRemovalFlags(command: Command): Command {
     .option('--reset-settings', 'the same for the cluster settings');
 }
 
-function specOf(current: ClusterSpec, flags: SpecFlags, startArgs: string[]): ClusterSpec {
+function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): ClusterSpec {
   const { ttl, replicas, jurisdiction, from, allowEgress, clientCertificates } = flags;
   const kept = flags.resetSettings ? undefined : current.settings;
   const earlierFlags = (kept?.flags ?? {}) as Record<string, string>;
@@ -76,7 +77,7 @@ function specOf(current: ClusterSpec, flags: SpecFlags, startArgs: string[]): Cl
     snapshots: scheduleOf(current, flags),
     settings: nonEmpty({
       ...kept,
-      ...deploySettings({ cluster: parseOptions(startArgs), clientCertificates }, earlierFlags),
+      ...deploySettings({ cluster, clientCertificates }, earlierFlags),
     }),
   });
   return merge(spec, { limits: nonEmpty(limitsOf(current, flags)) });

@@ -2,10 +2,10 @@
 import { resolve } from 'node:path';
 import { domainToASCII } from 'node:url';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { duration, type Options, parseOptions, flags as startFlags } from '../../local/options.ts';
-import { isSetting } from '../../local/settings.ts';
-import { UsageError } from '../../local/usage.ts';
+import type { ParsedFlags } from '../../local/flags/group.ts';
+import { duration } from '../../local/options.ts';
 import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/placement.ts';
+import { declareSettingFlags } from '../setting-flags.ts';
 
 /** Absent fields keep what the deployment has. */
 export interface DeployFlags extends Partial<Placement> {
@@ -28,7 +28,7 @@ export interface DeployFlags extends Partial<Placement> {
   resetSettings?: true;
   rotateAdminToken?: true;
   /** The flags shared with `start`. */
-  cluster: Options;
+  cluster: ParsedFlags;
 }
 
 /** Adds the flags to `command`. The returned function reads them after parsing. */
@@ -71,35 +71,12 @@ export function declareDeployFlags(command: Command): () => DeployFlags {
     .option('--client-certificates', 'accept client certificates; needs mTLS on the custom domain')
     .option('--no-client-certificates', 'stop accepting them')
     .option('--server-ca-file <file>', "roots to publish as kube-root-ca.crt (those of Cloudflare's CAs)");
-  const shared = declareStartFlags(command);
+  const shared = declareSettingFlags(command);
   return () => {
     const given = command.opts<DeployFlags & { timeout: string }>();
     const timeoutMs = duration('timeout', given.timeout) * 1000;
-    return { ...given, data: resolve(given.data), timeoutMs, cluster: parseOptions(shared) };
+    return { ...given, data: resolve(given.data), timeoutMs, cluster: shared() };
   };
-}
-
-/** Returns the list that collects their arguments in order, for the parser of `start`. */
-export function declareStartFlags(command: Command): string[] {
-  const args: string[] = [];
-  for (const { name, value, help } of startFlags) {
-    if (command.options.some((option) => option.name() === name)) continue;
-    const description = name === 'audit-log-path' ? 'only -: write to Workers Logs as well as to the webhook' : help;
-    command.addOption(new Option(`--${name} <${value}>`, description).hideHelp(!isSetting(name)));
-    command.on(`option:${name}`, (text: string) => {
-      rejectLocalFlag(name, text);
-      args.push(`--${name}=${text}`);
-    });
-  }
-  return args;
-}
-
-function rejectLocalFlag(name: string, text: string): void {
-  if (name.startsWith('audit-log-') && text !== '-')
-    throw new UsageError(
-      `--${name} does not apply on Cloudflare, where a Worker has no disk: omit it to send audit events to Workers Logs, or use --audit-webhook-config-file.`,
-    );
-  if (!isSetting(name)) throw new UsageError(`--${name} applies only to gunwale start: omit it.`);
 }
 
 function workerName(text: string): string {

@@ -4,9 +4,8 @@ import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
 import { passedOver } from '../../config/audit/policy.ts';
 import { parseTokenFile } from '../../config/authn/token-file.ts';
-import { parseConfig } from '../../config/index.ts';
 import { readCertificates } from '../../local/files.ts';
-import { type Settings, sameGroup, settingsOf } from '../../local/settings.ts';
+import { type Settings, sameGroup, settingsOf, validateSettings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
@@ -49,22 +48,12 @@ function rejectDroppedFlags(given: string[], previous: string[]): void {
 }
 
 function validate(settings: Settings): void {
-  const text = JSON.stringify({
-    ...edgeDefaults(),
-    ...settings,
-    // The Worker completes it with its own CA.
-    clusterSigning: undefined,
-    tenant: { uid: 'default', name: 'default', replicas: [1] },
-  });
+  const text = JSON.stringify({ ...edgeDefaults(), ...settings });
   if (Buffer.byteLength(text) > MAX_SETTINGS_BYTES)
     throw new UsageError('The settings and the files they name exceed 1 MiB: shorten the largest file.');
   if (Number(settings.storageQuotaBytes) > MAX_QUOTA_BYTES)
     throw new UsageError('--quota-backend-bytes may be at most 8Gi, because a Durable Object holds 10 GB.');
-  try {
-    parseConfig(text);
-  } catch (error) {
-    throw new UsageError(`Invalid ${(error as Error).message}`);
-  }
+  validateSettings(settings);
 }
 
 /** Valid settings that may not do what the user expects. */

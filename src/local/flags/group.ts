@@ -1,5 +1,5 @@
 /** How flags are declared. */
-import type { ValueType } from './values.ts';
+import { bool, type ValueType } from './values.ts';
 
 /** Top-level fields of the Worker's configuration (src/config/index.ts). */
 export type Settings = Record<string, unknown>;
@@ -19,13 +19,28 @@ export interface Flag<T = unknown> {
   default?: string;
   /** Absent: implemented. `ignored` prints a notice. `refused` fails unless the value is empty or the default. */
   status?: 'ignored' | 'refused';
+  /** The flag that this one sets. */
+  aliasOf?: string;
+  /** A line to print about a valid value. */
+  notice?(value: T, parsed: ParsedFlags): string | false | undefined;
 }
 
 type Flags = Record<string, Flag>;
 
+type ValueOf<F extends Flag> = ReturnType<F['type']['read']>;
+
 export type Values<F extends Flags> = {
-  [Name in keyof F]: ReturnType<F[Name]['type']['read']> | (F[Name] extends { default: string } ? never : undefined);
+  [Name in keyof F]: F[Name] extends { default: string } ? NonNullable<ValueOf<F[Name]>> : ValueOf<F[Name]> | undefined;
 };
+
+export const withDefaults = <F extends Flags>(flags: F, values: ParsedFlags['values']): Values<F> =>
+  Object.fromEntries(Object.entries(flags).map(([name, flag]) => [name, values[name] ?? defaultOf(flag)])) as Values<F>;
+
+/** Only the flags that were given a value. */
+export const givenValues = <F extends Flags>(flags: F, { values }: ParsedFlags): Partial<Values<F>> =>
+  Object.fromEntries(Object.entries(values).filter(([name, value]) => name in flags && value !== undefined)) as Partial<
+    Values<F>
+  >;
 
 /** Flags that are stored together, so that giving one replaces them all. */
 export interface FlagGroup<F extends Flags = Flags> {
@@ -40,16 +55,23 @@ export function flagGroup<F extends Flags>(
   flags: F,
   settings?: (values: Values<F>, parsed: ParsedFlags) => Settings,
 ): FlagGroup<F> {
-  const values = (parsed: ParsedFlags): Values<F> =>
-    Object.fromEntries(
-      Object.entries(flags).map(([name, flag]) => [name, parsed.values[name] ?? defaultOf(flag)]),
-    ) as Values<F>;
+  const values = (parsed: ParsedFlags): Values<F> => withDefaults(flags, parsed.values);
   return { flags, values, ...(settings && { settings: (parsed) => settings(values(parsed), parsed) }) };
 }
 
 /** A flag whose value is one field of the configuration. */
 export const setting = (name: string, field: string, flag: Flag): FlagGroup =>
   flagGroup({ [name]: flag }, (values) => ({ [field]: values[name] }));
+
+/** A setting that is on by default. */
+export const toggle = (name: string, field: string, help: string): FlagGroup =>
+  setting(name, field, { type: bool, default: 'true', help });
+
+export const alias = <T>(type: ValueType<T>, aliasOf: string): Flag<T> => ({
+  type,
+  aliasOf,
+  help: `same as --${aliasOf}`,
+});
 
 export const defaultOf = (flag: Flag): unknown =>
   flag.default === undefined ? undefined : flag.type.read(flag.default);

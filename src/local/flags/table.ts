@@ -1,16 +1,47 @@
+/** Every flag of `start`. Drives parsing, `--help`, `/flagz` and docs/flags.md. */
+
+import { auditFlags } from '../audit-flags.ts';
+import { authenticationGroups } from '../authentication-flags.ts';
+import { authorizationGroup } from '../authorization-flags.ts';
+import { admissionFlags } from './admission.ts';
 import { gateFlags } from './gates.ts';
 import type { Flag, FlagGroup } from './group.ts';
 import { keyFlags } from './keys.ts';
 import { lifecycleFlags } from './lifecycle.ts';
 import { metricFlags } from './metrics.ts';
 import { networkFlags } from './network.ts';
+import { processFlags } from './process.ts';
+import { remainingFlags } from './remaining.ts';
+import { requestFlags } from './requests.ts';
+import { storageFlags } from './storage.ts';
+import { unsupportedFlags } from './unsupported.ts';
 
-export const groups: readonly FlagGroup[] = [
-  ...keyFlags,
-  ...networkFlags,
-  ...gateFlags,
-  ...metricFlags,
-  ...lifecycleFlags,
-];
+export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
+  'Local server': [processFlags],
+  'Connections and shutdown': lifecycleFlags,
+  Requests: requestFlags,
+  'Certificates and keys': keyFlags,
+  Authentication: authenticationGroups,
+  Authorization: [authorizationGroup],
+  Admission: admissionFlags,
+  Auditing: auditFlags,
+  'APIs and features': gateFlags,
+  Services: networkFlags,
+  'Storage and control loops': storageFlags,
+  Metrics: metricFlags,
+  Other: remainingFlags.filter(
+    ({ flags }) => ![...keyFlags, ...networkFlags].some((group) => Object.keys(flags)[0]! in group.flags),
+  ),
+};
+
+export const groups: readonly FlagGroup[] = [unsupportedFlags, ...Object.values(sections).flat()];
 
 export const flagTable: ReadonlyMap<string, Flag> = new Map(groups.flatMap(({ flags }) => Object.entries(flags)));
+
+export const canonicalName = (name: string): string => flagTable.get(name)?.aliasOf ?? name;
+
+export const groupOf = (name: string): FlagGroup | undefined => groups.find(({ flags }) => Object.hasOwn(flags, name));
+
+/** Whether a flag configures the cluster, and not the local processes. */
+export const isSetting = (name: string): boolean =>
+  groupOf(name)?.settings !== undefined && flagTable.get(name)?.status === undefined;

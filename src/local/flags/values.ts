@@ -1,6 +1,8 @@
 /** The types of flag values, read as kube-apiserver's flag library reads them. */
+
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
+import { goDuration } from '../../audit/latency.ts';
 import { parseDuration } from '../../request/numbers.ts';
 
 export interface ValueType<T> {
@@ -12,6 +14,8 @@ export interface ValueType<T> {
   bare?: string;
   /** Whether repeating the flag adds to its value. */
   repeatable?: true;
+  /** The form in `/flagz`, if it is not the text as given. */
+  show?(text: string): string;
 }
 
 export function reject(reason: string): never {
@@ -27,6 +31,7 @@ export function parseBool(text: string): boolean | undefined {
 export const bool: ValueType<boolean> = {
   placeholder: 'true|false',
   bare: 'true',
+  show: (text) => String(parseBool(text) ?? false),
   read: (text) => parseBool(text) ?? reject('must be true or false'),
 };
 
@@ -46,12 +51,13 @@ export const directory = orEmpty(path('DIR'));
 
 export const ipAddress = orEmpty({
   placeholder: 'IP',
-  read: (text: string) => (isIP(text.trim()) === 0 ? reject('must be an IP address') : text.trim()),
+  read: (text: string) => (isIP(text.trim()) === 0 ? reject(`${text} is no IP address`) : text.trim()),
 });
 
 export const oneOf = <const T extends string | number>(...choices: readonly T[]): ValueType<T> => ({
   placeholder: choices.join('|'),
-  read: (text) => choices.find((choice) => String(choice) === text) ?? reject(`must be one of ${choices.join(', ')}`),
+  read: (text) =>
+    choices.find((choice) => String(choice) === text) ?? reject(`${text || '""'} is none of ${choices.join(', ')}`),
 });
 
 const GO_INTEGER = /^([+-]?)(0x(?:_?[\da-f])+|0b(?:_?[01])+|0o?(?:_?[0-7])+|\d(?:_?\d)*)$/i;
@@ -81,9 +87,15 @@ export const float = (min = -MAX_INT64, max = MAX_INT64): ValueType<number> => (
 /** A Go duration, in milliseconds. */
 export const signedDuration: ValueType<number> = {
   placeholder: 'DURATION',
+  show(text) {
+    const ms = Number(parseDuration(text));
+    return ms ? goDuration(ms) : '0s';
+  },
   read(text) {
     const parsed = parseDuration(text);
-    return typeof parsed === 'number' ? parsed : reject('must be a duration such as 1h30m or 500ms');
+    return typeof parsed === 'number' && Math.abs(parsed) * 1e6 <= MAX_INT64
+      ? parsed
+      : reject('must be a duration such as 1h30m or 500ms');
   },
 };
 
@@ -95,6 +107,12 @@ export const checked = <T>(type: ValueType<T>, errorOf: (value: T) => string | f
     const error = errorOf(value);
     return error ? reject(error) : value;
   },
+});
+
+/** For a type that is not repeatable. */
+export const converted = <T, U>(type: ValueType<T>, convert: (value: T, text: string) => U): ValueType<U> => ({
+  ...type,
+  read: (text) => convert(type.read(text), text),
 });
 
 export const duration = checked(signedDuration, (ms) => ms < 0 && 'must not be negative');
@@ -114,6 +132,7 @@ function csvFields(text: string): string[] {
 /** One CSV record per occurrence. Empty fields are dropped. */
 export const list = <T>(item: ValueType<T>): ValueType<T[]> => ({
   placeholder: `${item.placeholder},...`,
+  show: (text) => `[${text}]`,
   repeatable: true,
   read: (text, previous = []) => [
     ...previous,
@@ -128,6 +147,7 @@ export const strings = list(string('NAME'));
 /** One item per occurrence; commas are part of it. */
 export const repeated = <T>(item: ValueType<T>): ValueType<T[]> => ({
   placeholder: item.placeholder,
+  show: (text) => `[${text}]`,
   repeatable: true,
   read: (text, previous = []) => [...previous, item.read(text)],
 });

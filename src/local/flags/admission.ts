@@ -1,0 +1,52 @@
+import { choiceFault, order, type PluginChoice } from '../../config/admission/order.ts';
+import { admissionOf } from '../admission-flags.ts';
+import { UsageError } from '../usage.ts';
+import { type FlagGroup, flagGroup, setting, toggle, type Values } from './group.ts';
+import { file, integer, list, oneOf, strings } from './values.ts';
+
+const PLUGINS = order.map(({ name }) => name);
+
+const flags = {
+  'enable-admission-plugins': { type: strings, help: 'plugins to run in addition to the default ones' },
+  'disable-admission-plugins': { type: strings, help: 'plugins not to run' },
+  'admission-control': {
+    type: list({ ...oneOf(...PLUGINS), placeholder: 'NAME' }),
+    help: 'deprecated: the only plugins to run',
+  },
+  'admission-control-config-file': { type: file, help: 'AdmissionConfiguration with the settings of plugins' },
+};
+
+export function pluginChoiceOf(values: Values<typeof flags>): PluginChoice {
+  const {
+    'enable-admission-plugins': enable = [],
+    'disable-admission-plugins': disable = [],
+    'admission-control': only,
+  } = values;
+  if (only && enable.length + disable.length > 0)
+    throw new UsageError(
+      '--admission-control cannot be combined with --enable-admission-plugins or --disable-admission-plugins.',
+    );
+  const choice = only ? { enable: only, disable: PLUGINS.filter((name) => !only.includes(name)) } : { enable, disable };
+  const error = choiceFault(choice);
+  if (error !== undefined) throw new UsageError(error);
+  return choice;
+}
+
+export const pluginFlags = flagGroup(flags, (values) => {
+  const admissionPlugins = pluginChoiceOf(values);
+  return { admissionPlugins, admission: admissionOf(values['admission-control-config-file'], admissionPlugins.enable) };
+});
+
+const toleration = (taint: string, field: string): FlagGroup =>
+  setting(`default-${taint}-toleration-seconds`, field, {
+    type: integer(),
+    default: '300',
+    help: `how long a pod without its own toleration tolerates the ${taint} taint`,
+  });
+
+export const admissionFlags: readonly FlagGroup[] = [
+  pluginFlags,
+  toggle('allow-privileged', 'allowPrivileged', 'allow privileged and host process containers'),
+  toleration('not-ready', 'notReadyTolerationSeconds'),
+  toleration('unreachable', 'unreachableTolerationSeconds'),
+];

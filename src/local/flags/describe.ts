@@ -1,0 +1,57 @@
+/** `--help`, `--version` and `/flagz`. */
+import { versionInfo } from '../../api/version.ts';
+import type { Flag, ParsedFlags } from './group.ts';
+import { canonicalName, flagTable, sections } from './table.ts';
+
+/** Where descriptions begin; a longer flag has its description on the next line. */
+const HELP_COLUMN = 36;
+
+export const IGNORED_TITLE = 'Accepted without effect';
+export const REFUSED_TITLE = 'Refused';
+
+/** The implemented flags by section, then the ignored and the refused ones. */
+export function flagsByTitle(): [title: string, flags: [string, Flag][]][] {
+  const withStatus = (flags: [string, Flag][], status?: Flag['status']): [string, Flag][] =>
+    flags.filter(([, flag]) => flag.status === status);
+  return [
+    ...Object.entries(sections).map(([title, groups]): [string, [string, Flag][]] => [
+      title,
+      withStatus(groups.flatMap(({ flags }) => Object.entries(flags))),
+    ]),
+    [IGNORED_TITLE, withStatus([...flagTable], 'ignored')],
+    [REFUSED_TITLE, withStatus([...flagTable], 'refused')],
+  ];
+}
+
+export function helpOf({ help, default: fallback, status }: Flag): string {
+  if (!fallback) return help;
+  return status === 'refused' ? `${help} (${fallback} is accepted)` : `${help} (${fallback})`;
+}
+
+function helpLine([name, flag]: [string, Flag]): string {
+  const head = `  --${name} ${flag.type.placeholder}`;
+  return (head.length < HELP_COLUMN ? head.padEnd(HELP_COLUMN) : `${head}\n${' '.repeat(HELP_COLUMN)}`) + helpOf(flag);
+}
+
+export function usage(): string {
+  const lines = flagsByTitle().flatMap(([title, flags]) => ['', `${title}:`, ...flags.map(helpLine)]);
+  return ['usage: npm start -- [flags]', '       gunwale start [flags]', ...lines].join('\n');
+}
+
+export function versionText(raw: boolean): string {
+  if (!raw) return `Kubernetes ${versionInfo.gitVersion}`;
+  const fields = Object.entries(versionInfo).map(
+    ([name, value]) => `${name[0]!.toUpperCase()}${name.slice(1)}:"${value}"`,
+  );
+  return `version.Info{${fields.join(', ')}}`;
+}
+
+/** Every flag with its given or default value. */
+export function flagzOf({ given }: ParsedFlags): Record<string, string> {
+  const entries = [...flagTable].map(([name, { type }]) => {
+    const canonical = canonicalName(name);
+    const text = given[canonical] ?? flagTable.get(canonical)?.default ?? '';
+    return [name, type.show?.(text) ?? text];
+  });
+  return Object.fromEntries(entries);
+}

@@ -1,0 +1,27 @@
+import { alias, flagGroup } from './group.ts';
+import { integer, oneOf, orEmpty, parseBool, path, reject, string, type ValueType } from './values.ts';
+
+const port = integer(0, 65535);
+
+const version: ValueType<boolean | 'raw'> = {
+  placeholder: 'true|raw',
+  bare: 'true',
+  read: (text) =>
+    text === 'raw' ? text : (parseBool(text) ?? reject('must be true, false or raw; the reported version is fixed')),
+};
+
+export const processFlags = flagGroup({
+  port: { type: port, default: '6443', help: 'port to serve on; 0 picks a free one' },
+  'secure-port': alias(port, 'port'),
+  'bind-address': { type: orEmpty(string('ADDRESS')), default: '127.0.0.1', help: 'address to serve on' },
+  data: { type: path('DIR'), default: '.gunwale', help: 'data folder' },
+  replicas: { type: oneOf(1, 3, 5), default: '3', help: 'Raft replicas of a new data folder' },
+  processes: {
+    type: integer(1, 5),
+    default: '1',
+    help: '1: everything in one workerd; 2: API and replicas apart; the number of replicas: each replica apart',
+  },
+  shards: { type: oneOf(1, 2), default: '1', help: 'shards of a new data folder; 2 gives events and leases their own' },
+  inspect: { type: integer(1, 65535), help: "port of the API process's debugger on 127.0.0.1, for profiles" },
+  version: { type: version, help: 'print the Kubernetes version and exit' },
+});

@@ -1,0 +1,137 @@
+import { Command } from 'commander';
+import { describe, expect, test } from 'vitest';
+import { declareSettingFlags } from '../../src/cli/setting-flags.ts';
+import { chosen } from '../../src/config/admission/order.ts';
+import { localNotices } from '../../src/local/flags/commands.ts';
+import { type Options, parseOptions, UsageError } from '../../src/local/options.ts';
+import { settingsOf, settingsWithDefaults } from '../../src/local/settings.ts';
+import { tenantSettingsError } from '../../src/tenants/settings.ts';
+
+const parse = (line: string): Options => parseOptions(line.split(' '));
+
+test.each<[string, unknown]>([
+  ...['', '=1', '=t', '=T', '=true', '=True', '=TRUE', ' true'].map((end): [string, boolean] => [
+    `--anonymous-auth${end}`,
+    true,
+  ]),
+  ...['=0', '=f', '=F', '=false', '=False', '=FALSE', ' false'].map((end): [string, boolean] => [
+    `--anonymous-auth${end}`,
+    false,
+  ]),
+  ['--event-ttl=1.5h', 5400],
+  ['--event_ttl 0', 0],
+  ['--request-timeout=1s500ms', 1500],
+  ['--request-timeout=.5m', 30_000],
+  ['--port=0x10', 16],
+  ['--port=010', 8],
+  ['--port=+1_000', 1000],
+  ['--port=1 --secure-port=2 --', 2],
+  ['--default-not-ready-toleration-seconds -1', -1],
+  ['-v 2', 2],
+  ['-v=2', 2],
+  ['-v2', 2],
+  ['--vmodule=a=1,b=2 --vmodule=a=3', { a: 3, b: 2 }],
+  ['--requestheader-allowed-names="a,""b",c --requestheader-allowed-names=d', ['a,"b', 'c', 'd']],
+  ['--oidc-required-claim=a=b,c', [['a', 'b,c']]],
+  ['--authorization-mode=Node --authorization-mode=RBAC', ['Node', 'RBAC']],
+  ['--authorization-mode=Node,RBAC --authorization-mode=RBAC', ['RBAC']],
+  ['--token-auth-file=x --token-auth-file=', undefined],
+  ['--encryption-provider-config=', undefined],
+  ['--enable-logs-handler=false', false],
+])('%s is %j', (line, value) => {
+  expect(Object.values(parse(line).values)).toEqual([value]);
+});
+
+test.each([
+  ['--allow-privileged=yes', '"yes" for --allow-privileged: must be true or false'],
+  ['--allow-privileged=', '"" for --allow-privileged'],
+  ['--allow-privileged no', 'Unknown argument no:'],
+  ['--password=secret', 'Unknown argument --password:'],
+  ['--event-ttl', 'needs a value'],
+  ['--event-ttl=5', '"5" for --event-ttl'],
+  ['--event-ttl=1d', 'must be a duration'],
+  ['--event-ttl=9999999h', 'must be a duration'],
+  ['--request-timeout=-1s', 'negative'],
+  ['--secure-port=1e3', '"1e3" for --secure-port'],
+  ['--etcd-servers=a"b', 'quotation mark'],
+  ['--storage-backend=etcd2', 'none of etcd3'],
+  ['--watch-cache-sizes=pods', 'RESOURCE#N'],
+  ['--cors-allowed-origins=.*', 'anchor'],
+  ['--cors-allowed-origins=^($', 'missing closing'],
+  ['--strict-transport-security-directives=always', 'max-age'],
+  ['--encryption-provider-config=e.yaml', '--encryption-provider-config=e.yaml is not supported: Secrets'],
+  ['--egress-selector-config-file=e.yaml', 'not supported'],
+  ['--enable-logs-handler', 'not supported'],
+  ['--admission-control=Priority --disable-admission-plugins=LimitRanger', 'cannot be combined'],
+  ['--audit-log-truncate-max-batch-size=1', 'must not exceed'],
+  ['--max-requests-inflight=0 --max-mutating-requests-inflight=0', 'both be 0'],
+])('%s is refused', (line, message) => {
+  const start = (): unknown => settingsWithDefaults(parse(line));
+  expect(start).toThrow(message);
+  expect(start).toThrow(UsageError);
+});
+
+test.each([
+  { corsAllowedOrigins: ['.*'] },
+  { hstsDirectives: ['max-age=1\r\nx: y'] },
+  { allowPrivileged: 'false' },
+  { requestTimeoutMilliseconds: -1 },
+])('a Cluster cannot have %j', (settings) => {
+  expect(tenantSettingsError(settings)).toContain(Object.keys(settings)[0]);
+});
+
+test('empty values leave the defaults', () => {
+  const line = '--oidc-issuer-url= --oidc-client-id= --audit-policy-file= --client-ca-file= --authorization-config=';
+  expect(settingsWithDefaults(parse(line))).toEqual(settingsWithDefaults(parse('')));
+});
+
+test('--admission-control names all plugins that run', () => {
+  expect(chosen(parse('--admission-control=Priority,AlwaysAdmit').admissionPlugins)).toEqual([
+    'AlwaysAdmit',
+    'Priority',
+  ]);
+});
+
+test.each([
+  ['start', '--etcd-servers=http://e --etcd-prefix=/p --event-ttl=1h', '--etcd-servers, --etcd-prefix: no effect'],
+  ['start', '--profiling', 'never served'],
+  ['start', '--etcd-compaction-interval=0', 'using 5m'],
+  ['start', '--audit-log-path=a.log', 'without --audit-policy-file'],
+  ['start', '--authorization-mode=AlwaysAllow --authorization-mode=RBAC', 'after AlwaysAllow'],
+  ['dev', '--audit-log-path=a.log --audit-policy-file=p', '--audit-log-path: no effect'],
+] as const)('%s %s prints one notice', (command, line, notice) => {
+  expect(localNotices(command, parse(line))).toEqual([expect.stringContaining(notice)]);
+});
+
+describe('a command that stores settings', () => {
+  function run(line: string): { args: string[]; given: object; settings: object } {
+    const command = new Command().exitOverride().argument('[name]').option('--data <dir>');
+    const flags = declareSettingFlags(command);
+    command.parse(line.split(' '), { from: 'user' });
+    return { args: command.args, given: flags().given, settings: settingsOf(flags()) };
+  }
+
+  test('has the same syntax, and stores no flag without effect', () => {
+    expect(run('--allow_privileged team --data d --event-ttl 0 --etcd-cafile=')).toEqual({
+      args: ['team'],
+      given: { 'allow-privileged': 'true', 'event-ttl': '0' },
+      settings: { allowPrivileged: true, eventTTLSeconds: 0 },
+    });
+  });
+
+  test('removes a stored file for an empty value', () => {
+    expect(run('--audit-webhook-config-file= --client-ca-file=').settings).toEqual({
+      auditLog: true,
+      auditWebhook: null,
+      clientCA: '',
+    });
+  });
+
+  test.each([
+    ['--bind-address=::1', 'only to gunwale start'],
+    ['--audit-log-maxage=1', 'no disk'],
+    ['--encryption-provider-config=e', 'not supported'],
+  ])('refuses %s', (line, message) => {
+    expect(() => run(line)).toThrow(message);
+  });
+});
