@@ -1,9 +1,11 @@
 import table from '#tables/bootstrap';
-import { objects } from '../api/fields.ts';
+import { mapOf, objects } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject, type ManagedFieldsEntry } from '../api/object.ts';
 import { isLoopOn } from '../config/control-loops.ts';
+import { endpointAddress, hostPort, kubernetesServiceAddress, serviceRanges } from '../config/fields/network.ts';
 import type { Config } from '../config/index.ts';
 import { danglingCondition } from '../flowcontrol/dangling.ts';
+import { familyOf } from '../registry/services/ranges.ts';
 import { AGGREGATION_MANAGER, aggregatedRules } from './aggregated-roles.ts';
 import { CONTENT_LOOPS, namespaceContent } from './namespace-content.ts';
 
@@ -62,16 +64,6 @@ const descriptions: Record<string, string> = {
 /** RFC 3339 in whole seconds. */
 export const timeOf = (now: Date): string => `${now.toISOString().slice(0, 19)}Z`;
 
-/** The first usable address of an IPv4 range: the cluster IP of the `kubernetes` service. */
-export function firstAddress(range: string): string {
-  const parts = (range.split('/')[0] ?? '').split('.').map(Number);
-  if (parts.length !== 4 || parts.some((p) => !Number.isInteger(p) || p < 0 || p > 255)) {
-    throw new TypeError(`not an IPv4 range: ${range}`);
-  }
-  const value = parts.reduce((sum, p) => sum * 256 + p, 0) + 1;
-  return [24, 16, 8, 0].map((shift) => Math.floor(value / 2 ** shift) % 256).join('.');
-}
-
 /** Gives each condition its time, and its message where the table leaves that out. */
 function withConditions(object: KubeObject, now: Date, message: string): KubeObject {
   const status = isObject(object.status) ? object.status : {};
@@ -116,7 +108,7 @@ const flowSchemaMessage = (object: KubeObject): string => {
 const fills: Record<string, Fill> = {
   servicecidrs: (object, { config, now }) =>
     withConditions(
-      { ...object, spec: { cidrs: [config.serviceClusterIPRange] } },
+      { ...object, spec: { cidrs: serviceRanges(config.serviceClusterIPRange) } },
       now,
       'Kubernetes default Service CIDR is ready',
     ),
@@ -130,15 +122,21 @@ const fills: Record<string, Fill> = {
         ? authenticationData(input)
         : { since: timeOf(input.now).slice(0, 10) },
   }),
-  ipaddresses: (object, { config }) => ({
-    ...object,
-    metadata: { ...object.metadata, name: firstAddress(config.serviceClusterIPRange) },
-  }),
+  ipaddresses: (object, { config }) => {
+    const name = kubernetesServiceAddress(config.serviceClusterIPRange);
+    const labels = { ...object.metadata.labels, 'ipaddress.kubernetes.io/ip-family': familyOf(name) };
+    return { ...object, metadata: { name, labels } };
+  },
   services: (object, { config }) => {
-    const address = firstAddress(config.serviceClusterIPRange);
+    const address = kubernetesServiceAddress(config.serviceClusterIPRange);
+    const nodePort = config.kubernetesServiceNodePort;
     const port = { name: 'https', protocol: 'TCP', port: 443, targetPort: config.securePort };
-    const spec = isObject(object.spec) ? object.spec : {};
-    return { ...object, spec: { ...spec, ports: [port], clusterIP: address, clusterIPs: [address] } };
+    const exposure =
+      nodePort === 0
+        ? { ports: [port] }
+        : { ports: [{ ...port, nodePort }], type: 'NodePort', externalTrafficPolicy: 'Cluster' };
+    const addresses = { clusterIP: address, clusterIPs: [address], ipFamilies: [familyOf(address)] };
+    return { ...object, spec: { ...mapOf(object.spec), ...exposure, ...addresses } };
   },
 };
 
@@ -194,6 +192,8 @@ function fromTable(input: BootstrapInput): BootstrapObject[] {
 
 /** The address of the server as endpoints of the `kubernetes` service. */
 function endpoints({ config }: BootstrapInput): BootstrapObject[] {
+  if (config.endpointReconcilerType === 'none') return [];
+  const address = endpointAddress(config);
   const port = { name: 'https', port: config.securePort, protocol: 'TCP' };
   const place = { name: 'kubernetes', namespace: 'default' };
   return [
@@ -205,7 +205,7 @@ function endpoints({ config }: BootstrapInput): BootstrapObject[] {
         apiVersion: 'v1',
         kind: 'Endpoints',
         metadata: { ...place, labels: { 'endpointslice.kubernetes.io/skip-mirror': 'true' } },
-        subsets: [{ addresses: [{ ip: config.advertiseAddress }], ports: [port] }],
+        subsets: [{ addresses: [{ ip: address }], ports: [port] }],
       },
     },
     {
@@ -216,8 +216,8 @@ function endpoints({ config }: BootstrapInput): BootstrapObject[] {
         apiVersion: 'discovery.k8s.io/v1',
         kind: 'EndpointSlice',
         metadata: { ...place, generation: 1, labels: { 'kubernetes.io/service-name': 'kubernetes' } },
-        addressType: 'IPv4',
-        endpoints: [{ addresses: [config.advertiseAddress], conditions: { ready: true } }],
+        addressType: familyOf(address),
+        endpoints: [{ addresses: [address], conditions: { ready: true } }],
         ports: [port],
       },
     },
@@ -237,7 +237,7 @@ function identityLease({ config, now, identity }: BootstrapInput): BootstrapObje
         name: identity,
         namespace: 'kube-system',
         labels: { 'apiserver.kubernetes.io/identity': SERVER, 'kubernetes.io/hostname': 'gunwale' },
-        annotations: { 'kubernetes.io/peer-advertise-address': `${config.advertiseAddress}:${config.securePort}` },
+        annotations: { 'kubernetes.io/peer-advertise-address': hostPort(endpointAddress(config), config.securePort) },
       },
       spec: {
         holderIdentity: `${identity}_${crypto.randomUUID()}`,

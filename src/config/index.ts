@@ -15,7 +15,7 @@ import { gateFields } from './fields/gates.ts';
 import { keyFields } from './fields/keys.ts';
 import { lifecycleFields } from './fields/lifecycle.ts';
 import { metricFields } from './fields/metrics.ts';
-import { networkFields } from './fields/network.ts';
+import { networkFields, nodePortError } from './fields/network.ts';
 import { nonNegative, positive } from './fields/numbers.ts';
 import { requestFields } from './fields/requests.ts';
 import type { Restrictions } from './restrictions.ts';
@@ -119,6 +119,8 @@ const schema = v.pipe(
     const { admission, admissionPlugins, authentication, authorization, serviceAccountIssuer } = dataset.value;
     const fault = settingsFault(admission, admissionPlugins.enable);
     if (fault !== undefined) addIssue({ message: `admission: ${fault}` });
+    const portError = nodePortError(dataset.value.serviceNodePortRange, dataset.value.kubernetesServiceNodePort);
+    if (portError !== undefined) addIssue({ message: `kubernetesServiceNodePort: ${portError}` });
     const { jwt, anonymous } = authentication;
     for (const fault of authenticationFaults(jwt, anonymous, serviceAccountIssuer))
       addIssue({ message: `authentication.${fault}` });

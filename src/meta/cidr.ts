@@ -82,7 +82,7 @@ export function addressText(family: 4 | 6, address: bigint): string {
   return [24n, 16n, 8n, 0n].map((shift) => (address >> shift) & 255n).join('.');
 }
 
-const canonicalText = (cidr: Cidr): string => `${addressText(cidr.family, masked(cidr))}/${cidr.length}`;
+export const canonicalText = (cidr: Cidr): string => `${addressText(cidr.family, masked(cidr))}/${cidr.length}`;
 
 /** What is wrong with a range of addresses; its form need not be the canonical one. */
 export function cidrErrors(text: string): string[] {

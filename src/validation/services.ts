@@ -225,7 +225,8 @@ function validateSeries(spec: JsonObject, old: JsonObject, key: string, one: str
     );
   }
   const out: StatusCause[] = [];
-  if (before.length > 0 && now.length > 0 && now[0] !== before[0]) out.push(fault(first));
+  if (before.length > 0 && now.length > 0 && now[0] !== before[0])
+    out.push(causes.invalid(first, spec.clusterIPs ?? null, 'may not change once set'));
   if (now.length > before.length) return out;
   if (texts(spec, 'clusterIPs').length === 0) {
     out.unshift(causes.invalid(first, spec[key] ?? null, `primary ${one} can not be unset`));

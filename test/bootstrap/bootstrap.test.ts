@@ -2,7 +2,6 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import type { TenantUid } from '../../src/api/identity.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
-import { firstAddress } from '../../src/bootstrap/objects.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { type Config, parseConfig } from '../../src/config/index.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
@@ -123,12 +122,4 @@ describe('bootstrap', () => {
     expect(records).toHaveLength(1);
     expect(decodeStored(records[0]!).metadata.name).toMatch(/^apiserver-[a-z2-7]{26}$/);
   });
-});
-
-test.each([
-  ['10.0.0.0/24', '10.0.0.1'],
-  ['172.16.255.0/24', '172.16.255.1'],
-  ['10.255.255.255/32', '11.0.0.0'],
-])('the first address of %s is %s', (range, address) => {
-  expect(firstAddress(range)).toBe(address);
 });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { candidates, formatAddress, isUsable, parseAddress, parseRange } from '../../src/registry/services/ranges.ts';
+import { normalizeAddress } from '../../src/config/fields/network.ts';
+import { candidates, isUsable, parseRange } from '../../src/registry/services/ranges.ts';
 import { testApp } from '../support/app.ts';
 
 const path = '/api/v1/namespaces/default/services';
@@ -14,7 +15,7 @@ describe('ranges', () => {
   it.each(['10.0.0.1', 'fd00::1', '2001:db8::ff00:42:8329', '::1', '1:2:3:4:5:6:7:8'])(
     '%s is read and written',
     (text) => {
-      expect(formatAddress(parseAddress(text)!, text.includes(':') ? 'IPv6' : 'IPv4')).toBe(text);
+      expect(normalizeAddress(text)).toBe(text);
     },
   );
 

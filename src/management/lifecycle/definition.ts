@@ -34,7 +34,7 @@ const spec = object('The desired state. Every field is optional.', {
   from: string('The cluster to clone. The clone has the same objects and new keys. Immutable.'),
   settings: field('object')(
     'Configuration of the API server, such as authentication, authorization, admissionPlugins and auditPolicy. ' +
-      'serviceClusterIPRange is immutable. Everyone who may read this object can read the settings.',
+      'serviceClusterIPRange can only gain a second IP family. Everyone who may read this object can read the settings.',
     { 'x-kubernetes-preserve-unknown-fields': true },
   ),
   limits: object('Resource limits. Raising one requires the verb "escalate" on the cluster.', {

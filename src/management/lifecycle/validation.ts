@@ -1,7 +1,7 @@
 /** The rules for a Cluster beyond its schema, which has been checked before. */
 import { deepEqual, type JsonValue } from '../../api/object.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
-import { canonicalCidrErrors } from '../../meta/cidr.ts';
+import { advertiseError, serviceRanges } from '../../config/fields/network.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
 import { LOCATIONS_WITHIN } from '../../protocol/placement.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
@@ -27,7 +27,7 @@ export function specErrors(cluster: ClusterObject, old: ClusterObject | undefine
     ...ttlErrors(cluster),
     ...scheduleErrors(cluster),
     ...locationErrors(spec),
-    ...settingsErrors(cluster),
+    ...settingsErrors(cluster, old),
     ...restrictionErrors(spec),
     ...(old === undefined ? [] : changeErrors(spec, old)),
   ];
@@ -59,7 +59,10 @@ function locationErrors({ jurisdiction, locations = [] }: ClusterSpec): StatusCa
     : [];
 }
 
-function settingsErrors({ metadata, spec: { settings = {} } }: ClusterObject): StatusCause[] {
+function settingsErrors(
+  { metadata, spec: { settings = {} } }: ClusterObject,
+  old: ClusterObject | undefined,
+): StatusCause[] {
   if (Object.keys(settings).length === 0) return [];
   if (metadata.name === 'default') {
     const why = 'set the settings of "default" with "gunwale deploy", the flags of "gunwale start" or GUNWALE_CONFIG';
@@ -71,15 +74,16 @@ function settingsErrors({ metadata, spec: { settings = {} } }: ClusterObject): S
   // The value is left out because it may hold secrets.
   if (error !== undefined)
     return [{ reason: 'FieldValueInvalid', field: 'spec.settings', message: `Invalid value: ${error}` }];
-  const range = settings.serviceClusterIPRange;
-  if (range === undefined || isServiceRange(String(range))) return [];
-  return [causes.invalid(RANGE_FIELD, range, 'must be an IPv4 network from /8 to /30, such as 10.96.0.0/16')];
+  const mismatch = advertiseError(settings);
+  if (mismatch !== undefined)
+    return [causes.invalid('spec.settings.advertiseAddress', settings.advertiseAddress, mismatch)];
+  const ranges = rangesOf(settings);
+  if (old === undefined || rangesOf(old.spec.settings).every((range, i) => range === ranges[i])) return [];
+  return [causes.forbidden(RANGE_FIELD, 'field is immutable, except that a range of the other IP family may be added')];
 }
 
-function isServiceRange(range: string): boolean {
-  const bits = Number(range.split('/')[1]);
-  return !range.includes(':') && canonicalCidrErrors(range).length === 0 && bits >= 8 && bits <= 30;
-}
+const rangesOf = (settings: ClusterSpec['settings']): string[] =>
+  serviceRanges(String(settings?.serviceClusterIPRange ?? ''));
 
 function changeErrors(spec: ClusterSpec, old: ClusterObject): StatusCause[] {
   const refuseChange = (fields: (keyof ClusterSpec)[], why: string): StatusCause[] =>
@@ -87,8 +91,6 @@ function changeErrors(spec: ClusterSpec, old: ClusterObject): StatusCause[] {
       .filter((field) => differs(spec[field], old.spec[field]))
       .map((field) => causes.forbidden(`spec.${field}`, why));
   const errors = refuseChange(['from', 'jurisdiction'], 'field is immutable');
-  if (spec.settings?.serviceClusterIPRange !== old.spec.settings?.serviceClusterIPRange)
-    errors.push(causes.forbidden(RANGE_FIELD, 'field is immutable'));
   if (old.metadata.name === 'system')
     errors.push(...refuseChange(['replicas', 'locations', 'limits', 'egress'], 'cannot be changed for "system"'));
   else if (!isReady(old) || old.metadata.deletionTimestamp !== undefined)

@@ -1,9 +1,10 @@
-import { builtinRow, lookUpAll } from '../../admission/lookup.ts';
-import { objectAt, text, texts } from '../../api/fields.ts';
+import { text } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
+import { parsePortRange } from '../../config/fields/network.ts';
 import type { Operation } from '../../protocol/keyspace.ts';
 import type { Allocate, Scope } from '../../resources/scope.ts';
 import { causes, internalError, invalid } from '../../status/status.ts';
+import { AddressPool } from './address-pool.ts';
 import { Allocation, addressKey, portKey } from './allocation.ts';
 import {
   dropForType,
@@ -15,81 +16,80 @@ import {
   type ServiceSpec,
   specOf,
 } from './fields.ts';
-import { allocatePorts, nodePortsOf } from './node-ports.ts';
-import { formatAddress, isUsable, parseAddress, parseRange, type Range } from './ranges.ts';
-
-/** The range that a cluster's services get addresses from when it is not configured. */
-const DEFAULT_RANGE = '10.0.0.0/24';
+import { allocatePorts, nodePortsOf, PortAllocator } from './node-ports.ts';
+import { type Family, familyOf, formatAddress } from './ranges.ts';
 
 const invalidService = (service: KubeObject, faults: ReturnType<typeof causes.invalid>[]) =>
   invalid({ group: '', name: 'Service' }, service.metadata.name ?? '', faults);
 
-/** Where services get addresses: in the cluster's own range, and in those of other ServiceCIDRs. */
-interface Ranges {
-  own: Range;
-  others: () => Promise<Range[]>;
-}
+const addressError = (service: KubeObject, message: string) =>
+  invalidService(service, [causes.invalid('spec.clusterIPs', specOf(service).clusterIPs, message)]);
 
-async function otherRanges({ ctx }: Scope, own: Range): Promise<Range[]> {
-  const objects = await lookUpAll(ctx, builtinRow('networking.k8s.io/v1', 'servicecidrs'));
-  const cidrs = objects
-    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
-    .flatMap((object) => texts(objectAt(object, 'spec').cidrs));
-  return cidrs.map(parseRange).filter(({ family, cidr }) => family === own.family && cidr !== own.cidr);
-}
-
-/**
- * An address that is asked for by name. Throws 422 when no range has it; a dry run only looks at the own one, and does
- * not ask whether someone has it.
- */
-async function takeNamed(allocation: Allocation, service: KubeObject, ranges: Ranges, address: string): Promise<void> {
-  const { own } = ranges;
-  const { clusterIPs } = specOf(service);
-  const refuse = (why: string) =>
-    invalidService(service, [
-      causes.invalid('spec.clusterIPs', clusterIPs, `failed to allocate IP ${address}: ${why}`),
-    ]);
-  const value = parseAddress(address);
-  const fits = (range: Range) => value !== undefined && isUsable(range, value);
-  if (!fits(own)) {
-    if (allocation.dryRun) {
-      throw refuse(`the provided IP (${address}) is not in the valid range. The range of valid IPs is ${own.cidr}`);
-    }
-    if (!(await ranges.others()).some(fits)) {
-      throw refuse('the provided network does not match the current range');
-    }
+/** Throws 422 if the address is taken or in no range. A dry run checks only the range. */
+async function takeNamed(
+  allocation: Allocation,
+  service: KubeObject,
+  pool: AddressPool,
+  address: string,
+): Promise<void> {
+  const refuse = (why: string) => addressError(service, `failed to allocate IP ${address}: ${why}`);
+  const state = await pool.stateOf(address);
+  if (state === 'outside') {
+    if (allocation.dryRun)
+      for await (const { cidr } of pool.ranges(familyOf(address)))
+        throw refuse(`the provided IP (${address}) is not in the valid range. The range of valid IPs is ${cidr}`);
+    throw refuse('the provided network does not match the current range');
   }
   const taken = refuse('provided IP is already allocated');
-  if (!allocation.dryRun && (await allocation.isTaken(addressKey(address)))) throw taken;
-  allocation.takeAddress(address, own.family, refuse, taken);
+  if (state === 'taken' && !allocation.dryRun) throw taken;
+  allocation.takeAddress(address, refuse, taken);
 }
 
-async function takeAny(allocation: Allocation, service: KubeObject, { own, others }: Ranges): Promise<string> {
-  // A dry run shows the address of the network itself.
-  if (allocation.dryRun) return formatAddress(own.first, own.family);
-  let address = await allocation.freeAddress(own);
-  if (address === undefined) for (const range of await others()) address ??= await allocation.freeAddress(range);
+async function takeAny(
+  allocation: Allocation,
+  service: KubeObject,
+  pool: AddressPool,
+  family: Family,
+): Promise<string> {
+  const refuse = (why: string) => addressError(service, `failed to allocate IP: ${why}`);
+  if (allocation.dryRun) {
+    // A dry run shows the address of the network itself.
+    for await (const { first } of pool.ranges(family)) return formatAddress(first, family);
+    throw refuse('allocator not ready');
+  }
+  const address = await pool.findFree(family);
   if (address === undefined) {
     const name = JSON.stringify(service.metadata.name ?? '');
     throw internalError(`failed to allocate a serviceIP for Service ${name}: range is full`);
   }
-  const refuse = (why: string) =>
-    invalidService(service, [causes.invalid('spec.clusterIPs', [''], `failed to allocate IP: ${why}`)]);
-  allocation.takeAddress(address, own.family, refuse, undefined);
+  allocation.takeAddress(address, refuse, undefined);
   return address;
 }
 
-async function allocateAddress(allocation: Allocation, service: KubeObject, ranges: Ranges): Promise<void> {
+/** Gives the Service an address of each family beyond those that it had. */
+async function allocateAddresses(
+  allocation: Allocation,
+  service: KubeObject,
+  old: ServiceSpec | undefined,
+  pool: AddressPool,
+): Promise<void> {
   const spec = specOf(service);
-  if (!needsClusterIP(spec) || isHeadless(spec)) return;
-  const asked = spec.clusterIPs?.[0];
-  if (asked !== undefined && asked !== '') return takeNamed(allocation, service, ranges, asked);
-  const address = await takeAny(allocation, service, ranges);
-  spec.clusterIP = address;
-  spec.clusterIPs = [address];
+  if (!needsClusterIP(spec) || isHeadless(spec) || (old !== undefined && isHeadless(old))) return;
+  const families = (spec.ipFamilies ?? []) as Family[];
+  const held = old === undefined ? 0 : clusterIPsOf(old).length;
+  if (families.length <= held) return;
+  // Errors quote the list with an empty entry for each address that is not named.
+  spec.clusterIPs = families.map((_, i) => spec.clusterIPs?.[i] ?? '');
+  const addresses = [...spec.clusterIPs];
+  for (let i = held; i < families.length; i++) {
+    if (addresses[i] === '') addresses[i] = await takeAny(allocation, service, pool, families[i]!);
+    else await takeNamed(allocation, service, pool, addresses[i]!);
+  }
+  spec.clusterIP = addresses[0]!;
+  spec.clusterIPs = addresses;
 }
 
-const clusterIPsOf = (spec: ServiceSpec): string[] =>
+export const clusterIPsOf = (spec: ServiceSpec): string[] =>
   needsClusterIP(spec) && !isHeadless(spec) ? (spec.clusterIPs ?? []).filter((ip) => ip !== '') : [];
 
 /** The operations that give back all that a service was given. */
@@ -104,8 +104,7 @@ export function releaseService(service: KubeObject): Operation[] {
 function release(allocation: Allocation, spec: ServiceSpec, old: ServiceSpec): void {
   const kept = new Set(nodePortsOf(spec));
   for (const port of nodePortsOf(old)) if (!kept.has(port)) allocation.releasePort(port);
-  if (needsClusterIP(spec)) return;
-  for (const ip of clusterIPsOf(old)) allocation.releaseAddress(ip);
+  for (const ip of clusterIPsOf(old).slice(clusterIPsOf(spec).length)) allocation.releaseAddress(ip);
 }
 
 /**
@@ -113,8 +112,8 @@ function release(allocation: Allocation, spec: ServiceSpec, old: ServiceSpec): v
  * record for each port, each on condition that no one has it. Throws 422 for what cannot be had.
  */
 export function allocateService(scope: Scope): Allocate {
-  const range = parseRange(scope.ctx.config?.serviceClusterIPRange ?? DEFAULT_RANGE);
-  const ranges = { own: range, others: () => otherRanges(scope, range) };
+  const pool = new AddressPool(scope.ctx);
+  const portRange = parsePortRange(scope.ctx.config?.serviceNodePortRange ?? '');
   return async (service, previous) => {
     const spec = specOf(service);
     service.spec = spec;
@@ -123,12 +122,12 @@ export function allocateService(scope: Scope): Allocate {
     if (old !== undefined) keepAllocated(spec, old);
     normalizeClusterIPs(spec, old);
     if (needsClusterIP(spec)) {
-      const faults = initFamilies(spec, old, range.family);
+      const faults = initFamilies(spec, old, pool.families);
       if (faults.length > 0) throw invalidService(service, faults);
     }
-    if (old === undefined || !needsClusterIP(old)) await allocateAddress(allocation, service, ranges);
+    await allocateAddresses(allocation, service, old, pool);
     await allocatePorts(
-      allocation,
+      new PortAllocator(allocation, portRange),
       service,
       old,
       (index, port) => (why) => invalidService(service, [causes.invalid(`spec.ports[${index}].nodePort`, port, why)]),

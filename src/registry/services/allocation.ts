@@ -2,6 +2,7 @@ import type { KubeObject } from '../../api/object.ts';
 import { builtins } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
 import { encodeStored } from '../../codec/stored.ts';
+import { normalizeAddress } from '../../config/fields/network.ts';
 import { recordsOf } from '../../keyspace/pages.ts';
 import type { Condition, Operation } from '../../protocol/keyspace.ts';
 import { keyOf } from '../../resources/keys.ts';
@@ -9,20 +10,23 @@ import { recordMeta } from '../../resources/meta.ts';
 import { readConfirmed, type Scope } from '../../resources/scope.ts';
 import { invalid, type StatusError } from '../../status/status.ts';
 import { validateCreate } from '../../validation/index.ts';
-import { candidates, type Family, formatAddress, type Range } from './ranges.ts';
+import { familyOf } from './ranges.ts';
 
 /** Key prefix of the node ports that are taken, a record each. */
 const NODE_PORT_PREFIX = '/registry/ranges/nodeports/';
 const addresses = builtins.get('networking.k8s.io/v1')!.get('ipaddresses')!;
 const encoder = new TextEncoder();
-/** Addresses checked by the first read, and by each later one. */
-const FIRST_PROBE = 16;
-const LATER_PROBE = 256;
 
 /** Where the IPAddress of a cluster address is stored. */
-export const addressKey = (address: string): string => keyOf(addresses, '', address);
+export const addressKey = (address: string): string => keyOf(addresses, '', normalizeAddress(address));
 /** Where it is stored that a node port is taken. */
 export const portKey = (port: number): string => `${NODE_PORT_PREFIX}${port}`;
+
+export function portRecord(port: number, namespace: string, name: string): Operation {
+  const value = encoder.encode(JSON.stringify({ namespace, name }));
+  const tag = { storageVersion: '', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
+  return { type: 'put', key: portKey(port), value, meta: { labels: {}, fields: {}, terms: [], tag } };
+}
 
 /** What one write takes and gives back, gathered while its fields are filled in. */
 export class Allocation {
@@ -57,17 +61,12 @@ export class Allocation {
   }
 
   /** Throws what `refuse` makes of the reason where no IPAddress can say whose the address is: the name is no name. */
-  takeAddress(
-    address: string,
-    family: Family,
-    refuse: (why: string) => StatusError,
-    refusal: StatusError | undefined,
-  ): void {
+  takeAddress(address: string, refuse: (why: string) => StatusError, refusal: StatusError | undefined): void {
     const { ctx, namespace } = this.#scope;
     const { name = '' } = this.#service.metadata;
     const time = formatTime(ctx.now());
     const key = addressKey(address);
-    const object = addressObject(address, family, { namespace, name }, time);
+    const object = addressObject(normalizeAddress(address), { namespace, name }, time);
     const faults = validateCreate(addresses, object);
     if (faults.length > 0) {
       throw refuse(invalid({ group: addresses.group, name: addresses.kind }, address, faults).message);
@@ -77,29 +76,12 @@ export class Allocation {
   }
 
   takePort(port: number, refusal: StatusError | undefined): void {
-    const key = portKey(port);
-    const { namespace } = this.#scope;
-    const value = encoder.encode(JSON.stringify({ namespace, name: this.#service.metadata.name ?? '' }));
-    const tag = { storageVersion: '', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
-    this.#take(key, { type: 'put', key, value, meta: { labels: {}, fields: {}, terms: [], tag } }, refusal);
+    this.#take(portKey(port), portRecord(port, this.#scope.namespace, this.#service.metadata.name ?? ''), refusal);
   }
 
   /** Whether someone has what is stored at a key: upstream looks before anything else of the service is checked. */
   async isTaken(key: string): Promise<boolean> {
     return (await readConfirmed(this.#scope.ctx, key)) !== undefined;
-  }
-
-  /** Probes the range, so that the cost does not grow with the number of Services until the range is nearly full. */
-  async freeAddress(range: Range): Promise<string | undefined> {
-    const rest = candidates(range);
-    for (let count = FIRST_PROBE; ; count = LATER_PROBE) {
-      const values = Array.from({ length: count }, () => rest.next()).filter(({ done }) => !done);
-      const probed = values.map(({ value }) => formatAddress(value, range.family));
-      if (probed.length === 0) return undefined;
-      const { records } = await this.#scope.ctx.keyspace.get(probed.map(addressKey), { type: 'linearizable' });
-      const free = probed.find((_, i) => records[i] === undefined);
-      if (free !== undefined) return free;
-    }
   }
 
   async takenPorts(): Promise<Set<string>> {
@@ -120,14 +102,9 @@ export class Allocation {
   }
 }
 
-function addressObject(
-  address: string,
-  family: Family,
-  parent: { namespace: string; name: string },
-  time: string,
-): KubeObject {
+function addressObject(address: string, parent: { namespace: string; name: string }, time: string): KubeObject {
   const labels = {
-    'ipaddress.kubernetes.io/ip-family': family,
+    'ipaddress.kubernetes.io/ip-family': familyOf(address),
     'ipaddress.kubernetes.io/managed-by': 'ipallocator.k8s.io',
   };
   const fieldsV1 = {

@@ -2,7 +2,7 @@ import { objectAt, objectsAt } from '../../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { addressErrors } from '../../meta/cidr.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { type Family, familyOf } from './ranges.ts';
+import { familyOf } from './ranges.ts';
 
 /** The parts of a service's spec that allocation reads and fills in. */
 export interface ServiceSpec extends JsonObject {
@@ -144,8 +144,21 @@ function releaseSecond(spec: ServiceSpec, old: ServiceSpec, single: boolean): St
   });
 }
 
+/** Such a Service keeps its addresses when the cluster gains or loses a family. */
+const stillPrefersDualStack = (spec: ServiceSpec, old: ServiceSpec): boolean =>
+  spec.type === old.type &&
+  [spec, old].every(({ ipFamilyPolicy }) => ipFamilyPolicy === 'PreferDualStack') &&
+  spec.clusterIP === old.clusterIP &&
+  same(spec.clusterIPs, old.clusterIPs) &&
+  same(spec.ipFamilies, old.ipFamilies);
+
 /** Fills in the families and their policy, in place. Gives causes for what this cluster has not. */
-export function initFamilies(spec: ServiceSpec, old: ServiceSpec | undefined, own: Family): StatusCause[] {
+export function initFamilies(
+  spec: ServiceSpec,
+  old: ServiceSpec | undefined,
+  configured: readonly string[],
+): StatusCause[] {
+  if (old !== undefined && stillPrefersDualStack(spec, old)) return [];
   const bare = isHeadless(spec) && Object.keys(isObject(spec.selector) ? spec.selector : {}).length === 0;
   spec.ipFamilyPolicy ??= old?.ipFamilyPolicy ?? (bare ? 'RequireDualStack' : 'SingleStack');
   const faults = validateClusterIPs(spec);
@@ -164,23 +177,23 @@ export function initFamilies(spec: ServiceSpec, old: ServiceSpec | undefined, ow
   for (const [i, ip] of (spec.clusterIPs ?? []).entries()) {
     if (ip === 'None') break;
     if (i < families.length) continue;
-    if (familyOf(ip) === own) families.push(own);
+    if (configured.includes(familyOf(ip))) families.push(familyOf(ip));
     else {
       const why = `${familyOf(ip)} is not configured on this cluster`;
       faults.push(causes.invalid(`spec.clusterIPs[${i}]`, spec.clusterIPs, why));
     }
   }
   if (faults.length > 0) return faults;
-  if (families.length === 0) families.push(own);
-  if (bare) {
-    if (families.length < 2 && !single) families.push(families[0] === 'IPv4' ? 'IPv6' : 'IPv4');
-  } else {
-    if (spec.ipFamilyPolicy === 'RequireDualStack') {
+  if (families.length === 0) families.push(configured[0]!);
+  if (families.length < 2 && !single && (bare || configured.length === 2))
+    families.push(families[0] === 'IPv4' ? 'IPv6' : 'IPv4');
+  if (!bare) {
+    if (spec.ipFamilyPolicy === 'RequireDualStack' && configured.length < 2) {
       const why = 'this cluster is not configured for dual-stack services';
       faults.push(causes.invalid('spec.ipFamilyPolicy', spec.ipFamilyPolicy, why));
     }
     for (const [i, family] of families.entries()) {
-      if (family !== own)
+      if (!configured.includes(family))
         faults.push(causes.invalid(`spec.ipFamilies[${i}]`, family, 'not configured on this cluster'));
     }
   }

@@ -1,4 +1,5 @@
 import type { KubeObject } from '../../api/object.ts';
+import { includesPort, type PortRange, portRangeText } from '../../config/fields/network.ts';
 import { internalError, plainError, type StatusError } from '../../status/status.ts';
 import { type Allocation, portKey } from './allocation.ts';
 import {
@@ -10,22 +11,24 @@ import {
   type ServiceSpec,
   specOf,
 } from './fields.ts';
+import { fromRandomStart, staticBand } from './ranges.ts';
 
-const FIRST = 30000;
-const LAST = 32767;
-const OUT_OF_RANGE = `provided port is not in the valid range. The range of valid ports is ${FIRST}-${LAST}`;
+/** A dry run counts up from here, whatever the range. */
+const DRY_RUN_BASE = 32768;
 const TAKEN = 'provided port is already allocated';
 
 /** Makes the error for what stands in the way of a port. */
 type Refuse = (why: string) => StatusError;
 
 /** Takes node ports for one write, none of them twice. */
-class PortAllocator {
+export class PortAllocator {
   readonly #allocation: Allocation;
+  readonly #range: PortRange;
   readonly #chosen = new Set<number>();
   #taken: Set<string> | undefined;
 
-  constructor(allocation: Allocation) {
+  constructor(allocation: Allocation, range: PortRange) {
+    this.#range = range;
     this.#allocation = allocation;
   }
 
@@ -37,29 +40,30 @@ class PortAllocator {
   /** Takes that port. Throws what `refuse` makes when it cannot be had; a dry run does not mind the range. */
   async take(port: number, refuse: Refuse): Promise<void> {
     const { dryRun } = this.#allocation;
-    if (!dryRun && (port < FIRST || port > LAST)) throw refuse(OUT_OF_RANGE);
+    if (!dryRun && !includesPort(this.#range, port))
+      throw refuse(
+        `provided port is not in the valid range. The range of valid ports is ${portRangeText(this.#range)}`,
+      );
     if (this.#chosen.has(port) || (await this.#allocation.isTaken(portKey(port)))) throw refuse(TAKEN);
     this.#chosen.add(port);
     this.#allocation.takePort(port, refuse(TAKEN));
   }
 
   /** Takes a port that no one has; a dry run makes up the one after those of this write, or one beyond the range. */
-  async next(): Promise<number> {
-    const last = this.#chosen.size === 0 ? LAST + 1 : Math.max(...this.#chosen);
-    const port = this.#allocation.dryRun ? last + 1 : await this.#free();
+  async next(purpose = 'nodePort'): Promise<number> {
+    const last = this.#chosen.size === 0 ? DRY_RUN_BASE : Math.max(...this.#chosen);
+    const port = this.#allocation.dryRun ? last + 1 : await this.#free(purpose);
     this.#chosen.add(port);
     this.#allocation.takePort(port, undefined);
     return port;
   }
 
-  async #free(): Promise<number> {
-    const size = LAST - FIRST + 1;
-    const start = crypto.getRandomValues(new Uint32Array(1))[0]! % size;
-    for (let i = 0; i < size; i++) {
-      const port = FIRST + ((start + i) % size);
-      if (!(await this.#isTaken(port))) return port;
-    }
-    throw internalError('failed to allocate a nodePort: range is full');
+  async #free(purpose: string): Promise<number> {
+    const { first, last } = this.#range;
+    const dynamic = BigInt(first + staticBand(last - first + 1, 32, 128));
+    for (const band of [fromRandomStart(dynamic, BigInt(last)), fromRandomStart(BigInt(first), dynamic - 1n)])
+      for (const port of band) if (port > 0n && !(await this.#isTaken(Number(port)))) return Number(port);
+    throw internalError(`failed to allocate a ${purpose}: range is full`);
   }
 }
 
@@ -112,19 +116,18 @@ async function takeMore(
  * an index, `old` is what the service was.
  */
 export async function allocatePorts(
-  allocation: Allocation,
+  ports: PortAllocator,
   service: KubeObject,
   old: ServiceSpec | undefined,
   refuse: (index: number, port: number) => Refuse,
 ): Promise<void> {
   const spec = specOf(service);
-  const ports = new PortAllocator(allocation);
   if (needsNodePort(spec)) {
     await (old === undefined ? takeNew(ports, spec, refuse) : takeMore(ports, spec, old, refuse));
   }
   if (!needsHealthCheckPort(spec) || (old !== undefined && needsHealthCheckPort(old))) return;
   const asked = spec.healthCheckNodePort ?? 0;
-  if (asked === 0) spec.healthCheckNodePort = await ports.next();
+  if (asked === 0) spec.healthCheckNodePort = await ports.next('HealthCheck NodePort 0');
   else {
     const failed = `failed to allocate requested HealthCheck NodePort ${asked}`;
     await ports.take(asked, (why) => internalError(`${failed}: ${why}`));

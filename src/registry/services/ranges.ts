@@ -1,4 +1,6 @@
-import { isIPv4, isIPv6 } from '../../meta/ip.ts';
+import { at, condition, texts } from '../../api/fields.ts';
+import type { KubeObject } from '../../api/object.ts';
+import { addressText, masked, parseCidr, parseLeniently } from '../../meta/cidr.ts';
 
 export type Family = 'IPv4' | 'IPv6';
 
@@ -12,59 +14,48 @@ export interface Range {
 
 export const familyOf = (address: string): Family => (address.includes(':') ? 'IPv6' : 'IPv4');
 
-function groupsOf(text: string): bigint[] {
-  return text === '' ? [] : text.split(':').map((group) => BigInt(`0x${group}`));
-}
-
-/** An address as a number; undefined for what is none. */
-export function parseAddress(text: string): bigint | undefined {
-  if (isIPv4(text)) return text.split('.').reduce((sum, part) => (sum << 8n) | BigInt(part), 0n);
-  if (!isIPv6(text) || text.includes('.')) return undefined;
-  const [head = '', tail] = text.split('::');
-  const front = groupsOf(head);
-  const back = tail === undefined ? [] : groupsOf(tail);
-  const zeros = Array.from({ length: 8 - front.length - back.length }, () => 0n);
-  return [...front, ...(tail === undefined ? [] : zeros), ...back].reduce((sum, part) => (sum << 16n) | part, 0n);
-}
-
 /** A number as an address in canonical form (RFC 5952). */
-export function formatAddress(value: bigint, family: Family): string {
-  if (family === 'IPv4') return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 0xffn).join('.');
-  const groups = Array.from({ length: 8 }, (_, i) => ((value >> BigInt(112 - 16 * i)) & 0xffffn).toString(16));
-  const runs = [...groups.join(':').matchAll(/(?:^|:)0(?::0)+(?=:|$)/g)].sort((a, b) => b[0].length - a[0].length);
-  const run = runs[0];
-  if (run === undefined) return groups.join(':');
-  const text = groups.join(':');
-  return `${text.slice(0, run.index)}::${text.slice(run.index + run[0].length).replace(/^:/, '')}`;
+export const formatAddress = (value: bigint, family: Family): string => addressText(family === 'IPv4' ? 4 : 6, value);
+
+/** Throws TypeError, because ranges are validated before they are stored. */
+export function parseRange(cidr: string): Range {
+  const parsed = parseCidr(cidr);
+  if (parsed === undefined) throw new TypeError(`${cidr} is not a CIDR`);
+  const size = 1n << BigInt((parsed.family === 4 ? 32 : 128) - parsed.length);
+  return { family: familyOf(cidr), cidr, first: masked(parsed), size };
 }
 
-/** Reads a range in CIDR form. Throws TypeError: it comes from the configuration. */
-export function parseRange(cidr: string): Range {
-  const [address = '', bits = ''] = cidr.split('/');
-  const value = parseAddress(address);
-  if (value === undefined || !/^\d+$/.test(bits)) throw new TypeError(`${cidr} is no range of addresses`);
-  const family = familyOf(address);
-  const size = 1n << BigInt((family === 'IPv4' ? 32 : 128) - Number(bits));
-  return { family, cidr, first: value - (value % size), size };
+export const rangesOf = (serviceCidr: KubeObject): Range[] => texts(at(serviceCidr, 'spec', 'cidrs')).map(parseRange);
+
+/** The ranges of a ServiceCIDR that new addresses may come from. kube-apiserver passes over those larger than a /64. */
+export function allocatableRanges(serviceCidr: KubeObject): Range[] {
+  const ready = condition(at(serviceCidr, 'status', 'conditions'), 'Ready')?.status ?? 'True';
+  if (ready !== 'True' || serviceCidr.metadata.deletionTimestamp !== undefined) return [];
+  return rangesOf(serviceCidr).filter(({ size }) => size <= 1n << 64n);
 }
+
+const lastOffset = ({ family, size }: Range): bigint => size - (family === 'IPv4' ? 2n : 1n);
 
 /** Whether an address is in a range and may be given out. */
-export function isUsable(range: Range, value: bigint): boolean {
-  const last = range.family === 'IPv4' ? range.size - 2n : range.size - 1n;
-  const offset = value - range.first;
-  return offset >= 1n && offset <= last;
+export function isUsable(range: Range, address: string): boolean {
+  const offset = (parseLeniently(address)?.address ?? 0n) - range.first;
+  return familyOf(address) === range.family && offset >= 1n && offset <= lastOffset(range);
 }
 
-/**
- * Addresses that may be given out, in the order in which they should be: a random one above the low end, which is left
- * to those that are asked for by name, then the rest upwards, then the low end.
- */
-export function* candidates(range: Range): Generator<bigint> {
-  const last = range.family === 'IPv4' ? range.size - 2n : range.size - 1n;
-  const reserved = [256n, range.size / 16n < 16n ? 16n : range.size / 16n].reduce((a, b) => (a < b ? a : b));
-  const low = range.size > 16n ? reserved : 1n;
-  const span = last - low + 1n;
-  const random = BigInt(crypto.getRandomValues(new Uint32Array(1))[0]!) % span;
-  for (let i = 0n; i < span; i++) yield range.first + low + ((random + i) % span);
-  for (let i = 1n; i < low; i++) yield range.first + i;
+/** The numbers from `first` to `last`, starting at a random one and wrapping around. */
+export function* fromRandomStart(first: bigint, last: bigint): Generator<bigint> {
+  const span = last - first + 1n;
+  const start = crypto.getRandomValues(new BigUint64Array(1))[0]!;
+  for (let i = 0n; i < span; i++) yield first + ((start + i) % span);
+}
+
+/** How many of a range's lowest values are allocated last, so that they stay free for requests that name one. */
+export const staticBand = (size: number, divisor: number, most: number): number =>
+  size <= 16 ? 0 : Math.min(Math.max(16, Math.floor(size / divisor)), most);
+
+/** Every usable address, in the order of allocation. */
+export function* candidates(range: Range): Generator<string> {
+  const band = BigInt(staticBand(Number(range.size), 16, 256));
+  for (const offsets of [fromRandomStart(band + 1n, lastOffset(range)), fromRandomStart(1n, band)])
+    for (const offset of offsets) yield formatAddress(range.first + offset, range.family);
 }
