@@ -45,7 +45,7 @@ export const documentCache = (): DocumentCache => new ExpiringCache(MAX_DOCUMENT
 export interface DocumentRuntime {
   tenant: string;
   keyspace: Pick<Keyspace, 'get' | 'list'>;
-  config: Pick<Config, 'serviceRoutes' | 'proxyClient'>;
+  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting'>;
   outbound: Outbound;
   now: () => Date;
   cache: DocumentCache;

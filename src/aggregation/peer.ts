@@ -45,9 +45,9 @@ export interface Peer {
 export async function peerOf(
   { service, authority, insecure }: AggregatedVersion,
   keyspace: Pick<Keyspace, 'get' | 'list'>,
-  config: Pick<Config, 'serviceRoutes' | 'proxyClient'>,
+  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting'>,
 ): Promise<Peer> {
-  const { host, port } = await resolveService(keyspace, service, config.serviceRoutes);
+  const { host, port } = await resolveService(keyspace, service, config.serviceRoutes, config.aggregatorRouting);
   const identity = config.proxyClient;
   return {
     origin: `https://${authorityOf(host, String(port))}`,

@@ -71,7 +71,7 @@ async function exchange(ctx: RequestContext, peer: Peer): Promise<Response> {
       signal: request.signal,
     });
     const { status, statusText, headers } = answer;
-    if (status >= 300 && status <= 399 && headers.get('location')) {
+    if (status >= 300 && status <= 399 && headers.get('location') && ctx.config?.aggregatorRejectRedirects) {
       await answer.body?.cancel();
       return new Response(REDIRECTED, { status: 502 });
     }

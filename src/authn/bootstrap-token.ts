@@ -54,7 +54,7 @@ export async function bootstrapToken(
   deps: TokenDeps,
 ): Promise<TokenIdentity | undefined> {
   const match = /^([a-z0-9]{6})\.([a-z0-9]{16})$/.exec(token);
-  if (match === null) return undefined;
+  if (match === null || !deps.config.bootstrapTokenAuth) return undefined;
   const [, id, secretPart] = match as unknown as [string, string, string];
   const key = keys.secret('kube-system', `bootstrap-token-${id}`);
   const identityBy = (secret: KubeObject | undefined) => identityOf(id, secretPart, secret, deps);

@@ -102,7 +102,10 @@ function decide(scope: Scope, options: DeleteOptions, object: KubeObject): Step 
   }
   const period: Period = gracefulDeletion(scope.resource, object, options.gracePeriodSeconds, now);
   if (period === 'pending') return { type: 'none' };
-  const finalizers = deletionFinalizers(scope.resource, object, options);
+  const collects = scope.ctx.config?.garbageCollection ?? true;
+  const finalizers = collects
+    ? deletionFinalizers(scope.resource, object, options)
+    : (object.metadata.finalizers ?? []);
   if (finalizers.length === 0) delete object.metadata.finalizers;
   else object.metadata.finalizers = finalizers;
   const waits = finalizers.length > 0;
