@@ -51,6 +51,15 @@ describe('--allow-privileged=false', () => {
   });
 });
 
+test.each([
+  ['NamespaceLifecycle', 404],
+  ['NamespaceExists', 404],
+  ['AlwaysAdmit', 201],
+])('with only %s, a create in a missing namespace gets %d', async (plugin, status) => {
+  const { call } = await flaggedApp(`--admission-control=${plugin}`);
+  expect((await call('POST', '/api/v1/namespaces/missing/configmaps', { metadata })).status).toBe(status);
+});
+
 test('default tolerations follow their flags', async () => {
   const { call } = await flaggedApp(
     '--default-not-ready-toleration-seconds=0 --default-unreachable-toleration-seconds=7',
@@ -93,7 +102,7 @@ test.each([
   const { call, keyspace } = await flaggedApp(`--enable-priority-and-fairness=false --max-requests-inflight=${limit}`);
   const ann = { authorization: 'Bearer ann' };
   const [entered, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const { get } = keyspace;
+  const get = keyspace.get.bind(keyspace);
   keyspace.get = async (keys, consistency) => {
     if (keys[0]?.endsWith('/slow')) {
       entered.resolve();
@@ -107,6 +116,6 @@ test.each([
   expect((await call('GET', '/api')).status).toBe(200);
   expect((await call('POST', `${CORE}/pods`, pod, ann)).status).toBe(201);
   gate.resolve();
-  await slow;
+  expect((await slow).status).toBe(404);
   expect((await call('GET', '/api', undefined, ann)).status).toBe(200);
 });
