@@ -3,10 +3,16 @@ import { auditFileFlags } from '../audit-flags.ts';
 import { UsageError } from '../usage.ts';
 import type { ParsedFlags } from './group.ts';
 import { noticesOf, printNotices } from './parse.ts';
-import { flagTable, isSetting } from './table.ts';
+import { canonicalName, flagTable, isSetting } from './table.ts';
 
 const needsAuditFile = ([name, text]: [string, string]): boolean =>
   name in auditFileFlags.flags || (name === 'audit-log-path' && text !== '-' && text !== '');
+
+const spellingsOf = (name: string): string =>
+  [...flagTable.keys()]
+    .filter((other) => canonicalName(other) === name)
+    .map((other) => `--${other}`)
+    .join(' or ');
 
 /** The flags to store in a cluster that runs elsewhere. Prints notices, and throws UsageError for a local flag. */
 export function storedFlags(parsed: ParsedFlags): ParsedFlags {
@@ -16,7 +22,7 @@ export function storedFlags(parsed: ParsedFlags): ParsedFlags {
       throw new UsageError(
         `--${name} does not apply on Cloudflare, where a Worker has no disk: omit it to send audit events to Workers Logs, or use --audit-webhook-config-file.`,
       );
-    if (!isSetting(name)) throw new UsageError(`--${name} applies only to gunwale start: omit it.`);
+    if (!isSetting(name)) throw new UsageError(`${spellingsOf(name)} applies only to gunwale start: omit it.`);
   }
   printNotices(noticesOf(parsed));
   return { ...parsed, given: Object.fromEntries(effective) };
