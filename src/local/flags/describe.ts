@@ -13,7 +13,7 @@ export const REFUSED_TITLE = 'Refused';
 export function flagsByTitle(): [title: string, flags: [string, Flag][]][] {
   const withStatus = (flags: [string, Flag][], status?: Flag['status']): [string, Flag][] =>
     flags.filter(([, flag]) => flag.status === status);
-  return [
+  const all: ReturnType<typeof flagsByTitle> = [
     ...Object.entries(sections).map(([title, groups]): [string, [string, Flag][]] => [
       title,
       withStatus(groups.flatMap(({ flags }) => Object.entries(flags))),
@@ -21,6 +21,7 @@ export function flagsByTitle(): [title: string, flags: [string, Flag][]][] {
     [IGNORED_TITLE, withStatus([...flagTable], 'ignored')],
     [REFUSED_TITLE, withStatus([...flagTable], 'refused')],
   ];
+  return all.filter(([, flags]) => flags.length > 0);
 }
 
 export function helpOf({ help, default: fallback, status }: Flag): string {

@@ -1,13 +1,11 @@
-/** Flags that keys.ts and network.ts replace by declaring them. */
+/** Flags that keys.ts replaces by declaring them. */
 import { clusterSigningOf, proxyClientOf } from '../identity-flags.ts';
-import { type FlagGroup, flagGroup, setting } from './group.ts';
-import { file, ipAddress, string } from './values.ts';
+import { type FlagGroup, flagGroup } from './group.ts';
+import { file, string } from './values.ts';
 
 const pem = { type: file, help: 'PEM file' };
 
 export const remainingFlags: readonly FlagGroup[] = [
-  setting('advertise-address', 'advertiseAddress', { type: ipAddress, help: 'endpoint of the kubernetes Service' }),
-  setting('service-cluster-ip-range', 'serviceClusterIPRange', { type: string(), help: 'addresses of Services' }),
   flagGroup({ 'proxy-client-cert-file': pem, 'proxy-client-key-file': pem }, (_, { given }) => proxyClientOf(given)),
   flagGroup(
     {

@@ -26,7 +26,7 @@ export const storageFlags: readonly FlagGroup[] = [
       text === 'all' || text === 'none' ? text : names(text).map(controlLoop),
     ),
     default: 'all',
-    help: "which of kube-controller-manager's loops run",
+    help: `loops to run: ${loopNames.join(', ')}`,
   }),
   toggle(
     'enable-garbage-collector',

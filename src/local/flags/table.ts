@@ -29,9 +29,7 @@ export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
   Services: networkFlags,
   'Storage and control loops': storageFlags,
   Metrics: metricFlags,
-  Other: remainingFlags.filter(
-    ({ flags }) => ![...keyFlags, ...networkFlags].some((group) => Object.keys(flags)[0]! in group.flags),
-  ),
+  Other: remainingFlags.filter(({ flags }) => !keyFlags.some((group) => Object.keys(flags)[0]! in group.flags)),
 };
 
 export const groups: readonly FlagGroup[] = [unsupportedFlags, ...Object.values(sections).flat()];
