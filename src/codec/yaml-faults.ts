@@ -88,33 +88,3 @@ export function faultText(faults: readonly YamlFault[], text: string, lines: Lin
   }
   return faults[0]!.message.split('\n')[0]!;
 }
-
-/** What libyaml's reader says of bytes that are no text of YAML's characters; undefined: nothing. */
-export function readerFault(bytes: Uint8Array, text: string): string | undefined {
-  if (text.includes('\ufffd')) {
-    for (let at = 0; at < bytes.length; ) {
-      const fault = octetsFault(bytes, at);
-      if (typeof fault === 'string') return fault;
-      at += fault;
-    }
-  }
-  return UNPRINTABLE.test(text) ? 'control characters are not allowed' : undefined;
-}
-
-// biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
-const UNPRINTABLE = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ufffe\uffff]|(?!^)\ufeff/;
-
-/** How many bytes the character at `at` has, or what is wrong with them. */
-function octetsFault(bytes: Uint8Array, at: number): number | string {
-  const first = bytes[at]!;
-  const width = [0x80, 0xe0, 0xf0, 0xf8].findIndex((mask, i) => (first & mask) === [0, 0xc0, 0xe0, 0xf0][i]) + 1;
-  if (width === 0) return 'invalid leading UTF-8 octet';
-  if (at + width > bytes.length) return 'incomplete UTF-8 octet sequence';
-  let code = first & [0, 0x7f, 0x1f, 0x0f, 0x07][width]!;
-  for (const octet of bytes.subarray(at + 1, at + width)) {
-    if ((octet & 0xc0) !== 0x80) return 'invalid trailing UTF-8 octet';
-    code = (code << 6) | (octet & 0x3f);
-  }
-  if (code < [0, 0, 0x80, 0x800, 0x10000][width]!) return 'invalid length of a UTF-8 sequence';
-  return (code >= 0xd800 && code <= 0xdfff) || code > 0x10ffff ? 'invalid Unicode character' : width;
-}

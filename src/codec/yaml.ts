@@ -1,5 +1,7 @@
 import {
   Composer,
+  type CST,
+  type Document,
   isAlias,
   isCollection,
   isMap,
@@ -14,16 +16,18 @@ import {
 import { isObject, type JsonObject, type JsonValue, sortedMap } from '../api/object.ts';
 import type { ParsedValue } from './json.ts';
 import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from './json.ts';
-import { faultText, goSyntax, readerFault } from './yaml-faults.ts';
+import { normalizeBreaks, restoreSeparators, separatorsAsFeeds } from './yaml-breaks.ts';
+import { decodeYaml } from './yaml-encoding.ts';
+import { faultText, goSyntax } from './yaml-faults.ts';
 import { resolvePlain, type Scalar } from './yaml-scalars.ts';
 import { tabFault } from './yaml-tabs.ts';
+import { unindentedTokens } from './yaml-unindented.ts';
 
 export { stringifyYaml } from './yaml-print.ts';
 
 /** Malformed YAML; the message is of upstream's form (`yaml: line 2: …`). */
 export class YamlSyntaxError extends Error {}
 
-const utf8 = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
 const CORE = 'tag:yaml.org,2002:';
 
 /**
@@ -32,15 +36,16 @@ const CORE = 'tag:yaml.org,2002:';
  * {@link YamlSyntaxError}.
  */
 export function parseYaml(source: string | Uint8Array): ParsedValue {
-  const text = typeof source === 'string' ? source : utf8.decode(source);
+  const text = typeof source === 'string' ? source.replace(/^\ufeff/, '') : decodeYaml(source);
+  if (typeof text !== 'string') throw new YamlSyntaxError(`yaml: ${text.error}`);
   const json = readsAsJson(text) ? parsePlainJson(text) : undefined;
   if (json !== undefined) return plainValue(sortedTree(json));
-  const unreadable = typeof source === 'string' ? undefined : readerFault(source, text);
-  if (unreadable !== undefined) throw new YamlSyntaxError(`yaml: ${unreadable}`);
+  const normalized = normalizeBreaks(text);
   const lines = new LineCounter();
   try {
-    const root = firstDocument(text, lines);
+    const root = firstDocument(separatorsAsFeeds(normalized), lines);
     if (root === null) return plainValue(null);
+    restoreSeparators(root, normalized);
     const reader = new Reader(lines);
     const value = reader.value(root);
     return { ...plainValue(value), strict: reader.repeated };
@@ -68,17 +73,18 @@ function sortedTree(value: JsonValue): JsonValue {
 
 type YamlNode = ParsedNode;
 
+function compose(tokens: Iterable<CST.Token>, text: string): Document.Parsed | undefined {
+  const composer = new Composer({ version: '1.1', schema: 'failsafe', uniqueKeys: false, prettyErrors: false });
+  return composer.compose(tokens, true, text.length).next().value ?? undefined;
+}
+
 function firstDocument(text: string, lines: LineCounter): YamlNode | null {
-  const composer = new Composer({
-    version: '1.1',
-    schema: 'failsafe',
-    uniqueKeys: false,
-    lineCounter: lines,
-    prettyErrors: false,
-  });
-  const tokens = new Parser(lines.addNewLine).parse(text);
-  const { value: document } = composer.compose(tokens, true, text.length).next();
+  let document = compose(new Parser(lines.addNewLine).parse(text), text);
   if (document === undefined) return null;
+  if (document.errors.some(({ code }) => code === 'MISSING_CHAR' || code === 'BAD_INDENT')) {
+    const lenient = compose(unindentedTokens(text), text);
+    if (lenient?.errors.length === 0) document = lenient;
+  }
   const root = document.contents as YamlNode | null;
   // What follows the end of a map or list in braces belongs to no one who reads one document.
   const end = isCollection(root) && root.flow ? (root.range?.[1] ?? text.length) : text.length;

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { type ParsedValue, parseJson, parsePlainJson, plainValue } from '../codec/json.ts';
 import { parseYaml } from '../codec/yaml.ts';
 
 /** What is null in a configuration file counts as left out, as for kube-apiserver. */
@@ -17,8 +18,43 @@ export function parseConfigFile(text: string): unknown {
 
 /** As {@link parseConfigFile}, but the last of `repeated` keys counts. */
 export function parseLenientFile(text: string): { value: unknown; repeated: readonly string[] } {
-  const { value, strict } = parseYaml(text);
+  const { value, strict } = parseDocument(text.replace(BYTE_ORDER_MARK, ''));
+  // Most other files are one long scalar to YAML, which a schema error would quote.
+  if (typeof value !== 'object') throw new Error('(root): must be a YAML or JSON object');
   return { value: withoutNulls(value), repeated: strict };
+}
+
+const BYTE_ORDER_MARK = /^\ufeff/;
+/** The parts of YAML errors that quote the text, which may hold credentials. */
+const QUOTED_TEXT = /(?<=map key|token in YAML \w+| tag)(?::| of type).*|(?<=anchor) '.*'| `.*`/s;
+
+function parseDocument(text: string): ParsedValue {
+  const json = parsePlainJson(text);
+  if (json !== undefined) return plainValue(json);
+  try {
+    return parseYaml(text);
+  } catch (error) {
+    throw new Error((error as Error).message.replace(QUOTED_TEXT, ''));
+  }
+}
+
+/** `JSON.parse` that skips a byte order mark and does not quote the text in errors. */
+export function parseJsonText(source: string): unknown {
+  const text = source.replace(BYTE_ORDER_MARK, '');
+  try {
+    return JSON.parse(text);
+  } catch {
+    try {
+      return parseJson(text).value;
+    } catch (error) {
+      throw new SyntaxError(`not valid JSON: ${(error as Error).message}`);
+    }
+  }
+}
+
+/** A line-based file with LF line ends and no byte order marks, which concatenation leaves at the start of any line. */
+export function normalizeLines(text: string): string {
+  return text.replace(text.includes('\n') ? /\r(?:\n|$)/g : /\r/g, '\n').replace(/^\ufeff/gm, '');
 }
 
 /** An object of these members; others are passed over, as a lenient decoder does. */

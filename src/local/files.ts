@@ -1,17 +1,86 @@
-import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  closeSync,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
+import { getSystemErrorMap } from 'node:util';
+import { parseTokenFile, tokenFileWarnings } from '../config/authn/token-file.ts';
+import { versionOf } from './file-versions.ts';
 import { UsageError } from './usage.ts';
+
+const MAX_MEBIBYTES = 32;
+/** Contents of pipes, which can be read only once. */
+const drained = new Map<string, Buffer>();
+const warned = new Set<string>();
 
 /** The text of a file that a flag names; `what` is how the refusal calls it. Throws UsageError where it cannot be read. */
 export function readGiven(what: string, path: string): string {
-  if (!statSync(path, { throwIfNoEntry: false })?.isFile()) throw new UsageError(`The ${what} ${path} cannot be read.`);
-  return decodeText(readFileSync(path));
+  return versionOf(path, () => {
+    let text: string;
+    try {
+      text = decodeText(drained.get(path) ?? readBounded(path));
+    } catch (error) {
+      throw new UsageError(`The ${what} ${path} cannot be read: ${reasonOf(error as NodeJS.ErrnoException)}.`);
+    }
+    if (text.includes('\0'))
+      throw new UsageError(`The ${what} ${path} is not text in UTF-8, or in UTF-16 with a byte order mark.`);
+    const line = text.split('\n').findIndex((content) => content.includes('\ufffd')) + 1;
+    if (line > 0) warn(what, path, `line ${line}: invalid bytes are read as U+FFFD; save the file as UTF-8`);
+    return text;
+  });
 }
 
-/** Drops a byte order mark, and reads the UTF-16 that Windows tools write. */
-function decodeText(bytes: Buffer): string {
+function reasonOf({ code, errno = 0, message }: NodeJS.ErrnoException): string {
+  return code === 'EISDIR' ? 'it is a directory' : (getSystemErrorMap().get(errno)?.[1] ?? message);
+}
+
+function readBounded(path: string): Buffer {
+  const file = openSync(path, 'r');
+  try {
+    const chunks: Buffer[] = [];
+    const buffer = Buffer.allocUnsafe(1 << 16);
+    let total = 0;
+    for (let length = readSync(file, buffer); length > 0; length = readSync(file, buffer)) {
+      total += length;
+      if (total > MAX_MEBIBYTES << 20) throw new Error(`it is larger than ${MAX_MEBIBYTES} MiB`);
+      chunks.push(Buffer.from(buffer.subarray(0, length)));
+    }
+    const bytes = Buffer.concat(chunks);
+    if (!fstatSync(file).isFile()) drained.set(path, bytes);
+    return bytes;
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** Drops a byte order mark, reads the UTF-16 that Windows tools write, and turns CR-only line ends into LF. */
+export function decodeText(bytes: Buffer): string {
   const encodings: Record<string, string> = { fffe: 'utf-16le', feff: 'utf-16be' };
-  return new TextDecoder(encodings[bytes.toString('hex', 0, 2)]).decode(bytes);
+  const text = new TextDecoder(encodings[bytes.toString('hex', 0, 2)]).decode(bytes);
+  return text.includes('\n') ? text : text.replaceAll('\r', '\n');
+}
+
+/** Prints each warning once, although settings are computed again on every reload. */
+function warn(what: string, path: string, finding: string): void {
+  const message = `Warning: ${what} ${path}, ${finding}.`;
+  if (!warned.has(message)) console.warn(message);
+  warned.add(message);
+}
+
+/** The text of a token file, empty without a path. Warns of likely mistakes. Throws UsageError. */
+export function readTokenFile(path: string | undefined): string {
+  if (path === undefined) return '';
+  const text = readChecked('token file', path, parseTokenFile);
+  for (const finding of tokenFileWarnings(text)) warn('token file', path, finding);
+  return text;
 }
 
 /** PEM certificates of a file that a flag names. Throws UsageError where it cannot be read or holds none. */

@@ -88,7 +88,7 @@ describe('the flags of authentication', () => {
     [
       'a file that is not there',
       ['--authentication-config=/nowhere'],
-      'The authentication configuration /nowhere cannot be read.',
+      'The authentication configuration /nowhere cannot be read: no such file or directory.',
     ],
     [
       'a file of another kind',

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { AUTHENTICATED } from '../../api/identity.ts';
-import { lenientObject, parseLenientFile } from '../text.ts';
+import { lenientObject, normalizeLines, parseJsonText, parseLenientFile } from '../text.ts';
 
 const text = v.optional(v.string(), '');
 
@@ -55,7 +55,7 @@ function upgraded(old: v.InferOutput<typeof unversioned>): AbacPolicy {
 /** Unknown fields are passed over, and of repeated ones the last counts. */
 function readLine(line: string): AbacPolicy {
   // Like upstream's decoder: what begins as JSON must be JSON.
-  if (/^\s*\{/.test(line) && !line.startsWith('\ufeff')) JSON.parse(line);
+  if (/^\s*\{/.test(line)) parseJsonText(line);
   const value = parseLenientFile(line).value ?? {};
   const old = v.safeParse(unversioned, value);
   if (old.success) return upgraded(old.output);
@@ -68,7 +68,7 @@ function readLine(line: string): AbacPolicy {
 /** Reads an ABAC policy file: a JSON object a line, `#` begins a comment. Throws Error with the line and the reason. */
 export function parseAbacPolicy(file: string): AbacPolicy[] {
   const policies: AbacPolicy[] = [];
-  for (const [i, line] of file.split('\n').entries()) {
+  for (const [i, line] of normalizeLines(file).split('\n').entries()) {
     if (line.trim() === '' || line.trim().startsWith('#')) continue;
     try {
       policies.push(readLine(line));
