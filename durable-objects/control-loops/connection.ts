@@ -1,5 +1,6 @@
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
+import { parseTree, stringifyJson } from '../../src/codec/json.ts';
 import type { Config } from '../../src/config/index.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
@@ -64,7 +65,7 @@ export class ApiClient {
     const request = new Request(`https://loopback${path}`, {
       method,
       headers,
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      ...(body === undefined ? {} : { body: stringifyJson(body) }),
     });
     const response = await this.#connection.api(request);
     if (response.ok) return response;
@@ -102,7 +103,7 @@ export class ApiClient {
 
 const DELETE_OPTIONS = { kind: 'DeleteOptions', apiVersion: 'v1' };
 
-const parseBody = async (response: Response): Promise<KubeObject> => JSON.parse(await response.text());
+const parseBody = async (response: Response): Promise<KubeObject> => parseTree(await response.text()) as KubeObject;
 const discardBody = async (response: Response): Promise<void> => response.body?.cancel();
 
 function readStatus(text: string): { reason: string; message: string } {

@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { stringifyJson } from '../codec/json.ts';
+import { parseTree, stringifyJson } from '../codec/json.ts';
+import { compareText, unitRank } from '../util/go-strings.ts';
 
 /**
  * A set of field paths, held as the tree that `fieldsV1` shows (KEP-555): keys are path elements (`f:name`, `k:{…}`, `v:…`,
@@ -190,7 +191,7 @@ export function compareElements(a: string, b: string): number {
   if (a === b) return 0;
   const kind = a.charAt(0);
   if (kind !== b.charAt(0)) return KINDS.indexOf(kind) - KINDS.indexOf(b.charAt(0));
-  if (kind === 'f') return a < b ? -1 : 1;
+  if (kind === 'f') return compareText(a, b);
   if (kind === 'i') return Number(a.slice(2)) - Number(b.slice(2));
   const order = compareWithinString(a, b);
   if (order !== undefined) return order;
@@ -211,7 +212,7 @@ function compareWithinString(a: string, b: string): number | undefined {
     if (left === BACKSLASH || right === BACKSLASH) break;
     if (left === right) inString = inString !== (left === QUOTE);
     else if (!inString) break;
-    else return left === QUOTE || (right !== QUOTE && left < right) ? -1 : 1;
+    else return left === QUOTE || (right !== QUOTE && unitRank(left) < unitRank(right)) ? -1 : 1;
   }
   return undefined;
 }
@@ -246,17 +247,20 @@ export function elementText(element: string): string {
     case 'f':
       return `.${rest}`;
     case 'k': {
-      const key = JSON.parse(rest) as JsonObject;
+      const key = parseTree(rest) as JsonObject;
       return `[${Object.keys(key)
-        .map((name) => `${name}=${JSON.stringify(key[name])}`)
+        .map((name) => `${name}=${scalarText(key[name] ?? null)}`)
         .join(',')}]`;
     }
     case 'v':
-      return `[=${JSON.stringify(JSON.parse(rest))}]`;
+      return `[=${scalarText(parseTree(rest))}]`;
     default:
       return `[${rest}]`;
   }
 }
+
+const scalarText = (value: JsonValue): string =>
+  typeof value === 'string' ? JSON.stringify(value) : stringifyJson(value);
 
 export const pathText = (path: readonly string[]): string => path.map(elementText).join('');
 

@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { escapeHtml } from '../codec/json.ts';
+import { escapeHtml, parseJson } from '../codec/json.ts';
 import type { FieldSet } from './field-set.ts';
 import { difference } from './field-set.ts';
 import type { Versions } from './ownership.ts';
@@ -27,7 +27,7 @@ export function standingLastApplied(live: KubeObject, versions: Versions): Field
 
 function parse(text: string): JsonValue | undefined {
   try {
-    return JSON.parse(text) as JsonValue;
+    return parseJson(text).value;
   } catch {
     return undefined;
   }

@@ -68,7 +68,7 @@ export function unescapeName(name: string): string {
 }
 
 const scalar = (type: CelType, minSize: number, maxElements = 0): Declaration => ({ type, minSize, maxElements });
-const atLeastZero = (value: number) => Math.max(0, value);
+const atLeastZero = (value: number | bigint) => Math.max(0, Number(value));
 
 function stringDeclaration(schema: Structural): Declaration {
   const { maxLength } = schema;

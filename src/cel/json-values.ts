@@ -1,4 +1,5 @@
 import { deepEqual, isObject, type JsonObject, type JsonValue, setKey, WrittenNumber } from '../api/object.ts';
+import { isFloatAt } from '../codec/floats.ts';
 import type { Structural } from '../meta/structural.ts';
 import { unescapeName, withTypeMeta } from './declarations.ts';
 import { formatDuration, formatTimestamp, parseDuration, parseTimestamp } from './library/time.ts';
@@ -8,7 +9,7 @@ import { ArrayList, CelList, CelMap, Duration, equal, Fault, Timestamp, Uint, ty
 
 /** A value without a schema: whole numbers are int, as in Go's unstructured objects. */
 export function dynValue(json: JsonValue): Value {
-  if (typeof json === 'number') return Number.isInteger(json) ? BigInt(json) : json;
+  if (typeof json === 'number') return Number.isSafeInteger(json) ? BigInt(json) : json;
   if (Array.isArray(json)) return new DynList(json);
   if (json instanceof WrittenNumber) return dynValue(Number(json.literal));
   return isObject(json) ? new DynMap(json) : json;
@@ -74,7 +75,7 @@ class SchemaList extends CelList {
   }
 
   at(index: number): Value {
-    return schemaValue(this.json[index]!, this.schema.items!);
+    return schemaValue(this.json[index]!, this.schema.items!, isFloatAt(this.json, index));
   }
 
   get #listType(): string | undefined {
@@ -144,7 +145,9 @@ class SchemaMap extends CelMap {
     const key = this.#isStruct ? unescapeName(name) : name;
     const schema = this.#schemaOf(key);
     const value = Object.hasOwn(this.json, key) ? this.json[key] : undefined;
-    return value === undefined || schema === undefined ? undefined : schemaValue(value, schema);
+    return value === undefined || schema === undefined
+      ? undefined
+      : schemaValue(value, schema, isFloatAt(this.json, key));
   }
 
   keys(): string[] {
@@ -211,7 +214,10 @@ function numberValue(json: number | bigint, type: string | undefined): Value {
 }
 
 /** A value of a structural schema, which it has been validated by. */
-export function schemaValue(json: JsonValue, schema: Structural): Value {
+export function schemaValue(json: JsonValue, schema: Structural, isFloat = false): Value {
+  if (isFloat && schema['x-kubernetes-int-or-string'] === true)
+    throw new Fault('invalid data, expected XIntOrString value to be either a string or integer');
+  if (isFloat && schema.type === 'integer') throw new Fault('invalid data, expected int, got float64');
   if (json === null) {
     if (schema.nullable === true) return null;
     throw new Fault('invalid data, got null for schema with nullable=false');

@@ -216,7 +216,7 @@ export class Parser {
       return this.#failAt(/[-+]/.test(this.#text[this.#at + 1] ?? '') ? 2 : 1, 'in exponent of numeric literal');
     const value = Number(literal);
     if (INTEGER.test(literal)) {
-      if (Number.isSafeInteger(value)) return value;
+      if (Number.isSafeInteger(value)) return value + 0; // An integer has no negative zero.
       const exact = BigInt(literal);
       return exact >= -(2n ** 63n) && exact < 2n ** 63n ? exact : this.#keep(literal, value);
     }

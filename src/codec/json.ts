@@ -82,7 +82,9 @@ export function asWritten(value: JsonValue, literals: ParsedValue['literals'], p
     return out;
   }
   const literal = typeof value === 'number' ? literals.get(path) : undefined;
-  return literal === undefined ? value : (new WrittenNumber(literal) as unknown as JsonValue);
+  return literal === undefined || Number(literal) !== value
+    ? value
+    : (new WrittenNumber(literal) as unknown as JsonValue);
 }
 
 /** JSON text; `pretty`: two spaces, as curl and browsers get it. Neither ends in a newline. */
@@ -90,7 +92,8 @@ export function stringifyJson(value: JsonValue, pretty = false): string {
   return escapeHtml(jsonText(value, pretty ? 2 : undefined));
 }
 
-function jsonText(value: JsonValue, indent: number | undefined): string {
+/** `JSON.stringify` that also writes bigint. */
+export function jsonText(value: JsonValue, indent?: number): string {
   try {
     return JSON.stringify(value, undefined, indent);
   } catch (error) {
@@ -124,7 +127,7 @@ const COLON = 0x3a;
 
 /**
  * How many keys a JSON text writes out, or -1 when the native parser would lose something: a fraction, an exponent,
- * more than 15 digits, or great depth. Says nothing about whether the text is well formed.
+ * more than 15 digits, `-0`, or great depth. Says nothing about whether the text is well formed.
  */
 function plainKeyCount(text: string): number {
   let keys = 0;
@@ -137,7 +140,7 @@ function plainKeyCount(text: string): number {
       digits = 0;
     } else if (c === COLON) keys++;
     else if (c >= 0x30 && c <= 0x39) {
-      if (++digits > 15) return -1;
+      if (++digits > 15 || (c === 0x30 && text.charCodeAt(i - 1) === 0x2d)) return -1;
     } else if (digits > 0 && (c === 0x2e || c === 0x65 || c === 0x45)) return -1;
     else {
       digits = 0;

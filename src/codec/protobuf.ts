@@ -1,6 +1,7 @@
 import { type JsonObject, type JsonValue, type KubeObject, sortedMap } from '../api/object.ts';
 import { canonicalResource, QuantityError } from '../api/quantity.ts';
 import { fromBase64, toBase64 } from '../util/base64.ts';
+import { throughJson } from '../util/go-numbers.ts';
 import { RAW_EXTENSION } from './custom.ts';
 import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from './json.ts';
 import type { Field, Message } from './plan.ts';
@@ -297,7 +298,7 @@ function readElement(reader: Reader, f: Field): JsonValue {
     case 'int64':
       return reader.int64();
     case 'double':
-      return reader.double();
+      return throughJson(reader.double());
     case 'bytes':
       return toBase64(reader.bytes());
     default:

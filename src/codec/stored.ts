@@ -2,8 +2,10 @@
  * The stored form of an object: its JSON beginning with kind, apiVersion and metadata, without resourceVersion. The
  * offsets in the tag let answers be made by copying bytes, which is what most reads do.
  */
+
 import { isObject, type JsonObject, type JsonValue, type KubeObject, setKey } from '../api/object.ts';
 import type { StoredRecord, ValueTag } from '../protocol/keyspace.ts';
+import { compareText } from '../util/go-strings.ts';
 import { arrange } from './arrange.ts';
 import { parseRawJson, parseTree, stringifyJson } from './json.ts';
 import { keepsRawJson } from './plan.ts';
@@ -61,7 +63,7 @@ function sorted(value: JsonValue): JsonValue {
   if (Array.isArray(value)) return value.map(sorted);
   if (!isObject(value)) return value;
   const out: JsonObject = {};
-  for (const key of Object.keys(value).sort()) {
+  for (const key of Object.keys(value).sort(compareText)) {
     const member = value[key];
     if (member !== undefined) setKey(out, key, sorted(member));
   }

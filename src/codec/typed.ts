@@ -1,7 +1,10 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { EmptyList, EmptyMap, omitEmpty, setKey, sortedMap, withPlainNumbers } from '../api/object.ts';
+import { quote } from '../status/status.ts';
 import { base64Fault } from '../util/base64.ts';
+import { isNumeric, throughJson } from '../util/go-numbers.ts';
 import { RAW_EXTENSION, Refused, readers, readResource, schemaUnions, WrongType } from './custom.ts';
+import { type Literals, overflowing } from './floats.ts';
 import type { ParsedValue } from './json.ts';
 import { asWritten, plainValue } from './json.ts';
 import { numberFault } from './numbered.ts';
@@ -13,6 +16,8 @@ import { restoredInteger, restoreFault } from './restore.ts';
 export interface Decoded {
   object: KubeObject;
   strict: string[];
+  /** Of a custom resource only. */
+  literals?: Literals;
 }
 
 /** A value of the wrong type; the message is Go's (`json: cannot unmarshal string into Go struct field …`). */
@@ -35,6 +40,7 @@ export function decodeTyped(parsed: ParsedValue, groupVersion: string, kind: str
   if (name === undefined) throw new TypeError(`no type for ${groupVersion} ${kind}`);
   const decoder = new Decoder(parsed);
   const object = decoder.struct(message(name), parsed.value ?? {}) as KubeObject;
+  if (kind === 'CustomResourceDefinition') refuseOverflow(parsed);
   const fault = numberFault(groupVersion, kind, object);
   if (fault !== undefined) throw new DecodeError(fault);
   return { object, strict: [...parsed.strict, ...decoder.findings] };
@@ -64,15 +70,23 @@ export function isTyped(groupVersion: string, kind: string): boolean {
  */
 export function decodeUntyped(parsed: ParsedValue): Decoded {
   const value = parsed.value as JsonObject;
-  for (const literal of parsed.literals.values()) {
-    if (Number.isFinite(Number(literal))) continue;
-    throw new DecodeError(`json: cannot unmarshal number ${literal} into Go value of type float64`);
-  }
+  refuseOverflow(parsed);
   const decoder = new Decoder({ ...parsed, entries: new Map() }, ['metadata']);
   const metadata = omitEmpty(decoder.struct(message(OBJECT_META), value.metadata ?? {}));
-  const duplicates = parsed.duplicates.map((path) => `duplicate field ${JSON.stringify(path)}`);
+  const duplicates = parsed.duplicates.map((path) => `duplicate field ${quote(path)}`);
   const strict = [...new Set([...parsed.strict, ...duplicates, ...decoder.findings])].slice(0, MAX_FINDINGS);
-  return { object: { ...value, metadata } as KubeObject, strict };
+  return {
+    object: { ...value, metadata } as KubeObject,
+    strict,
+    ...(parsed.literals.size > 0 && { literals: parsed.literals }),
+  };
+}
+
+/** Throws {@link DecodeError} for a number beyond float64. `target`: what Go would decode it into. */
+export function refuseOverflow({ literals }: ParsedValue, target = 'value'): void {
+  const literal = literals.size === 0 ? undefined : overflowing(literals);
+  if (literal !== undefined)
+    throw new DecodeError(`json: cannot unmarshal number ${literal} into Go ${target} of type float64`);
 }
 
 /** `strict decoding error: a, b`. YAML's own findings are one error upstream, a line for each. */
@@ -220,9 +234,10 @@ class Decoder {
         if (Array.isArray(value)) return this.#octets(value);
         return typeof value === 'string' ? this.#bytes(value) : this.#wrongType(value, '[]uint8');
       case 'double':
-        return typeof value === 'number' || typeof value === 'bigint'
-          ? Number(value)
-          : this.#wrongType(value, 'float64');
+        if (!isNumeric(value)) return this.#wrongType(value, 'float64');
+        if (!Number.isFinite(Number(value))) throw this.#error(`number ${this.#literal(value)}`, 'float64');
+        // The form that it has after storage, so that an unchanged bound compares equal.
+        return throughJson(Number(value));
       default:
         return this.#integer(value, type);
     }
@@ -298,7 +313,7 @@ class Decoder {
 
   #literal(value: JsonValue): string {
     const written = this.#parsed.literals.size === 0 ? undefined : this.#parsed.literals.get(this.#pathText());
-    return written ?? String(value);
+    return written !== undefined && Number(written) === value ? written : String(value);
   }
 
   #pathText(): string {
@@ -309,7 +324,7 @@ class Decoder {
 
   #report(what: 'unknown' | 'duplicate', key: string): void {
     const path = this.#pathText();
-    const finding = `${what} field ${JSON.stringify(path === '' ? key : `${path}.${key}`)}`;
+    const finding = `${what} field ${quote(path === '' ? key : `${path}.${key}`)}`;
     if (this.findings.length < MAX_FINDINGS && !this.findings.includes(finding)) this.findings.push(finding);
   }
 

@@ -2,7 +2,7 @@
  * Line breaks of YAML 1.1, of which the library knows only LF and CRLF. CR and NEL mean LF. The Unicode line and paragraph
  * separators end a line too, but a scalar keeps them.
  */
-import { CST, type ParsedNode, type Scalar, visit } from 'yaml';
+import { CST, isCollection, isPair, isScalar, type ParsedNode, type Scalar, visit } from 'yaml';
 
 const SEPARATOR = /[\u2028\u2029]/;
 const BREAKS = /[\n\u2028\u2029]/g;
@@ -51,4 +51,15 @@ function blockValue(value: string, source: string): string {
     return isFolded ? folded(breaks) || gap : gap.replaceAll('\n', () => breaks[next++] ?? '\n');
   });
   return restored.slice(1);
+}
+
+/** The library ends a block scalar with a line feed even where the text stops without one. */
+export function dropImpliedBreak(root: ParsedNode, text: string): void {
+  let end = text.length;
+  while (text[end - 1] === ' ') end--;
+  if (text[end - 1]?.match(BREAKS)) return;
+  let last: unknown = root;
+  while (isCollection(last) || isPair(last)) last = isPair(last) ? last.value : last.items.at(-1);
+  if (isScalar(last) && last.type?.startsWith('BLOCK') && last.range![1] >= end)
+    last.value = String(last.value).replace(/\n$/, '');
 }

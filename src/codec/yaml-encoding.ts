@@ -2,12 +2,13 @@
 import { sequenceAt } from './utf8.ts';
 
 const utf8 = new TextDecoder();
+const CONTROL = { error: 'control characters are not allowed' };
 
 /** The text without its byte order mark, or libyaml's error. */
 export function decodeYaml(bytes: Uint8Array): string | { error: string } {
   const mark = (bytes[0] ?? 0) * 256 + (bytes[1] ?? 0);
   const text = mark === 0xfffe || mark === 0xfeff ? fromUtf16(bytes, mark === 0xfffe) : fromUtf8(bytes);
-  return typeof text === 'string' && UNPRINTABLE.test(text) ? { error: 'control characters are not allowed' } : text;
+  return typeof text === 'string' && UNPRINTABLE.test(text) ? CONTROL : text;
 }
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
@@ -22,7 +23,7 @@ function fromUtf16(bytes: Uint8Array, littleEndian: boolean): string | { error: 
     if (surrogateAt(at) !== 0xd800) continue;
     at += 2;
     if (at + 2 > bytes.length) return { error: 'incomplete UTF-16 surrogate pair' };
-    if (surrogateAt(at) !== 0xdc00) return { error: 'invalid low surrogate area' };
+    if (surrogateAt(at) !== 0xdc00) return { error: 'expected low surrogate area' };
   }
   return new TextDecoder(littleEndian ? 'utf-16le' : 'utf-16be').decode(bytes);
 }
@@ -32,7 +33,8 @@ function fromUtf8(bytes: Uint8Array): string | { error: string } {
   if (!text.includes('\ufffd')) return text;
   for (let at = 0; at < bytes.length; ) {
     const width = sequenceAt(bytes, at);
-    if (typeof width === 'string') return { error: width };
+    if (typeof width === 'string')
+      return UNPRINTABLE.test(utf8.decode(bytes.subarray(0, at))) ? CONTROL : { error: width };
     at += width;
   }
   return text;

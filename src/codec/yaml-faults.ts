@@ -38,6 +38,11 @@ const rows: readonly Row[] = [
   { pattern: /^BAD_SCALAR_START/, words: NO_TOKEN, finder: 'scanner' },
   { pattern: /^BAD_ALIAS/, words: 'did not find expected alphabetic or numeric character', finder: 'scanner' },
   { pattern: /^TAG_RESOLVE_FAILED/, words: 'did not find expected tag URI', finder: 'scanner' },
+  {
+    pattern: /^BAD_DQ_ESCAPE.* \\[xuU](?![\da-fA-F]{8})/,
+    words: 'did not find expected hexdecimal number',
+    finder: 'scanner',
+  },
   { pattern: /^BAD_DQ_ESCAPE/, words: 'found unknown escape character', finder: 'scanner' },
   { pattern: /Block scalar header/, words: 'did not find expected comment or line break', finder: 'scanner' },
   { pattern: /Missing directives-end/, words: 'could not find expected directive name', finder: 'scanner' },

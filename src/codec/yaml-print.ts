@@ -1,4 +1,5 @@
 import { isObject, type JsonObject, type JsonValue, WrittenNumber } from '../api/object.ts';
+import { floatText } from '../util/go-numbers.ts';
 import { readsAsText } from './yaml-scalars.ts';
 
 const WIDTH = 80;
@@ -54,11 +55,7 @@ function scalar(value: JsonValue, indent: number, column: number): string {
 
 /** Go's shortest %g: an exponent from a million on, of at least two digits. Integers are printed as such. */
 function number(value: number): string {
-  if (Number.isInteger(value) && Math.abs(value) < 1e21) return String(value);
-  const [mantissa = '', exponent = '0'] = value.toExponential().split('e');
-  const power = Number(exponent);
-  if (power >= -4 && power < 6) return String(value);
-  return `${mantissa}e${power < 0 ? '-' : '+'}${String(Math.abs(power)).padStart(2, '0')}`;
+  return Number.isInteger(value) && value > -(2 ** 63) && value < 2 ** 64 ? String(value) : floatText(value);
 }
 
 /** What a double-quoted string must escape. */

@@ -17,7 +17,7 @@ function words<T>(value: T, ...names: string[]): [string, T][] {
 
 const INTEGER = /^([-+]?)(?:(0[xX][0-9a-fA-F]+|0[bB][01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))$/;
 const FLOAT = /^[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?$/;
-const POINT_FLOAT = /^\.[0-9]+(?:[eE][-+]?[0-9]+)?$/;
+const POINT_FLOAT = /^\.[0-9]+(?:_[0-9]+)*(?:[eE][-+]?[0-9]+)?$/;
 const BASE_60 = /^[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+(?:\.[0-9_]*)?$/;
 const TIMESTAMP =
   /^[0-9]{4}-(?:0?[1-9]|1[0-2])-(?:0?[1-9]|[12][0-9]|3[01])(?:[Tt][0-9]{1,2}:[0-9]{1,2}:[0-9]{1,2}(?:\.[0-9]+)?(?:Z|[-+][0-9]{2}:[0-9]{2})| [0-9]{1,2}:[0-9]{1,2}:[0-9]{1,2}(?:\.[0-9]+)?)?$/;
@@ -27,10 +27,25 @@ export function resolvePlain(text: string): Scalar {
   const word = WORDS.get(text);
   if (word !== undefined) return word;
   const first = text[0] as string;
-  if (first === '.') return POINT_FLOAT.test(text) ? Number(text) : text;
+  if (first === '.') return POINT_FLOAT.test(text) ? floatOrText(text) : text;
   if (!/[-+0-9]/.test(first)) return text;
   const digits = text.replaceAll('_', '');
-  return parseInteger(digits) ?? (FLOAT.test(digits) ? Number(digits) : text);
+  return parseInteger(digits) ?? (FLOAT.test(digits) ? floatOrText(text) : text);
+}
+
+/** What overflows, such as the commit hash `1234e567`, stays text. */
+function floatOrText(text: string): Scalar {
+  const value = Number(text.replaceAll('_', ''));
+  return Number.isFinite(value) ? value : text;
+}
+
+/** The tag that a plain scalar resolves to. */
+export function tagOf(text: string): string {
+  const value = resolvePlain(text);
+  if (value === null) return 'null';
+  if (typeof value === 'string') return 'str';
+  if (typeof value === 'boolean') return 'bool';
+  return parseInteger(text.replaceAll('_', '')) === undefined ? 'float' : 'int';
 }
 
 /** Whether a string written plain reads back as that string, also by readers that know base 60 and timestamps. */
@@ -46,5 +61,6 @@ function parseInteger(text: string): number | bigint | undefined {
   const value = sign === '-' ? -magnitude : magnitude;
   const narrow = Number(value);
   if (Number.isSafeInteger(narrow)) return narrow;
-  return value >= -(2n ** 63n) && value < 2n ** 63n ? value : narrow;
+  if (value < -(2n ** 63n) || value >= 2n ** 64n) return undefined;
+  return value < 2n ** 63n ? value : narrow;
 }

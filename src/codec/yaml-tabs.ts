@@ -27,6 +27,7 @@ export function tabFault(text: string): TabFault | undefined {
   let [at, lineStart, indent, keyColumn, flow] = [0, 0, 0, 0, 0];
   let leading = true;
   let last = '';
+  let header = '';
   const fault = (found: number, words: string): TabFault => {
     const line = text.slice(0, found).split('\n').length;
     return { line: text.lastIndexOf('\n', found - 1) + 1, message: line === 1 ? words : `line ${line}: ${words}` };
@@ -36,25 +37,36 @@ export function tabFault(text: string): TabFault | undefined {
     if (MARKERS.has(type)) continue;
     if (type === 'doc-end' || (type === 'doc-start' && last !== '')) break;
     const column = at - lineStart;
-    if (last === 'block-scalar-header' && type !== 'newline' && type !== 'comment') {
+    if (last === 'block-scalar-header' && at === lineStart) {
       const found = IN_BLOCK_SCALAR.exec(lexeme);
       if (found) return fault(at + found.index + found[0].length - 1, NO_SPACE);
+      const shallow = shallowTab(lexeme, header);
+      if (shallow >= 0) return fault(at + shallow, NO_SPACE);
       last = 'block-scalar';
     } else if (type === 'space') {
       const tab = flow === 0 && leading ? lexeme.indexOf('\t') : -1;
       if (tab >= 0 && last !== 'plain') return fault(at + tab, NO_TOKEN);
       if (tab >= 0 && column + tab <= indent) return fault(at + tab, VIOLATES);
-    } else if (type !== 'newline') {
+    } else if (type !== 'newline' && last !== 'block-scalar-header') {
       if (leading) keyColumn = column;
       if (type === 'map-value-ind') indent = keyColumn;
       else if (INDICATORS.has(type)) indent = column;
       leading = INDICATORS.has(type);
       if (OPENS.test(type)) flow++;
       else if (CLOSES.test(type)) flow--;
+      if (type === 'block-scalar-header') header = lexeme;
       last = type;
     }
     at += lexeme.length;
     if (lexeme.endsWith('\n')) [leading, lineStart] = [true, at];
   }
   return undefined;
+}
+
+/** Offset of the first tab within the indentation of a block scalar's lines, or -1. */
+function shallowTab(body: string, header: string): number {
+  if (/\d/.test(header)) return -1;
+  const indent = /^ *(?=[^ \n])/m.exec(body)?.[0].length ?? 0;
+  for (const line of body.matchAll(/^ *(?=\t)/gm)) if (line[0].length < indent) return line.index + line[0].length;
+  return -1;
 }

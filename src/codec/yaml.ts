@@ -14,14 +14,16 @@ import {
   type YAMLSeq,
 } from 'yaml';
 import { isObject, type JsonObject, type JsonValue, sortedMap } from '../api/object.ts';
+import { floatText, throughJson } from '../util/go-numbers.ts';
 import type { ParsedValue } from './json.ts';
 import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from './json.ts';
-import { normalizeBreaks, restoreSeparators, separatorsAsFeeds } from './yaml-breaks.ts';
+import { decodeUtf8 } from './utf8.ts';
+import { dropImpliedBreak, normalizeBreaks, restoreSeparators, separatorsAsFeeds } from './yaml-breaks.ts';
 import { decodeYaml } from './yaml-encoding.ts';
 import { faultText, goSyntax } from './yaml-faults.ts';
-import { resolvePlain, type Scalar } from './yaml-scalars.ts';
+import { allowAsLibyaml, unindentedTokens } from './yaml-lenient.ts';
+import { resolvePlain, type Scalar, tagOf } from './yaml-scalars.ts';
 import { tabFault } from './yaml-tabs.ts';
-import { unindentedTokens } from './yaml-unindented.ts';
 
 export { stringifyYaml } from './yaml-print.ts';
 
@@ -45,6 +47,7 @@ export function parseYaml(source: string | Uint8Array): ParsedValue {
   try {
     const root = firstDocument(separatorsAsFeeds(normalized), lines);
     if (root === null) return plainValue(null);
+    dropImpliedBreak(root, normalized);
     restoreSeparators(root, normalized);
     const reader = new Reader(lines);
     const value = reader.value(root);
@@ -75,7 +78,9 @@ type YamlNode = ParsedNode;
 
 function compose(tokens: Iterable<CST.Token>, text: string): Document.Parsed | undefined {
   const composer = new Composer({ version: '1.1', schema: 'failsafe', uniqueKeys: false, prettyErrors: false });
-  return composer.compose(tokens, true, text.length).next().value ?? undefined;
+  const document = composer.compose(tokens, true, text.length).next().value ?? undefined;
+  if (document !== undefined && document.errors.length > 0) allowAsLibyaml(document, text);
+  return document;
 }
 
 function firstDocument(text: string, lines: LineCounter): YamlNode | null {
@@ -210,7 +215,8 @@ class Reader {
       const shown = read === null ? '<nil>' : goSyntax(read);
       throw new YamlSyntaxError(`unsupported map key of type: %!s(<nil>), key: <nil>, value: ${shown}`);
     }
-    return { text: keyText(value), shown: typeof value === 'string' ? JSON.stringify(value) : keyText(value) };
+    const text = keyText(value, String(target?.value));
+    return { text, shown: typeof value === 'string' ? JSON.stringify(value) : text };
   }
 
   #lineOf(node: YamlNode): number {
@@ -231,39 +237,36 @@ function scalar(node: { value: unknown; type?: string; tag?: string }): Scalar {
   if (tag === undefined) return node.type === 'PLAIN' ? resolvePlain(text) : text;
   if (tag === `${CORE}binary`) return binary(text);
   if (!tag.startsWith(CORE) || tag === `${CORE}str` || tag === `${CORE}timestamp`) return text;
-  const value = resolvePlain(text);
-  const wanted = WANTED.get(tag.slice(CORE.length));
-  if (wanted === undefined) return text;
-  if (!wanted.includes(value === null ? 'null' : typeof value)) {
-    throw new YamlSyntaxError(`yaml: cannot decode !!str \`${text}\` as a !!${tag.slice(CORE.length)}`);
-  }
-  return value;
+  const wanted = tag.slice(CORE.length);
+  if (!['bool', 'int', 'float', 'null'].includes(wanted)) return text;
+  const actual = tagOf(text);
+  if (actual === 'int' && wanted === 'float') return Number(resolvePlain(text));
+  if (actual !== wanted) throw new YamlSyntaxError(`yaml: cannot decode !!${actual} \`${text}\` as a !!${wanted}`);
+  return resolvePlain(text);
 }
-
-const WANTED: ReadonlyMap<string, string[]> = new Map([
-  ['bool', ['boolean']],
-  ['int', ['number', 'bigint']],
-  ['float', ['number', 'bigint']],
-  ['null', ['null']],
-]);
 
 function binary(text: string): string {
   try {
     const bytes = Uint8Array.from(atob(text.replace(/\s/g, '')), (c) => c.charCodeAt(0));
-    return new TextDecoder().decode(bytes);
+    return decodeUtf8(bytes);
   } catch {
     throw new YamlSyntaxError('yaml: !!binary value contains invalid base64 data');
   }
 }
 
-function keyText(value: Exclude<Scalar, null>): string {
-  return typeof value === 'number' && !Number.isFinite(value)
-    ? nonFinite(value, '.inf', '-.inf', '.nan')
-    : String(value);
+/** A float key is printed with the precision of a float32. */
+function keyText(value: Exclude<Scalar, null>, written: string): string {
+  if (typeof value !== 'number' || tagOf(written) !== 'float') return String(value);
+  const narrow = Math.fround(value);
+  if (!Number.isFinite(narrow)) return nonFinite(narrow, '.inf', '-.inf', '.nan');
+  let digits = 1;
+  while (Math.fround(Number(narrow.toPrecision(digits))) !== narrow) digits++;
+  return floatText(Number(narrow.toPrecision(digits)));
 }
 
 function finite(value: Scalar): Scalar {
-  if (typeof value !== 'number' || Number.isFinite(value)) return value;
+  if (typeof value !== 'number') return value;
+  if (Number.isFinite(value)) return throughJson(value);
   throw new YamlSyntaxError(`json: unsupported value: ${nonFinite(value, '+Inf', '-Inf', 'NaN')}`);
 }
 

@@ -19,7 +19,7 @@ import { networkFields, nodePortError } from './fields/network.ts';
 import { nonNegative, positive } from './fields/numbers.ts';
 import { requestFields } from './fields/requests.ts';
 import type { Restrictions } from './restrictions.ts';
-import { textReadBy } from './text.ts';
+import { parseJsonText, textReadBy } from './text.ts';
 
 export { SERVICE_ACCOUNT_ISSUER } from './fields/keys.ts';
 
@@ -139,7 +139,7 @@ export const SETTING_NAMES: readonly string[] = Object.keys(fields.entries).filt
 
 /** Reads the `GUNWALE_CONFIG` binding. Throws with the path and the reason of the first fault. */
 export function parseConfig(text: string): Config {
-  const result = v.safeParse(schema, JSON.parse(text));
+  const result = v.safeParse(schema, parseJsonText(text));
   if (result.success) return result.output;
   const issue = result.issues[0];
   const path = v.getDotPath(issue);

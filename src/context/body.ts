@@ -70,7 +70,10 @@ export async function readObject(
   onStrict?: (decoded: Decoded) => string[],
 ): Promise<JsonObject> {
   const bytes = await readBody(ctx.request);
-  const object = decodeObject(bytes, contentType(ctx.request), expected, fieldValidation, ctx.warnings, onStrict);
+  const object = decodeObject(bytes, contentType(ctx.request), expected, fieldValidation, ctx.warnings, (decoded) => {
+    ctx.literals = decoded.literals;
+    return onStrict?.(decoded) ?? decoded.strict;
+  });
   ctx.audit?.requestObject(object);
   return object;
 }

@@ -34,6 +34,8 @@ export interface RequestContext {
   resource?: Resource;
   /** Texts of `Warning: 299 - "…"` headers, in order. */
   readonly warnings: string[];
+  /** Numbers of the body that print otherwise, such as `2.0`, by their path in the object. */
+  literals?: ReadonlyMap<string, string> | undefined;
   /** Adds an annotation to the request's audit event, where one is written. */
   readonly annotate?: (key: string, value: string) => void;
   readonly now: () => Date;

@@ -108,9 +108,10 @@ class DefinitionRules {
 
   #times(schema: RawSchema, { cardinality }: Place): number | undefined {
     if (cardinality === undefined) return undefined;
-    if (schema.type === 'array') return schema.maxItems === undefined ? undefined : cardinality * schema.maxItems;
+    if (schema.type === 'array')
+      return schema.maxItems === undefined ? undefined : cardinality * Math.max(0, Number(schema.maxItems));
     if (schema.type !== 'object' || schema.additionalProperties === undefined) return cardinality;
-    return schema.maxProperties === undefined ? undefined : cardinality * schema.maxProperties;
+    return schema.maxProperties === undefined ? undefined : cardinality * Math.max(0, Number(schema.maxProperties));
   }
 
   #expressions(schema: RawSchema, place: Place, declaration: Declaration | undefined): void {

@@ -3,8 +3,10 @@ import { type Declaration, declare, escapeName, withTypeMeta } from '../cel/decl
 import { CostExceeded } from '../cel/evaluation.ts';
 import { schemaValue } from '../cel/json-values.ts';
 import { Fault, NONE, Optional, type Value } from '../cel/values.ts';
+import { isFloatAt } from '../codec/floats.ts';
+import { stringifyJson } from '../codec/json.ts';
 import type { Structural, ValidationRule } from '../meta/structural.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import { causes, type StatusCause, shownNumber } from '../status/status.ts';
 import { type CompiledRule, compileRules } from './rules.ts';
 
 /** Evaluation of `x-kubernetes-validations` (apiextensions-apiserver, pkg/apiserver/schema/cel). */
@@ -103,9 +105,16 @@ class RuleRun {
     this.#warnings = warnings;
   }
 
-  visit(node: RuleNode, value: JsonValue, old: JsonValue | undefined, path: string, correlation: Correlation): void {
+  visit(
+    node: RuleNode,
+    value: JsonValue,
+    old: JsonValue | undefined,
+    path: string,
+    correlation: Correlation,
+    isFloat = false,
+  ): void {
     if (value === null) return;
-    if (node.rules.length > 0) this.#rules(node, value, old ?? undefined, path, correlation);
+    if (node.rules.length > 0) this.#rules(node, value, old ?? undefined, path, correlation, isFloat);
     if (Array.isArray(value)) this.#list(node, value, old, path, correlation);
     else if (isObject(value)) this.#object(node, value, isObject(old) ? old : undefined, path, correlation);
   }
@@ -116,7 +125,7 @@ class RuleRun {
     const before = oldItems(node.schema, Array.isArray(old) ? old : []);
     for (const [i, item] of list.entries()) {
       const oldItem = before(item);
-      this.visit(items, item, oldItem, `${path}[${i}]`, descend(correlation, item, oldItem));
+      this.visit(items, item, oldItem, `${path}[${i}]`, descend(correlation, item, oldItem), isFloatAt(list, i));
     }
   }
 
@@ -136,33 +145,47 @@ class RuleRun {
       const at = own === undefined ? `${path}[${key}]` : join(path, key);
       const isTop = node.isResource && correlation.parent === undefined && (key === 'apiVersion' || key === 'kind');
       const next = isTop ? { current: undefined, parent: undefined } : descend(correlation, value, before);
-      this.visit(inner, value, before, at, next);
+      this.visit(inner, value, before, at, next, isFloatAt(object, key));
     }
   }
 
-  #rules(node: RuleNode, value: JsonValue, old: JsonValue | undefined, path: string, correlation: Correlation): void {
+  #rules(
+    node: RuleNode,
+    value: JsonValue,
+    old: JsonValue | undefined,
+    path: string,
+    correlation: Correlation,
+    isFloat: boolean,
+  ): void {
     const schema = node.isResource ? withTypeMeta(node.schema) : node.schema;
     const field = path === '' ? '<nil>' : path;
-    const self = readValue(schema, value);
-    const oldSelf = old === undefined || old === null ? undefined : readValue(schema, old);
+    const self = readValue(schema, value, isFloat);
+    const before = old === undefined || old === null ? undefined : readValue(schema, old);
+    const oldSelf = before instanceof Fault ? undefined : before;
     for (const rule of node.rules) {
       const isOptional = rule.rule.optionalOldSelf === true;
       if (rule.error !== undefined) {
-        this.faults.push(causes.invalid(field, schema.type, `rule compile error: ${rule.error}`));
+        this.faults.push(causes.invalid(field, schema.type ?? '', `rule compile error: ${rule.error}`));
         continue;
       }
       if (rule.program === undefined || (rule.usesOldSelf && oldSelf === undefined && !isOptional)) continue;
+      if (self instanceof Fault) {
+        this.faults.push(
+          causes.invalid(field, schema.type ?? '', `${self.message} evaluating rule: ${shownRule(rule.rule)}`),
+        );
+        continue;
+      }
       const bindings = {
         self,
         oldSelf: isOptional ? (oldSelf === undefined ? NONE : new Optional(oldSelf)) : oldSelf,
       };
       if (this.#holds(rule, bindings, field, schema)) continue;
-      this.#fail(rule, bindings, value, path, schema, correlation);
+      this.#fail(rule, bindings, isFloat ? shownNumber(Number(value), true) : value, path, schema, correlation);
     }
   }
 
   #stop(field: string, schema: Structural, why: string): never {
-    this.faults.push(causes.invalid(field, schema.type, why));
+    this.faults.push(causes.invalid(field, schema.type ?? '', why));
     throw new OutOfBudget();
   }
 
@@ -181,14 +204,14 @@ class RuleRun {
     const isOverload = message.startsWith('no such overload');
     const where = 'call arguments did not match a supported operator, function or macro signature for rule';
     const why = isOverload ? `'${message}': ${where}: ${shown}` : `${message} evaluating rule: ${shown}`;
-    this.faults.push(causes.invalid(field, schema.type, why));
+    this.faults.push(causes.invalid(field, schema.type ?? '', why));
     return true;
   }
 
   #fail(
     rule: CompiledRule,
     bindings: Record<string, Value | undefined>,
-    value: JsonValue,
+    value: unknown,
     path: string,
     schema: Structural,
     correlation: Correlation,
@@ -232,12 +255,12 @@ export function shownMessage(text: string): string | undefined {
   return isShowable ? message : undefined;
 }
 
-/** A value that cannot be read fails where an expression looks at it. */
-function readValue(schema: Structural, value: JsonValue): Value | undefined {
+/** The value, or why it cannot be read. */
+function readValue(schema: Structural, value: JsonValue, isFloat = false): Value | Fault {
   try {
-    return schemaValue(value, schema);
+    return schemaValue(value, schema, isFloat);
   } catch (error) {
-    if (error instanceof Fault) return undefined;
+    if (error instanceof Fault) return error;
     throw error;
   }
 }
@@ -246,7 +269,7 @@ function faultFor(
   reason: string | undefined,
   field: string,
   schema: Structural,
-  value: JsonValue,
+  value: unknown,
   detail: string,
 ): StatusCause {
   const isWhole = schema.type === 'object' || schema.type === 'array';
@@ -265,10 +288,10 @@ function faultFor(
 }
 
 /** Finds the old item that is the same as a new one, which only map lists can tell. */
-function oldItems(schema: Structural, old: readonly JsonValue[]): (item: JsonValue) => JsonValue | undefined {
+export function oldItems(schema: Structural, old: readonly JsonValue[]): (item: JsonValue) => JsonValue | undefined {
   if (schema['x-kubernetes-list-type'] !== 'map' || old.length === 0) return () => undefined;
   const keys = schema['x-kubernetes-list-map-keys'] ?? [];
-  const keyOf = (item: JsonValue) => (isObject(item) ? JSON.stringify(keys.map((key) => item[key] ?? null)) : '');
+  const keyOf = (item: JsonValue) => (isObject(item) ? stringifyJson(keys.map((key) => item[key] ?? null)) : '');
   const known = new Map(old.map((item) => [keyOf(item), item]));
   return (item) => known.get(keyOf(item));
 }

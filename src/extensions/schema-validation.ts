@@ -1,10 +1,14 @@
 import type { RE2JS } from 're2js';
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { isFloatAt } from '../codec/floats.ts';
 import { stringifyJson } from '../codec/json.ts';
 import { hasFormat } from '../meta/formats.ts';
 import type { Structural } from '../meta/structural.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import { causes, quote, type StatusCause, shownNumber } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
+import { formatOf, isNearlyWhole, matchesOption, numberFaults } from './number-validation.ts';
 import { compilePattern } from './patterns.ts';
+import { oldItems } from './rule-validation.ts';
 
 /** Compiled patterns by schema: compiling one costs more than most matches. */
 const compiled = new WeakMap<Structural, RE2JS>();
@@ -21,11 +25,11 @@ function patternOf(schema: Structural): RE2JS | undefined {
 const INT_OR_STRING = 'x-kubernetes-int-or-string';
 
 /** JSON schema's name of a value's type, as messages show it. */
-function typeName(value: JsonValue): string {
+function typeName(value: JsonValue, isFloat: boolean): string {
   if (value === null) return 'null';
   if (Array.isArray(value)) return 'array';
   if (typeof value === 'bigint') return 'integer';
-  if (typeof value === 'number') return Number.isInteger(value) ? 'integer' : 'number';
+  if (typeof value === 'number') return isFloat ? 'number' : 'integer';
   return typeof value;
 }
 
@@ -37,8 +41,8 @@ const bare = (message: string): StatusCause => ({
   message: `Invalid value: "": ${message}`,
   field: '<nil>',
 });
-const wrongType = (path: string, expected: string, value: unknown) =>
-  causes.typeInvalid(path, value, `${path} in body must be of type ${expected}: ${JSON.stringify(value)}`);
+const wrongType = (path: string, expected: string, value: string) =>
+  causes.typeInvalid(path, value, `${path} in body must be of type ${expected}: ${quote(value)}`);
 
 /** What validation of one value found; `matched` counts passed checks, by which the best branch of anyOf is chosen. */
 interface Result {
@@ -46,36 +50,56 @@ interface Result {
   matched: number;
 }
 
-function check(value: JsonValue, schema: Structural, path: string): Result {
+/** Errors of a member, unless an update leaves it as it was (ratcheting). */
+function memberFaults(
+  parent: object,
+  key: string | number,
+  schema: Structural,
+  path: string,
+  old: JsonValue | undefined,
+): StatusCause[] {
+  const value = (parent as JsonObject)[key]!;
+  const { found } = check(value, schema, path, isFloatAt(parent, key), old);
+  return found.length > 0 && old !== undefined && deepEqual(value, old) ? [] : found;
+}
+
+function check(value: JsonValue, schema: Structural, path: string, isFloat: boolean, old?: JsonValue): Result {
   const found: StatusCause[] = [];
   let matched = 0;
   const add = (list: StatusCause[]) => {
     if (list.length === 0) matched++;
     else found.push(...list);
   };
-  add(typeFaults(value, schema, path));
+  add(typeFaults(value, schema, path, isFloat));
   if (value === null) {
-    add(enumFaults(value, schema, path));
+    add(enumFaults(value, schema, path, isFloat));
     return { found, matched };
   }
-  const combined = combinators(value, schema, path);
+  const combined = combinators(value, schema, path, isFloat);
   found.push(...combined.found);
   matched += combined.matched;
   if (typeof value === 'string') add(stringFaults(value, schema, path));
-  else if (typeof value === 'number' || typeof value === 'bigint') add(numberFaults(value, schema, path));
-  else if (Array.isArray(value)) add(listFaults(value, schema, path));
-  add(enumFaults(value, schema, path));
-  if (isObject(value)) add(objectFaults(value, schema, path));
+  else if (typeof value === 'number' || typeof value === 'bigint') add(numberFaults(value, isFloat, schema, path));
+  else if (Array.isArray(value)) add(listFaults(value, schema, path, old));
+  add(enumFaults(value, schema, path, isFloat));
+  if (isObject(value)) add(objectFaults(value, schema, path, old));
   return { found, matched };
 }
 
-function typeFaults(value: JsonValue, schema: Structural, path: string): StatusCause[] {
+function typeFaults(value: JsonValue, schema: Structural, path: string, isFloat: boolean): StatusCause[] {
   const expected = schema[INT_OR_STRING] === true ? 'integer,string' : (schema.type ?? '');
   if (expected === '') return [];
   if (value === null) return schema.nullable === true ? [] : [wrongType(path, expected, 'null')];
-  const actual = typeName(value);
-  const fits = expected.split(',').some((t) => t === actual || (t === 'number' && actual === 'integer'));
-  const format = schema.format ?? '';
+  const actual = typeName(value, isFloat);
+  const fits = expected
+    .split(',')
+    .some(
+      (t) =>
+        t === actual ||
+        (t === 'number' && actual === 'integer') ||
+        (t === 'integer' && isFloat && isNearlyWhole(Number(value))),
+    );
+  const format = formatOf(schema);
   if (!fits && format !== '' && typeof value !== 'string' && !Array.isArray(value)) {
     return [wrongType(path, format, FORMATS[actual] ?? '')];
   }
@@ -91,7 +115,7 @@ function typeFaults(value: JsonValue, schema: Structural, path: string): StatusC
   return [];
 }
 
-function combinators(value: JsonValue, schema: Structural, path: string): Result {
+function combinators(value: JsonValue, schema: Structural, path: string, isFloat: boolean): Result {
   const out: Result = { found: [], matched: 0 };
   const take = (r: Result | undefined) => {
     if (r === undefined) return;
@@ -102,13 +126,13 @@ function combinators(value: JsonValue, schema: Structural, path: string): Result
     results.reduce<Result | undefined>((a, r) => (a === undefined || r.matched > a.matched ? r : a), undefined);
   const passes = (r: Result) => r.found.length === 0;
   if (schema.anyOf !== undefined && schema.anyOf.length > 0) {
-    const results = schema.anyOf.map((s) => check(value, s, path));
+    const results = schema.anyOf.map((s) => check(value, s, path, isFloat));
     const pass = results.find(passes);
     if (pass === undefined) out.found.push(bare(`"${path}" must validate at least one schema (anyOf)`));
     take(pass ?? best(results));
   }
   if (schema.oneOf !== undefined && schema.oneOf.length > 0) {
-    const results = schema.oneOf.map((s) => check(value, s, path));
+    const results = schema.oneOf.map((s) => check(value, s, path, isFloat));
     const passed = results.filter(passes);
     if (passed.length !== 1) {
       const why = passed.length === 0 ? 'Found none valid' : `Found ${passed.length} valid alternatives`;
@@ -117,14 +141,14 @@ function combinators(value: JsonValue, schema: Structural, path: string): Result
     take(passed[0] ?? best(results));
   }
   if (schema.allOf !== undefined && schema.allOf.length > 0) {
-    const results = schema.allOf.map((s) => check(value, s, path));
+    const results = schema.allOf.map((s) => check(value, s, path, isFloat));
     for (const r of results) take(r);
     const passed = results.filter(passes).length;
     if (passed < results.length) {
       out.found.push(bare(`"${path}" must validate all the schemas (allOf)${passed === 0 ? '. None validated' : ''}`));
     }
   }
-  if (schema.not !== undefined && passes(check(value, schema.not, path))) {
+  if (schema.not !== undefined && passes(check(value, schema.not, path, isFloat))) {
     out.found.push(bare(`"${path}" must not validate the schema (not)`));
   }
   return out;
@@ -142,64 +166,12 @@ function stringFaults(value: string, schema: Structural, path: string): StatusCa
   return [];
 }
 
-const RANGES: Record<string, [bigint, bigint]> = {
-  int32: [-(2n ** 31n), 2n ** 31n - 1n],
-  int64: [-(2n ** 63n), 2n ** 63n - 1n],
-};
-
-/** The largest number that has 32 bits. */
-const MAX_FLOAT = (2 - 2 ** -23) * 2 ** 127;
-
-function numberFaults(value: number | bigint, schema: Structural, path: string): StatusCause[] {
-  const out: StatusCause[] = [];
-  if (schema.type === 'integer') {
-    const format = schema.format === 'int32' || schema.format === 'int64' ? schema.format : undefined;
-    const named = format === undefined ? '(default format)' : `with format ${format}`;
-    const range = RANGES[format ?? 'int64'];
-    const whole = typeof value === 'bigint' || Number.isInteger(value);
-    const fits = whole && range !== undefined && BigInt(value) >= range[0] && BigInt(value) <= range[1];
-    if (!fits) out.push(bare(`Checked value must be of type integer ${named} in ${path}`));
-  }
-  const n = Number(value);
-  if (schema.type === 'number' && schema.format === 'float' && Math.abs(n) > MAX_FLOAT) {
-    out.push(bare(`Checked value must be of type number with format float in ${path}`));
-  }
-  // whole numbers are compared with the whole part of a bound
-  const isWhole = typeof value === 'bigint' || Number.isInteger(value);
-  const boundOf = (bound: number | undefined) => (bound === undefined || !isWhole ? bound : Math.trunc(bound));
-  const [minimum, maximum] = [boundOf(schema.minimum), boundOf(schema.maximum)];
-  if (schema.multipleOf !== undefined) out.push(...multipleFaults(value, schema.multipleOf, path));
-  if (maximum !== undefined && (schema.exclusiveMaximum ? n >= maximum : n > maximum)) {
-    const bound = schema.exclusiveMaximum ? 'less than' : 'less than or equal to';
-    out.push(causes.invalid(path, value, `${path} in body should be ${bound} ${maximum}`));
-  }
-  if (minimum !== undefined && (schema.exclusiveMinimum ? n <= minimum : n < minimum)) {
-    const bound = schema.exclusiveMinimum ? 'greater than' : 'greater than or equal to';
-    out.push(causes.invalid(path, value, `${path} in body should be ${bound} ${minimum}`));
-  }
-  return out;
-}
-
-/** Whole numbers are compared with the whole part of the factor alone, which may leave nothing of it. */
-function multipleFaults(value: number | bigint, of: number, path: string): StatusCause[] {
-  const whole = typeof value === 'bigint' || Number.isInteger(value);
-  const factor = whole ? Math.trunc(of) : of;
-  if (factor <= 0) {
-    return [causes.invalid(path, factor, `factor MultipleOf declared for ${path} must be positive: ${factor}`)];
-  }
-  if (isMultiple(Number(value), factor)) return [];
-  return [causes.invalid(path, value, `${path} in body should be a multiple of ${of}`)];
-}
-
-function isMultiple(value: number, of: number): boolean {
-  const quotient = value / of;
-  return Math.abs(quotient - Math.round(quotient)) < 1e-9;
-}
-
-function listFaults(value: JsonValue[], schema: Structural, path: string): StatusCause[] {
+function listFaults(value: JsonValue[], schema: Structural, path: string, old: JsonValue | undefined): StatusCause[] {
   const out: StatusCause[] = [];
   if (schema.items !== undefined) {
-    for (const [i, item] of value.entries()) out.push(...check(item, schema.items, `${path}[${i}]`).found);
+    const before = Array.isArray(old) && schema['x-kubernetes-list-type'] === 'map' ? oldItems(schema, old) : undefined;
+    for (const [i, item] of value.entries())
+      out.push(...memberFaults(value, i, schema.items, `${path}[${i}]`, before?.(item)));
   }
   if (schema.minItems !== undefined && value.length < schema.minItems) {
     out.push(causes.invalid(path, value.length, `${path} in body should have at least ${schema.minItems} items`));
@@ -213,21 +185,18 @@ function listFaults(value: JsonValue[], schema: Structural, path: string): Statu
   return out;
 }
 
-function enumFaults(value: JsonValue, schema: Structural, path: string): StatusCause[] {
+function enumFaults(value: JsonValue, schema: Structural, path: string, isFloat: boolean): StatusCause[] {
   const { enum: options = [] } = schema;
   // a null among them stands for nothing, not even for null
-  if (options.length === 0 || options.some((e) => e !== null && deepEqual(e, value))) return [];
-  const shown = options.map((e) => JSON.stringify(typeof e === 'string' ? e : stringifyJson(e))).join(', ');
-  return [
-    {
-      reason: 'FieldValueNotSupported',
-      message: `Unsupported value: ${stringifyJson(value)}: supported values: ${shown}`,
-      field: path,
-    },
-  ];
+  if (options.length === 0) return [];
+  const matches = (e: JsonValue): boolean =>
+    isNumeric(e) && isNumeric(value) ? matchesOption(value, e) : e !== null && deepEqual(e, value);
+  if (options.some(matches)) return [];
+  const supported = options.map((e) => (typeof e === 'string' ? e : stringifyJson(e)));
+  return [causes.notSupported(path, isNumeric(value) ? shownNumber(value, isFloat) : value, supported)];
 }
 
-function objectFaults(value: JsonObject, schema: Structural, path: string): StatusCause[] {
+function objectFaults(value: JsonObject, schema: Structural, path: string, old: JsonValue | undefined): StatusCause[] {
   const keys = Object.keys(value).filter((k) => value[k] !== undefined);
   if (schema.minProperties !== undefined && keys.length < schema.minProperties) {
     return [
@@ -240,12 +209,13 @@ function objectFaults(value: JsonObject, schema: Structural, path: string): Stat
   const out: StatusCause[] = [];
   const at = (key: string) => (path === '' ? key : `${path}.${key}`);
   const known = schema.properties ?? {};
+  const before = isObject(old) ? old : {};
   for (const key of keys) {
     const inMap = isObject(schema.additionalProperties) && !Object.hasOwn(known, key);
-    if (inMap) out.push(...check(value[key]!, schema.additionalProperties as Structural, at(key)).found);
+    if (inMap) out.push(...memberFaults(value, key, schema.additionalProperties as Structural, at(key), before[key]));
   }
   for (const [key, property] of Object.entries(known)) {
-    if (keys.includes(key)) out.push(...check(value[key]!, property, at(key)).found);
+    if (keys.includes(key)) out.push(...memberFaults(value, key, property, at(key), before[key]));
   }
   for (const key of schema.required ?? []) if (!keys.includes(key)) out.push(causes.required(at(key)));
   return out;
@@ -253,28 +223,10 @@ function objectFaults(value: JsonObject, schema: Structural, path: string): Stat
 
 /**
  * Validates a custom object against its schema (OpenAPI v3 as kube-apiserver reads it) and returns the causes of a 422
- * in its words. `kind`, `apiVersion` and `metadata` are validated elsewhere.
+ * in its words. `kind`, `apiVersion` and `metadata` are validated elsewhere. What equals its part of `old` is not reported.
  */
-export function validateSchema(object: JsonValue, schema: Structural): StatusCause[] {
-  return check(object, schema, '').found;
-}
-
-/** Whether the value at a path is the same in both, or lies in something that is. */
-function isUnchanged(value: JsonValue | undefined, old: JsonValue | undefined, path: string): boolean {
-  const keys = path.split(/[.[]/);
-  let [now, before] = [value, old];
-  for (const key of keys) {
-    if (!isObject(now) || !isObject(before)) return false;
-    [now, before] = [now[key], before[key]];
-    if (now !== undefined && deepEqual(now, before)) return true;
-  }
-  return false;
-}
-
-/**
- * Causes that an update is refused for: those in parts that it leaves as they were are borne with (KEP-4008,
- * ratcheting).
- */
-export function ratchet(faults: StatusCause[], object: JsonValue, old: JsonValue): StatusCause[] {
-  return faults.filter(({ field = '' }) => !isUnchanged(object, old, field));
+export function validateSchema(object: JsonValue, schema: Structural, old?: JsonValue): StatusCause[] {
+  const found = memberFaults([object], 0, schema, '', undefined);
+  // Pairing list items with their old versions is worth its cost only for an invalid object.
+  return found.length === 0 || old === undefined ? found : memberFaults([object], 0, schema, '', old);
 }

@@ -1,7 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
-import { parse } from 'yaml';
 import { type Settings, settingsFault, settingsSchema } from '../config/admission/configuration.ts';
+import { parseLenientFile } from '../config/text.ts';
 import { readGiven } from './files.ts';
 import { UsageError } from './usage.ts';
 import { connectionOf, credentialsOf } from './webhook-kubeconfig.ts';
@@ -21,7 +21,7 @@ const admissionFile = v.strictObject({
         v.strictObject({
           name: v.string(),
           path: v.optional(v.string(), ''),
-          configuration: v.exactOptional(v.nullable(v.looseObject({}))),
+          configuration: v.optional(v.looseObject({})),
         }),
       ),
     ),
@@ -125,11 +125,14 @@ function readFile(path: string): Given {
   const source = readGiven('admission configuration', path);
   let at = path;
   try {
-    for (const { name, path: file, configuration } of v.parse(admissionFile, parse(source)).plugins ?? []) {
+    for (const { name, path: file, configuration } of v.parse(admissionFile, parseLenientFile(source).value).plugins ??
+      []) {
       if (!Object.hasOwn(readers, name)) continue;
       at = `${path}, ${name}`;
       const own = resolve(dirname(path), file);
-      const inner = configuration ?? (file === '' ? undefined : parse(readGiven(`configuration of ${name}`, own)));
+      const inner =
+        configuration ??
+        (file === '' ? undefined : (parseLenientFile(readGiven(`configuration of ${name}`, own)).value ?? null));
       if (inner === undefined) continue;
       given[name] = readPlugin(readers[name as keyof Given], inner, dirname(configuration ? path : own));
       v.parse(settingsSchema, { [name]: given[name] });

@@ -1,10 +1,9 @@
 import * as v from 'valibot';
 import type { authenticationSchema } from '../config/authn/configuration.ts';
 import { authenticationFaults, authenticationFile, jwtAndAnonymous, SIGNING_ALGORITHMS } from '../config/authn/jwt.ts';
-import { parseTokenFile } from '../config/authn/token-file.ts';
 import { SERVICE_ACCOUNT_ISSUER } from '../config/index.ts';
 import { parseConfigFile } from '../config/text.ts';
-import { readCertificates, readChecked, readGiven } from './files.ts';
+import { readCertificates, readGiven, readTokenFile } from './files.ts';
 import {
   type FlagGroup,
   flagGroup,
@@ -79,7 +78,7 @@ export const authenticationGroups: readonly FlagGroup[] = [
     return { authentication: authenticationOf(givenValues(authenticationFlags, parsed), issuer) };
   }),
   flagGroup({ 'token-auth-file': { type: file, help: 'CSV lines: token,user,uid,"group1,group2"' } }, (values) => ({
-    staticTokens: readChecked('token file', values['token-auth-file'], parseTokenFile),
+    staticTokens: readTokenFile(values['token-auth-file']),
   })),
   flagGroup(
     { 'client-ca-file': { type: file, help: "CAs of client certificates, in addition to the cluster's" } },

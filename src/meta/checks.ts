@@ -1,6 +1,7 @@
 import { objectAt, objectsAt, text } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue } from '../api/object.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { dnsSubdomainErrors } from './names.ts';
 import { structure } from './structures.ts';
 
@@ -10,7 +11,7 @@ export { objectAt as part, objectsAt as parts, text };
 export function nonNegative(object: JsonObject, at: string, keys: readonly string[]): StatusCause[] {
   return keys.flatMap((key) => {
     const value = object[key];
-    if (typeof value !== 'number' || value >= 0) return [];
+    if (!isNumeric(value) || value >= 0) return [];
     return [causes.invalid(`${at}.${key}`, value, 'must be greater than or equal to 0')];
   });
 }
@@ -52,7 +53,7 @@ export const texts = (object: JsonObject, key: string): string[] => {
 /** Whether a field is set at all. */
 export const has = (object: JsonObject, key: string): boolean => object[key] !== undefined && object[key] !== null;
 
-export const integer = (value: JsonValue | undefined): number => (typeof value === 'number' ? value : 0);
+export const integer = (value: JsonValue | undefined): number => (isNumeric(value) ? Number(value) : 0);
 
 /** One cause for each thing that is wrong with a value. */
 export const each = (at: string, value: JsonValue, faults: readonly string[]): StatusCause[] =>

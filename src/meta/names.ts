@@ -1,3 +1,4 @@
+import { exceedsBytes } from '../util/go-strings.ts';
 import { canonicalAddressErrors } from './cidr.ts';
 
 /** What is wrong with a name, one message each, in upstream's wording. `prefix`: a suffix will be appended to it. */
@@ -14,7 +15,7 @@ const tooLong = (max: number) => `must be no more than ${max} characters`;
 
 /** Whether a string is an RFC 1123 label of at most 63 characters. */
 export function dnsLabelErrors(name: string): string[] {
-  const errors = name.length > 63 ? [tooLong(63)] : [];
+  const errors = exceedsBytes(name, 63) ? [tooLong(63)] : [];
   if (labelPattern.test(name)) return errors;
   if (subdomainPattern.test(name)) return [...errors, 'must not contain dots'];
   return [
@@ -25,7 +26,7 @@ export function dnsLabelErrors(name: string): string[] {
 
 /** Whether a string is an RFC 1123 subdomain of at most 253 characters. */
 export function dnsSubdomainErrors(name: string): string[] {
-  const errors = name.length > 253 ? [tooLong(253)] : [];
+  const errors = exceedsBytes(name, 253) ? [tooLong(253)] : [];
   if (subdomainPattern.test(name)) return errors;
   return [
     ...errors,
@@ -35,7 +36,7 @@ export function dnsSubdomainErrors(name: string): string[] {
 
 /** Whether a string is an RFC 1035 label of at most 63 characters, which starts with a letter. */
 export function dns1035LabelErrors(name: string): string[] {
-  const errors = name.length > 63 ? [tooLong(63)] : [];
+  const errors = exceedsBytes(name, 63) ? [tooLong(63)] : [];
   if (label1035Pattern.test(name)) return errors;
   return [
     ...errors,

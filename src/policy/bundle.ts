@@ -2,6 +2,7 @@ import { type AggregatedVersion, aggregatedVersion } from '../api/api-service.ts
 import type { TenantUid } from '../api/identity.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { parseTree } from '../codec/json.ts';
 import { PAGE_BYTES, requestAfter } from '../keyspace/pages.ts';
 import { passiveOf } from '../keyspace/view.ts';
 import {
@@ -140,7 +141,7 @@ async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 's
   const quota = quotaOfMark(key);
   if (quota !== undefined) return { part: 'quotas', share: quota };
   if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
-  const object = JSON.parse(decoder.decode(record.value)) as JsonObject;
+  const object = parseTree(decoder.decode(record.value)) as JsonObject;
   if (object.kind === 'CustomResourceDefinition') return { part: 'resources', share: await customResources(object) };
   if (object.kind === 'LimitRange') return { part: 'limitRanges', share: object as KubeObject };
   if (object.kind === 'APIService') return { part: 'aggregated', share: aggregatedVersion(object as KubeObject) };

@@ -1,5 +1,6 @@
 import { isObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { CustomResource } from '../api/resource.ts';
+import { isNumeric, numberText, toInt64 } from '../util/go-numbers.ts';
 import { ageColumn, type Column, nameColumn } from './columns.ts';
 import { nameOf, since } from './format.ts';
 import { compilePath, type Path, PathError } from './jsonpath.ts';
@@ -76,8 +77,8 @@ function cell(type: string, path: Path, object: KubeObject, now: number): JsonVa
 }
 
 const conversions: Readonly<Record<string, (value: JsonValue, now: number) => JsonValue>> = {
-  integer: (v) => (typeof v === 'bigint' ? v : typeof v === 'number' ? Math.trunc(v) : null),
-  number: (v) => (typeof v === 'number' || typeof v === 'bigint' ? v : null),
+  integer: (v) => (isNumeric(v) ? toInt64(v) : null),
+  number: (v) => (isNumeric(v) ? Number(v) : null),
   boolean: (v) => (typeof v === 'boolean' ? v : null),
   date: (v, now) => (typeof v !== 'string' ? null : Number.isNaN(Date.parse(v)) ? '<invalid>' : since(v, now)),
 };
@@ -86,7 +87,7 @@ const conversions: Readonly<Record<string, (value: JsonValue, now: number) => Js
 function asText(value: JsonValue): string {
   if (value === null) return '<no value>';
   if (typeof value === 'string') return value;
-  return typeof value === 'object' ? goJSON(value) : goNumber(value);
+  return isNumeric(value) ? numberText(value) : goJSON(value);
 }
 
 function goJSON(value: JsonValue | undefined): string {
@@ -101,13 +102,4 @@ function goJSON(value: JsonValue | undefined): string {
     /[<>&\u2028\u2029]/g,
     (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
-}
-
-/** Whole numbers within 64 bits plainly, others with an exponent from a million on or below a ten-thousandth. */
-function goNumber(value: number | bigint | boolean): string {
-  if (typeof value !== 'number' || (Number.isInteger(value) && Math.abs(value) < 2 ** 63)) return String(value);
-  const [mantissa = '', exponent = '0'] = value.toExponential().split('e');
-  const power = Number(exponent);
-  if (power >= -4 && power < 6) return String(value);
-  return `${mantissa}e${power < 0 ? '-' : '+'}${String(Math.abs(power)).padStart(2, '0')}`;
 }

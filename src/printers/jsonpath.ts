@@ -1,4 +1,6 @@
 import { isObject, type JsonValue } from '../api/object.ts';
+import { parseTree } from '../codec/json.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 
 /** One step: from the values reached so far to the next ones. Throws where the path does not fit the data. */
 type Step = (values: JsonValue[]) => JsonValue[];
@@ -51,7 +53,7 @@ function parseStep(rest: string): [Step | undefined, number] {
   if (head === '"' || head === "'") return parseQuoted(rest, head);
   const literal = /^(?:[+-]?[\d.]+|true|false)/.exec(rest)?.[0];
   if (literal === undefined) throw new PathError(`cannot parse ${rest}`);
-  return [constant(JSON.parse(literal.replace(/^\+/, '')) as JsonValue), literal.length];
+  return [constant(parseTree(literal.replace(/^\+/, ''))), literal.length];
 }
 
 function scanName(text: string): [string, number] {
@@ -158,8 +160,8 @@ type Comparison = (left: JsonValue, right: JsonValue) => boolean;
 /** Values of different kinds cannot be compared; nor can any be ordered but numbers and texts. */
 const comparable =
   (holds: (a: string | number, b: string | number) => boolean, ordered: boolean): Comparison =>
-  (left, right) => {
-    const [a, b] = [left, right].map((v) => (typeof v === 'bigint' ? Number(v) : v)) as [JsonValue, JsonValue];
+  (a, b) => {
+    if (isNumeric(a) && isNumeric(b)) return holds(a as number, b as number);
     if (typeof a !== typeof b || a === null || typeof a === 'object') throw new PathError('cannot be compared');
     if (ordered && typeof a === 'boolean') throw new PathError('cannot be ordered');
     return holds(a as string, b as string);

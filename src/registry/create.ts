@@ -6,6 +6,7 @@ import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import { deepCopy, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
+import { withFloats } from '../codec/floats.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Condition, StoredRecord } from '../protocol/keyspace.ts';
 import { defaultCustom } from '../resources/custom.ts';
@@ -129,7 +130,10 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   object.metadata.creationTimestamp = formatTime(now);
   ensureNamespace(scope, object);
   prepareForCreate(resource, object, { now, user: ctx.user, warnings: ctx.warnings });
-  const own = [...(await deviceAccessFaults(ctx, resource, '', object)), ...validateCreate(resource, object)];
+  const own = [
+    ...(await deviceAccessFaults(ctx, resource, '', object)),
+    ...withFloats(ctx.literals, object, undefined, () => validateCreate(resource, object)),
+  ];
   if (ctx.config?.allowPrivileged === false) own.push(...privilegeErrors(resource, '', object));
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);

@@ -8,6 +8,7 @@ import { mergePatch } from '../apply/merge-patch.ts';
 import { kindText, nameText, serverSideApply } from '../apply/server-side-apply.ts';
 import { strategicMergePatch } from '../apply/strategic-merge-patch.ts';
 import { otherKind } from '../codec/body.ts';
+import { jsonPatchLiterals } from '../codec/floats.ts';
 import { type ParsedValue, parseJson, plainValue, stringifyJson } from '../codec/json.ts';
 import { numberFault } from '../codec/numbered.ts';
 import {
@@ -16,6 +17,7 @@ import {
   decodeTyped,
   decodeUntyped,
   isTyped,
+  refuseOverflow,
   restoreTyped,
   strictError,
 } from '../codec/typed.ts';
@@ -63,9 +65,11 @@ export function patchKind(request: ClientRequest, resource: Resource): PatchKind
 
 const message = (error: unknown) => (error instanceof Error ? error.message : String(error));
 
-function parse(bytes: Uint8Array, how: (bytes: Uint8Array) => ParsedValue, what: string): ParsedValue {
+function parse(bytes: Uint8Array, how: (bytes: Uint8Array) => ParsedValue, what: string, target?: string): ParsedValue {
   try {
-    return how(bytes);
+    const parsed = how(bytes);
+    refuseOverflow(parsed, target);
+    return parsed;
   } catch (error) {
     throw badRequest(`${what}${message(error)}`);
   }
@@ -110,7 +114,9 @@ function decodeResult(scope: Scope, tree: JsonValue, shown: () => string): Decod
     }
     // The patch may have put it into another version of its kind.
     const version = isTyped(text(apiVersion), resource.kind) ? text(apiVersion) : resource.groupVersion;
-    const { object, strict } = decodeTyped(plainValue(tree), version, resource.kind);
+    const parsed = plainValue(tree);
+    parsed.literals = scope.ctx.literals ?? parsed.literals;
+    const { object, strict } = decodeTyped(parsed, version, resource.kind);
     return { object: convert({ ...object, kind: resource.kind, apiVersion: version }, resource), strict };
   } catch (error) {
     throw badResult(shown(), message(error));
@@ -128,7 +134,8 @@ const duplicates = (parsed: ParsedValue) => [
 ];
 
 function jsonMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
-  const parsed = parse(bytes, parseJson, 'error decoding patch: ');
+  const parsed = parse(bytes, parseJson, 'error decoding patch: ', 'struct field jsonPatchOp.value');
+  scope.ctx.literals = jsonPatchLiterals(parsed);
   const own = [...duplicates(parsed), ...jsonPatchUnknownFields(parsed.value)].map(
     (finding) => `json patch ${finding}`,
   );
@@ -137,6 +144,7 @@ function jsonMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): 
 
 function mergeMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
   const parsed = parse(bytes, parseJson, 'error decoding patch: ');
+  scope.ctx.literals = parsed.literals;
   return (existing) => finish(scope, options, mergePatch(existing, parsed.value), duplicates(parsed));
 }
 

@@ -5,6 +5,7 @@ import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { keepTimesOfNoop } from '../apply/managed-fields.ts';
+import { withFloats } from '../codec/floats.ts';
 import type { Attributes } from '../context/context.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Operation, StoredRecord } from '../protocol/keyspace.ts';
@@ -257,7 +258,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   if (!scope.options.dryRun) delete metadata.selfLink;
   const own = [
     ...(update.internal ? [] : await deviceAccessFaults(ctx, resource, subresource, object, old)),
-    ...validateUpdate(resource, subresource, object, old, ctx.warnings),
+    ...withFloats(ctx.literals, object, old, () => validateUpdate(resource, subresource, object, old, ctx.warnings)),
   ];
   if (ctx.config?.allowPrivileged === false && !update.internal)
     own.push(...privilegeErrors(resource, subresource, object));

@@ -7,7 +7,7 @@ import { applySchemaDefaults, dropNulls, prune, type Structural } from '../meta/
 import { isDefinition } from './deletion.ts';
 
 const schemaOf = (resource: Resource) => resource.custom?.schema as Structural | undefined;
-const told = (path: string) => `unknown field ${JSON.stringify(path)}`;
+const told = (path: string) => `unknown field "${path}"`;
 
 /**
  * Drops what the schema of a custom resource does not name, in place, and nulls that it does not allow; tells what it

@@ -1,4 +1,5 @@
-import { type JsonObject, type JsonValue, omitEmpty } from '../api/object.ts';
+import { type JsonObject, type JsonValue, omitEmpty, rawJSON, WrittenNumber } from '../api/object.ts';
+import { type Numeric, numberText } from '../util/go-numbers.ts';
 
 /** One entry of `details.causes`. */
 export interface StatusCause extends JsonObject {
@@ -231,7 +232,7 @@ export const causes = {
   /** The supported values are listed as they are given: upstream sorts only those that it keeps in sets. */
   notSupported: (field: string, value: unknown, supported: readonly string[]): StatusCause => ({
     reason: 'FieldValueNotSupported',
-    message: `Unsupported value: ${show(value)}: supported values: ${supported.map((s) => JSON.stringify(s)).join(', ')}`,
+    message: `Unsupported value: ${show(value)}: supported values: ${supported.map(quote).join(', ')}`,
     field,
   }),
   duplicate: (field: string, value: unknown): StatusCause => ({
@@ -272,23 +273,30 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 /** A string as Go's %q writes it. */
-function quote(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is escaped
-  const escaped = text.replace(/["\\\u0000-\u001f\u007f]/g, (c) => {
+export function quote(text: string): string {
+  const escaped = text.replace(/["\\]|(?! )[\p{C}\p{Z}]/gu, (c) => {
     if (c === '"' || c === '\\') return `\\${c}`;
-    return ESCAPES[c] ?? `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`;
+    const code = c.codePointAt(0)!;
+    const [letter, digits] = code < 0x80 ? ['x', 2] : code <= 0xffff ? ['u', 4] : ['U', 8];
+    return ESCAPES[c] ?? `\\${letter}${code.toString(16).padStart(digits, '0')}`;
   });
   return `"${escaped}"`;
 }
 
+/** A number as the value of a cause, where a whole one may be a float. */
+export const shownNumber = (value: Numeric, isFloat: boolean): WrittenNumber =>
+  new WrittenNumber(numberText(value, isFloat));
+
 function show(value: unknown): string {
   if (value === undefined) return 'null';
   if (typeof value === 'string') return quote(value);
+  if (typeof value === 'number') return numberText(value);
+  if (value instanceof WrittenNumber) return value.literal;
   return goJson(omitEmpty(value as JsonValue));
 }
 
 /** JSON as Go writes it: what HTML would take for its own is escaped; `indent`: spaces for each level. */
 export function goJson(value: unknown, indent = 0): string {
-  const json = JSON.stringify(value, (_, v: unknown) => (typeof v === 'bigint' ? Number(v) : v), indent);
+  const json = JSON.stringify(value, (_, v: unknown) => (typeof v === 'bigint' ? rawJSON(String(v)) : v), indent);
   return json.replace(/[<>&\u2028\u2029]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }

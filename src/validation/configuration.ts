@@ -4,6 +4,7 @@ import { JsonSyntaxError, parseJson } from '../codec/json.ts';
 import { part, text, unchanged } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { fromBase64 } from '../util/base64.ts';
+import { exceedsBytes } from '../util/go-strings.ts';
 import type { Validator } from './validator.ts';
 
 /** Most bytes that the values of a ConfigMap or Secret may have together. */
@@ -15,7 +16,7 @@ const REDACTED = '<secret contents redacted>';
 const utf8 = new TextEncoder();
 
 function keyFaults(key: string): string[] {
-  const faults = key.length > 253 ? ['must be no more than 253 characters'] : [];
+  const faults = exceedsBytes(key, 253) ? ['must be no more than 253 characters'] : [];
   if (!KEY.test(key)) return [...faults, KEY_RULE];
   if (key === '.') return [...faults, "must not be '.'"];
   if (key === '..') return [...faults, "must not be '..'"];

@@ -1,11 +1,14 @@
 import { isObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { CustomResource, Resource } from '../api/resource.ts';
+import { isFloatAt } from '../codec/floats.ts';
+import { jsonText } from '../codec/json.ts';
 import { embeddedFaults } from '../extensions/embedded.ts';
 import { listTypeFaults } from '../extensions/list-types.ts';
 import { hasRules, validateRules } from '../extensions/rule-validation.ts';
-import { ratchet, validateSchema } from '../extensions/schema-validation.ts';
+import { validateSchema } from '../extensions/schema-validation.ts';
 import type { Structural } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { floatText, isNumeric } from '../util/go-numbers.ts';
 
 const MAX_INT32 = 2 ** 31 - 1;
 
@@ -26,8 +29,10 @@ function at(object: KubeObject, path: string): JsonValue | undefined {
 function replicasFaults(object: KubeObject, path: string): StatusCause[] {
   const value = at(object, path);
   if (value === undefined) return [];
-  if (typeof value !== 'bigint' && !(typeof value === 'number' && Number.isInteger(value))) {
-    const shown = typeof value === 'object' ? JSON.stringify(value) : String(value);
+  const dot = path.lastIndexOf('.');
+  if (!isNumeric(value) || isFloatAt(at(object, path.slice(0, dot)) as object, path.slice(dot + 1))) {
+    const shown =
+      typeof value === 'object' ? jsonText(value) : typeof value === 'number' ? floatText(value) : String(value);
     const why = `${path} accessor error: ${shown} is of the type ${goType(value)}, expected int64`;
     return [causes.invalid(path, 0, why)];
   }
@@ -77,9 +82,8 @@ export function customFaults(
   const schema = custom.schema as Structural | undefined;
   const scale = scaleFaults(object, custom.scale);
   if (schema === undefined) return scale;
-  const found = validateSchema(object, schema);
   const faults = [
-    ...(old === undefined || found.length === 0 ? found : ratchet(found, object, old)),
+    ...validateSchema(object, schema, old),
     ...scale,
     ...embeddedFaults(object, schema),
     ...listTypeFaults(object, schema, old),

@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { each, has, integer, nonNegative, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { portFaults, portNameErrors } from './ports.ts';
 
 const HEADER = '[-A-Za-z0-9]+';
@@ -32,7 +33,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   grpc: ({ port }, at) => portFaults(integer(port), `${at}.port`),
   sleep: (action, at, grace) => {
     const seconds = integer(action.seconds);
-    if (typeof grace !== 'number' || (seconds >= 0 && seconds <= grace)) return [];
+    if (!isNumeric(grace) || (seconds >= 0 && seconds <= grace)) return [];
     const why = `must be non-negative and less than terminationGracePeriodSeconds (${grace})`;
     return [causes.invalid(at, seconds, why)];
   },
@@ -55,11 +56,11 @@ function probeFaults(container: JsonObject, key: string, at: string, grace: Json
   const here = `${at}.${key}`;
   const out = [...handlerFaults(probe, here, grace), ...nonNegative(probe, here, NUMBERS)];
   const own = probe.terminationGracePeriodSeconds;
-  if (typeof own === 'number' && own <= 0) {
+  if (isNumeric(own) && own <= 0) {
     out.push(causes.invalid(`${here}.terminationGracePeriodSeconds`, own, 'must be greater than 0'));
   }
   if (key === 'readinessProbe') {
-    if (typeof own !== 'number') return out;
+    if (!isNumeric(own)) return out;
     const why = 'must not be set for readinessProbes';
     return [...out, causes.invalid(`${here}.terminationGracePeriodSeconds`, own, why)];
   }

@@ -4,6 +4,7 @@ import { addressErrors } from '../meta/cidr.ts';
 import { validateLabels } from '../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { containerFaults, resourceFaults } from './containers.ts';
 import { resourceClaimFaults } from './pod-claims.ts';
 import { podResourceFaults } from './pod-resources.ts';
@@ -130,7 +131,7 @@ function aliasFaults(spec: JsonObject, at: string): StatusCause[] {
 }
 
 function deadlineFaults({ activeDeadlineSeconds: seconds }: JsonObject, at: string): StatusCause[] {
-  if (typeof seconds !== 'number' || (seconds >= 1 && seconds <= MAX_INT32)) return [];
+  if (!isNumeric(seconds) || (seconds >= 1 && seconds <= MAX_INT32)) return [];
   return [causes.invalid(`${at}.activeDeadlineSeconds`, seconds, `must be between 1 and ${MAX_INT32}, inclusive`)];
 }
 

@@ -1,9 +1,10 @@
 import type { JsonObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { each, has, integer, missing, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { each, has, missing, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { templateMetadataFaults } from '../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { fieldReferenceFaults, resourceReferenceFaults, VOLUME_FIELDS } from './field-references.ts';
 import {
   azureDiskFaults,
@@ -79,7 +80,7 @@ function downwardFaults(source: JsonObject, at: string): StatusCause[] {
 }
 
 function tokenFaults(token: JsonObject, at: string, here: string): StatusCause[] {
-  const seconds = integer(token.expirationSeconds);
+  const seconds = isNumeric(token.expirationSeconds) ? token.expirationSeconds : 0;
   const field = `${here}.expirationSeconds`;
   const out: StatusCause[] = [];
   if (seconds < SHORTEST_TOKEN) {

@@ -2,6 +2,7 @@ import { deepCopy, deepEqual, type JsonObject, type KubeObject } from '../api/ob
 import { copyFields, has, part, parts, text } from '../meta/checks.ts';
 import { structure, structureDiff } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { imageSpaceFaults } from './containers.ts';
 import { isMirror, NO_PATH, podAnnotationChanges, podAnnotationFaults, profileMismatches } from './pod-annotations.ts';
 import { validateResize } from './pod-resize.ts';
@@ -91,12 +92,12 @@ function validateDeadline(spec: JsonObject, old: JsonObject): Deadline {
   const at = 'spec.activeDeadlineSeconds';
   const [value, before] = [spec.activeDeadlineSeconds, old.activeDeadlineSeconds];
   const fault = (why: string, stop: boolean) => ({ faults: [causes.invalid(at, value ?? null, why)], stop });
-  if (typeof value !== 'number') {
-    if (typeof before !== 'number') return { faults: [], stop: false };
+  if (!isNumeric(value)) {
+    if (!isNumeric(before)) return { faults: [], stop: false };
     return fault('must not update from a positive integer to nil value', false);
   }
   if (value < 0 || value > MAX_INT32) return fault(`must be between 0 and ${MAX_INT32}, inclusive`, true);
-  if (typeof before === 'number' && value > before) return fault('must be less than or equal to previous value', true);
+  if (isNumeric(before) && value > before) return fault('must be less than or equal to previous value', true);
   return { faults: [], stop: false };
 }
 

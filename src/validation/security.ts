@@ -2,6 +2,7 @@ import type { JsonObject } from '../api/object.ts';
 import { has, oneOf, part, parts, text } from '../meta/checks.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { descendingPathFaults } from './paths.ts';
 import { windowsOptionFaults } from './windows.ts';
 
@@ -25,7 +26,7 @@ const labelChoices = (old: JsonObject): typeof POD_CHOICES => {
 export function idFaults(context: JsonObject, keys: readonly string[], at: string): StatusCause[] {
   return keys.flatMap((key) => {
     const id = context[key];
-    if (typeof id !== 'number' || (id >= 0 && id <= MAX_ID)) return [];
+    if (!isNumeric(id) || (id >= 0 && id <= MAX_ID)) return [];
     return [causes.invalid(`${at}.${key}`, id, `must be between 0 and ${MAX_ID}, inclusive`)];
   });
 }

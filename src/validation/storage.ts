@@ -16,6 +16,7 @@ import {
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { driverNameFaults } from './persistent-sources.ts';
 import type { Validator } from './validator.ts';
@@ -188,7 +189,7 @@ function tokenFaults(spec: JsonObject): StatusCause[] {
     if (seen.has(audience)) return [causes.duplicate(`${at}.audience`, audience)];
     seen.add(audience);
     const { expirationSeconds: seconds } = request;
-    if (typeof seconds !== 'number') return [];
+    if (!isNumeric(seconds)) return [];
     const here = `${at}.expirationSeconds`;
     if (seconds < MIN_TOKEN_SECONDS) {
       return [causes.invalid(here, seconds, 'may not specify a duration less than 10 minutes')];
@@ -218,7 +219,7 @@ function validateDriver(object: KubeObject): StatusCause[] {
   );
   if (!has(spec, 'seLinuxMount')) out.push(causes.required('spec.seLinuxMount'));
   const { nodeAllocatableUpdatePeriodSeconds: period, serviceAccountTokenInSecrets: inSecrets } = spec;
-  if (typeof period === 'number' && period < 10) {
+  if (isNumeric(period) && period < 10) {
     const why = 'must be greater than or equal to 10 seconds';
     out.push(causes.invalid('spec.nodeAllocatableUpdatePeriodSeconds', integer(period), why));
   }

@@ -4,6 +4,7 @@ import { each, has, integer, nonNegative, oneOf, part, parts, text, unchanged } 
 import { dnsLabelErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isNumeric } from '../util/go-numbers.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { shownLabels, templateMapFaults, validatePodTemplate, validateSelection } from './pod-template.ts';
 import type { Validator } from './validator.ts';
@@ -14,7 +15,7 @@ function validateLasting(template: JsonObject, kind: string): StatusCause[] {
   const { restartPolicy, activeDeadlineSeconds } = part(template, 'spec');
   const at = 'spec.template.spec';
   const out = oneOf(restartPolicy, `${at}.restartPolicy`, ['Always']);
-  if (typeof activeDeadlineSeconds !== 'number') return out;
+  if (!isNumeric(activeDeadlineSeconds)) return out;
   const why = `activeDeadlineSeconds in ${kind} is not Supported`;
   return [...out, causes.forbidden(`${at}.activeDeadlineSeconds`, why)];
 }

@@ -4,7 +4,7 @@ import { DecodeError } from '../../src/codec/typed.ts';
 import { coerceEmbedded, embeddedFaults } from '../../src/extensions/embedded.ts';
 import { listTypeFaults } from '../../src/extensions/list-types.ts';
 import { compilePattern, patternError } from '../../src/extensions/patterns.ts';
-import { ratchet, validateSchema } from '../../src/extensions/schema-validation.ts';
+import { validateSchema } from '../../src/extensions/schema-validation.ts';
 import type { Structural } from '../../src/meta/structural.ts';
 
 const list = (type: string, keys?: string[]): Structural => ({
@@ -71,8 +71,7 @@ describe('updates', () => {
       spec: { type: 'object', properties: { a: { type: 'string', maxLength: 1 }, b: { type: 'string' } } },
     },
   };
-  const faults = (object: JsonObject, old: JsonObject) =>
-    ratchet(validateSchema(object, schema), object, old).map((f) => f.field);
+  const faults = (object: JsonObject, old: JsonObject) => validateSchema(object, schema, old).map((f) => f.field);
 
   it('are not refused for values that they leave alone', () => {
     const old = { spec: { a: 'long', b: 'x' } };

@@ -1,5 +1,7 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
+import { jsonText } from '../../codec/json.ts';
 import { Writer } from '../../codec/wire.ts';
+import { isNumeric } from '../../util/go-numbers.ts';
 
 /**
  * OpenAPI documents in the protobuf form that gnostic defines (openapi.v2.Document and openapi.v3.Document), made from
@@ -20,13 +22,13 @@ const text: Field = (writer, number, value) => writer.string(number, String(valu
 const bool: Field = (writer, number, value) => {
   if (value === true) writer.bool(number, true);
 };
-const int: Field = (writer, number, value) => writer.integer(number, Number(value));
+const int: Field = (writer, number, value) => writer.integer(number, isNumeric(value) ? value : Number(value));
 const double: Field = (writer, number, value) => writer.double(number, Number(value));
 
 /** A value of any shape, as YAML text; JSON is YAML. */
 const any: Field = (writer, number, value) => {
   const mark = writer.mark();
-  writer.string(2, `${JSON.stringify(value)}\n`);
+  writer.string(2, `${jsonText(value)}\n`);
   writer.message(number, mark);
 };
 
@@ -216,7 +218,7 @@ const schemaOrReference: Field = (writer, number, value) =>
 
 /** openapi.v3.DefaultType has no place for objects and lists; they are left out, as gnostic does. */
 const default3: Field = (writer, number, value) => {
-  if (typeof value === 'number') wrapped(1, double)(writer, number, value);
+  if (isNumeric(value)) wrapped(1, double)(writer, number, value);
   if (typeof value === 'boolean') wrapped(2, (w, n, v) => w.bool(n, v === true))(writer, number, value);
   if (typeof value === 'string') wrapped(3, text)(writer, number, value);
 };

@@ -1,6 +1,7 @@
 import type { AggregatedDocuments } from '../../aggregation/documents.ts';
 import { mergeSwagger } from '../../aggregation/swagger.ts';
 import type { JsonObject } from '../../api/object.ts';
+import { jsonText } from '../../codec/json.ts';
 import { bufferedResponse } from '../../request/buffered-response.ts';
 import type { ClientHeaders } from '../../request/client-request.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
@@ -37,7 +38,7 @@ interface Encoding {
 
 const json: Encoding = {
   contentType: 'application/json',
-  encode: (document) => encoder.encode(JSON.stringify(document)),
+  encode: (document) => encoder.encode(jsonText(document)),
 };
 
 /** Media types by what Accept may call them: the protobuf types have an old name with `@`. */

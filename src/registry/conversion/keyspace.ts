@@ -1,5 +1,6 @@
 import type { KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
+import { parseTree } from '../../codec/json.ts';
 import { decodeStored, encodeStored } from '../../codec/stored.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { pageMemory } from '../../keyspace/pages.ts';
@@ -122,7 +123,7 @@ class RecordConverter {
       operation.meta.tag.storageVersion !== apiVersion;
     const puts = batch.operations.filter(isOwn);
     if (puts.length === 0) return batch;
-    const objects = puts.map((put) => JSON.parse(new TextDecoder().decode(put.value)) as KubeObject);
+    const objects = puts.map((put) => parseTree(new TextDecoder().decode(put.value)) as KubeObject);
     const converted = await convertCustom(this.#ctx, this.#resource, objects, apiVersion);
     const byPut = new Map<Operation, Put>();
     for (const [i, put] of puts.entries()) {

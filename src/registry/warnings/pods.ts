@@ -2,6 +2,7 @@ import { APP_ARMOR_ANNOTATION } from '../../api/annotations.ts';
 import { mapOf, objectAt, objectsAt, text as textOf, texts, at as valueAt } from '../../api/fields.ts';
 import { deepEqual, type JsonObject } from '../../api/object.ts';
 import { APP_ARMOR_ADVICE, appArmorOf } from '../../resources/strategies/app-armor.ts';
+import { isNumeric } from '../../util/go-numbers.ts';
 import { addressWarnings, eachAddress } from './addresses.ts';
 import { placementWarnings, podAffinityWarnings } from './node-labels.ts';
 import { containerResourceWarnings, fractionWarnings } from './resources.ts';
@@ -93,7 +94,7 @@ function specWarnings(spec: JsonObject, at: string, annotated: AnnotationWarning
     ]),
     ...portWarnings(ports),
     ...portNameWarnings(ports),
-    ...(typeof grace === 'number' && grace < 0
+    ...(isNumeric(grace) && grace < 0
       ? [`${at}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`]
       : []),
     ...podAffinityWarnings(spec, at),

@@ -1,4 +1,5 @@
-import { type CST, Lexer, Parser } from 'yaml';
+/** What libyaml accepts although the YAML specification, and so the library, does not. */
+import { CST, type Document, Lexer, Parser, visit } from 'yaml';
 
 const STATES = ['parseQuotedScalar', 'parseFlowCollection'] as const;
 type LexerInternals = { indentNext: number } & Record<(typeof STATES)[number], () => Generator<string, unknown>>;
@@ -23,4 +24,23 @@ export function* unindentedTokens(text: string): Generator<CST.Token> {
   const parser = new Parser();
   for (const lexeme of lexer.lex(text)) yield* parser.next(lexeme);
   yield* parser.end();
+}
+
+/** Accepts a comment with no space before it, and the escape `\'`. */
+export function allowAsLibyaml(document: Document.Parsed, text: string): void {
+  document.errors = document.errors.filter(
+    ({ code, message, pos }) =>
+      !message.startsWith('Comments must be separated') &&
+      !(code === 'BAD_DQ_ESCAPE' && text.startsWith("\\'", pos[0])),
+  );
+  if (document.errors.length > 0) return;
+  visit(document, {
+    Scalar(_, node) {
+      if (node.type !== 'QUOTE_DOUBLE') return;
+      const source = text
+        .slice(node.range![0], node.range![1])
+        .replace(/\\./g, (pair) => (pair === "\\'" ? "'" : pair));
+      node.value = CST.resolveAsScalar({ type: 'double-quoted-scalar', source, offset: 0, indent: 0 }).value;
+    },
+  });
 }
