@@ -10,6 +10,7 @@ import type { RequestPolicy } from '../policy/guard.ts';
 import type { Batch, Keyspace } from '../protocol/keyspace.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import type { DeleteOptions } from '../request/options.ts';
+import type { Observed } from '../request/stage.ts';
 import type { FanOut } from './fan-out.ts';
 
 /** What every stage may read, and the earlier stages fill in. */
@@ -43,6 +44,7 @@ export interface RequestContext {
   readonly outbound?: Outbound;
   /** Counts what admission does; absent only in unit tests of the store. */
   readonly admissionMetrics?: AdmissionMetrics;
+  readonly observed?: Observed;
   /** Waits so many milliseconds; absent only in unit tests. */
   readonly sleep?: (milliseconds: number) => Promise<void>;
   /** The request's audit record, where it is recorded. */

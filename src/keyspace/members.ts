@@ -6,6 +6,7 @@ import { joinStep } from './join.ts';
 import type { LayoutStore } from './layout-store.ts';
 import { measureRoundTrip } from './nearest.ts';
 import { purgeRemoved } from './purge.ts';
+import { type ReplicaReport, replicaReports } from './replica-stats.ts';
 import type { Route } from './route.ts';
 import { askMembers, locationIn } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -49,6 +50,10 @@ export class ShardMembers {
   /** The members by the leader's word. Throws UnavailableError when there is none. */
   show(deadline: number): Promise<Members> {
     return this.#leader({ action: 'show' }, deadline);
+  }
+
+  reports(): Promise<ReplicaReport[]> {
+    return replicaReports(this.#route);
   }
 
   /** Measures the round trip to each member. */

@@ -11,7 +11,7 @@ import { followTombstone } from './tombstone.ts';
 const TIMEOUT_MS = 2_000;
 const NO_KEYS = encodeGet({ keys: [], consistency: { type: 'any' } });
 
-async function peek(route: Route, id: number, operation: string, body: Uint8Array): Promise<Answer | undefined> {
+export async function peek(route: Route, id: number, operation: string, body: Uint8Array): Promise<Answer | undefined> {
   try {
     return decodeAnswer(await route.link(id).call(`peek${operation}`, body, TIMEOUT_MS * route.timeoutScale));
   } catch (error) {
@@ -32,6 +32,7 @@ export async function readPassively(
 ): Promise<Uint8Array | undefined> {
   const { memory } = route;
   const untried = new Set(route.members.filter((id) => (memory.avoid.get(id) ?? 0) <= now));
+  let fromFollower: Uint8Array | undefined;
   while (untried.size > 0) {
     const id = untried.has(memory.leader) ? memory.leader : Math.min(...untried);
     untried.delete(id);
@@ -40,10 +41,10 @@ export async function readPassively(
     else if (followTombstone(route, response) && !route.members.includes(id))
       return readPassively(route, operation, body, now);
     else if (response.status !== 'ok') return undefined;
-    else if (untried.has(response.leader)) memory.leader = response.leader;
+    else if (untried.has(response.leader)) [memory.leader, fromFollower] = [response.leader, response.payload];
     else return response.payload;
   }
-  return undefined;
+  return fromFollower;
 }
 
 /** The newest policy revision among the first majority of replicas to respond; undefined without a majority. */

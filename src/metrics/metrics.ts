@@ -6,77 +6,11 @@ import { SeriesLimit } from '../protocol/series-limit.ts';
 import { AUDIT_ERRORS, type MetricsTotals, type Sample } from '../protocol/telemetry.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
+import { LoopMetrics } from './loop-metrics.ts';
 import { type Family, Histogram, type Kind, renderFamilies, Series } from './prometheus.ts';
+import { RequestMetrics, type RequestOutcome } from './request-metrics.ts';
 
-/** What is known of a request once it is over. */
-export interface RequestOutcome {
-  info: RequestInfo;
-  method: string;
-  code: number;
-  seconds: number;
-  /** Bytes of the body of the answer, where known. */
-  bytes?: number;
-  /** What the request says of it, `All` for a dry run. */
-  dryRun?: readonly string[];
-}
-
-const requestLabels = ['component', 'dry_run', 'group', 'resource', 'scope', 'subresource', 'verb', 'version'];
-const withoutDryRun = requestLabels.filter((label) => label !== 'dry_run');
-const seconds = [0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60];
-const bytes = [1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
-
-const verbs: Readonly<Record<string, string>> = {
-  create: 'POST',
-  update: 'PUT',
-  patch: 'PATCH',
-  delete: 'DELETE',
-  deletecollection: 'DELETECOLLECTION',
-  get: 'GET',
-  list: 'LIST',
-  watch: 'WATCH',
-};
-
-/** Verb label: that of the API for resources, the method otherwise. */
-const verbOf = (info: RequestInfo, method: string) =>
-  info.isResourceRequest ? (verbs[info.verb] ?? info.verb.toUpperCase()) : method;
-
-/** Scope label: one object, a namespace, the cluster, or none outside the API. */
-function scopeOf(info: RequestInfo): string {
-  if (!info.isResourceRequest) return '';
-  if (info.name !== '' || info.verb === 'create') return 'resource';
-  return info.namespace === '' ? 'cluster' : 'namespace';
-}
-
-/** Paths outside the API that have a series of their own; any other counts under the empty one. */
-const measuredPaths = new Set([
-  '/healthz',
-  '/livez',
-  '/readyz',
-  '/metrics',
-  '/openapi/v2',
-  '/version',
-  '/api',
-  '/apis',
-]);
-
-const dryRunOf = ([first = '', ...others]: readonly string[]) =>
-  first === '' || [first, ...others].every((value) => value === 'All') ? first : 'invalid';
-
-function labelsOf(info: RequestInfo, method: string) {
-  const { isResourceRequest: inApi } = info;
-  return {
-    component: inApi ? 'apiserver' : '',
-    group: info.group,
-    resource: info.resource,
-    scope: scopeOf(info),
-    subresource: inApi ? info.subresource : measuredPaths.has(info.path) ? info.path : '',
-    verb: verbOf(info, method),
-    version: info.version,
-  };
-}
-
-const pick = (names: readonly string[], labels: Readonly<Record<string, string>>) =>
-  names.map((name) => labels[name] ?? '');
+const EXPIRY_HOURS = [0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 8640];
 
 /**
  * The metrics of one isolate, under upstream's names and labels. Stages report what they do; `/metrics` renders it.
@@ -84,25 +18,11 @@ const pick = (names: readonly string[], labels: Readonly<Record<string, string>>
 export class Metrics {
   readonly limit: SeriesLimit = new SeriesLimit();
   readonly #startedAt: Date;
-  readonly #requests = new Series(
-    'counter',
-    'apiserver_request_total',
-    'Requests answered, by what they asked for and the status code.',
-    ['code', ...requestLabels],
-  );
-  readonly #durations = new Histogram(
-    'apiserver_request_duration_seconds',
-    'Time from receipt of a request to its answer.',
-    requestLabels,
-    seconds,
-  );
-  readonly #sizes = new Histogram('apiserver_response_sizes', 'Sizes of answers in bytes.', withoutDryRun, bytes);
-  readonly #longRunning = new Series(
-    'gauge',
-    'apiserver_longrunning_requests',
-    'Requests open now that last, such as watches.',
-    withoutDryRun,
-    true,
+  readonly #certificates = new Histogram(
+    'apiserver_client_certificate_expiration_seconds',
+    'Remaining lifetime of the client certificates of requests.',
+    [],
+    EXPIRY_HOURS.map((hours) => hours * 3600),
   );
   readonly #inFlight = new Series(
     'gauge',
@@ -133,10 +53,20 @@ export class Metrics {
   /** Priority and fairness. */
   readonly flows = new FlowMetrics();
   readonly admission = new AdmissionMetrics();
+  readonly requests: RequestMetrics = new RequestMetrics();
+  readonly loops: LoopMetrics = new LoopMetrics();
+  /** Served at `/metrics/slis`. */
+  readonly healthChecks: Series = new Series('counter', 'kubernetes_healthchecks_total', 'Health checks by result.', [
+    'name',
+    'status',
+    'type',
+  ]);
 
   constructor(startedAt: Date) {
     this.#startedAt = startedAt;
-    for (const family of this.#families()) family.limit = this.limit;
+    for (const family of this.#all()) family.limit = this.limit;
+    this.#audit.add([], 0);
+    this.#certificates.initialize([]);
     this.#inFlight.set(['mutating'], 0);
     this.#inFlight.set(['readOnly'], 0);
   }
@@ -146,24 +76,23 @@ export class Metrics {
     return this.#startedAt;
   }
 
-  /** Counts a finished request. Requests that last are observed when they end. */
-  observe({ info, method, code, seconds: duration, bytes: size, dryRun = [] }: RequestOutcome): void {
-    const labels = { ...labelsOf(info, method), dry_run: dryRunOf(dryRun) };
-    const values = pick(requestLabels, labels);
-    this.#requests.add([String(code), ...values]);
-    if (labels.verb !== 'WATCH') this.#durations.observe(values, duration);
-    if (size !== undefined && labels.verb !== 'WATCH') this.#sizes.observe(pick(withoutDryRun, labels), size);
+  observe(outcome: RequestOutcome): void {
+    this.requests.observe(outcome);
   }
 
-  /** Counts a request among those that last, such as a watch, until the function that is returned is called. */
   longRunning(info: RequestInfo, method: string): () => void {
-    const values = pick(withoutDryRun, labelsOf(info, method));
-    this.#longRunning.add(values);
-    let open = true;
-    return () => {
-      if (open) this.#longRunning.add(values, -1);
-      open = false;
-    };
+    return this.requests.longRunning(info, method);
+  }
+
+  /** An expired certificate counts as zero, so that the histogram's sum never falls. */
+  clientCertificate(remainingMs: number): void {
+    this.#certificates.observe([], Math.max(0, remainingMs) / 1000);
+  }
+
+  /** `failures` has an entry for each check that ran, which is undefined if it passed. */
+  healthChecked(endpoint: string, failures: ReadonlyMap<string, string | undefined>): void {
+    for (const [name, failure] of failures)
+      this.healthChecks.add([name, failure === undefined ? 'success' : 'error', endpoint]);
   }
 
   /** Counts a request among those in flight until the function that is returned is called. */
@@ -201,17 +130,22 @@ export class Metrics {
   }
 
   samples(kind: Kind): Sample[] {
-    return this.#families().flatMap((family) => (family.kind === kind ? family.samples() : []));
+    return this.#all().flatMap((family) => (family.kind === kind ? family.samples() : []));
   }
 
   /** Everything as text. `objectCounts`: stored objects by `resource.group`; `totals`: the values of all isolates. */
   render(objectCounts: ReadonlyMap<string, number>, totals?: MetricsTotals): string {
     const started = startTime(new Date(totals?.startedAt ?? this.#startedAt));
     const state = renderFamilies([storedObjects(objectCounts), buildInfo(), memory(), started]);
-    return renderFamilies(this.#families(), totals?.samples) + state;
+    return renderFamilies(this.families(), totals?.samples) + state;
   }
 
-  #families(): Family[] {
+  #all(): Family[] {
+    return [...this.families(), this.healthChecks];
+  }
+
+  /** The families of `/metrics`. */
+  families(): Family[] {
     return [
       ...this.admission.families(),
       this.#auditErrors,
@@ -219,13 +153,12 @@ export class Metrics {
       this.#audit,
       this.#inFlight,
       ...this.flows.families(),
-      this.#longRunning,
-      this.#durations,
-      this.#requests,
-      this.#sizes,
+      ...this.requests.families(),
+      this.#certificates,
       this.#watchEvents,
       this.#users,
       this.#attempts,
+      ...this.loops.families(),
     ];
   }
 }

@@ -9,11 +9,14 @@ export type Kind = 'counter' | 'gauge' | 'limit';
 export interface Family {
   readonly name: string;
   readonly kind: Kind;
+  /** The HELP and TYPE lines. */
+  readonly head: string;
+  readonly isConstant?: boolean;
   /** Shared by the families that accumulate; absent in one that is built for a single response. */
   limit?: SeriesLimit;
   /** This isolate's values. */
   samples(): Sample[];
-  render(out: string[], samples: readonly Sample[]): void;
+  lines(sample: Sample): string[];
 }
 
 const escapeValue = (value: string) => value.replace(/[\\"\n]/g, (c) => (c === '\n' ? '\\n' : `\\${c}`));
@@ -25,24 +28,29 @@ function number(value: number): string {
     : String(value).replace(/e\+?(-?)(\d)$/, 'e$10$2');
 }
 
+/** Go's shortest format, because queries match `le` as text. */
+function boundLabel(bound: number): string {
+  const isPlain = bound === 0 || (bound >= 1e-4 && bound < 1e6);
+  return isPlain ? String(bound) : bound.toExponential().replace(/e([+-])(\d)$/, 'e$10$2');
+}
+
 /** One number per set of label values. */
 export class Series implements Family {
   limit?: SeriesLimit;
-  readonly #head: string;
+  readonly head: string;
   readonly name: string;
   readonly kind: Kind;
   readonly #labels: readonly string[];
   readonly #values = new Map<string, number>();
-  readonly #isConstant: boolean;
+  readonly isConstant: boolean;
 
   /** `isConstant`: shown also while it has no values, as kube-apiserver's always has some. */
   constructor(kind: Kind, name: string, help: string, labels: readonly string[], isConstant = false) {
-    this.#head = `# HELP ${name} ${help}\n# TYPE ${name} ${kind === 'limit' ? 'gauge' : kind}`;
+    this.head = `# HELP ${name} ${help}\n# TYPE ${name} ${kind === 'limit' ? 'gauge' : kind}`;
     this.kind = kind;
     this.name = name;
     this.#labels = labels;
-    this.#isConstant = isConstant;
-    if (labels.length === 0 && kind === 'counter') this.#values.set('', 0);
+    this.isConstant = isConstant;
   }
 
   /** Adds to the number under these label values, given in the order of the labels. */
@@ -74,11 +82,21 @@ export class Series implements Family {
     return [...this.#values].map(([key, value]) => [this.name, key, [value]]);
   }
 
-  render(out: string[], samples: readonly Sample[]): void {
-    if (samples.length === 0 && !this.#isConstant) return;
-    out.push(this.#head);
-    for (const [, key, [value = 0]] of samples)
-      out.push(`${this.name}${braces(labelText(this.#labels, key))} ${number(value)}`);
+  lines([, key, [value = 0]]: Sample): string[] {
+    return [`${this.name}${braces(labelText(this.#labels, key))} ${number(value)}`];
+  }
+}
+
+/** A gauge that is 1 once something has happened in any isolate. Stored as a counter, so that it outlives the isolate. */
+export class Indicator extends Series {
+  override readonly kind = 'counter';
+
+  constructor(name: string, help: string, labels: readonly string[]) {
+    super('gauge', name, help, labels, true);
+  }
+
+  override lines([name, key]: Sample): string[] {
+    return super.lines([name, key, [1]]);
   }
 }
 
@@ -91,7 +109,7 @@ interface Buckets {
 /** Observations per set of label values, counted in buckets. */
 export class Histogram implements Family {
   limit?: SeriesLimit;
-  readonly #head: string;
+  readonly head: string;
   readonly name: string;
   readonly kind = 'counter';
   readonly #labels: readonly string[];
@@ -99,7 +117,7 @@ export class Histogram implements Family {
   readonly #values = new Map<string, Buckets>();
 
   constructor(name: string, help: string, labels: readonly string[], bounds: readonly number[]) {
-    this.#head = `# HELP ${name} ${help}\n# TYPE ${name} histogram`;
+    this.head = `# HELP ${name} ${help}\n# TYPE ${name} histogram`;
     this.name = name;
     this.#labels = labels;
     this.#bounds = bounds;
@@ -107,6 +125,11 @@ export class Histogram implements Family {
 
   observe(values: readonly string[], value: number): void {
     this.#count(this.#bucketsOf(keyOf(values)), value);
+  }
+
+  /** Creates a series without observations. */
+  initialize(values: readonly string[]): void {
+    this.#bucketsOf(keyOf(values));
   }
 
   /** {@link observe} for one set of label values, which are looked up only once. */
@@ -138,21 +161,19 @@ export class Histogram implements Family {
     return [...this.#values].map(([key, { sum, count, counts }]) => [this.name, key, [sum, count, ...counts]]);
   }
 
-  render(out: string[], samples: readonly Sample[]): void {
-    if (samples.length === 0) return;
-    out.push(this.#head);
-    for (const [, key, [sum = 0, count, ...counts]] of samples) {
-      const labels = labelText(this.#labels, key);
-      const prefix = labels === '' ? '' : `${labels},`;
-      let below = 0;
-      counts.forEach((n, i) => {
-        below += n;
-        out.push(`${this.name}_bucket{${prefix}le="${number(this.#bounds[i]!)}"} ${below}`);
-      });
-      out.push(`${this.name}_bucket{${prefix}le="+Inf"} ${count}`);
-      out.push(`${this.name}_sum${braces(labels)} ${number(sum)}`);
-      out.push(`${this.name}_count${braces(labels)} ${count}`);
-    }
+  lines([, key, [sum = 0, count, ...counts]]: Sample): string[] {
+    const out: string[] = [];
+    const labels = labelText(this.#labels, key);
+    const prefix = labels === '' ? '' : `${labels},`;
+    let below = 0;
+    counts.forEach((n, i) => {
+      below += n;
+      out.push(`${this.name}_bucket{${prefix}le="${boundLabel(this.#bounds[i]!)}"} ${below}`);
+    });
+    out.push(`${this.name}_bucket{${prefix}le="+Inf"} ${count}`);
+    out.push(`${this.name}_sum${braces(labels)} ${number(sum)}`);
+    out.push(`${this.name}_count${braces(labels)} ${count}`);
+    return out;
   }
 }
 
@@ -168,7 +189,7 @@ interface Recent {
 /** Observations per set of label values, with quantiles of the latest. */
 export class Summary implements Family {
   limit?: SeriesLimit;
-  readonly #head: string;
+  readonly head: string;
   readonly name: string;
   readonly kind = 'counter';
   readonly #labels: readonly string[];
@@ -176,7 +197,7 @@ export class Summary implements Family {
   readonly #values = new Map<string, Recent>();
 
   constructor(name: string, help: string, labels: readonly string[], quantiles: readonly number[]) {
-    this.#head = `# HELP ${name} ${help}\n# TYPE ${name} summary`;
+    this.head = `# HELP ${name} ${help}\n# TYPE ${name} summary`;
     this.name = name;
     this.#labels = labels;
     this.#quantiles = quantiles;
@@ -200,20 +221,18 @@ export class Summary implements Family {
   }
 
   /** Quantiles cannot be summed: they are this isolate's. */
-  render(out: string[], samples: readonly Sample[]): void {
-    if (samples.length === 0) return;
-    out.push(this.#head);
-    for (const [, key, [sum = 0, count]] of samples) {
-      const labels = labelText(this.#labels, key);
-      const prefix = labels === '' ? '' : `${labels},`;
-      const sorted = this.#values.get(key)?.values.toSorted((a, b) => a - b) ?? [];
-      for (const quantile of this.#quantiles) {
-        const value = sorted[Math.ceil(quantile * sorted.length) - 1] ?? Number.NaN;
-        out.push(`${this.name}{${prefix}quantile="${number(quantile)}"} ${number(value)}`);
-      }
-      out.push(`${this.name}_sum${braces(labels)} ${number(sum)}`);
-      out.push(`${this.name}_count${braces(labels)} ${count}`);
+  lines([, key, [sum = 0, count]]: Sample): string[] {
+    const out: string[] = [];
+    const labels = labelText(this.#labels, key);
+    const prefix = labels === '' ? '' : `${labels},`;
+    const sorted = this.#values.get(key)?.values.toSorted((a, b) => a - b) ?? [];
+    for (const quantile of this.#quantiles) {
+      const value = sorted[Math.ceil(quantile * sorted.length) - 1] ?? Number.NaN;
+      out.push(`${this.name}{${prefix}quantile="${number(quantile)}"} ${number(value)}`);
     }
+    out.push(`${this.name}_sum${braces(labels)} ${number(sum)}`);
+    out.push(`${this.name}_count${braces(labels)} ${count}`);
+    return out;
   }
 }
 
@@ -230,14 +249,26 @@ function labelText(names: readonly string[], key: string): string {
   return names.map((name, i) => `${name}="${escapeValue(values[i] ?? '')}"`).join(',');
 }
 
-/** Families as one text, in the order given. `totals` replace this isolate's values. */
-export function renderFamilies(families: readonly Family[], totals?: readonly Sample[]): string {
-  const out: string[] = [];
+export type Snapshot = { family: Family; samples: Sample[] }[];
+
+/** The current values. `totals` replace this isolate's. */
+export function snapshotOf(families: readonly Family[], totals?: readonly Sample[]): Snapshot {
   const byName = Map.groupBy(totals ?? [], ([name]) => name);
-  for (const family of families) {
+  return families.map((family) => {
     const own = family.samples();
     const summed = totals !== undefined && family.kind !== 'limit';
-    family.render(out, summed ? addSamples(byName.get(family.name) ?? [], own, 0) : own);
+    return { family, samples: summed ? addSamples(byName.get(family.name) ?? [], own, 0) : own };
+  });
+}
+
+/** The text format, series by series. */
+export function* textOf(snapshot: Snapshot): Generator<string> {
+  for (const { family, samples } of snapshot) {
+    if (samples.length > 0 || family.isConstant) yield `${family.head}\n`;
+    for (const sample of samples) yield `${family.lines(sample).join('\n')}\n`;
   }
-  return `${out.join('\n')}\n`;
+}
+
+export function renderFamilies(families: readonly Family[], totals?: readonly Sample[]): string {
+  return [...textOf(snapshotOf(families, totals))].join('');
 }

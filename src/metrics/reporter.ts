@@ -64,6 +64,16 @@ export class MetricsReporter {
     }
   }
 
+  /** Reports now if a counter has grown. After a failure the counts go with the next report. */
+  async reportGrowth(): Promise<void> {
+    if (this.#pending === undefined && this.#growth(this.#metrics.samples('counter')).length === 0) return;
+    await this.#flush(this.#client.report).catch((error: unknown) => logPlatformError('metrics report', error));
+  }
+
+  #growth(counters: Sample[]): Sample[] {
+    return nonZero(addSamples(counters, this.#reported, -1));
+  }
+
   #scheduleAfter(quietMs: number): void {
     const { now, sleep, keep } = this.#runtime;
     if (now() < this.#dueAt + quietMs) return;
@@ -87,7 +97,7 @@ export class MetricsReporter {
 
   #nextReport(): MetricsReport {
     const counters = this.#metrics.samples('counter');
-    const increments = nonZero(addSamples(counters, this.#reported, -1));
+    const increments = this.#growth(counters);
     this.#reported = counters;
     return { isolate: this.#isolate, sequence: ++this.#sequence, increments, gauges: this.#metrics.samples('gauge') };
   }

@@ -1,8 +1,9 @@
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../api/identity.ts';
 import { builtins } from '../api/resource.ts';
 import { endsOnce } from '../request/ends-once.ts';
-import type { Stage } from '../request/stage.ts';
+import type { Observed, Stage } from '../request/stage.ts';
 import { afterBody } from '../request/streamed-response.ts';
+import { LOOPBACK_HOST } from './loop-metrics.ts';
 import type { Metrics } from './metrics.ts';
 import type { MetricsReporter } from './reporter.ts';
 
@@ -22,7 +23,9 @@ export const observation: Stage<
   { policy?: Served }
 > = (deps) => async (c, next) => {
   const started = Date.now();
-  const { method, signal } = c.req.raw;
+  const { method, signal, headers } = c.req.raw;
+  const observed: Observed = { queueMs: 0, mutatingMs: 0, validatingMs: 0, terminated: false, deprecated: false };
+  c.set('observed', observed);
   const landed = endsOnce(signal, deps.metrics.inFlight(!['GET', 'HEAD'].includes(method)));
   await next();
   afterBody(c.res, (streamed) => {
@@ -31,7 +34,10 @@ export const observation: Stage<
     const bytes = c.get('bytes') ?? streamed?.bytes;
     const seconds = (Date.now() - started) / 1000;
     const dryRun = c.get('url').searchParams.getAll('dryRun');
-    deps.metrics.observe({ info, method, code: c.res.status, seconds, dryRun, ...(bytes !== undefined && { bytes }) });
+    const code = c.res.status;
+    const isApply = method === 'PATCH' && headers.get('content-type') === 'application/apply-patch+yaml';
+    deps.metrics.observe({ info, method, code, seconds, dryRun, bytes, isApply, observed });
+    if (deps.loopback && c.get('url').host === LOOPBACK_HOST) deps.metrics.loops.request(method, code, seconds);
     // The timer of a report would keep the control loops' object billed, so they report as rarely as anonymous traffic.
     deps.reporter?.changed(deps.loopback === undefined && (c.get('user')?.name ?? ANONYMOUS) !== ANONYMOUS);
   });

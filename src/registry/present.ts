@@ -12,15 +12,13 @@ import { toPartialObjectMetadata, toPartialObjectMetadataList, toTable } from '.
 import { checkTransform } from '../printers/partial.ts';
 import type { EncodedAnswer, StoredRecord } from '../protocol/keyspace.ts';
 import { bufferedResponse } from '../request/buffered-response.ts';
+import { acceptsGzip, GZIP_THRESHOLD, gzipInit } from '../request/compression.ts';
 import { encoder, encodeTree } from '../request/encode.ts';
 import { GzipSource } from '../request/gzip-source.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
 import { type BodySource, StreamedResponse } from '../request/streamed-response.ts';
 import { readCustom } from '../resources/custom.ts';
 import { badRequest } from '../status/status.ts';
-
-/** Answers below this many bytes are not worth compressing (upstream's threshold). */
-const GZIP_THRESHOLD = 128 * 1024;
 
 /** Whether the stored bytes are what a client of this version gets, so that they may be copied without parsing. */
 export function canSplice(resource: Resource, record: StoredRecord): boolean {
@@ -146,20 +144,12 @@ export function encodeRecord(resource: Resource, form: Negotiated, record: Store
   return form.mediaType === 'application/json' && !form.pretty ? objectJson(record) : undefined;
 }
 
-const acceptsGzip = ({ request }: RequestContext): boolean =>
-  /\bgzip\b/.test(request.headers.get('accept-encoding') ?? '');
-
-const gzipped = (contentType: string, status: number): ResponseInit => ({
-  status,
-  headers: { 'Content-Type': contentType, 'Content-Encoding': 'gzip', Vary: 'Accept-Encoding' },
-  encodeBody: 'manual',
-});
-
 /** A large response, compressed if the client accepts that. */
 export function respondStreamed(ctx: RequestContext, body: BodySource, contentType: string): StreamedResponse {
   const { signal } = ctx.request;
-  if (acceptsGzip(ctx)) return new StreamedResponse(new GzipSource(body), gzipped(contentType, 200), signal);
-  return new StreamedResponse(body, { headers: { 'Content-Type': contentType } }, signal);
+  const headers = { 'Content-Type': contentType };
+  if (acceptsGzip(ctx.request.headers)) return new StreamedResponse(new GzipSource(body), gzipInit(headers), signal);
+  return new StreamedResponse(body, { headers }, signal);
 }
 
 /** A whole answer in one piece, compressed when it is large and the client can read that. */
@@ -178,11 +168,11 @@ export function respondEncoded(
   const kind = ctx.info.verb === 'list' ? 'page' : 'request';
   ctx.answered?.(body, contentType);
   const headers = { 'Content-Type': contentType };
-  if (body.byteLength < GZIP_THRESHOLD || !acceptsGzip(ctx)) {
+  if (body.byteLength < GZIP_THRESHOLD || !acceptsGzip(ctx.request.headers)) {
     return bufferedResponse(body, { status, headers }, ctx.request, kind);
   }
   encoded.gzip ??= gzipSync(body, { level: 1 });
-  return bufferedResponse(encoded.gzip, gzipped(contentType, status), ctx.request, kind);
+  return bufferedResponse(encoded.gzip, gzipInit(headers, status), ctx.request, kind);
 }
 
 /** Answers with one object of a resource in the form that the client asked for. */

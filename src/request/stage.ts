@@ -8,6 +8,17 @@ import { StreamedResponse } from './streamed-response.ts';
 import { requestUrl } from './url.ts';
 import { warningHeaders } from './warnings.ts';
 
+/** What later stages record for a request's metrics. */
+export interface Observed {
+  queueMs: number;
+  /** Mutating webhooks run in turn, so this is their sum; of the validating ones it is the longest. */
+  mutatingMs: number;
+  validatingMs: number;
+  /** The request timed out, or was rejected to limit load. */
+  terminated: boolean;
+  deprecated: boolean;
+}
+
 /** What the stages of a request hand to each other. Stages of higher layers declare the further variables that they use. */
 export interface RequestVariables {
   url: URL;
@@ -19,6 +30,7 @@ export interface RequestVariables {
   /** Path below the tenant, without escapes. */
   path: string;
   info: RequestInfo;
+  observed: Observed;
   keyspace: Keyspace;
   user: UserInfo;
   /** Bytes of the body of the answer; absent where it is a stream or an error. */
@@ -72,8 +84,10 @@ export const deadline: Stage<DeadlineDeps> =
     const end = Date.now() + milliseconds;
     const work = milliseconds < 1 ? undefined : next();
     if (work !== undefined) keep?.(work);
-    if (work === undefined || !(await endsWithin(milliseconds, work))) c.res = tooLate();
-    else if (c.res instanceof StreamedResponse) c.res.transfer.abortAfter(end - Date.now());
+    if (work === undefined || !(await endsWithin(milliseconds, work))) {
+      c.get('observed').terminated = true;
+      c.res = tooLate();
+    } else if (c.res instanceof StreamedResponse) c.res.transfer.abortAfter(end - Date.now());
   };
 
 export const refuse = (error: unknown): never => {

@@ -6,6 +6,7 @@ import type { FlowControl } from '../flowcontrol/index.ts';
 import type { ShardMembers } from '../keyspace/members.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { MetricsReporter } from '../metrics/reporter.ts';
+import type { MetricSources } from '../metrics/sources.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 
@@ -19,6 +20,7 @@ export interface AppDeps extends FilterDeps {
   metrics: Metrics;
   /** Absent where this isolate is the only one. */
   reporter?: MetricsReporter;
+  sources?: MetricSources;
   flowControl: FlowControl;
   /** Discovery and OpenAPI of aggregated API servers, as they were answered last; absent: they are left out. */
   documents?: DocumentCache;

@@ -94,6 +94,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     now,
     outbound,
     admissionMetrics: metrics.admission,
+    observed: c.get('observed'),
     sleep,
     longRunning,
     watchEvents,
@@ -112,6 +113,7 @@ export function onError(error: Error, c: Context<Env>): Response {
   if (error instanceof AuthorizerError) return plainInternalError(`${c.get('path')}${url.search}`, error.message);
   // Clients repeat a request that gets Retry-After, which is wrong once part of it has committed.
   const retryable = error instanceof OverloadedError || error instanceof MemoryExhaustedError;
+  if (retryable && c.get('observed')) c.get('observed').terminated = true;
   const reported = retryable && c.get('policy')?.committed ? new OutcomeUnknownError(error.message) : error;
   return answerError(reported, c.req.raw, url.searchParams);
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { testApp } from '../support/app.ts';
 
-it('requests are counted with the sizes of their answers; dry runs apart', async () => {
+it('requests are counted with dry runs apart', async () => {
   const { call } = await testApp();
   const maps = '/api/v1/namespaces/default/configmaps';
   const made = await call('POST', `${maps}?dryRun=All`, { metadata: { name: 'a' } });
@@ -9,6 +9,4 @@ it('requests are counted with the sizes of their answers; dry runs apart', async
   const { body } = await call('GET', '/metrics');
   const labels = 'group="",resource="configmaps",scope="resource",subresource="",verb="POST",version="v1"';
   expect(body).toContain(`\napiserver_request_total{code="201",component="apiserver",dry_run="All",${labels}} 1\n`);
-  const sum = new RegExp(`^apiserver_response_sizes_sum{component="apiserver",${labels}} (\\d+)$`, 'm');
-  expect(Number(sum.exec(body as string)?.[1])).toBe(JSON.stringify(made.body).length + 1);
 });

@@ -1,0 +1,37 @@
+import type { LoopMetrics } from '../../src/metrics/loop-metrics.ts';
+import type { QueueStats } from '../../src/protocol/stats.ts';
+import type { Outcome } from './outcome.ts';
+
+interface Item {
+  loop: string;
+  due: number;
+}
+
+/** Measures the work queue for the `workqueue_*` metrics. */
+export class QueueMeter {
+  readonly #now: () => number;
+  readonly #startedAt = new WeakMap<Item, number>();
+
+  constructor(now: () => number) {
+    this.#now = now;
+  }
+
+  async run(item: Item, metrics: LoopMetrics | undefined, work: () => Promise<Outcome>): Promise<Outcome> {
+    const started = this.#now();
+    this.#startedAt.set(item, started);
+    metrics?.started(item.loop, Math.max(0, started - item.due) / 1000);
+    const outcome = await work().finally(() => this.#startedAt.delete(item));
+    metrics?.finished(item.loop, (this.#now() - started) / 1000, outcome === 'later');
+    return outcome;
+  }
+
+  /** `due` includes the items that are running. */
+  stats(names: Iterable<string>, due: readonly Item[]): QueueStats[] {
+    return Array.from(names, (name) => {
+      const items = due.filter(({ loop }) => loop === name);
+      const ages = items.flatMap((item) => this.#startedAt.get(item) ?? []).map((at) => (this.#now() - at) / 1000);
+      const unfinishedSeconds = ages.reduce((sum, age) => sum + age, 0);
+      return { name, depth: items.length - ages.length, unfinishedSeconds, longestSeconds: Math.max(0, ...ages) };
+    });
+  }
+}

@@ -1,0 +1,33 @@
+import type { ReplicaStats } from '../protocol/stats.ts';
+import { peek } from './passive.ts';
+import type { Route } from './route.ts';
+import { followTombstone } from './tombstone.ts';
+
+export interface ReplicaReport {
+  id: number;
+  up: boolean;
+  /** Absent if the replica is down, or runs a release without the operation. */
+  stats?: ReplicaStats;
+}
+
+/** Asks every member of a shard. Needs no leader and leaves an idle group idle. */
+export async function replicaReports(route: Route): Promise<ReplicaReport[]> {
+  const reports = new Map<number, ReplicaReport>();
+  for (;;) {
+    const known = [...reports.values()].flatMap(({ stats }) => stats ?? []);
+    const [newest] = known.sort((a, b) => b.applied - a.applied);
+    if (newest !== undefined) route.know(newest);
+    const members = [...new Set([...route.members, ...(newest?.learners ?? [])])];
+    const missing = members.filter((id) => !reports.has(id));
+    if (missing.length === 0) return members.map((id) => reports.get(id)!);
+    await Promise.all(missing.map(async (id) => reports.set(id, await reportOf(route, id))));
+  }
+}
+
+async function reportOf(route: Route, id: number): Promise<ReplicaReport> {
+  const response = await peek(route, id, 'stats', new Uint8Array());
+  if (response === undefined) route.failed(id, Date.now());
+  else followTombstone(route, response);
+  if (response?.status !== 'ok') return { id, up: response?.status === 'malformed' };
+  return { id, up: true, stats: JSON.parse(new TextDecoder().decode(response.payload)) as ReplicaStats };
+}

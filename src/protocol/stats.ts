@@ -1,0 +1,32 @@
+/** What replicas, the control loops and the launcher report to a scrape of `/metrics`, as JSON. */
+import type { Members } from './members.ts';
+
+/** The response to a replica's `peekstats` operation. */
+export interface ReplicaStats
+  extends Pick<Members, 'leader' | 'applied' | 'voters' | 'votersOutgoing' | 'learners' | 'layout'> {
+  term: number;
+  commit: number;
+  /** Quiescent, or loaded from disk and not needed since. In the second case it knows no leader. */
+  idle: boolean;
+  revision: number;
+  compacted: number;
+  databaseBytes: number;
+  quotaBytes: number;
+}
+
+export interface QueueStats {
+  name: string;
+  /** Items that are due and have not started. */
+  depth: number;
+  /** Sum and maximum of the ages of the runs in progress. */
+  unfinishedSeconds: number;
+  longestSeconds: number;
+}
+
+export interface ProcessStats {
+  cpuSeconds: number;
+  residentBytes: number;
+  virtualBytes: number;
+  /** On Linux only. */
+  openFiles?: number;
+}

@@ -1,0 +1,71 @@
+import type { RequestContext } from '../context/context.ts';
+import { checksOf, healthEndpoints, runChecks } from '../discovery/health.ts';
+import { MAIN } from '../keyspace/shards.ts';
+import { passiveOf } from '../keyspace/view.ts';
+import {
+  apiServiceFamilies,
+  buildFamilies,
+  healthFamilies,
+  processFamilies,
+  queueFamilies,
+  replicaFamilies,
+  startTimeFamilies,
+  storageFamilies,
+} from '../metrics/collectors.ts';
+import { metricsResponse } from '../metrics/exposition.ts';
+import { type Family, snapshotOf } from '../metrics/prometheus.ts';
+import type { RequestPolicy } from '../policy/guard.ts';
+import type { AppDeps } from './deps.ts';
+import { healthProbes } from './health-probes.ts';
+import { inventoryOf } from './inventory.ts';
+
+/** Serves `/metrics` and `/metrics/slis`. */
+export async function serveMetrics(ctx: RequestContext, policy: RequestPolicy, deps: AppDeps): Promise<Response> {
+  const { metrics, reporter, config } = deps;
+  const isHealth = ctx.info.path === '/metrics/slis';
+  const current = await (isHealth ? collectHealth(ctx, policy, deps) : collectState(policy, deps));
+  const totals = await reporter?.totals();
+  const startedAt = totals?.startedAt ?? metrics.startedAt.getTime();
+  const snapshot = [
+    ...snapshotOf(isHealth ? [metrics.healthChecks] : metrics.families(), totals?.samples),
+    ...snapshotOf([...current, ...startTimeFamilies(startedAt)]),
+  ];
+  const enabled = snapshot.filter(({ family }) => !config.disabledMetrics?.includes(family.name));
+  return metricsResponse(ctx.request, enabled, startedAt);
+}
+
+async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Family[]> {
+  const { metrics, sources } = deps;
+  const [storage, queues = [], process] = await Promise.all([
+    collectStorage(policy, deps),
+    sources?.queues(),
+    sources?.process(),
+  ]);
+  metrics.requests.initialize();
+  metrics.loops.initialize(queues.map(({ name }) => name));
+  return [...queueFamilies(queues), ...storage, ...buildFamilies(), ...processFamilies(process)];
+}
+
+async function collectStorage(
+  { tenant, bare, bundle }: RequestPolicy,
+  { config, members }: AppDeps,
+): Promise<Family[]> {
+  const names = [MAIN, ...config.tenant.shards.map(({ name }) => name)];
+  const shards = await Promise.all(
+    names.map(async (shard) => ({ shard, replicas: (await members?.(tenant, shard)?.reports()) ?? [] })),
+  );
+  const { counts, apiServices = [] } = await inventoryOf(passiveOf(bare), bundle, shards);
+  // A local APIService is always available; the policy has the state of the others, which replaces that value.
+  const services = [...apiServices.map((name) => ({ name, available: true })), ...bundle.aggregated.values()];
+  return [...apiServiceFamilies(services), ...storageFamilies(shards, counts), ...replicaFamilies(shards)];
+}
+
+/** Runs the checks, because the isolate that served the last probe may be another one. */
+async function collectHealth(ctx: RequestContext, policy: RequestPolicy, { metrics }: AppDeps): Promise<Family[]> {
+  const failures = await runChecks(healthEndpoints.flatMap(checksOf), healthProbes(ctx, policy));
+  const checks = healthEndpoints.flatMap((type) =>
+    checksOf(type).map(({ name }) => ({ name, type, passed: failures.get(name) === undefined })),
+  );
+  for (const { name, type } of checks) metrics.healthChecks.add([name, 'success', type], 0);
+  return healthFamilies(checks);
+}
