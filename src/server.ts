@@ -9,6 +9,7 @@ import { FlowControl } from './flowcontrol/index.ts';
 import { membersClient, type ShardedTenant, seatClaimer } from './keyspace/client.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { MetricsReporter } from './metrics/reporter.ts';
+import { metricSources } from './metrics/sources.ts';
 import { type Outbound, outboundOf } from './outbound/index.ts';
 import type { Bindings } from './protocol/bindings.ts';
 import { type TelemetryClient, telemetryClient } from './protocol/telemetry.ts';
@@ -69,6 +70,7 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
     now: () => new Date(),
     outbound,
     documents: documentCache(),
+    sources: metricSources(env, config.tenant.uid, shards().placement),
     auditor: auditorOf(env, options, outbound),
   };
   return { config, stored, fetch: lazyApp({ ...deps, fanOut }), loopback: lazyApp({ ...deps, loopback: SERVER }) };

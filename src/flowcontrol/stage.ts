@@ -18,8 +18,11 @@ const queueing: Filter<{ flowControl: FlowControl }> = (deps) => async (c, next)
   const classification = isLongRunning(info) ? undefined : flows.classify(user, info);
   if (classification === undefined) return next();
   const asked = { user, info, query: c.get('url').searchParams };
+  const queued = Date.now();
   const turn = deps.flowControl.enter(c.get('tenant'), flows, classification, asked, c.req.raw.signal);
   const pass = await timed(c.get('audit'), 'apf-queue-wait', turn);
+  c.get('observed').queueMs = Date.now() - queued;
+  c.get('observed').terminated ||= typeof pass === 'number';
   if (typeof pass === 'number') c.res = tooManyFlows(pass);
   else await next().finally(() => releaseAfter(c.res, pass));
   c.res.headers.set('X-Kubernetes-Pf-Flowschema-Uid', classification.schema.uid);
@@ -34,7 +37,11 @@ const maxInflight: Filter = ({ config }) => {
     const info = c.get('info');
     if (isLasting(info)) return next();
     const seats = info.verb === 'get' || info.verb === 'list' ? reads : writes;
-    if (seats.free === 0) return c.get('user').groups.includes('system:masters') ? next() : tooManyFlows(1);
+    if (seats.free === 0) {
+      if (c.get('user').groups.includes('system:masters')) return next();
+      c.get('observed').terminated = true;
+      return tooManyFlows(1);
+    }
     seats.free--;
     const done = endsOnce(c.req.raw.signal, () => seats.free++);
     return next().finally(() => releaseAfter(c.res, { done }));

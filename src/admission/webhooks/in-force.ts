@@ -28,6 +28,8 @@ export async function observed<T>(
   const done = (code: number, rejected: boolean) => {
     const milliseconds = Date.now() - started;
     ctx.audit?.latency.took(type === 'admit' ? 'mutating-webhook' : 'validating-webhook', milliseconds);
+    if (ctx.observed && type === 'admit') ctx.observed.mutatingMs += milliseconds;
+    else if (ctx.observed) ctx.observed.validatingMs = Math.max(ctx.observed.validatingMs, milliseconds);
     metrics?.called({ name, operation, type, code, rejected, seconds: milliseconds / 1000 });
   };
   try {

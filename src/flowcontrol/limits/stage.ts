@@ -3,7 +3,7 @@ import { ANONYMOUS, type UserInfo } from '../../api/identity.ts';
 import type { Filter } from '../../audit/filter.ts';
 import { NoSpaceError } from '../../protocol/keyspace.ts';
 import { endsOnce } from '../../request/ends-once.ts';
-import { pause } from '../../request/stage.ts';
+import { type Observed, pause } from '../../request/stage.ts';
 import { afterBody } from '../../request/streamed-response.ts';
 import type { StatusError } from '../../status/status.ts';
 import { MemoryShare } from '../../util/memory-share.ts';
@@ -39,7 +39,8 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
   /** A revoked token passes this stage, and fails only with the request's read or write. */
   const revoked = new LRUCache<string, true>({ max: 64 });
 
-  async function reject(error: StatusError): Promise<never> {
+  async function reject(observed: Observed, error: StatusError): Promise<never> {
+    observed.terminated = true;
     if (delayedRejections.take(Date.now())) await sleep(REJECTION_DELAY_MS);
     throw error;
   }
@@ -52,8 +53,8 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
       ? allowances.unauthenticated
       : allowances[method === 'DELETE' ? 'deletions' : 'general'];
     const delay = throttle.reserve(now().getTime());
-    if (delay === undefined) return reject(rateExceeded(requestsPerSecond));
-    if (!isolateSeats.take(owner)) return reject(shareExceeded('concurrent requests'));
+    if (delay === undefined) return reject(c.get('observed'), rateExceeded(requestsPerSecond));
+    if (!isolateSeats.take(owner)) return reject(c.get('observed'), shareExceeded('concurrent requests'));
     const release = endsOnce(signal, () => isolateSeats.release(owner));
     memory.include(signal);
     if (delay >= 1) await sleep(delay);

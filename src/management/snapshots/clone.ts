@@ -18,6 +18,7 @@ const INHERITED: readonly (keyof Config)[] = [
   'controlLoops',
   'eventTTLSeconds',
   'compactionIntervalSeconds',
+  'disabledMetrics',
   'auditPolicy',
   'auditLog',
   'auditLogOptions',
