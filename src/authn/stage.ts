@@ -28,6 +28,7 @@ export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> =
     onInvalid: () => {
       invalid = true;
     },
+    onCertificate: (expires) => deps.metrics.clientCertificate(expires - now().getTime()),
     ...own,
   };
   const known = await authenticate(c.req.raw, asked).catch((error: unknown) => {

@@ -33,6 +33,8 @@ export interface AuthenticationDeps extends TokenDeps {
   loopback?: UserInfo;
   /** Told when the request is rejected for an invalid credential, as opposed to a missing one. */
   onInvalid?: () => void;
+  /** Receives the expiry of a client certificate, valid or not, in ms since 1970. */
+  onCertificate?: (expires: number) => void;
 }
 
 export interface Authenticated {

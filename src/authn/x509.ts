@@ -20,6 +20,8 @@ interface Verified {
   user: UserInfo;
   notBefore: number;
   notAfter: number;
+  /** Of the client's own certificate. */
+  expires: number;
 }
 
 /**
@@ -39,8 +41,16 @@ function verifiedBy(trust: Trust): ExpiringCache<Verified> {
 const COMMON_NAME = '2.5.4.3';
 const ORGANIZATION = '2.5.4.10';
 
-async function verify(der: Uint8Array<ArrayBuffer>, chain: Uint8Array<ArrayBuffer>[], roots: string, now: number) {
+async function verify(
+  der: Uint8Array<ArrayBuffer>,
+  chain: Uint8Array<ArrayBuffer>[],
+  roots: string,
+  now: number,
+  onCertificate: AuthenticationDeps['onCertificate'],
+) {
   const certificate = new X509Certificate(der);
+  const expires = certificate.notAfter.getTime();
+  onCertificate?.(expires);
   const intermediates = chain.map((c) => new X509Certificate(c));
   const whole = await chainTo(certificate, certificatesOfPem(roots), intermediates, now);
   if (whole === undefined) throw unauthorized();
@@ -52,6 +62,7 @@ async function verify(der: Uint8Array<ArrayBuffer>, chain: Uint8Array<ArrayBuffe
   };
   return {
     user,
+    expires,
     notBefore: Math.max(...whole.map(({ notBefore }) => notBefore.getTime())),
     notAfter: Math.min(...whole.map(({ notAfter }) => notAfter.getTime())),
   };
@@ -71,6 +82,7 @@ export async function certifiedSubject(
   request: ClientRequest,
   trust: Trust,
   now: number,
+  onCertificate?: AuthenticationDeps['onCertificate'],
 ): Promise<UserInfo | undefined> {
   const tls = (request.cf as { tlsClientAuth?: { certRFC9440?: string; certChainRFC9440?: string } } | undefined)
     ?.tlsClientAuth;
@@ -81,12 +93,13 @@ export async function certifiedSubject(
   const cache = verifiedBy(trust);
   const known = cache.get(key, now);
   if (known !== undefined) {
+    onCertificate?.(known.expires);
     if (known.notBefore > now || known.notAfter < now) throw unauthorized();
     return known.user;
   }
   const [der] = byteSequences(header);
   if (der === undefined) throw unauthorized();
-  const result = await verify(der, byteSequences(chain), trust.clientCA, now).catch(() => {
+  const result = await verify(der, byteSequences(chain), trust.clientCA, now, onCertificate).catch(() => {
     throw unauthorized();
   });
   cache.set(key, result, now);
@@ -102,6 +115,6 @@ export async function clientCertificate(
   const user =
     clientCA === '' || !edgeClientCertificates
       ? undefined
-      : await certifiedSubject(request, deps.config, deps.now().getTime());
+      : await certifiedSubject(request, deps.config, deps.now().getTime(), deps.onCertificate);
   return user === undefined || user.name === '' ? undefined : { user };
 }
