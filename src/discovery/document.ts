@@ -1,3 +1,4 @@
+import { gzipSync } from 'node:zlib';
 import { text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { encodeProtobuf } from '../codec/protobuf.ts';
@@ -34,6 +35,14 @@ export function documentBody(document: Document, form: Negotiated): Uint8Array {
     document.bodies.set(key, body);
   }
   return body;
+}
+
+const compressed = new WeakMap<Uint8Array, Uint8Array>();
+
+/** The gzip of a {@link documentBody}, cached for as long as that is. */
+export function gzipOf(body: Uint8Array): Uint8Array {
+  if (!compressed.has(body)) compressed.set(body, gzipSync(body, { level: 1 }));
+  return compressed.get(body)!;
 }
 
 /** Upper-case hexadecimal SHA-512 of bytes, as upstream makes entity tags and hashes of documents. */

@@ -100,6 +100,7 @@ export async function answerHealth(
   endpoint: HealthEndpoint,
   query: URLSearchParams,
   probes: HealthProbes,
+  observe?: (outcomes: Outcomes) => void,
 ): Promise<Response> {
   const all = checksOf(endpoint);
   const excluded = new Set(query.getAll('exclude'));
@@ -107,6 +108,7 @@ export async function answerHealth(
     all.filter(({ name }) => !excluded.has(name)),
     probes,
   );
+  observe?.(outcomes);
   const lines = all.map(({ name }) => {
     if (excluded.has(name)) return `[+]${name} excluded: ok\n`;
     return outcomes.get(name) === undefined ? `[+]${name} ok\n` : `[-]${name} failed: reason withheld\n`;

@@ -1,7 +1,7 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import { builtins } from '../api/resource.ts';
 import { versionInfo } from '../api/version.ts';
-import { type Metrics, renderHealth } from '../metrics/metrics.ts';
+import { acceptsGzip, GZIP_THRESHOLD, gzipInit, isNotModified } from '../request/compression.ts';
 import { plainText } from '../request/error-response.ts';
 import {
   type Endpoint,
@@ -16,19 +16,14 @@ import {
 import { methodNotAllowed, noSuchResource } from '../status/status.ts';
 import { type Elsewhere, groupDiscoveryList } from './aggregated.ts';
 import { type Catalog, catalogOf, derived, isBuiltinGroup } from './catalog.ts';
-import { type Document, documentBody, makeDocument, sha512 } from './document.ts';
+import { type Document, documentBody, gzipOf, makeDocument, sha512 } from './document.ts';
 import { apiGroup, apiGroupList, apiResourceList, apiVersions } from './groups.ts';
-import { answerCheck, answerHealth, checksOf, type HealthEndpoint, healthEndpoints, runChecks } from './health.ts';
+import { answerCheck, answerHealth, checksOf, type HealthEndpoint, healthEndpoints } from './health.ts';
 import { answerOpenApi } from './openapi/routes.ts';
 import { answerFlagz, answerStatusz } from './pages.ts';
 import type { DiscoveryDeps, DiscoveryRequest } from './types.ts';
 
 type Answer = Promise<Response> | undefined;
-
-const metricsHeaders = ({ startedAt }: Pick<Metrics, 'startedAt'>) => ({
-  'Content-Type': 'text/plain; version=0.0.4; charset=utf-8; escaping=underscores',
-  'Process-Start-Time-Unix': String(Math.floor(startedAt.getTime() / 1000)),
-});
 
 /** The group that the aggregator serves by itself: its path is routed as those of resources are. */
 const ROUTED_GROUP = 'apiregistration.k8s.io';
@@ -48,7 +43,7 @@ export function unknownPath(path: string): Response {
 }
 
 /**
- * Answers discovery, OpenAPI, version, health, metrics and the list of paths. `undefined` if the path belongs to none
+ * Answers discovery, OpenAPI, version, health and the list of paths. `undefined` if the path belongs to none
  * of them (then it is a resource's, or {@link unknownPath}). Throws a StatusError for a wrong method or Accept header.
  */
 export function answerDiscovery(request: DiscoveryRequest, deps: DiscoveryDeps): Answer {
@@ -61,7 +56,8 @@ type Section = (request: DiscoveryRequest, deps: DiscoveryDeps, parts: string[])
 
 const health: Section = ({ path, query }, deps, parts) => {
   const endpoint = parts[0] as HealthEndpoint;
-  if (path === `/${endpoint}`) return answerHealth(endpoint, query, deps.health);
+  if (path === `/${endpoint}`)
+    return answerHealth(endpoint, query, deps.health, (outcomes) => deps.metrics.healthChecked(endpoint, outcomes));
   const check = checksOf(endpoint).find(({ name }) => path === `/${endpoint}/${name}`);
   return check === undefined ? undefined : answerCheck(check, deps.health);
 };
@@ -76,11 +72,6 @@ const version: Section = (request, _, parts) => {
   onlyGet(request);
   negotiate(request.headers.get('accept'), { routed: [JSON_TYPE], plain: mediaTypes, transforms: () => true });
   return rawJson(versionInfo);
-};
-
-const metrics: Section = ({ path }, deps) => {
-  if (path === '/metrics') return renderMetrics(deps);
-  return path === '/metrics/slis' ? renderSlis(deps) : undefined;
 };
 
 const api: Section = (request, deps, parts) => {
@@ -129,7 +120,6 @@ const sections: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['healthz', health],
   ['livez', health],
   ['readyz', health],
-  ['metrics', metrics],
   [
     'openapi',
     (request, { documents, custom, aggregated, now }) =>
@@ -163,6 +153,8 @@ function answered(request: DiscoveryRequest, document: Document, form: Negotiate
   const body = documentBody(document, form);
   request.answered?.(body, form.contentType);
   headers.set('Content-Type', form.contentType);
+  if (body.length >= GZIP_THRESHOLD && acceptsGzip(request.headers))
+    return new Response(gzipOf(body), gzipInit(headers));
   return new Response(body, { headers });
 }
 
@@ -204,26 +196,13 @@ async function respondTagged(
 ): Promise<Response> {
   document.etag ??= `"${await sha512(documentBody(document, { mediaType: JSON_TYPE, contentType: JSON_TYPE, pretty: false }))}"`;
   const headers = new Headers({ ETag: document.etag, Vary: 'Accept', 'Cache-Control': 'public' });
-  if (request.headers.get('if-none-match') === document.etag) return new Response(null, { status: 304, headers });
+  if (isNotModified(request.headers, document.etag)) return new Response(null, { status: 304, headers });
   return answered(request, document, form, headers);
 }
 
 /** Documents that upstream writes past negotiation: always indented JSON. */
 async function rawJson(value: object): Promise<Response> {
   return new Response(JSON.stringify(value, undefined, 2), { headers: { 'Content-Type': JSON_TYPE } });
-}
-
-async function renderMetrics(deps: DiscoveryDeps): Promise<Response> {
-  const [counts, totals] = await Promise.all([deps.objectCounts(), deps.totals?.()]);
-  const startedAt = new Date(totals?.startedAt ?? deps.metrics.startedAt);
-  return new Response(deps.metrics.render(counts, totals), { headers: metricsHeaders({ startedAt }) });
-}
-
-async function renderSlis(deps: DiscoveryDeps): Promise<Response> {
-  const outcomes = await Promise.all(
-    healthEndpoints.map(async (endpoint) => [endpoint, await runChecks(checksOf(endpoint), deps.health)] as const),
-  );
-  return new Response(renderHealth(new Map(outcomes)), { headers: metricsHeaders(deps.metrics) });
 }
 
 const fixedPaths = [

@@ -1,6 +1,5 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import type { Metrics } from '../metrics/metrics.ts';
-import type { MetricsTotals } from '../protocol/telemetry.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
 import type { AggregatedVersions, CustomRows } from './catalog.ts';
 import type { HealthProbes } from './health.ts';
@@ -32,12 +31,8 @@ export interface DiscoveryDeps {
   documents?: AggregatedDocuments;
   health: HealthProbes;
   metrics: Metrics;
-  /** The metrics of all isolates; undefined where there is only this one. */
-  totals?(): Promise<MetricsTotals> | undefined;
   /** Flags that the server was started with, by name. */
   flags?: Readonly<Record<string, string>>;
-  /** Stored objects by `resource.group`, for `/metrics`. */
-  objectCounts(): Promise<ReadonlyMap<string, number>>;
   /** The clock of headers such as Expires; that of the runtime when left out. */
   now?(): Date;
 }

@@ -1,13 +1,11 @@
 import type { RequestInfo } from '../api/identity.ts';
-import type { JsonObject } from '../api/object.ts';
-import { versionInfo } from '../api/version.ts';
 import type { AuditLevel } from '../config/audit/policy.ts';
 import { SeriesLimit } from '../protocol/series-limit.ts';
-import { AUDIT_ERRORS, type MetricsTotals, type Sample } from '../protocol/telemetry.ts';
+import { AUDIT_ERRORS, type Sample } from '../protocol/telemetry.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
 import { LoopMetrics } from './loop-metrics.ts';
-import { type Family, Histogram, type Kind, renderFamilies, Series } from './prometheus.ts';
+import { type Family, Histogram, type Kind, Series } from './prometheus.ts';
 import { RequestMetrics, type RequestOutcome } from './request-metrics.ts';
 
 const EXPIRY_HOURS = [0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 8640];
@@ -133,13 +131,6 @@ export class Metrics {
     return this.#all().flatMap((family) => (family.kind === kind ? family.samples() : []));
   }
 
-  /** Everything as text. `objectCounts`: stored objects by `resource.group`; `totals`: the values of all isolates. */
-  render(objectCounts: ReadonlyMap<string, number>, totals?: MetricsTotals): string {
-    const started = startTime(new Date(totals?.startedAt ?? this.#startedAt));
-    const state = renderFamilies([storedObjects(objectCounts), buildInfo(), memory(), started]);
-    return renderFamilies(this.families(), totals?.samples) + state;
-  }
-
   #all(): Family[] {
     return [...this.families(), this.healthChecks];
   }
@@ -161,61 +152,4 @@ export class Metrics {
       ...this.loops.families(),
     ];
   }
-}
-
-function storedObjects(counts: ReadonlyMap<string, number>): Series {
-  const series = new Series('gauge', 'apiserver_storage_objects', 'Stored objects by resource.', ['resource']);
-  for (const [resource, count] of counts) series.set([resource], count);
-  return series;
-}
-
-const buildLabels: readonly [label: string, field: string][] = [
-  ['build_date', 'buildDate'],
-  ['compiler', 'compiler'],
-  ['git_commit', 'gitCommit'],
-  ['git_tree_state', 'gitTreeState'],
-  ['git_version', 'gitVersion'],
-  ['go_version', 'goVersion'],
-  ['major', 'major'],
-  ['minor', 'minor'],
-  ['platform', 'platform'],
-];
-
-function buildInfo(): Series {
-  const series = new Series(
-    'gauge',
-    'kubernetes_build_info',
-    'Always 1; the labels say what was built.',
-    buildLabels.map(([label]) => label),
-  );
-  const info: JsonObject = versionInfo;
-  series.set(
-    buildLabels.map(([, field]) => String(info[field])),
-    1,
-  );
-  return series;
-}
-
-/** Resident memory, where the runtime tells it. */
-function memory(): Series {
-  const series = new Series('gauge', 'process_resident_memory_bytes', 'Resident memory in bytes.', [], true);
-  const { process } = globalThis as { process?: { memoryUsage?: () => { rss?: number } } };
-  const resident = process?.memoryUsage?.().rss;
-  if (resident) series.set([], resident);
-  return series;
-}
-
-function startTime(startedAt: Date): Series {
-  const series = new Series('gauge', 'process_start_time_seconds', 'When serving began, in seconds since 1970.', []);
-  series.set([], startedAt.getTime() / 1000);
-  return series;
-}
-
-/** `/metrics/slis`: the outcome of each health check. */
-export function renderHealth(outcomes: ReadonlyMap<string, ReadonlyMap<string, string | undefined>>): string {
-  const state = new Series('gauge', 'kubernetes_healthcheck', 'Whether a health check passes.', ['name', 'type']);
-  for (const [type, checks] of outcomes) {
-    for (const [name, reason] of checks) state.set([name, type], reason === undefined ? 1 : 0);
-  }
-  return renderFamilies([state]);
 }

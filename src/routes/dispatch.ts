@@ -193,6 +193,7 @@ const deprecations: ReadonlyMap<string, string> = new Map([
 function warnOfDeprecation(ctx: RequestContext, warning: string | undefined): void {
   if (warning === undefined) return;
   ctx.warnings.push(warning);
+  if (ctx.observed) ctx.observed.deprecated = true;
   ctx.annotate?.('k8s.io/deprecated', 'true');
 }
 

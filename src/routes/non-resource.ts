@@ -6,11 +6,10 @@ import { serveIssuer } from '../authn/issuer.ts';
 import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
 import { dumpOf } from '../flowcontrol/dump.ts';
-import { passiveOf, UNAUTHENTICATED_STALE_MS } from '../keyspace/view.ts';
+import { UNAUTHENTICATED_STALE_MS } from '../keyspace/view.ts';
 import { unreachable } from '../outbound/index.ts';
 import { passivePolicy } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
-import type { Keyspace } from '../protocol/keyspace.ts';
 import { pathPrefixOf } from '../tenants/resolve.ts';
 import { ExpiringCache } from '../util/cache.ts';
 import type { AppDeps } from './deps.ts';
@@ -39,21 +38,6 @@ async function confirmPolicy(
   if (refreshed.get(tenant, Date.now())) return;
   refreshed.set(tenant, true, Date.now());
   keep?.(passivePolicy(tenant, policy.bare).catch((error: unknown) => onError?.(error)));
-}
-
-/** Stored objects by `resource.group`, counted by the replica. */
-async function objectCounts(keyspace: Keyspace): Promise<ReadonlyMap<string, number>> {
-  const rows = [...builtins.values()].flatMap((group) => [...group.values()]).filter(({ storage }) => storage);
-  const counts = rows.map(async ({ resource, group, storage }) => {
-    const page = await keyspace.list({
-      prefix: `${storage!.prefix}/`,
-      limit: 1,
-      consistency: { type: 'leader' },
-      keysOnly: true,
-    });
-    return [group === '' ? resource : `${resource}.${group}`, page.records.length + (page.remaining ?? 0)] as const;
-  });
-  return new Map(await Promise.all(counts));
 }
 
 /** What other servers say of themselves; undefined where there are none. */
@@ -110,8 +94,6 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       ...(documents && { documents }),
       metrics: deps.metrics,
       flags: deps.config.flags,
-      totals: () => deps.reporter?.totals(),
-      objectCounts: () => objectCounts(passiveOf(policy.bare)),
       health: healthProbes(ctx, policy),
     },
   );

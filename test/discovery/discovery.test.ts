@@ -163,7 +163,7 @@ describe('paths and methods', () => {
     for (const path of ['/api', '/api/v1', '/apis/apps/v1', '/version']) {
       await expect(ask(path, { method: 'HEAD' })).rejects.toThrow(/does not allow/);
     }
-    for (const path of ['/', '/apis', '/apis/apps', '/livez', '/metrics', '/openapi/v2']) {
+    for (const path of ['/', '/apis', '/apis/apps', '/livez', '/openapi/v2']) {
       expect((await ask(path, { method: 'HEAD' }))!.status).toBe(200);
     }
   });

@@ -14,7 +14,6 @@ export const deps = (more: Partial<DiscoveryDeps> = {}): DiscoveryDeps => ({
   aggregated: new Map(),
   health: { storage: well, bootstrap: well, policy: well },
   metrics: new Metrics(now),
-  objectCounts: async () => new Map(),
   now: () => now,
   ...more,
 });

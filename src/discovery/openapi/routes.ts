@@ -1,9 +1,11 @@
+import { gzipSync } from 'node:zlib';
 import type { AggregatedDocuments } from '../../aggregation/documents.ts';
 import { mergeSwagger } from '../../aggregation/swagger.ts';
 import type { JsonObject } from '../../api/object.ts';
 import { jsonText } from '../../codec/json.ts';
 import { bufferedResponse } from '../../request/buffered-response.ts';
 import type { ClientHeaders } from '../../request/client-request.ts';
+import { allowsGzip, GZIP_THRESHOLD, gzipInit, isNotModified } from '../../request/compression.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { type Catalog, derived, type GroupVersionRows } from '../catalog.ts';
 import { sha512 } from '../document.ts';
@@ -96,13 +98,20 @@ function evictableBodies(): Bodies {
   };
 }
 
-function bodyOf(document: OpenApiDocument, encoding: Encoding): Uint8Array {
-  let body = document.bodies.get(encoding.contentType);
-  if (body === undefined) {
-    body = encoding.encode(document.specification());
-    document.bodies.set(encoding.contentType, body);
-  }
-  return body;
+/** Caches only the form that was asked for: most clients accept gzip, which takes a tenth of the memory. */
+function bodyOf(
+  { bodies, specification }: OpenApiDocument,
+  encoding: Encoding,
+  mayCompress: boolean,
+): { body: Uint8Array; gzip: boolean } {
+  const gzipKey = `${encoding.contentType} gzip`;
+  const cached = mayCompress ? bodies.get(gzipKey) : undefined;
+  if (cached !== undefined) return { body: cached, gzip: true };
+  const plain = bodies.get(encoding.contentType) ?? encoding.encode(specification());
+  const gzip = mayCompress && plain.length >= GZIP_THRESHOLD;
+  const body = gzip ? gzipSync(plain) : plain;
+  bodies.set(gzip ? gzipKey : encoding.contentType, body);
+  return { body, gzip };
 }
 
 const builtinSpecification = (paths: Paths): Specification => ({
@@ -280,13 +289,14 @@ async function answerV3(request: OpenApiRequest, catalog: Catalog, name: string)
 function send(request: OpenApiRequest, document: OpenApiDocument, encoding: Encoding, headers: Headers): Response {
   const etag = `"${document.hash}"`;
   headers.set('ETag', etag);
-  if (request.headers.get('if-none-match') === etag) return new Response(null, { status: 304, headers });
+  if (isNotModified(request.headers, etag)) return new Response(null, { status: 304, headers });
   headers.set('Content-Type', encoding.contentType);
   document.since ??= request.now;
   headers.set('Last-Modified', document.since.toUTCString());
+  const { body, gzip } = bodyOf(document, encoding, allowsGzip(request.headers));
   return bufferedResponse(
-    bodyOf(document, encoding),
-    { headers },
+    body,
+    gzip ? gzipInit(headers) : { headers },
     request,
     document.bodies instanceof Map ? 'static' : 'page',
   );
