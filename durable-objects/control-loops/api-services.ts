@@ -121,6 +121,8 @@ export class ApiServices {
     const status = withAvailability(object, finding, this.#connection.now());
     if (status !== undefined)
       await this.#api.update(pathTo(object.metadata.name ?? '', 'status'), { ...object, status });
+    if (finding.status === 'False' && aggregatedVersion(object)?.available)
+      this.#connection.metrics?.becameUnavailable(object.metadata.name ?? '', finding.reason);
   }
 
   /** Where a fixed route leads to a server, its Service need not. */

@@ -2,6 +2,7 @@ import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
 import { parseTree, stringifyJson } from '../../src/codec/json.ts';
 import type { Config } from '../../src/config/index.ts';
+import type { LoopMetrics } from '../../src/metrics/loop-metrics.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
 import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
@@ -25,6 +26,9 @@ export interface LoopConnection {
   /** Only for `system`, whose loops include the Cluster controller. */
   deployment?: Deployment;
   sizeReports?: SizeReports;
+  metrics?: LoopMetrics;
+  /** Sends this isolate's counters to the Telemetry object. */
+  reportMetrics?: () => Promise<void>;
 }
 
 /** A refusal by the API: the code and Status reason. */

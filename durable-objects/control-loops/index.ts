@@ -16,6 +16,7 @@ import { NamespaceTermination } from './namespace.ts';
 import { fillNamespace } from './namespace-content.ts';
 import type { Outcome } from './outcome.ts';
 import { checkPolicyTypes } from './policy-types.ts';
+import { QueueMeter } from './queue-meter.ts';
 import { QuotaRecount } from './resource-quota.ts';
 import { SizeReporter } from './size-reporter.ts';
 import { type Pause, Task } from './task.ts';
@@ -80,6 +81,7 @@ export class ControlLoopsObject {
   readonly #ctx: DurableObjectState;
   readonly #connection: LoopConnection;
   readonly #queue = new WorkQueue();
+  readonly #meter = new QueueMeter(() => this.#now());
   /** Only in `system`. */
   readonly #clusters: ClusterScheduler | undefined;
   readonly #size: SizeReporter | undefined;
@@ -99,10 +101,11 @@ export class ControlLoopsObject {
     this.#size = sizeReports && new SizeReporter(ctx.storage, sizeReports);
   }
 
-  /** `/purge`, `/report-sizes`, or a poke, which gets its response before the work is done. */
+  /** `/purge`, `/stats`, `/report-sizes`, or a poke, which gets its response before the work is done. */
   async fetch(request: Request): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === '/purge') return this.#purge();
+    if (pathname === '/stats') return this.#stats();
     if (pathname === '/report-sizes') {
       await this.#size?.enable();
       return new Response(null, { status: 204 });
@@ -117,6 +120,12 @@ export class ControlLoopsObject {
   async alarm(): Promise<void> {
     this.#alarm = undefined;
     await this.#run();
+  }
+
+  /** For a scrape. Reporting only then costs a cluster that nobody monitors nothing. */
+  async #stats(): Promise<Response> {
+    await this.#connection.reportMetrics?.();
+    return Response.json(this.#meter.stats(Object.keys(steps), this.#queue.due(this.#now())));
   }
 
   /** For a deleted tenant. A run in progress stores nothing more. */
@@ -228,7 +237,9 @@ export class ControlLoopsObject {
   /** Returns whether the item is finished. */
   async #advance(entry: Entry): Promise<boolean> {
     this.#allowance.steps--;
-    entry.task ??= new Task((pause) => this.#handle(entry, pause));
+    entry.task ??= new Task((pause) =>
+      this.#meter.run(entry, this.#connection.metrics, () => this.#handle(entry, pause)),
+    );
     return this.#queue.settle(entry, await entry.task.advance(), this.#now());
   }
 
