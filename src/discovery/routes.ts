@@ -153,8 +153,7 @@ function answered(request: DiscoveryRequest, document: Document, form: Negotiate
   const body = documentBody(document, form);
   request.answered?.(body, form.contentType);
   headers.set('Content-Type', form.contentType);
-  if (body.length >= GZIP_THRESHOLD && acceptsGzip(request.headers))
-    return new Response(gzipOf(body), gzipInit(headers));
+  if (body.length >= GZIP_THRESHOLD && acceptsGzip(request)) return new Response(gzipOf(body), gzipInit(headers));
   return new Response(body, { headers });
 }
 

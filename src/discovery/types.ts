@@ -14,6 +14,7 @@ export interface DiscoveryRequest {
   /** Without it, no document is streamed. */
   signal?: AbortSignal;
   headers: ClientHeaders;
+  cf?: Request['cf'];
   query: URLSearchParams;
   /** Address that the client has used, `host:port`. */
   host: string;

@@ -17,7 +17,7 @@ export function metricsResponse(request: ClientRequest, snapshot: Snapshot, star
   };
   if (request.method === 'HEAD') return new Response(null, { headers });
   const source = new TextSource(snapshot);
-  if (!prefersGzip(request.headers)) return new StreamedResponse(source, { headers }, request.signal);
+  if (!prefersGzip(request)) return new StreamedResponse(source, { headers }, request.signal);
   return new StreamedResponse(new GzipSource(source), gzipInit(headers), request.signal);
 }
 

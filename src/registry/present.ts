@@ -148,7 +148,7 @@ export function encodeRecord(resource: Resource, form: Negotiated, record: Store
 export function respondStreamed(ctx: RequestContext, body: BodySource, contentType: string): StreamedResponse {
   const { signal } = ctx.request;
   const headers = { 'Content-Type': contentType };
-  if (acceptsGzip(ctx.request.headers)) return new StreamedResponse(new GzipSource(body), gzipInit(headers), signal);
+  if (acceptsGzip(ctx.request)) return new StreamedResponse(new GzipSource(body), gzipInit(headers), signal);
   return new StreamedResponse(body, { headers }, signal);
 }
 
@@ -168,7 +168,7 @@ export function respondEncoded(
   const kind = ctx.info.verb === 'list' ? 'page' : 'request';
   ctx.answered?.(body, contentType);
   const headers = { 'Content-Type': contentType };
-  if (body.byteLength < GZIP_THRESHOLD || !acceptsGzip(ctx.request.headers)) {
+  if (body.byteLength < GZIP_THRESHOLD || !acceptsGzip(ctx.request)) {
     return bufferedResponse(body, { status, headers }, ctx.request, kind);
   }
   encoded.gzip ??= gzipSync(body, { level: 1 });

@@ -1,11 +1,16 @@
 /** Content negotiation for gzip. kube-apiserver reads `Accept-Encoding` differently for objects, OpenAPI and metrics. */
-import type { ClientHeaders } from './client-request.ts';
+import type { ClientHeaders, ClientRequest } from './client-request.ts';
 
 /** Smaller objects and documents are sent uncompressed. */
 export const GZIP_THRESHOLD: number = 128 << 10;
 
-const codingsOf = (headers: ClientHeaders): string[] =>
-  (headers.get('accept-encoding') ?? '').split(',').map((coding) => coding.trim());
+type Negotiating = Pick<ClientRequest, 'headers' | 'cf'>;
+
+/** Cloudflare and `wrangler dev` replace the header with their own, and pass the client's in `cf`. */
+function codingsOf({ headers, cf }: Negotiating): string[] {
+  const accepted = String(cf?.clientAcceptEncoding ?? headers.get('accept-encoding') ?? '');
+  return accepted.split(',').map((coding) => coding.trim());
+}
 
 function qualityOf(codings: readonly string[], ...names: string[]): number {
   const qualities = codings
@@ -15,17 +20,17 @@ function qualityOf(codings: readonly string[], ...names: string[]): number {
 }
 
 /** For objects and discovery: only the bare token counts. */
-export const acceptsGzip = (headers: ClientHeaders): boolean => codingsOf(headers).includes('gzip');
+export const acceptsGzip = (request: Negotiating): boolean => codingsOf(request).includes('gzip');
 
 /** For OpenAPI: in any case, with any quality above zero. */
-export function allowsGzip(headers: ClientHeaders): boolean {
-  const codings = codingsOf(headers).map((coding) => coding.toLowerCase());
+export function allowsGzip(request: Negotiating): boolean {
+  const codings = codingsOf(request).map((coding) => coding.toLowerCase());
   return qualityOf(codings, 'gzip') > 0;
 }
 
 /** For metrics: `identity` wins a tie. */
-export function prefersGzip(headers: ClientHeaders): boolean {
-  const codings = codingsOf(headers);
+export function prefersGzip(request: Negotiating): boolean {
+  const codings = codingsOf(request);
   return qualityOf(codings, 'gzip', '*') > qualityOf(codings, 'identity', '*');
 }
 

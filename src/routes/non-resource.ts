@@ -84,6 +84,7 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       method,
       headers,
       signal,
+      cf: request.cf,
       query: url.searchParams,
       host: url.host,
       ...(ctx.answered && { answered: ctx.answered }),

@@ -3,7 +3,7 @@ import { AuditQueue } from '../../durable-objects/telemetry/audit-queue.ts';
 import { Documents } from '../../durable-objects/telemetry/documents.ts';
 import { MetricsStore } from '../../durable-objects/telemetry/metrics-store.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';
-import { snapshotOf, textOf } from '../../src/metrics/prometheus.ts';
+import { renderFamilies } from '../../src/metrics/prometheus.ts';
 import { MetricsReporter } from '../../src/metrics/reporter.ts';
 import { MAX_METRICS_BYTES } from '../../src/protocol/series-limit.ts';
 import { MAX_SERIES, type MetricsReport } from '../../src/protocol/telemetry.ts';
@@ -40,7 +40,7 @@ describe('metrics of several isolates', () => {
       const reporter = new MetricsReporter(metrics, client, { now: () => state.now, sleep: vi.fn(), keep: vi.fn() });
       return {
         metrics,
-        scrape: async () => [...textOf(snapshotOf(metrics.families(), (await reporter.totals()).samples))].join(''),
+        scrape: async () => renderFamilies(metrics.families(), (await reporter.totals()).samples),
       };
     };
     return { state, a: isolate(), b: isolate() };

@@ -23,6 +23,7 @@ interface OpenApiRequest {
   method: string;
   signal?: AbortSignal;
   headers: ClientHeaders;
+  cf?: Request['cf'];
   query: URLSearchParams;
   now: Date;
 }
@@ -293,7 +294,7 @@ function send(request: OpenApiRequest, document: OpenApiDocument, encoding: Enco
   headers.set('Content-Type', encoding.contentType);
   document.since ??= request.now;
   headers.set('Last-Modified', document.since.toUTCString());
-  const { body, gzip } = bodyOf(document, encoding, allowsGzip(request.headers));
+  const { body, gzip } = bodyOf(document, encoding, allowsGzip(request));
   return bufferedResponse(
     body,
     gzip ? gzipInit(headers) : { headers },
