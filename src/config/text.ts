@@ -29,13 +29,22 @@ const BYTE_ORDER_MARK = /^\ufeff/;
 const QUOTED_TEXT = /(?<=map key|token in YAML \w+| tag)(?::| of type).*|(?<=anchor) '.*'| `.*`/s;
 
 function parseDocument(text: string): ParsedValue {
+  if (text.trim() === '') throw new Error('it is empty');
   const json = parsePlainJson(text);
   if (json !== undefined) return plainValue(json);
   try {
     return parseYaml(text);
   } catch (error) {
-    throw new Error((error as Error).message.replace(QUOTED_TEXT, ''));
+    throw new Error((error as Error).message.replace(QUOTED_TEXT, '') + spacingHint(text));
   }
+}
+
+/** Points to a character that looks like a space and that YAML does not take for one. */
+function spacingHint(text: string): string {
+  const found = /^ *[\t\xa0]|[:-]\xa0/m.exec(text);
+  if (found === null) return '';
+  const line = text.slice(0, found.index).split('\n').length;
+  return ` (line ${line} has a ${found[0].endsWith('\t') ? 'tab' : 'no-break space'})`;
 }
 
 /** `JSON.parse` that skips a byte order mark and does not quote the text in errors. */

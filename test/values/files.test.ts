@@ -14,7 +14,7 @@ import { temporaryFolder } from '../support/temporary.ts';
 afterEach(() => void vi.restoreAllMocks());
 
 function file(content: string | Buffer): string {
-  const path = join(temporaryFolder(), 'given');
+  const path = join(temporaryFolder(), 'données 名');
   writeFileSync(path, content);
   return path;
 }
@@ -83,9 +83,24 @@ test.each([
   ['t,b,c,x,y', 'line 1: columns after the fourth'],
   ['token,user,uid', 'line 1: the format has no comments or header'],
   ['t,b,c\r\nt,d,e', 'line 2: the token repeats that of line 1'],
+  ['Total,,6', 'line 1: the user name is empty'],
   [',b,c', 'line 1: the token is empty'],
 ])('the token file %j draws a warning', (text, warning) => {
   expect(tokenFileWarnings(text)).toEqual([expect.stringContaining(warning)]);
+});
+
+test.each([
+  ['\n', 'it is empty'],
+  [POLICY.replace(' ', '\xa0'), 'line 1 has a no-break space'],
+  [POLICY.replace('- ', '\t- '), 'line 4 has a tab'],
+])('an invisible mistake is named: %#', (text, cause) => {
+  expect(() => settings('--audit-policy-file', file(text))).toThrow(cause);
+});
+
+test('a section without content counts as absent', () => {
+  const read = (rest: string): Settings =>
+    settings('--authentication-config', file(`${CONFIG}AuthenticationConfiguration\n${rest}`));
+  expect(read('anonymous:\n')).toEqual(read(''));
 });
 
 test('a pipe gives the same text every time', () => {

@@ -64,7 +64,7 @@ export const authenticationFile = v.strictObject({
   apiVersion: v.picklist(['v1', 'v1beta1', 'v1alpha1'].map((version) => `apiserver.config.k8s.io/${version}`)),
   kind: v.literal('AuthenticationConfiguration'),
   jwt: jwtAndAnonymous.jwt,
-  anonymous: v.exactOptional(anonymousSchema),
+  anonymous: v.optional(anonymousSchema),
 });
 
 const MOST_ISSUERS = 64;

@@ -75,6 +75,7 @@ function mistakes([token = '', name = '', uid = '', groups = '', ...rest]: strin
   const found: string[] = [];
   if (/[\s\p{Cf}]/u.test(token))
     found.push('the token contains a space or invisible character, which counts as part of it');
+  if (name === '') found.push('the user name is empty');
   const parts = { 'the user name': [name], 'the uid': [uid], 'a group': groups.split(',') };
   for (const [part, values] of Object.entries(parts)) {
     if (values.some((value) => STRAY_SPACE.test(value)))
