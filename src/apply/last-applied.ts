@@ -4,6 +4,7 @@ import { escapeHtml, parseJson } from '../codec/json.ts';
 import type { FieldSet } from './field-set.ts';
 import { difference } from './field-set.ts';
 import type { Versions } from './ownership.ts';
+import { withStoredBounds } from './schema-bounds.ts';
 import { typeErrors } from './type-errors.ts';
 import { compare, fieldSetOf } from './typed.ts';
 
@@ -21,7 +22,7 @@ export function standingLastApplied(live: KubeObject, versions: Versions): Field
   if (!isObject(applied) || applied.apiVersion !== versions.groupVersion) return undefined;
   const { type } = versions.kind;
   if (typeErrors(type, applied) !== undefined) return undefined;
-  const { added, modified, removed } = compare(type, applied, live);
+  const { added, modified, removed } = compare(type, withStoredBounds(applied), live);
   return [modified, added, removed].reduce(difference, fieldSetOf(type, applied));
 }
 

@@ -17,6 +17,7 @@ import { mergeValues } from './merge-values.ts';
 import type { Conflicts } from './ownership.ts';
 import { reconcileOwners, recordable, takeChanged, withoutResetFields } from './ownership.ts';
 import { prune } from './prune.ts';
+import { withStoredBounds } from './schema-bounds.ts';
 import { typeErrors } from './type-errors.ts';
 import { fieldSetOf } from './typed.ts';
 
@@ -137,7 +138,7 @@ function applyOnce(
 ): Outcome {
   const { type } = options.kind;
   const owners = reconcileOwners(known, options);
-  const merged = (mergeValues(type, before, config) ?? {}) as KubeObject;
+  const merged = (mergeValues(type, before, withStoredBounds(config)) ?? {}) as KubeObject;
   const manager = options.manager === '' ? 'unknown' : options.manager;
   const identity = {
     manager,

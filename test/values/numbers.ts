@@ -289,6 +289,28 @@ export const definitions: Suite = async (p) => {
   const things = await p.define('large', all);
   const path = `${DEFINITIONS}/things.large.test`;
   await p.note('stored', p.call('get', path), properties);
+  await p.note(
+    'second manager',
+    p.call('apply', `${path}${DRY}&fieldManager=other`, definition('large', all)),
+    (o) => o.metadata.generation,
+  );
+  for (const [name, schema] of Object.entries({ ...all, g: { type: 'array', items: all.b } })) {
+    await p.define(`shared-${name}`, { v: schema });
+    const reply = p.call(
+      'apply',
+      `${DEFINITIONS}/things.shared-${name}.test?fieldManager=other`,
+      definition(`shared-${name}`, { v: schema }),
+    );
+    await p.note(`second manager of ${name}`, reply, (o) => o.metadata.generation);
+  }
+  const last = definition('moved', { a: all.a, b: all.b });
+  const annotations = { 'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify(last) };
+  await p.call('json', DEFINITIONS, { ...last, metadata: { name: 'things.moved.test', annotations } });
+  await p.note(
+    'from client-side apply',
+    p.call('apply', `${DEFINITIONS}/things.moved.test?fieldManager=kubectl`, definition('moved', { a: all.a })),
+    (o) => o.metadata.annotations,
+  );
   await rewrite(p, 'definition', path, definition('large', all));
   await p.note('defaults', p.call('json', things, thing('large', { f: { a: 1 } })));
   await p.note('lengths', p.call('json', things, thing('large', { c: '', d: [] }, 'b')));
