@@ -1,6 +1,5 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { request } from 'node:http';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,8 +9,10 @@ import { openAuditLog } from './audit-log.ts';
 import { type ClusterKeys, clusterKeys, serverNames } from './certificates.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
 import { defragmentAtStart } from './defrag.ts';
+import { drain } from './drain.ts';
 import { openEgress } from './egress.ts';
 import { readChecked, writePrivately } from './files.ts';
+import { http2Flags } from './flags/lifecycle.ts';
 import { openFolderBucket } from './folder-bucket.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
 import { type Front, type FrontOptions, startFront } from './front/front.ts';
@@ -26,18 +27,20 @@ import { startReaper } from './reaper.ts';
 import { localRootKey, watchRootKey } from './root-key.ts';
 import { firstAddress, settingsWithDefaults, wantsAuditLog } from './settings.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
+import { WorkerClient } from './worker-client.ts';
 import { type ClusterWiring, workerdConfig } from './workerd-config.ts';
 
 /** Layout of a new data folder: the fastest one measured on two cores. */
 const DEFAULT_PROCESSES = 1;
 const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 10;
-const ROOT_KEY_RETRY_MS = 500;
 
 /** A running local cluster. */
 export interface LocalCluster {
   kubeconfig: string;
   url: string;
+  /** Lets requests finish and ends watches. Waits no longer once `force` is aborted. */
+  drain(force: AbortSignal): Promise<void>;
   /** Ends the front and every process. */
   stop(): Promise<void>;
 }
@@ -109,13 +112,12 @@ export async function startCluster(
     };
     writePrivately(runFile, `${JSON.stringify(running, null, 2)}\n`);
   });
+  const worker = new WorkerClient(socket('api'), cfBlobHeader);
   const useRootKey = async (key: string): Promise<void> => {
     if (key === variables.GUNWALE_ROOT_KEY) return;
     variables.GUNWALE_ROOT_KEY = key;
     writeConfigs(wiring, runFolder, options.inspect);
-    const headers = { [cfBlobHeader]: JSON.stringify({ rootKey: key }) };
-    while (variables.GUNWALE_ROOT_KEY === key && (await probe(socket('api'), headers)) !== 204)
-      await sleep(ROOT_KEY_RETRY_MS, undefined, { ref: false });
+    await worker.deliver({ type: 'rootKey', rootKey: key }, () => variables.GUNWALE_ROOT_KEY === key);
   };
   const unwatch = watchRootKey(data, useRootKey, say);
   const stop = async () => {
@@ -134,13 +136,13 @@ export async function startCluster(
   };
   supervisor.start();
   try {
-    const administrator = { [cfBlobHeader]: cfBlob([new X509Certificate(keys.admin.cert).raw]) };
-    await ready(wiring.socket('api'), administrator, join(runFolder, 'api.log'), stopping);
+    const administrator = cfBlob([new X509Certificate(keys.admin.cert).raw]);
+    await ready(() => worker.isReady(administrator), join(runFolder, 'api.log'), stopping);
   } catch (error) {
     await stop();
     throw error;
   }
-  return { kubeconfig: kubeconfigFile, url, stop };
+  return { kubeconfig: kubeconfigFile, url, stop, drain: (force) => drain(front, worker, options, { force, say }) };
 }
 
 function prepareFolders(runFolder: string, disks: string[]): string {
@@ -174,8 +176,10 @@ type FrontWiring = Pick<FrontOptions, 'tls' | 'upstream' | 'cfBlobHeader'>;
 
 /** Starts the front; throws UsageError when its port cannot be opened. */
 export async function openFront(options: Options, wiring: FrontWiring): Promise<Front> {
+  const { 'goaway-chance': goAwayChance, 'http2-max-streams-per-connection': maxStreams } = http2Flags.values(options);
+  const http2 = { goAwayChance, maxStreams };
   try {
-    return await startFront({ port: options.port, host: options.bindAddress, ...wiring });
+    return await startFront({ port: options.port, host: options.bindAddress, http2, ...wiring });
   } catch (error) {
     if (!(error instanceof Error && 'code' in error)) throw error;
     const reasons: Record<string, string> = { EADDRINUSE: 'is taken', EACCES: 'may not be used by this user' };
@@ -203,32 +207,18 @@ function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number 
   });
 }
 
-/** Asks `/readyz` of the API process, as the administrator that `headers` show, until it answers 200 or nobody waits. */
+/** Polls until the API process is ready or nobody waits. */
 async function ready(
-  socketPath: string,
-  headers: Record<string, string>,
+  isReady: () => Promise<boolean>,
   logFile: string,
   stopping: AbortSignal | undefined,
 ): Promise<void> {
   const deadline = performance.now() + READY_TIMEOUT_MS;
   while (performance.now() < deadline) {
-    if (stopping?.aborted || (await probe(socketPath, headers)) === 200) return;
-    await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
+    if (stopping?.aborted || (await isReady())) return;
+    await sleep(READY_POLL_MS);
   }
   throw new UsageError(
     `The cluster was not ready within ${READY_TIMEOUT_MS / 1000} s; ${readFileSync(logFile, 'utf8').trim().slice(-500) || 'its log is empty'}`,
   );
-}
-
-function probe(socketPath: string, headers: Record<string, string>): Promise<number | undefined> {
-  return new Promise((resolve) => {
-    const given = { host: 'localhost', ...headers };
-    const req = request({ socketPath, path: '/readyz', agent: false, headers: given }, (res) => {
-      res.resume();
-      resolve(res.statusCode);
-    });
-    req.setTimeout(2000, () => req.destroy());
-    req.on('error', () => resolve(undefined));
-    req.end();
-  });
 }

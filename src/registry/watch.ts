@@ -17,8 +17,6 @@ import { definitionChange } from './definition-watch.ts';
 import { WatchEncoder } from './watch-encoder.ts';
 import { WatchPump } from './watch-pump.ts';
 
-/** A watch without timeoutSeconds ends after 30 to 60 minutes. */
-const MIN_TIMEOUT_SECONDS = 1800;
 /**
  * Heap of an idle watch with a socket of its own, rounded up so that a full quota stays under 96 MB with the 8 KiB that the
  * runtime counts per socket.
@@ -78,8 +76,9 @@ function idleBytes({ url, policy }: RequestContext, { custom }: Resource): numbe
   return IDLE_BYTES + conditions + BYTES_PER_QUERY_CHARACTER * url.search.length;
 }
 
-function timeoutMs({ policy, now }: RequestContext, { timeoutSeconds }: ListOptions): number {
-  const requested = 1000 * (timeoutSeconds || MIN_TIMEOUT_SECONDS * (1 + Math.random()));
+function timeoutMs({ policy, now, config }: RequestContext, { timeoutSeconds }: ListOptions): number {
+  const requested =
+    1000 * (timeoutSeconds || (config?.minRequestTimeoutSeconds ?? 0) * (1 + Math.random()) || Infinity);
   return policy?.issued ? Math.min(requested, remainingMs(policy.issued, now())) : requested;
 }
 

@@ -4,13 +4,16 @@ import { startCluster } from '../cluster.ts';
 import { firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 
+/** The terminal, npm and the launcher each pass on the same Ctrl-C. */
+const SAME_SIGNAL_MS = 1_000;
+
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */
 export async function start(args: string[]): Promise<number> {
   const options = parseOptions(args);
   // Frees the buffers of proxied responses every few MB instead of every 64. Other versions may lack the flag.
   if (process.versions.node.startsWith('24.')) setFlagsFromString('--scavenger-max-new-space-capacity-mb=2');
   const say = (line: string) => process.stderr.write(`${line}\n`);
-  const stopping = stopRequested();
+  const { stopping, force } = stopRequested();
   const startedAt = performance.now();
   const cluster = await startCluster(options, say, stopping);
   if (!stopping.aborted) {
@@ -19,14 +22,22 @@ export async function start(args: string[]): Promise<number> {
         `${firstCommands(cluster.kubeconfig)}\n`,
     );
     await once(stopping, 'abort');
+    await cluster.drain(force);
   }
   await cluster.stop();
   return 0;
 }
 
-/** Aborted when the user asks for the end, also while the cluster starts. */
-function stopRequested(): AbortSignal {
-  const stopping = new AbortController();
-  for (const event of ['SIGINT', 'SIGTERM', 'SIGHUP', 'disconnect']) process.on(event, () => stopping.abort());
-  return stopping.signal;
+/** `stopping` is aborted by the first signal, also during the start; `force` by another, or when the parent is gone. */
+function stopRequested(): { stopping: AbortSignal; force: AbortSignal } {
+  const [stopping, force] = [new AbortController(), new AbortController()];
+  let firstAt: number | undefined;
+  const onSignal = (): void => {
+    firstAt ??= performance.now();
+    if (performance.now() - firstAt >= SAME_SIGNAL_MS) force.abort();
+    stopping.abort();
+  };
+  for (const event of ['SIGINT', 'SIGTERM', 'SIGHUP', 'disconnect']) process.on(event, onSignal);
+  process.on('disconnect', () => force.abort());
+  return { stopping: stopping.signal, force: force.signal };
 }

@@ -1,16 +1,22 @@
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createServer, type DetailedPeerCertificate, type TLSSocket, type TlsOptions } from 'node:tls';
+import { type Connection, Connections } from './connections.ts';
 import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';
-import { SUPPORTS_HTTP2, serveHttp2 } from './http2.ts';
-import { clientFields, type Field } from './request-head.ts';
+import { type Http2Options, SUPPORTS_HTTP2, serveHttp2 } from './http2.ts';
+import { clientFields } from './request-head.ts';
 import { UpstreamPool } from './upstream.ts';
 import type { UpstreamAddress } from './upstream-types.ts';
 
 /** The running front. */
 export interface Front {
   port: number;
+  connections: Connections;
+  /** For new connections. Throws if the certificate or key cannot be used. */
+  useTls(tls: FrontOptions['tls']): void;
+  /** Open connections close after their requests. */
+  stopListening(): void;
   /** Ends every connection at once and listens no more. */
   close(): void;
 }
@@ -27,19 +33,23 @@ export interface FrontOptions {
   cfBlobHeader: string;
   /** How long it waits for its clients; kube-apiserver's times where left out. */
   limits?: Limits;
+  http2?: Http2Options;
 }
 
 /**
  * Ends TLS and passes every request on to the Worker, HTTP/2 and HTTP/1.1 by ALPN. A client certificate is asked for
  * and handed on unverified (RFC 9440 form): the Worker verifies it. Rejects when the port cannot be opened.
  */
-export function startFront({ port, host, tls, upstream, cfBlobHeader, limits = Limits }: FrontOptions): Promise<Front> {
+export function startFront(options: FrontOptions): Promise<Front> {
+  const { port, host, upstream, cfBlobHeader, limits = Limits } = options;
+  let { tls } = options;
   const pool = new UpstreamPool(upstream, cfBlobHeader);
-  const clients = new WeakMap<Duplex, Field[]>();
-  const http1 = http1Server(pool, (socket) => clients.get(socket) ?? [], limits);
-  const sockets = new Set<TLSSocket>();
+  const bySocket = new WeakMap<Duplex, Connection>();
+  const http1 = http1Server(pool, (socket) => bySocket.get(socket)!, limits);
+  const connections = new Connections();
   const server = createServer({
     ...tls,
+    SNICallback: (name, done) => (tls.SNICallback ? tls.SNICallback(name, done) : done(null)),
     requestCert: true,
     rejectUnauthorized: false,
     ALPNProtocols: SUPPORTS_HTTP2 ? ['h2', 'http/1.1'] : ['http/1.1'],
@@ -53,30 +63,38 @@ export function startFront({ port, host, tls, upstream, cfBlobHeader, limits = L
     else socket.destroy();
   });
   server.on('secureConnection', (socket) => {
-    sockets.add(socket);
-    socket.on('close', () => sockets.delete(socket));
     socket.on('error', () => socket.destroy());
     const offer = { header: pool.fanOut.header };
     const fields = clientFields(cfBlobHeader, certificatesOf(socket), socket.remoteAddress ?? '', offer);
+    const connection = connections.add(socket, fields);
     if (socket.alpnProtocol === 'h2') {
-      serveHttp2(socket, pool, fields, limits);
+      serveHttp2(connection, pool, limits, options.http2);
       return;
     }
-    clients.set(socket, fields);
+    bySocket.set(socket, connection);
     socket.on('end', () => socket.destroy());
     http1.emit('connection', socket);
   });
+  const front: Omit<Front, 'port'> = {
+    connections,
+    useTls(next) {
+      server.setSecureContext(next);
+      tls = next;
+    },
+    stopListening() {
+      server.close();
+      for (const connection of connections.open) connection.closeWhenIdle();
+    },
+    close() {
+      server.close();
+      http1.close();
+      for (const { socket } of connections.open) socket.destroy();
+      pool.close();
+    },
+  };
   return new Promise((resolve, reject) => {
     server.on('error', reject);
-    server.listen(port, host, () => {
-      const close = () => {
-        server.close();
-        http1.close();
-        for (const socket of sockets) socket.destroy();
-        pool.close();
-      };
-      resolve({ port: (server.address() as AddressInfo).port, close });
-    });
+    server.listen(port, host, () => resolve({ ...front, port: (server.address() as AddressInfo).port }));
   });
 }
 

@@ -1,10 +1,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
 import { type Duplex, pipeline } from 'node:stream';
 import { ClientResponse } from './client-response.ts';
+import type { Connection } from './connections.ts';
 import type { Limits } from './deadline.ts';
 import { localAnswer } from './local-answer.ts';
 import {
-  type Field,
   fieldsOf,
   headerLines,
   type IncomingHead,
@@ -19,14 +19,11 @@ import type { UpstreamPool } from './upstream.ts';
 import { UpstreamRequest } from './upstream-request.ts';
 import type { ResponseHead } from './upstream-types.ts';
 
-/** Tells for a client's socket what the front adds to its requests. */
-export type ClientFields = (socket: Duplex) => readonly Field[];
-
 /**
  * The HTTP/1.1 side: Node's parser reads the requests (it refuses ambiguous framing), every request is written anew.
  * The server is given sockets by `emit('connection', socket)`.
  */
-export function http1Server(pool: UpstreamPool, clientFields: ClientFields, limits: Limits): Server {
+export function http1Server(pool: UpstreamPool, connectionOf: (socket: Duplex) => Connection, limits: Limits): Server {
   const server = createServer({
     requestTimeout: 0,
     headersTimeout: limits.header,
@@ -41,9 +38,9 @@ export function http1Server(pool: UpstreamPool, clientFields: ClientFields, limi
     const { socket } = request;
     socket.setTimeout(0);
     response.on('close', () => socket.setTimeout(limits.idle));
-    forward(request, response, pool, clientFields(socket));
+    forward(request, response, pool, connectionOf(socket));
   });
-  server.on('upgrade', (request, socket, head) => upgrade(request, socket, head, pool, clientFields(socket)));
+  server.on('upgrade', (request, socket, head) => upgrade(request, socket, head, pool, connectionOf(socket)));
   // All together are bounded by maxHeaderSize; Node leaves out those beyond a number without a word.
   server.maxHeadersCount = 0;
   server.on('clientError', (error, socket) => answerUnread(error, socket));
@@ -85,12 +82,7 @@ function incoming({ method = '', url = '', headers, rawHeaders }: IncomingMessag
   };
 }
 
-function forward(
-  request: IncomingMessage,
-  response: ServerResponse,
-  pool: UpstreamPool,
-  client: readonly Field[],
-): void {
+function forward(request: IncomingMessage, response: ServerResponse, pool: UpstreamPool, connection: Connection): void {
   const head = incoming(request);
   const fault = faultOf(request, head);
   if (fault !== undefined) {
@@ -101,6 +93,7 @@ function forward(
     return;
   }
   const sink = new ClientResponse(response, ({ status, fields }) => {
+    if (connection.closing) response.shouldKeepAlive = false;
     response.writeHead(
       status,
       fields.flatMap(({ name, value }) => [name, value]),
@@ -112,9 +105,9 @@ function forward(
     // What is left of a body that nobody reads would be taken for the next request.
     if (!request.complete) request.socket.destroySoon();
   });
-  const refused = refusal(head);
+  const refused = connection.admit(head, response) ?? refusal(head);
   if (refused) sink.fail(refused);
-  else sink.exchange = new UpstreamRequest(pool, passedHead(head, client), request, sink);
+  else sink.exchange = new UpstreamRequest(pool, passedHead(head, connection.client), request, sink);
 }
 
 /** What Go's server says of a request head that it does not take, if so: status line and body. */
@@ -138,14 +131,14 @@ function upgrade(
   socket: Duplex,
   early: Buffer,
   pool: UpstreamPool,
-  client: readonly Field[],
+  connection: Connection,
 ): void {
   const writeHead = ({ status, fields }: ResponseHead, more = ''): void => {
     socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\n${headerLines(fields)}${more}\r\n`, 'latin1');
   };
   const sink = new ClientResponse(socket, (head) => writeHead(head, 'connection: close\r\n'));
   const head = incoming(request);
-  const refused = refusal(head);
+  const refused = connection.admit(head, socket) ?? refusal(head);
   if (refused) {
     sink.fail(refused);
     return;
@@ -154,7 +147,7 @@ function upgrade(
   head.fields = head.fields.filter(({ name }) => name !== 'content-length');
   const added = fieldsOf(['connection', 'Upgrade', 'upgrade', request.headers.upgrade ?? '']);
   if (head.method !== 'GET') added.push({ name: 'content-length', value: '0' });
-  const exchange = pool.open(passedHead(head, [...client, ...added]), true, sink);
+  const exchange = pool.open(passedHead(head, [...connection.client, ...added]), true, sink);
   sink.exchange = exchange;
   exchange.request.end().on('upgrade', ({ rawHeaders }, upstream, received) => {
     writeHead({ status: 101, fields: fieldsOf(rawHeaders) });

@@ -1,6 +1,6 @@
 import http2, { type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
-import type { TLSSocket } from 'node:tls';
 import { ClientResponse } from './client-response.ts';
+import type { Connection } from './connections.ts';
 import { Deadline, type Limits } from './deadline.ts';
 import { type Field, fieldsOf, MAX_HEADER_BYTES, passedHead, passedTarget, refusal } from './request-head.ts';
 import type { UpstreamPool } from './upstream.ts';
@@ -8,8 +8,7 @@ import { UpstreamRequest } from './upstream-request.ts';
 import type { ResponseHead } from './upstream-types.ts';
 
 const OPTIONS = {
-  // As many streams as kube-apiserver allows on a connection.
-  settings: { maxConcurrentStreams: 250, initialWindowSize: 256 * 1024, maxHeaderListSize: MAX_HEADER_BYTES },
+  settings: { initialWindowSize: 256 * 1024, maxHeaderListSize: MAX_HEADER_BYTES },
   maxHeaderListPairs: 10_000,
   maxSendHeaderBlockLength: MAX_HEADER_BYTES,
   // In MB. Unsent responses count, and the default of 10 rejects new streams beside a few large lists.
@@ -23,13 +22,29 @@ const OPTIONS = {
 /** Older versions of Node.js ignore the last option, so they serve HTTP/1.1 only. */
 export const SUPPORTS_HTTP2 = process.versions.node.localeCompare('24.2', 'en', { numeric: true }) >= 0;
 
+/** As many streams as kube-apiserver allows on a connection. */
+const MAX_STREAMS = 250;
 const CONNECTION_WINDOW = 16 * 1024 * 1024;
 /** Some clients lose a response that arrives together with a reset. */
 const UPLOAD_GRACE_MS = 50;
 
-/** Serves an HTTP/2 connection. `client`: the headers that identify its client to the Worker. */
-export function serveHttp2(socket: TLSSocket, pool: UpstreamPool, client: readonly Field[], limits: Limits): void {
-  const session = http2.performServerHandshake(socket, OPTIONS);
+export interface Http2Options {
+  /** 0 is the default. */
+  maxStreams?: number;
+  /** Fraction of requests after which the client is told to reconnect. */
+  goAwayChance?: number;
+}
+
+export function serveHttp2(
+  connection: Connection,
+  pool: UpstreamPool,
+  limits: Limits,
+  { maxStreams, goAwayChance = 0 }: Http2Options = {},
+): void {
+  const { socket } = connection;
+  const settings = { ...OPTIONS.settings, maxConcurrentStreams: maxStreams || MAX_STREAMS };
+  const session = http2.performServerHandshake(socket, { ...OPTIONS, settings });
+  connection.goAway = () => session.close();
   const deadline = new Deadline(() => session.destroy());
   let streams = 0;
   deadline.set(limits.preface);
@@ -43,7 +58,8 @@ export function serveHttp2(socket: TLSSocket, pool: UpstreamPool, client: readon
     stream.on('close', () => {
       if (--streams === 0 && !session.destroyed) deadline.set(limits.idle);
     });
-    forward(stream, headers, fieldsOf(rawHeaders), pool, client);
+    forward(stream, headers, fieldsOf(rawHeaders), pool, connection);
+    if (Math.random() < goAwayChance) connection.closing = true;
   });
 }
 
@@ -52,7 +68,7 @@ function forward(
   headers: IncomingHttpHeaders,
   fields: Field[],
   pool: UpstreamPool,
-  client: readonly Field[],
+  connection: Connection,
 ): void {
   const response = new ClientResponse(stream, (head) => respond(stream, head));
   // RFC 9113, 8.1: tell a client that is still uploading to stop.
@@ -65,9 +81,9 @@ function forward(
     return;
   }
   const head = { method: headers[':method'] ?? '', path, host: headers[':authority'] ?? headers.host ?? '', fields };
-  const refused = refusal(head);
+  const refused = connection.admit(head, stream) ?? refusal(head);
   if (refused) response.fail(refused);
-  else response.exchange = new UpstreamRequest(pool, passedHead(head, client), stream, response);
+  else response.exchange = new UpstreamRequest(pool, passedHead(head, connection.client), stream, response);
 }
 
 function respond(stream: ServerHttp2Stream, { status, fields }: ResponseHead): void {

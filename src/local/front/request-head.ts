@@ -21,6 +21,9 @@ export interface Refusal {
   message: string;
   /** The Status has empty details. */
   details?: boolean;
+  retryAfterSeconds?: number;
+  /** The body is the message alone. */
+  plainText?: boolean;
 }
 
 /** The parts of a request as they came in. */

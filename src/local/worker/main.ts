@@ -1,9 +1,11 @@
 /** The entry point of `gunwale start`: the deployed Worker plus request multiplexing and fan-out for the local TLS proxy. */
 
-import { replaceRootKey, serve, useFanOut } from '../../deployment/index.ts';
+import { serve, useFanOut } from '../../deployment/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
+import { shutdown } from '../../util/shutdown.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
 import { FanOut, isForFanOut } from './fan-out.ts';
+import { handleLauncherMessage } from './launcher-messages.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
 
 export * from '../../worker.ts';
@@ -12,14 +14,14 @@ const fanOut = new FanOut();
 useFanOut(fanOut);
 // This one isolate takes the watches that Cloudflare spreads over many.
 watchQuota.disable();
+shutdown.enabled = true;
 
 export default {
   async fetch(request, env): Promise<Response> {
     if (isForFanOut(request)) return fanOut.serve(request.signal);
     // Only the launcher can set `cf`.
-    const rootKey = request.cf?.rootKey;
-    if (typeof rootKey === 'string') {
-      replaceRootKey(env, rootKey);
+    if (request.cf?.launcher === true) {
+      await handleLauncherMessage(await request.json(), env);
       return new Response(null, { status: 204 });
     }
     const offer = sharedRequestsOffer(request);

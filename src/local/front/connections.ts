@@ -1,0 +1,75 @@
+/** The open connections and their unfinished requests, for a graceful shutdown. */
+import type { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
+import { isLasting, requestInfo } from '../../request/info.ts';
+import type { Field, IncomingHead, Refusal } from './request-head.ts';
+
+const CLUSTER_PREFIX = /^\/clusters\/[^/?]+/;
+const MONITORING_PATH = /^\/(readyz|livez|healthz|metrics)/;
+
+export class Connections {
+  readonly open = new Set<Connection>();
+  /** Once set, the response to new requests, except health checks and metrics. */
+  rejection: Refusal | undefined;
+
+  add(socket: Socket, client: readonly Field[]): Connection {
+    const connection = new Connection(this, socket, client);
+    this.open.add(connection);
+    socket.on('close', () => this.open.delete(connection));
+    return connection;
+  }
+
+  /** Returns a test for whether the requests that are open now have finished, apart from watches and other streams. */
+  trackRequests(): () => boolean {
+    const pending = [...this.open].flatMap((connection) =>
+      [...connection.requests].filter((head) => !isStream(head)).map((head) => ({ connection, head })),
+    );
+    return () => !pending.some(({ connection, head }) => this.open.has(connection) && connection.requests.has(head));
+  }
+}
+
+export class Connection {
+  readonly socket: Socket;
+  /** The headers that identify the client to the Worker. */
+  readonly client: readonly Field[];
+  readonly requests = new Set<IncomingHead>();
+  /** Set for HTTP/2, whose session closes itself after GOAWAY. */
+  goAway: (() => void) | undefined;
+  closing = false;
+  readonly #all: Connections;
+
+  constructor(all: Connections, socket: Socket, client: readonly Field[]) {
+    this.#all = all;
+    this.socket = socket;
+    this.client = client;
+  }
+
+  /** Tracks a request until `output` closes. Returns why it is rejected, if it is. */
+  admit(head: IncomingHead, output: Writable): Refusal | undefined {
+    this.requests.add(head);
+    output.on('close', () => {
+      this.requests.delete(head);
+      if (this.closing) this.closeWhenIdle();
+    });
+    const { rejection } = this.#all;
+    if (rejection === undefined || MONITORING_PATH.test(head.path.replace(CLUSTER_PREFIX, ''))) return undefined;
+    this.closing = true;
+    return rejection;
+  }
+
+  closeWhenIdle(): void {
+    this.closing = true;
+    if (this.goAway !== undefined) this.goAway();
+    else if (this.requests.size === 0) this.socket.destroySoon();
+  }
+}
+
+function isStream({ method, path }: IncomingHead): boolean {
+  try {
+    const { pathname, searchParams } = new URL(path.replace(CLUSTER_PREFIX, ''), 'https://localhost');
+    return isLasting(requestInfo(method, pathname, searchParams));
+  } catch {
+    // The API rejects such a path at once.
+    return false;
+  }
+}

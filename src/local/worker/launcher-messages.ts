@@ -1,0 +1,20 @@
+import { replaceConfig, replaceRootKey } from '../../deployment/index.ts';
+import type { Bindings } from '../../protocol/bindings.ts';
+import type { LauncherMessage } from '../../protocol/launcher.ts';
+import { shutdown } from '../../util/shutdown.ts';
+
+export async function handleLauncherMessage(message: LauncherMessage, env: Bindings): Promise<void> {
+  switch (message.type) {
+    case 'rootKey':
+      return replaceRootKey(env, message.rootKey);
+    case 'config':
+      return replaceConfig(env, message.config);
+    case 'unready':
+      shutdown.started = true;
+      return;
+    case 'endWatches':
+      return shutdown.endWatches(message.graceMs);
+    case 'flush':
+      return shutdown.flush();
+  }
+}
