@@ -101,11 +101,17 @@ describe('malformed text', () => {
           expect(() => parseJson(text)).toThrow(JsonSyntaxError);
           return;
         }
-        expect(parseJson(text).value).toEqual(native);
+        expect(withUnsignedZero(parseJson(text).value)).toEqual(withUnsignedZero(native));
       }),
-      { numRuns: 3000 },
+      { numRuns: 3000, examples: [['-0'], ['[-0,-0.0]']] },
     );
   });
+});
+
+const withUnsignedZero = (value: unknown) => JSON.parse(JSON.stringify(value));
+
+test('-0 is the integer 0, as in Go', () => {
+  expect(parseJson('-0').value).toBe(0);
 });
 
 test('any JSON comes back, by the fast and the slow way', () => {
