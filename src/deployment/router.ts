@@ -34,12 +34,6 @@ export class Router {
     this.deployment = deployment;
   }
 
-  /** Each runtime builds a new server at its next request. */
-  reconfigure(configured: Config): void {
-    this.deployment.environment.configured = configured;
-    this.#defaultCreated = false;
-  }
-
   /** Throws status errors. */
   route(original: ClientRequest): Promise<Response> {
     const { baseHost, configured, rootKey } = this.deployment.environment;

@@ -13,8 +13,6 @@ import type { UpstreamAddress } from './upstream-types.ts';
 export interface Front {
   port: number;
   connections: Connections;
-  /** For new connections. Throws if the certificate or key cannot be used. */
-  useTls(tls: FrontOptions['tls']): void;
   /** Open connections close after their requests. */
   stopListening(): void;
   /** Ends every connection at once and listens no more. */
@@ -41,15 +39,13 @@ export interface FrontOptions {
  * and handed on unverified (RFC 9440 form): the Worker verifies it. Rejects when the port cannot be opened.
  */
 export function startFront(options: FrontOptions): Promise<Front> {
-  const { port, host, upstream, cfBlobHeader, limits = Limits } = options;
-  let { tls } = options;
+  const { port, host, tls, upstream, cfBlobHeader, limits = Limits } = options;
   const pool = new UpstreamPool(upstream, cfBlobHeader);
   const bySocket = new WeakMap<Duplex, Connection>();
   const http1 = http1Server(pool, (socket) => bySocket.get(socket)!, limits);
   const connections = new Connections();
   const server = createServer({
     ...tls,
-    SNICallback: (name, done) => (tls.SNICallback ? tls.SNICallback(name, done) : done(null)),
     requestCert: true,
     rejectUnauthorized: false,
     ALPNProtocols: SUPPORTS_HTTP2 ? ['h2', 'http/1.1'] : ['http/1.1'],
@@ -77,10 +73,6 @@ export function startFront(options: FrontOptions): Promise<Front> {
   });
   const front: Omit<Front, 'port'> = {
     connections,
-    useTls(next) {
-      server.setSecureContext(next);
-      tls = next;
-    },
     stopListening() {
       server.close();
       for (const connection of connections.open) connection.closeWhenIdle();
