@@ -1,7 +1,8 @@
 import { stringifyJson } from '../codec/json.ts';
+import { exceedsBytes } from '../util/go-strings.ts';
 import type { AuditEvent } from './event.ts';
 import type { AuditBackend, AuditSink, SinkCounts } from './sink.ts';
-import { byteLength, withoutBodies } from './truncate.ts';
+import { withoutBodies } from './truncate.ts';
 
 /** Cloudflare truncates the log of a request at 256 KB. */
 const MAX_LOG_BYTES = 256_000;
@@ -23,7 +24,7 @@ export function consoleSink(
   return {
     write(event) {
       const line = encode(event);
-      if (byteLength(line) <= MAX_LOG_BYTES) return console.log(line);
+      if (!exceedsBytes(line, MAX_LOG_BYTES)) return console.log(line);
       console.log(encode(withoutBodies(event)));
       counts.auditErrors('truncate', 1);
     },

@@ -1,8 +1,7 @@
 import { stringifyJson } from '../codec/json.ts';
+import { exceedsBytes } from '../util/go-strings.ts';
 import type { AuditEvent } from './event.ts';
 import type { EventWriter, SinkCounts } from './sink.ts';
-
-export const byteLength = (text: string): number => new TextEncoder().encode(text).length;
 
 export function withoutBodies(event: AuditEvent): AuditEvent {
   const { requestObject: _request, responseObject: _response, ...metadata } = event;
@@ -17,7 +16,7 @@ export function truncating(sink: EventWriter, maxBytes: number | undefined, coun
   if (maxBytes === undefined) return sink;
   return {
     write(event) {
-      const fitting = [event, withoutBodies(event)].find((form) => byteLength(stringifyJson(form)) <= maxBytes);
+      const fitting = [event, withoutBodies(event)].find((form) => !exceedsBytes(stringifyJson(form), maxBytes));
       return fitting ? sink.write(fitting) : counts.auditErrors('truncate', 1);
     },
   };
@@ -27,7 +26,7 @@ export function splitBatch(events: readonly string[], maxBytes: number): string[
   const batches: string[][] = [];
   let room = 0;
   for (const event of events) {
-    const bytes = byteLength(event);
+    const bytes = new TextEncoder().encode(event).length;
     if (bytes > room) {
       batches.push([]);
       room = maxBytes;

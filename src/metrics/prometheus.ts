@@ -2,6 +2,7 @@
 
 import type { SeriesLimit } from '../protocol/series-limit.ts';
 import { addSamples, type Sample } from '../protocol/telemetry.ts';
+import { floatText } from '../util/go-numbers.ts';
 
 /** How isolates' values combine: counters are summed over all isolates ever, gauges over live ones, limits not at all. */
 export type Kind = 'counter' | 'gauge' | 'limit';
@@ -26,12 +27,6 @@ function number(value: number): string {
   return Number.isInteger(value) && Math.abs(value) < 1e21
     ? String(value)
     : String(value).replace(/e\+?(-?)(\d)$/, 'e$10$2');
-}
-
-/** Go's shortest format, because queries match `le` as text. */
-function boundLabel(bound: number): string {
-  const isPlain = bound === 0 || (bound >= 1e-4 && bound < 1e6);
-  return isPlain ? String(bound) : bound.toExponential().replace(/e([+-])(\d)$/, 'e$10$2');
 }
 
 /** One number per set of label values. */
@@ -168,7 +163,7 @@ export class Histogram implements Family {
     let below = 0;
     counts.forEach((n, i) => {
       below += n;
-      out.push(`${this.name}_bucket{${prefix}le="${boundLabel(this.#bounds[i]!)}"} ${below}`);
+      out.push(`${this.name}_bucket{${prefix}le="${floatText(this.#bounds[i]!)}"} ${below}`);
     });
     out.push(`${this.name}_bucket{${prefix}le="+Inf"} ${count}`);
     out.push(`${this.name}_sum${braces(labels)} ${number(sum)}`);

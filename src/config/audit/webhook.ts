@@ -1,8 +1,8 @@
 import * as v from 'valibot';
 import { connectionSchema } from '../../outbound/connection.ts';
+import { positive } from '../fields/numbers.ts';
 import { backendFields } from './backend.ts';
 
-const count = v.pipe(v.number(), v.integer(), v.minValue(1));
 const milliseconds = v.pipe(v.number(), v.minValue(0));
 
 /**
@@ -12,8 +12,8 @@ const milliseconds = v.pipe(v.number(), v.minValue(0));
 export const auditWebhookSchema = v.object({
   ...backendFields,
   connection: connectionSchema,
-  bufferSize: v.optional(count, 10_000),
-  maxSize: v.optional(count, 400),
+  bufferSize: v.optional(positive, 10_000),
+  maxSize: v.optional(positive, 400),
   maxWaitMilliseconds: v.optional(milliseconds, 2_000),
   initialBackoffMilliseconds: v.optional(milliseconds, 1_000),
 });
