@@ -112,6 +112,7 @@ const withUnsignedZero = (value: unknown) => JSON.parse(JSON.stringify(value));
 
 test('-0 is the integer 0, as in Go', () => {
   expect(parseJson('-0').value).toBe(0);
+  expect(parseJson('[-0,-0.0,-0e1]').value).toEqual([0, -0, -0]);
 });
 
 test('any JSON comes back, by the fast and the slow way', () => {
