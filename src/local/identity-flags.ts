@@ -1,10 +1,9 @@
-import { createPrivateKey } from 'node:crypto';
 import { resolve } from 'node:path';
 import { durationMilliseconds } from '../config/authz/configuration.ts';
 import type { Config } from '../config/index.ts';
 import type { KeyPair } from '../tenants/pki.ts';
 import type { ClusterKeys } from './certificates.ts';
-import { readCertificates, readGiven } from './files.ts';
+import { readKeyPair } from './pem.ts';
 import { type Flag, UsageError } from './usage.ts';
 
 const texts = {
@@ -41,13 +40,7 @@ function pairOf(flags: IdentityFlags, prefix: 'proxy-client' | 'cluster-signing'
   if (certFile === undefined && keyFile === undefined) return undefined;
   if (certFile === undefined || keyFile === undefined)
     throw new UsageError(`--${prefix}-cert-file and --${prefix}-key-file must be given together.`);
-  const cert = readCertificates(`--${prefix}-cert-file`, certFile);
-  const given = readGiven(`--${prefix}-key-file`, keyFile);
-  try {
-    return { cert, key: createPrivateKey(given).export({ type: 'pkcs8', format: 'pem' }).toString() };
-  } catch {
-    throw new UsageError(`--${prefix}-key-file ${keyFile} is no private key in PEM.`);
-  }
+  return readKeyPair(`--${prefix}-cert-file`, certFile, `--${prefix}-key-file`, keyFile);
 }
 
 /** What the Worker is told of them: the cluster's own keys, where the flags say nothing else. Throws UsageError. */

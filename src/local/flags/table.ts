@@ -14,12 +14,14 @@ import { processFlags } from './process.ts';
 import { remainingFlags } from './remaining.ts';
 import { requestFlags } from './requests.ts';
 import { storageFlags } from './storage.ts';
+import { tlsFlags } from './tls.ts';
 import { unsupportedFlags } from './unsupported.ts';
 
 export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
   'Local server': [processFlags],
   'Connections and shutdown': lifecycleFlags,
   Requests: requestFlags,
+  'Serving certificates': tlsFlags,
   'Certificates and keys': keyFlags,
   Authentication: authenticationGroups,
   Authorization: [authorizationGroup],

@@ -1,0 +1,3 @@
+import type { FlagGroup } from './group.ts';
+
+export const tlsFlags: readonly FlagGroup[] = [];
