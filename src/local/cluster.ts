@@ -22,6 +22,7 @@ import { identityOf } from './identity-flags.ts';
 import { kubeconfig, localHost, localUrl, operatorKubeconfig, writeKubeconfigs } from './kubeconfig.ts';
 import { planProcesses } from './layout.ts';
 import { type Options, UsageError } from './options.ts';
+import { openProcessStats } from './process-stats.ts';
 import { buildFolder } from './project.ts';
 import { startReaper } from './reaper.ts';
 import { localRootKey, watchRootKey } from './root-key.ts';
@@ -81,6 +82,7 @@ export async function startCluster(
   const egressKey = randomBytes(32).toString('hex');
   const egress = await openEgress(socket('egress'), egressKey);
   const bucket = await openFolderBucket(join(data, 'snapshots'), socket('bucket'));
+  const processStats = await openProcessStats(socket('stats'));
   const url = localUrl(options.bindAddress, front.port);
   const variables = { GUNWALE_ROOT_KEY: rootKey, GUNWALE_URL: url };
   const wiring: ClusterWiring = {
@@ -102,6 +104,7 @@ export async function startCluster(
   const runFile = join(data, 'run.json');
   const supervisor = new Supervisor(writeConfigs(wiring, runFolder, options.inspect), say, (pids) => {
     reaper.watch([...pids.values()]);
+    processStats.meter.children = [...pids.values()];
     const running = {
       launcher: process.pid,
       port: front.port,
@@ -127,6 +130,7 @@ export async function startCluster(
     auditLog?.close();
     egress.close();
     bucket.close();
+    processStats.close();
     reaper.watch([]);
     reaper.end();
     rmSync(runFile, { force: true });
