@@ -3,6 +3,7 @@ import { waitUntil } from 'cloudflare:workers';
 import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
 import type { TenantUid } from '../api/identity.ts';
+import { parseConfig } from '../config/index.ts';
 import type { FanOut } from '../context/fan-out.ts';
 import { keyspaceClient } from '../keyspace/client.ts';
 import { purgeShard } from '../keyspace/purge.ts';
@@ -15,7 +16,7 @@ import { IsolateDeployment } from './deployment.ts';
 import { auditTarget, loopConnection } from './objects.ts';
 import { errorResponse, Router } from './router.ts';
 
-/** Bindings never change while an isolate lives, except by {@link replaceRootKey}. */
+/** Bindings never change while an isolate lives, except by {@link replaceRootKey} and {@link replaceConfig}. */
 const routers = new WeakMap<Bindings, Router>();
 let fanOut: FanOut | undefined;
 
@@ -57,6 +58,12 @@ export function replaceRootKey(env: Bindings, ring: string): void {
   environment.rootKey = ring;
   // Their servers hold the operator tokens.
   for (const runtime of [defaultRuntime, systemRuntime]) runtime.resetServer();
+}
+
+/** For the local entry point, after a file was reloaded. Each runtime builds a new server at its next request. */
+export function replaceConfig(env: Bindings, text: string): void {
+  routerOf(env).deployment.environment.configured = parseConfig(text);
+  env.GUNWALE_CONFIG = text;
 }
 
 export async function serve(request: ClientRequest, env: Bindings): Promise<Response> {

@@ -45,8 +45,6 @@ export class TenantRuntime {
   deleted = false;
   /** Counts the responses that a newer directory entry could have changed. */
   doubts = 0;
-  /** `GUNWALE_CONFIG`, if this is its tenant. */
-  readonly configured: Config | undefined;
   readonly #deps: RuntimeDeps;
   readonly #memory = new TenantMemory();
   readonly #dataKeys = new DataKeys(async (record) => (await this.decrypt(record)).encryption);
@@ -58,19 +56,23 @@ export class TenantRuntime {
   #ref: TenantRef;
   #connection: (() => KeyspaceView) | undefined;
   #instruments: Instruments | undefined;
-  #latest: { revision: Revision; server: Server } | undefined;
+  #latest: { revision: Revision; configured: Config | undefined; server: Server } | undefined;
   #absent = false;
   #settingsBytes = 0;
 
   constructor(ref: TenantRef, deps: RuntimeDeps) {
-    const { configured } = deps.environment;
-    this.configured = configured?.tenant.uid === ref.uid ? configured : undefined;
     this.#ref = ref;
     this.#deps = deps;
   }
 
   get ref(): TenantRef {
     return this.#ref;
+  }
+
+  /** `GUNWALE_CONFIG`, if this is its tenant. */
+  get configured(): Config | undefined {
+    const { configured } = this.#deps.environment;
+    return configured?.tenant.uid === this.#ref.uid ? configured : undefined;
   }
 
   get bytes(): number {
@@ -148,12 +150,14 @@ export class TenantRuntime {
   /** A server for this settings record or a newer one. */
   async serverFor(record: StoredRecord | undefined): Promise<Server> {
     const revision = record?.modRevision ?? 0;
+    const { configured } = this.#deps.environment;
+    if (this.#latest?.configured !== configured) this.resetServer();
     if (this.#latest !== undefined && this.#latest.revision >= revision) return this.#latest.server;
     const stored = record && (await this.decrypt(record));
     const config = await this.configOf(stored);
     // A concurrent request may have built the server meanwhile.
     if (this.#latest === undefined || this.#latest.revision < revision) {
-      this.#latest = { revision, server: this.#build(config, stored, revision) };
+      this.#latest = { revision, configured, server: this.#build(config, stored, revision) };
       this.#memory.moved(stored?.moved);
       this.deleted ||= stored?.state === 'deleted';
       this.#settingsBytes = SETTINGS_EXPANSION * (record?.value.length ?? 0);

@@ -1,4 +1,4 @@
-import { replaceRootKey } from '../../deployment/index.ts';
+import { replaceConfig, replaceRootKey } from '../../deployment/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { LauncherMessage } from '../../protocol/launcher.ts';
 import { shutdown } from '../../util/shutdown.ts';
@@ -7,6 +7,8 @@ export async function handleLauncherMessage(message: LauncherMessage, env: Bindi
   switch (message.type) {
     case 'rootKey':
       return replaceRootKey(env, message.rootKey);
+    case 'config':
+      return replaceConfig(env, message.config);
     case 'unready':
       shutdown.started = true;
       return;
