@@ -1,19 +1,17 @@
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
 import {
-  AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
   ExtendedKeyUsageExtension,
   type Extension,
   KeyUsageFlags,
   KeyUsagesExtension,
-  PemConverter,
   type Pkcs10CertificateRequest,
   SubjectAlternativeNameExtension,
-  type SubjectKeyIdentifierExtension,
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509';
+import { issuedBy } from './authority.ts';
 import { alternativeNames } from './requests.ts';
 
 /** Who signs, and for how long at most. */
@@ -54,14 +52,12 @@ const EXTENDED_KEY_USAGES: Readonly<Record<string, string>> = {
   'microsoft sgc': '1.3.6.1.4.1.311.10.3.3',
   'netscape sgc': '2.16.840.1.113730.4.1',
 };
-const SUBJECT_KEY_IDENTIFIER = '2.5.29.14';
 const MINUTE = 60;
 /** Validity begins so long ago, for clocks that are behind. */
 const BACKDATE = 5 * MINUTE;
 const SHORTEST = 10 * MINUTE;
 /** Certificates that live shorter have their whole time from now on. */
 const SHORT = 8 * 60 * MINUTE;
-const HASHES: Readonly<Record<string, string>> = { 'P-384': 'SHA-384', 'P-521': 'SHA-512' };
 
 /** The request cannot be signed; the message says why. */
 export class SigningError extends Error {}
@@ -88,26 +84,16 @@ export async function signRequest(
   const after = (seconds: number) => new Date(now.getTime() + seconds * 1000);
   const end = after(lifetime < SHORT ? lifetime : lifetime - BACKDATE).getTime();
   if (issuer.notAfter <= now) throw new SigningError('the signer has expired');
-  const { algorithm, key } = await signingKey(issuer, authority.key);
+  const issued = await issuedBy(issuer, authority.key);
   const certificate = await X509CertificateGenerator.create({
+    ...issued,
     subject: request.subjectName.toJSON(),
-    issuer: issuer.subjectName.toJSON(),
     publicKey: request.publicKey,
-    signingKey: key,
-    signingAlgorithm: algorithm,
     notBefore: after(-BACKDATE),
     notAfter: new Date(Math.min(end, issuer.notAfter.getTime())),
-    extensions: [...usageExtensions(usages), ...identityExtensions(request, issuer)],
+    extensions: [...usageExtensions(usages), ...issued.extensions, ...nameExtensions(request)],
   });
   return `${certificate.toString('pem')}\n`;
-}
-
-async function signingKey({ publicKey }: X509Certificate, pem: string) {
-  const { name, namedCurve = '' } = publicKey.algorithm as { name: string; namedCurve?: string };
-  const hash = HASHES[namedCurve] ?? 'SHA-256';
-  const kind = { name, hash, ...(namedCurve !== '' && { namedCurve }) };
-  const key = await crypto.subtle.importKey('pkcs8', PemConverter.decodeFirst(pem), kind, false, ['sign']);
-  return { algorithm: { name, hash }, key };
 }
 
 function usageExtensions(usages: readonly string[]): Extension[] {
@@ -122,11 +108,7 @@ function usageExtensions(usages: readonly string[]): Extension[] {
   ];
 }
 
-function identityExtensions(request: Pkcs10CertificateRequest, issuer: X509Certificate): Extension[] {
-  const own = issuer.getExtension<SubjectKeyIdentifierExtension>(SUBJECT_KEY_IDENTIFIER);
+function nameExtensions(request: Pkcs10CertificateRequest): Extension[] {
   const names = alternativeNames(request).toJSON();
-  return [
-    ...(own ? [new AuthorityKeyIdentifierExtension(own.keyId)] : []),
-    ...(names.length === 0 ? [] : [new SubjectAlternativeNameExtension(names, request.subject === '')]),
-  ];
+  return names.length === 0 ? [] : [new SubjectAlternativeNameExtension(names, request.subject === '')];
 }

@@ -52,23 +52,20 @@ export async function makeLeaf(
   lifetimeMs = LEAF_LIFETIME_MS,
 ): Promise<KeyPair> {
   const x509 = await certificateLibrary();
-  const authority = new x509.X509Certificate(ca.cert);
-  const pkcs8 = x509.PemConverter.decodeFirst(ca.key);
-  const signingKey = await webcrypto.subtle.importKey('pkcs8', pkcs8, CURVE, false, ['sign']);
+  const { issuedBy } = await import('../certificates/authority.ts');
+  const issued = await issuedBy(new x509.X509Certificate(ca.cert), ca.key);
   const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
   const alternatives = names.map((value) => ({ type: isIP(value) ? ('ip' as const) : ('dns' as const), value }));
   const cert = await x509.X509CertificateGenerator.create({
+    ...issued,
     subject,
-    issuer: authority.subject,
     publicKey: keys.publicKey,
-    signingKey,
-    signingAlgorithm: SIGNATURE,
     ...validity(lifetimeMs),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage[usage]]),
-      await x509.AuthorityKeyIdentifierExtension.create(authority.publicKey),
+      ...issued.extensions,
       ...(alternatives.length > 0 ? [new x509.SubjectAlternativeNameExtension(alternatives)] : []),
     ],
   });
