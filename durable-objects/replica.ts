@@ -31,6 +31,7 @@ import { WatchSockets } from './replica/sockets.ts';
 import { migrate } from './replica/sql.ts';
 import { SqlStaging } from './replica/sql-staging.ts';
 import { SqlStorage } from './replica/sql-storage.ts';
+import { countsOf, statsOf } from './replica/stats.ts';
 import { nextTombstone, purgeStorage, refusalResponse, tombstoneResponse } from './replica/tombstone.ts';
 import type { Transport } from './replica/transport.ts';
 
@@ -44,6 +45,7 @@ interface Running {
   driver: Driver;
   transport: Transport;
   life: Life;
+  settings: Settings;
   tenant: string;
   size: DatabaseSize | undefined;
 }
@@ -147,6 +149,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (name === 'peeksize') return jsonResponse(this.#bytes(), driver.leader);
     if (name === 'status') return this.#status(this.#running);
     try {
+      if (name === 'peekstats')
+        return jsonResponse(statsOf(this.#running, this.#bytes(), this.#dormant !== undefined), driver.leader);
+      if (name === 'peekcounts')
+        return jsonResponse(await countsOf(driver, this.ctx.storage.kv, fromJson(body)), driver.leader);
       const serve = OPERATIONS.get(name!);
       if (serve === undefined) throw new Refusal('malformed');
       if (passive && driver.replaying) await driver.replay();
@@ -312,7 +318,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     );
     const transport = peerTransport(driver, peers, life, settings.together);
     const size = isManagedTenant(identity.tenant) ? new DatabaseSize(this.#bytes) : undefined;
-    this.#running = { peers, driver, transport, life, tenant: identity.tenant, size };
+    this.#running = { peers, driver, transport, life, settings, tenant: identity.tenant, size };
     this.#sockets.start(driver);
   }
 

@@ -6,7 +6,15 @@ import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { candidatesOf, type Filter } from './candidates.ts';
 import { byKey, isBefore, positionOf, successor } from './key-order.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';
-import { BATCH_ROWS, type Range, type RecordRef, type Storage, type Version } from './storage.ts';
+import {
+  BATCH_ROWS,
+  EVERYTHING,
+  type KeyChange,
+  type Range,
+  type RecordRef,
+  type Storage,
+  type Version,
+} from './storage.ts';
 
 /** The work of one step, in rows. */
 export const STEP_ROWS = 1_024;
@@ -91,6 +99,13 @@ export class Snapshots {
         : known.count - (yield* this.#countUpTo(revision, known, range.from));
     this.#counts = [...this.#counts.slice(1 - KEPT_COUNTS), { ...range, revision, count }];
     return count;
+  }
+
+  /** The changes of `after < revision <= through`, without their records. */
+  changes(after: Revision, through: Revision): KeyChange[] {
+    const { stored, versions } = this.#unflushed();
+    const written = after < stored ? this.#storage.changes(after, Math.min(through, stored), EVERYTHING) : [];
+    return [...written, ...versions.filter(({ revision }) => revision > after && revision <= through)];
   }
 
   dropBelow(compacted: Revision): void {

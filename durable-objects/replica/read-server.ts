@@ -2,6 +2,7 @@ import type { Revision } from '../../src/protocol/keyspace.ts';
 import { encodeGetAnswer, encodeListAnswer, encodePolicyAnswer, type ListQuery } from '../../src/protocol/messages.ts';
 import { MemoryExhaustedError } from '../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from '../keyspace/cache.ts';
+import { countKeys, type KeyCounts } from '../keyspace/counts.ts';
 import { PageReader, policyPage } from '../keyspace/list.ts';
 import type { StateMachine } from '../keyspace/state.ts';
 import { rangeOf } from '../keyspace/storage.ts';
@@ -66,6 +67,17 @@ export class ReadServer {
       this.#requireSnapshot(state, revision);
       return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, reader.load());
     });
+  }
+
+  async count(prefixes: readonly string[], earlier?: KeyCounts): Promise<KeyCounts> {
+    const state = this.#state();
+    const { revision } = state.scalars;
+    const steps = countKeys(state, revision, prefixes, earlier);
+    for (let step = steps.next(); ; step = steps.next()) {
+      if (step.done) return step.value;
+      await this.#host.yieldTask();
+      this.#requireSnapshot(state, revision);
+    }
   }
 
   policy(after: Revision): Promise<Uint8Array> {

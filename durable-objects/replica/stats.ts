@@ -1,6 +1,10 @@
+/** What a replica reports to a scrape of `/metrics`. Nothing here runs, or is stored, unless the cluster is scraped. */
 import type { ReplicaStats } from '../../src/protocol/stats.ts';
+import type { KeyCounts } from '../keyspace/counts.ts';
 import type { Driver } from './driver.ts';
 import type { Settings } from './settings.ts';
+
+const COUNTS_KEY = 'key-counts';
 
 export function statsOf(
   { driver, settings }: { driver: Driver; settings: Settings },
@@ -24,4 +28,13 @@ export function statsOf(
     databaseBytes,
     quotaBytes: settings.limits(driver.state).storageQuotaBytes,
   };
+}
+
+/** The number of keys below each prefix. The result is stored, because a replica is evicted between two scrapes. */
+export async function countsOf({ readServer }: Driver, kv: SyncKvStorage, prefixes: string[]): Promise<number[]> {
+  const stored = kv.get<KeyCounts>(COUNTS_KEY);
+  const current = await readServer.count(prefixes, stored);
+  if (current.revision !== stored?.revision || prefixes.some((prefix) => !stored.counts.has(prefix)))
+    kv.put(COUNTS_KEY, current);
+  return prefixes.map((prefix) => current.counts.get(prefix)!);
 }

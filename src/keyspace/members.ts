@@ -6,7 +6,7 @@ import { joinStep } from './join.ts';
 import type { LayoutStore } from './layout-store.ts';
 import { measureRoundTrip } from './nearest.ts';
 import { purgeRemoved } from './purge.ts';
-import { type ReplicaReport, replicaReports } from './replica-stats.ts';
+import { keyCounts, type ReplicaReport, replicaReports } from './replica-stats.ts';
 import type { Route } from './route.ts';
 import { askMembers, locationIn } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -54,6 +54,10 @@ export class ShardMembers {
 
   reports(): Promise<ReplicaReport[]> {
     return replicaReports(this.#route);
+  }
+
+  countKeys(id: number, prefixes: readonly string[]): Promise<number[] | undefined> {
+    return keyCounts(this.#route, id, prefixes);
   }
 
   /** Measures the round trip to each member. */

@@ -24,6 +24,12 @@ export async function replicaReports(route: Route): Promise<ReplicaReport[]> {
   }
 }
 
+/** The number of keys below each prefix in one replica; undefined if it does not respond in time. */
+export async function keyCounts(route: Route, id: number, prefixes: readonly string[]): Promise<number[] | undefined> {
+  const response = await peek(route, id, 'counts', new TextEncoder().encode(JSON.stringify(prefixes)));
+  return response?.status === 'ok' ? (JSON.parse(new TextDecoder().decode(response.payload)) as number[]) : undefined;
+}
+
 async function reportOf(route: Route, id: number): Promise<ReplicaReport> {
   const response = await peek(route, id, 'stats', new Uint8Array());
   if (response === undefined) route.failed(id, Date.now());

@@ -59,6 +59,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     ...(plan.api && wiring.audits ? [binding('AUDIT_LOG', 'service', quote('audit'))] : []),
     ...(plan.api ? [binding('SNAPSHOTS', 'r2Bucket', quote('bucket'))] : []),
     ...(plan.api ? [binding('EGRESS', 'service', quote('egress'))] : []),
+    ...(plan.api ? [binding('PROCESS_STATS', 'service', quote('stats'))] : []),
     ...(plan.api ? [] : [binding('LOOPS_GATEWAY', 'service', quote('loops'))]),
     ...peers.flatMap((peer) => peer.owns.map((id) => binding(`REPLICA_PROCESS_${id}`, 'service', quote(peer.role)))),
   ];
@@ -73,6 +74,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     ...(plan.api && wiring.audits ? [external('audit', wiring.socket('audit'))] : []),
     ...(plan.api ? [external('bucket', wiring.socket('bucket'))] : []),
     ...(plan.api ? [external('egress', wiring.socket('egress'), egressHeaders(wiring.egressKey))] : []),
+    ...(plan.api ? [external('stats', wiring.socket('stats'))] : []),
     ...(plan.api ? [] : [external('loops', wiring.socket('loops'))]),
   ];
   return `using Workerd = import "/workerd/workerd.capnp";

@@ -7,6 +7,7 @@ import { type Family, Series } from './prometheus.ts';
 export interface ShardReport {
   shard: string;
   replicas: ReplicaReport[];
+  counts: ObjectCount[];
 }
 
 export interface ObjectCount {
@@ -63,7 +64,8 @@ export function replicaFamilies(shards: readonly ShardReport[]): Family[] {
   );
 }
 
-export function storageFamilies(shards: readonly ShardReport[], counts: readonly ObjectCount[]): Family[] {
+export function storageFamilies(shards: readonly ShardReport[]): Family[] {
+  const counts = shards.flatMap((shard) => shard.counts);
   const objects = (name: string): Column<ObjectCount> => [name, 'Stored objects; -1 if unknown.', ({ count }) => count];
   const qualified = ({ group, resource }: ObjectCount) => (group === '' ? resource : `${resource}.${group}`);
   return [

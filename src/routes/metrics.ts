@@ -1,7 +1,5 @@
 import type { RequestContext } from '../context/context.ts';
 import { checksOf, healthEndpoints, runChecks } from '../discovery/health.ts';
-import { MAIN } from '../keyspace/shards.ts';
-import { passiveOf } from '../keyspace/view.ts';
 import {
   apiServiceFamilies,
   buildFamilies,
@@ -17,7 +15,7 @@ import { type Family, snapshotOf } from '../metrics/prometheus.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { AppDeps } from './deps.ts';
 import { healthProbes } from './health-probes.ts';
-import { inventoryOf } from './inventory.ts';
+import { apiServiceNames, inspectShards } from './inventory.ts';
 
 /** Serves `/metrics` and `/metrics/slis`. */
 export async function serveMetrics(ctx: RequestContext, policy: RequestPolicy, deps: AppDeps): Promise<Response> {
@@ -46,18 +44,11 @@ async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Famil
   return [...queueFamilies(queues), ...storage, ...buildFamilies(), ...processFamilies(process)];
 }
 
-async function collectStorage(
-  { tenant, bare, bundle }: RequestPolicy,
-  { config, members }: AppDeps,
-): Promise<Family[]> {
-  const names = [MAIN, ...config.tenant.shards.map(({ name }) => name)];
-  const shards = await Promise.all(
-    names.map(async (shard) => ({ shard, replicas: (await members?.(tenant, shard)?.reports()) ?? [] })),
-  );
-  const { counts, apiServices = [] } = await inventoryOf(passiveOf(bare), bundle, shards);
+async function collectStorage(policy: RequestPolicy, deps: AppDeps): Promise<Family[]> {
+  const [shards, apiServices] = await Promise.all([inspectShards(policy, deps), apiServiceNames(policy)]);
   // A local APIService is always available; the policy has the state of the others, which replaces that value.
-  const services = [...apiServices.map((name) => ({ name, available: true })), ...bundle.aggregated.values()];
-  return [...apiServiceFamilies(services), ...storageFamilies(shards, counts), ...replicaFamilies(shards)];
+  const services = [...apiServices.map((name) => ({ name, available: true })), ...policy.bundle.aggregated.values()];
+  return [...apiServiceFamilies(services), ...storageFamilies(shards), ...replicaFamilies(shards)];
 }
 
 /** Runs the checks, because the isolate that served the last probe may be another one. */

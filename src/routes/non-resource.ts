@@ -7,6 +7,7 @@ import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
 import { dumpOf } from '../flowcontrol/dump.ts';
 import { UNAUTHENTICATED_STALE_MS } from '../keyspace/view.ts';
+import { isMetricsPath } from '../metrics/paths.ts';
 import { unreachable } from '../outbound/index.ts';
 import { passivePolicy } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
@@ -18,7 +19,6 @@ import { serveReplicas } from './replicas.ts';
 
 /** Paths whose answers tell which resources there are, so that the policy must be current. */
 const RESOURCES = /^\/(apis?|openapi)(\/|$)/;
-const METRICS = /^\/metrics(\/slis)?$/;
 const OPENAPI_3 = /^\/openapi\/v3\/(.+)$/;
 const GROUP_VERSION = /^\/apis\/([^/]+\/[^/]+)\/*$/;
 /** Paths that must respond without the replicas. */
@@ -62,7 +62,7 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
   const { request, url, info, policy } = ctx;
   if (policy === undefined) throw new TypeError('a request without a policy cannot be answered');
   await confirmPolicy(ctx, policy, deps);
-  if (METRICS.test(info.path)) return (await import('./metrics.ts')).serveMetrics(ctx, policy, deps);
+  if (isMetricsPath(info.path)) return (await import('./metrics.ts')).serveMetrics(ctx, policy, deps);
   const issued = await serveIssuer(deps.config, request, info.path);
   if (issued !== undefined) return issued;
   const replicas = await serveReplicas(ctx, deps);

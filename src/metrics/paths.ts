@@ -1,0 +1,1 @@
+export const isMetricsPath = (path: string): boolean => path === '/metrics' || path === '/metrics/slis';
