@@ -1,6 +1,7 @@
 import { groupOf } from '../api/fields.ts';
 import { deepEqual, type KubeObject, type OwnerReference } from '../api/object.ts';
-import { builtins, type Resource } from '../api/resource.ts';
+import type { Resource } from '../api/resource.ts';
+import { servedApis } from '../config/served-apis.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { requireAny, type Wanted } from './permission.ts';
@@ -18,7 +19,7 @@ function newlyBlocked({ object, old }: Attributes): OwnerReference[] {
 /** The resources of an owner's kind. */
 function rowsOf({ ctx }: Attributes, { apiVersion, kind }: OwnerReference): Resource[] {
   const rows = [
-    ...(builtins.get(apiVersion)?.values() ?? []),
+    ...(servedApis(ctx.config).get(apiVersion)?.values() ?? []),
     ...(ctx.policy?.bundle.resources.get(apiVersion)?.values() ?? []),
   ];
   return rows.filter((row) => row.kind === kind);

@@ -183,12 +183,25 @@ function row(groupVersion: string, resource: string, raw: RawResource): Resource
   };
 }
 
-/** Every built-in resource, by `groupVersion` and then plural name. */
-export const builtins: ReadonlyMap<string, ReadonlyMap<string, Resource>> = new Map(
+/** Rows by `groupVersion` and then plural name. */
+export type Apis = ReadonlyMap<string, ReadonlyMap<string, Resource>>;
+
+/** Every built-in resource in every version that a cluster can serve. `servedApis` tells which of them it does. */
+export const knownApis: Apis = new Map(
   Object.entries(rawGroupVersions).map(([gv, { resources: rows }]) => [
     gv,
     new Map(Object.entries(rows).map(([name, raw]) => [name, row(gv, name, raw)])),
   ]),
+);
+
+const isPrerelease = (version: string): boolean => /alpha|beta/.test(version);
+
+/** Every built-in resource, served or not, without the alpha and beta versions that only convert from another. */
+export const builtins: Apis = new Map(
+  [...knownApis].flatMap(([gv, rows]) => {
+    const own = [...rows].filter(([, { storage }]) => !isPrerelease(gv) || storage?.apiVersion === gv);
+    return own.length === 0 ? [] : [[gv, new Map(own)] as const];
+  }),
 );
 
 /** Where the parent keeps its replicas, for example `spec.replicas`, by the parent's apiVersion; versions without scale have none. */

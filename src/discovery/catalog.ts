@@ -1,8 +1,9 @@
-import bootstrap from '#tables/bootstrap';
 import tables from '#tables/resources';
 import type { AggregatedVersion } from '../api/api-service.ts';
-import { builtins, type Resource } from '../api/resource.ts';
+import type { Apis, Resource } from '../api/resource.ts';
 import { compareVersions } from '../api/version.ts';
+import { localApiService } from '../config/bootstrap-table.ts';
+import { defaultApis } from '../config/served-apis.ts';
 
 /** The rows of one group version, in the order in which aggregated discovery lists them. */
 export interface GroupVersionRows {
@@ -36,6 +37,8 @@ export interface Catalog {
   legacyGroups: readonly GroupRows[];
   /** Rows of every group version. */
   byGroupVersion: ReadonlyMap<string, GroupVersionRows>;
+  /** The built-in resources. */
+  apis: Apis;
   custom: CustomRows;
   aggregated: readonly AggregatedVersion[];
   /** Derived documents by name. */
@@ -50,36 +53,36 @@ const orders = tables as unknown as Orders;
 
 const groupVersionName = (group: string, version: string) => (group === '' ? version : `${group}/${version}`);
 
-function builtinRows(group: string, version: string): GroupVersionRows {
-  const groupVersion = groupVersionName(group, version);
-  const rows = builtins.get(groupVersion)!;
-  return {
-    group,
-    version,
-    groupVersion,
-    rows: orders.groupVersions[groupVersion]!.discoveryOrder.map((name) => rows.get(name)!),
+function builtinGroups(apis: Apis): GroupRows[] {
+  const versionsOf = (group: string, version: string): GroupVersionRows[] => {
+    const groupVersion = groupVersionName(group, version);
+    const served = apis.get(groupVersion);
+    if (served === undefined) return [];
+    const rows = orders.groupVersions[groupVersion]!.discoveryOrder.flatMap((name) => served.get(name) ?? []);
+    return [{ group, version, groupVersion, rows }];
   };
+  return orders.groupOrder.aggregated
+    .map(([name, ...versions]) => ({ name, versions: versions.flatMap((version) => versionsOf(name, version)) }))
+    .filter(({ versions }) => versions.length > 0);
 }
 
-const builtinGroups: readonly GroupRows[] = orders.groupOrder.aggregated.map(([name, ...versions]) => ({
-  name,
-  versions: versions.map((version) => builtinRows(name, version)),
-}));
-
 /** Whether a group is served without any custom resource. */
-export const isBuiltinGroup = (group: string): boolean => builtinGroups.some((g) => g.name === group);
+export const isBuiltinGroup = (group: string, apis: Apis = defaultApis): boolean =>
+  orders.groupOrder.aggregated.some(
+    ([name, ...versions]) => name === group && versions.some((version) => apis.has(groupVersionName(group, version))),
+  );
 
 /** Order of resources and subresources in a built-in version's own list, as `pods/log`; custom ones have none. */
 export const legacyOrder = (groupVersion: string): readonly string[] | undefined =>
   orders.groupVersions[groupVersion]?.legacyOrder;
 
 /** Custom groups by name, their versions by kube-aware order, their resources by name. */
-function customGroups(custom: CustomRows): GroupRows[] {
+function customGroups(custom: CustomRows, apis: Apis): GroupRows[] {
   const groups = new Map<string, GroupVersionRows[]>();
   for (const [groupVersion, rows] of custom) {
     const sorted = [...rows.values()].sort((a, b) => (a.resource < b.resource ? -1 : 1));
     const [first] = sorted;
-    if (first === undefined || builtins.has(groupVersion)) continue;
+    if (first === undefined || apis.has(groupVersion)) continue;
     const { group, version } = first;
     groups.set(group, [...(groups.get(group) ?? []), { group, version, groupVersion, rows: sorted }]);
   }
@@ -94,21 +97,16 @@ function byServiceName(a: GroupRows, b: GroupRows): number {
   return first(a) < first(b) ? -1 : 1;
 }
 
-/** Priorities of group versions: of the built-in ones, by the names of their APIServices, and of custom ones. */
+/** Priorities of custom group versions. */
 const CUSTOM_PRIORITY = { group: 1000, version: 100 };
-const builtinPriorities = new Map(
-  bootstrap.apiservices.map(({ metadata, spec }) => [
-    metadata.name,
-    { group: spec.groupPriorityMinimum, version: spec.versionPriority },
-  ]),
-);
 /** The group of APIServices themselves goes before all that they can be of. */
 const OWN_PRIORITY = { group: 20_001, version: 0 };
 
-function priorityOf({ group, version, groupVersion, aggregated }: GroupVersionRows): typeof CUSTOM_PRIORITY {
+function priorityOf({ groupVersion, rows, aggregated }: GroupVersionRows): typeof CUSTOM_PRIORITY {
   if (aggregated !== undefined) return { group: aggregated.groupPriority, version: aggregated.versionPriority };
-  if (!builtins.has(groupVersion)) return CUSTOM_PRIORITY;
-  return builtinPriorities.get(`${version}.${group}`) ?? OWN_PRIORITY;
+  if (rows[0]?.custom !== undefined) return CUSTOM_PRIORITY;
+  const spec = localApiService(groupVersion)?.spec;
+  return spec === undefined ? OWN_PRIORITY : { group: spec.groupPriorityMinimum, version: spec.versionPriority };
 }
 
 /** Puts group versions of other servers among the groups: in the place of a version of the same name, or beside it. */
@@ -137,10 +135,11 @@ function inOrder(groups: readonly GroupRows[], tie: (a: GroupRows, b: GroupRows)
   );
 }
 
-function makeCatalog(custom: CustomRows, aggregated: readonly AggregatedVersion[]): Catalog {
-  const extra = customGroups(custom);
-  const own = [...builtinGroups, ...extra];
-  const legacy = orders.groupOrder.legacyApis.map((name) => builtinGroups.find((g) => g.name === name)!);
+function makeCatalog(custom: CustomRows, aggregated: readonly AggregatedVersion[], apis: Apis): Catalog {
+  const builtin = builtinGroups(apis);
+  const extra = customGroups(custom, apis);
+  const own = [...builtin, ...extra];
+  const legacy = orders.groupOrder.legacyApis.flatMap((name) => builtin.find((g) => g.name === name) ?? []);
   const ownLegacy = [...legacy, ...extra.toSorted(byServiceName)];
   const isAlone = aggregated.length === 0;
   const groups = isAlone ? own : inOrder(withAggregated(own, aggregated), (a, b) => (a.name < b.name ? -1 : 1));
@@ -148,6 +147,7 @@ function makeCatalog(custom: CustomRows, aggregated: readonly AggregatedVersion[
     groups,
     legacyGroups: isAlone ? ownLegacy : inOrder(withAggregated(ownLegacy, aggregated), byServiceName),
     byGroupVersion: new Map(groups.flatMap((g) => g.versions).map((v) => [v.groupVersion, v])),
+    apis,
     custom,
     aggregated,
     memo: new Map(),
@@ -158,24 +158,26 @@ const rowsOf = (custom: CustomRows): Resource[] => [...custom.values()].flatMap(
 
 /** Isolate caches: a catalog follows from its rows and versions alone, and goes with the bundle or those that it was made of. */
 const byRows = new WeakMap<CustomRows, { aggregated: AggregatedVersions; catalog: Catalog }>();
-const byFirst = new WeakMap<Resource | AggregatedVersion, Catalog>();
-const builtinAlone: Catalog = makeCatalog(new Map(), []);
+const byFirst = new WeakMap<Resource | AggregatedVersion | Apis, Catalog>();
 const NO_OTHERS: AggregatedVersions = new Map();
 
 /**
  * The catalog of a tenant's custom resources and of the group versions of other servers. Bundles that hold the very same
  * ones share one; of two bundles, one part may be the same and the other not.
  */
-export function catalogOf(custom: CustomRows, aggregated: AggregatedVersions = NO_OTHERS): Catalog {
+export function catalogOf(
+  custom: CustomRows,
+  aggregated: AggregatedVersions = NO_OTHERS,
+  apis: Apis = defaultApis,
+): Catalog {
   const known = byRows.get(custom);
-  if (known?.aggregated === aggregated) return known.catalog;
+  if (known?.aggregated === aggregated && known.catalog.apis === apis) return known.catalog;
   const rows = rowsOf(custom);
   const others = [...aggregated.values()];
-  const first = rows[0] ?? others[0];
-  if (first === undefined) return builtinAlone;
+  const first = rows[0] ?? others[0] ?? apis;
   let catalog = byFirst.get(first);
-  if (catalog === undefined || !same(rowsOf(catalog.custom), rows) || !same(catalog.aggregated, others)) {
-    catalog = makeCatalog(custom, others);
+  if (catalog?.apis !== apis || !same(rowsOf(catalog.custom), rows) || !same(catalog.aggregated, others)) {
+    catalog = makeCatalog(custom, others, apis);
     byFirst.set(first, catalog);
   }
   byRows.set(custom, { aggregated, catalog });

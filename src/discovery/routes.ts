@@ -1,6 +1,7 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
-import { builtins } from '../api/resource.ts';
+import type { Apis } from '../api/resource.ts';
 import { versionInfo } from '../api/version.ts';
+import { servedApis } from '../config/served-apis.ts';
 import { acceptsGzip, GZIP_THRESHOLD, gzipInit, isNotModified } from '../request/compression.ts';
 import { plainText } from '../request/error-response.ts';
 import {
@@ -35,10 +36,10 @@ export const pageNotFound = (): Response => plainText('404 page not found', 404)
  * The answer for a path that leads to no served resource: a Status below `/api/`, `/version/` and the built-in groups
  * (thrown), else plain text.
  */
-export function unknownPath(path: string): Response {
+export function unknownPath(path: string, served?: Apis): Response {
   const [, root = '', group = '', ...below] = path.split('/');
   if ((root === 'api' || root === 'version') && path.length > root.length + 1) throw noSuchResource();
-  if (root === 'apis' && below.length > 0 && group !== '' && isBuiltinGroup(group)) throw noSuchResource();
+  if (root === 'apis' && below.length > 0 && group !== '' && isBuiltinGroup(group, served)) throw noSuchResource();
   return pageNotFound();
 }
 
@@ -52,6 +53,9 @@ export function answerDiscovery(request: DiscoveryRequest, deps: DiscoveryDeps):
   return sections.get(parts[0] ?? '')?.(request, deps, parts);
 }
 
+const catalogFor = ({ custom, aggregated, config }: DiscoveryDeps): Catalog =>
+  catalogOf(custom, aggregated, servedApis(config));
+
 type Section = (request: DiscoveryRequest, deps: DiscoveryDeps, parts: string[]) => Answer;
 
 const health: Section = ({ path, query }, deps, parts) => {
@@ -63,9 +67,7 @@ const health: Section = ({ path, query }, deps, parts) => {
 };
 
 const root: Section = ({ path }, deps) =>
-  path === '/' || path === '/index.html'
-    ? rawJson({ paths: rootPaths(catalogOf(deps.custom, deps.aggregated)) })
-    : undefined;
+  path === '/' || path === '/index.html' ? rawJson({ paths: rootPaths(catalogFor(deps)) }) : undefined;
 
 const version: Section = (request, _, parts) => {
   if (parts.length > 1) return undefined;
@@ -75,7 +77,7 @@ const version: Section = (request, _, parts) => {
 };
 
 const api: Section = (request, deps, parts) => {
-  const catalog = catalogOf(deps.custom, deps.aggregated);
+  const catalog = catalogFor(deps);
   if (parts.length === 2 && parts[1] === 'v1') return answerVersion(request, catalog, 'v1');
   if (parts.length !== 1) return undefined;
   onlyGet(request);
@@ -85,7 +87,7 @@ const api: Section = (request, deps, parts) => {
 };
 
 const apis: Section = (request, deps, parts) => {
-  const catalog = catalogOf(deps.custom, deps.aggregated);
+  const catalog = catalogFor(deps);
   const [, name, versionName] = parts;
   if (name === undefined) {
     if (request.path.endsWith('//')) return undefined;
@@ -104,7 +106,7 @@ const apis: Section = (request, deps, parts) => {
 };
 
 const statusz: Section = async (request, deps, parts) => {
-  const paths = rootPaths(catalogOf(deps.custom, deps.aggregated));
+  const paths = rootPaths(catalogFor(deps));
   return parts.length > 1 || request.path.endsWith('/') ? pageNotFound() : answerStatusz(request, deps, paths);
 };
 
@@ -122,8 +124,7 @@ const sections: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['readyz', health],
   [
     'openapi',
-    (request, { documents, custom, aggregated, now }) =>
-      answerOpenApi({ ...request, now: now?.() ?? new Date() }, catalogOf(custom, aggregated), documents),
+    (request, deps) => answerOpenApi({ ...request, now: deps.now?.() ?? new Date() }, catalogFor(deps), deps.documents),
   ],
   ['statusz', statusz],
   ['version', version],
@@ -136,7 +137,7 @@ function onlyGet({ method }: DiscoveryRequest): void {
 function answerVersion(request: DiscoveryRequest, catalog: Catalog, groupVersion: string): Answer {
   const rows = catalog.byGroupVersion.get(groupVersion);
   if (rows === undefined) return undefined;
-  const builtin = builtins.has(groupVersion);
+  const builtin = catalog.apis.has(groupVersion);
   if (builtin) onlyGet(request);
   const list = () => makeDocument(apiResourceList(rows), 'v1', 'APIResourceList');
   return respond(request, derived(catalog, groupVersion, list), builtin ? endpoints.discovery : endpoints.groups);

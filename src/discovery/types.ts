@@ -1,4 +1,5 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
+import type { ApiSettings } from '../config/served-apis.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
 import type { AggregatedVersions, CustomRows } from './catalog.ts';
@@ -24,7 +25,9 @@ export interface DiscoveryRequest {
 
 /** What the answers are made from. */
 export interface DiscoveryDeps {
-  /** Rows of the tenant's served custom resources; the built-in ones are known. */
+  /** Which built-in APIs and features are on; the defaults when left out. */
+  config?: ApiSettings;
+  /** Rows of the tenant's served custom resources. */
   custom: CustomRows;
   /** Group versions of other servers, of the same bundle. */
   aggregated: AggregatedVersions;

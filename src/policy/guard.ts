@@ -1,5 +1,5 @@
 import type { TenantUid } from '../api/identity.ts';
-import { builtins, type Resource } from '../api/resource.ts';
+import { type Apis, builtins, type Resource } from '../api/resource.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import {
   type Batch,
@@ -244,8 +244,8 @@ export class RequestPolicy {
    * The row of a resource: built-in, or of a CustomResourceDefinition as confirmed to be in force (a quorum round, for
    * custom and unknown resources only).
    */
-  async resource(groupVersion: string, resource: string): Promise<Resource | undefined> {
-    const builtin = builtins.get(groupVersion)?.get(resource);
+  async resource(groupVersion: string, resource: string, apis: Apis = builtins): Promise<Resource | undefined> {
+    const builtin = apis.get(groupVersion)?.get(resource);
     if (builtin !== undefined) return builtin;
     await this.confirm();
     return this.#bundle.resources.get(groupVersion)?.get(resource);

@@ -1,6 +1,6 @@
 import { convertTo } from '../api/conversion.ts';
 import { type KubeObject, omitEmpty } from '../api/object.ts';
-import { builtins, type CustomResource, type Resource } from '../api/resource.ts';
+import { type CustomResource, knownApis, type Resource } from '../api/resource.ts';
 import { builtinKind, customKind, type KindType } from '../apply/kind-type.ts';
 import {
   type FieldManagerOptions,
@@ -42,7 +42,7 @@ function otherVersion(resource: Resource): FieldManagerOptions['otherVersion'] {
   const { custom } = resource;
   if (custom !== undefined) return (groupVersion) => otherCustomVersion(resource, custom, groupVersion);
   return (groupVersion): OtherVersion | undefined => {
-    const row = builtins.get(groupVersion)?.get(resource.resource);
+    const row = knownApis.get(groupVersion)?.get(resource.resource);
     // upstream's managers know no versions of another group: who wrote an event there owns nothing here
     if (row === undefined || row.group !== resource.group) return undefined;
     return {

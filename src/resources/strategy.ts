@@ -7,7 +7,7 @@ import {
   type KubeObject,
   omitEmpty,
 } from '../api/object.ts';
-import { builtins, type Resource, type Strategy } from '../api/resource.ts';
+import { knownApis, type Resource, type Strategy } from '../api/resource.ts';
 import { formatTime } from '../api/time.ts';
 import { plainValue } from '../codec/json.ts';
 import { decodeTyped } from '../codec/typed.ts';
@@ -56,7 +56,7 @@ function compile(strategy: Strategy, key: string): Compiled {
 
 /** Every built-in strategy, compiled once. */
 const compiled: ReadonlyMap<Strategy, Compiled> = new Map(
-  [...builtins.values()].flatMap((rows) =>
+  [...knownApis.values()].flatMap((rows) =>
     [...rows.values()].flatMap((row): [Strategy, Compiled][] => [
       [row.strategy, compile(row.strategy, rowKey(row, ''))],
       ...[...row.subresourceStrategies].map(([name, s]): [Strategy, Compiled] => [s, compile(s, rowKey(row, name))]),

@@ -1,7 +1,8 @@
 import { serveAggregated } from '../aggregation/serve.ts';
 import type { KubeObject } from '../api/object.ts';
-import { builtins, type Resource, type Verb } from '../api/resource.ts';
+import type { Resource, Verb } from '../api/resource.ts';
 import type { Config } from '../config/index.ts';
+import { servedApis } from '../config/served-apis.ts';
 import { readObject } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import { unknownPath } from '../discovery/routes.ts';
@@ -200,14 +201,6 @@ function warnOfDeprecation(ctx: RequestContext, warning: string | undefined): vo
 const groupVersionOf = ({ info: { group, version } }: RequestContext) =>
   group === '' ? version : `${group}/${version}`;
 
-/** The row of the resource that a request names: built-in, or of a definition in force. */
-async function resolve(ctx: RequestContext): Promise<Resource | undefined> {
-  const { info, policy } = ctx;
-  const groupVersion = groupVersionOf(ctx);
-  if (policy !== undefined) return policy.resource(groupVersion, info.resource);
-  return builtins.get(groupVersion)?.get(info.resource);
-}
-
 /** The request's context, reading and writing in the version of its resource where a webhook converts. */
 const withConversion = (ctx: RequestContext, resource: Resource): RequestContext =>
   resource.custom?.conversion === undefined ? ctx : { ...ctx, keyspace: convertingKeyspace(ctx, resource) };
@@ -235,9 +228,13 @@ function customHandler(ctx: RequestContext, resource: Resource, prefixed: boolea
 /** Answers a request for a resource. Throws 404 and 405 for what is not served; an unknown group gets plain text. */
 export async function serveResource(ctx: RequestContext, config: Config): Promise<Response> {
   if (ctx.info.path.startsWith('//')) return unknownPath(ctx.info.path);
-  const mayBeCustom = isSingleOperation(ctx.info) && !builtins.get(groupVersionOf(ctx))?.has(ctx.info.resource);
-  const response = mayBeCustom ? await byPolicy(ctx, () => serveByCachedDefinition(ctx, config)) : undefined;
-  return response ?? serveResolved(ctx, await resolve(ctx), config);
+  const [groupVersion, apis] = [groupVersionOf(ctx), servedApis(config)];
+  const builtin = apis.get(groupVersion)?.get(ctx.info.resource);
+  if (builtin !== undefined) return serveResolved(ctx, builtin, config);
+  const response = isSingleOperation(ctx.info)
+    ? await byPolicy(ctx, () => serveByCachedDefinition(ctx, config))
+    : undefined;
+  return response ?? serveResolved(ctx, await ctx.policy?.resource(groupVersion, ctx.info.resource, apis), config);
 }
 
 /**
@@ -270,7 +267,7 @@ async function serveResolved(ctx: RequestContext, resource: Resource | undefined
     await ctx.policy?.confirmOnce();
     return serveAggregated(ctx, elsewhere);
   }
-  if (resource === undefined) return unknownPath(ctx.info.path);
+  if (resource === undefined) return unknownPath(ctx.info.path, servedApis(config));
   ctx.resource = resource;
   const connect = connectionOf(ctx, resource);
   if (connect !== undefined) return connect(ctx, resource);

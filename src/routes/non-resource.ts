@@ -1,8 +1,8 @@
 import { AggregatedDocuments } from '../aggregation/documents.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
 import { ANONYMOUS } from '../api/identity.ts';
-import { builtins } from '../api/resource.ts';
 import { serveIssuer } from '../authn/issuer.ts';
+import { isServed, servedApis } from '../config/served-apis.ts';
 import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
 import { dumpOf } from '../flowcontrol/dump.ts';
@@ -49,11 +49,11 @@ function documentsOf(ctx: RequestContext, { documents: cache }: AppDeps): Aggreg
 }
 
 /** Whose document of OpenAPI 3 a path asks for, where it is not one of this server's. */
-async function describerOf({ info, policy }: RequestContext, documents: AggregatedDocuments | undefined) {
+async function describerOf({ info, policy, config }: RequestContext, documents: AggregatedDocuments | undefined) {
   const name = OPENAPI_3.exec(info.path)?.[1];
   if (name === undefined || documents === undefined) return undefined;
   const groupVersion = name.replace(/^apis?\//, '');
-  if (builtins.has(groupVersion) || policy?.bundle.resources.has(groupVersion)) return undefined;
+  if (isServed(config, groupVersion) || policy?.bundle.resources.has(groupVersion)) return undefined;
   return (await documents.openApi()).get(name)?.version;
 }
 
@@ -90,6 +90,7 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       ...(ctx.answered && { answered: ctx.answered }),
     },
     {
+      config: deps.config,
       custom: policy.bundle.resources,
       aggregated: policy.bundle.aggregated,
       ...(documents && { documents }),
@@ -98,5 +99,5 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       health: healthProbes(ctx, policy),
     },
   );
-  return (await answer) ?? unknownPath(info.path);
+  return (await answer) ?? unknownPath(info.path, servedApis(deps.config));
 }

@@ -1,6 +1,7 @@
 import { mapOf, text } from '../../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
-import { builtins, type Resource } from '../../api/resource.ts';
+import { knownApis, type Resource } from '../../api/resource.ts';
+import { isServed } from '../../config/served-apis.ts';
 import type { Attributes } from '../../context/context.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
 import { matchedRow, type Rule, readRules } from './rules.ts';
@@ -27,13 +28,16 @@ export const readMatch = (resources: JsonObject): Match => ({
 });
 
 const byPrefix: ReadonlyMap<string, readonly Resource[]> = Map.groupBy(
-  [...builtins.values()].flatMap((rows) => [...rows.values()]).filter(({ storage }) => storage !== undefined),
+  [...knownApis.values()].flatMap((rows) => [...rows.values()]).filter(({ storage }) => storage !== undefined),
   ({ storage }) => storage!.prefix,
 );
 
 /** Rows of all versions and groups in which the objects of a resource are served. */
 export function equivalentRows({ ctx, resource }: Attributes): readonly Resource[] {
-  if (resource.custom === undefined) return byPrefix.get(resource.storage?.prefix ?? '') ?? [];
+  if (resource.custom === undefined) {
+    const known = byPrefix.get(resource.storage?.prefix ?? '') ?? [];
+    return known.filter((row) => isServed(ctx.config, row.groupVersion, row.resource));
+  }
   const rows: Resource[] = [];
   for (const [groupVersion, served] of ctx.policy?.bundle.resources ?? []) {
     const row = groupVersion.startsWith(`${resource.group}/`) ? served.get(resource.resource) : undefined;

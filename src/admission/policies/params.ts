@@ -2,7 +2,8 @@ import { convert } from '../../api/conversion.ts';
 import { mapOf, text } from '../../api/fields.ts';
 import { requirementsOf } from '../../api/label-selector.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
-import { builtins, type Resource } from '../../api/resource.ts';
+import type { Resource } from '../../api/resource.ts';
+import { servedApis } from '../../config/served-apis.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
 import { lookUp, lookUpEach } from '../lookup.ts';
 
@@ -24,7 +25,8 @@ const rowOfKind = (rows: ReadonlyMap<string, Resource> | undefined, kind: string
 export function paramRow(ctx: RequestContext, paramKind: JsonObject): Resource {
   const [groupVersion, kind] = [text(paramKind.apiVersion), text(paramKind.kind)];
   const row =
-    rowOfKind(builtins.get(groupVersion), kind) ?? rowOfKind(ctx.policy?.bundle.resources.get(groupVersion), kind);
+    rowOfKind(servedApis(ctx.config).get(groupVersion), kind) ??
+    rowOfKind(ctx.policy?.bundle.resources.get(groupVersion), kind);
   if (row !== undefined) return row;
   const [group, version] = groupVersion.includes('/') ? groupVersion.split('/') : ['', groupVersion];
   const shown = `${group}/${version}, Kind=${kind}`;

@@ -1,6 +1,8 @@
 import rawOperations from '#tables/operations';
 import rawTypes from '#tables/types';
+import { groupOf } from '../../api/fields.ts';
 import type { GroupVersionKind } from '../../api/object.ts';
+import { type Apis, knownApis } from '../../api/resource.ts';
 import { described, descriptionFacts, unpackDescriptions } from './descriptions.ts';
 import {
   ALL_TYPES,
@@ -133,6 +135,29 @@ export function builtinPaths(): ReadonlyMap<string, Paths> {
   memo.paths ??= readPaths();
   return memo.paths;
 }
+
+/** The paths of one document that a cluster serves; the very same object if that is all of them. */
+function servedPaths(apis: Apis, document: string, paths: Paths): Paths | undefined {
+  const [root, group] = document.split('/');
+  if (root === 'apis' && group !== undefined && document === `apis/${group}`)
+    return [...apis.keys()].some((groupVersion) => groupOf(groupVersion) === group) ? paths : undefined;
+  const groupVersion = /^apis?\/(.+)$/.exec(document)?.[1] ?? '';
+  const rows = apis.get(groupVersion);
+  if (rows === knownApis.get(groupVersion)) return paths;
+  if (rows === undefined) return undefined;
+  const isServed = (path: string): boolean => {
+    const resource = /^(?:watch\/)?(?:namespaces\/\{namespace\}\/)?([^/]*)/.exec(path.slice(document.length + 2))![1]!;
+    return resource === '' || rows.has(resource);
+  };
+  return Object.fromEntries(Object.entries(paths).filter(([path]) => isServed(path)));
+}
+
+/** As {@link builtinPaths}, for the resources that a cluster serves. */
+export const pathsOf = (apis: Apis): [document: string, paths: Paths][] =>
+  [...builtinPaths()].flatMap(([document, all]) => {
+    const paths = servedPaths(apis, document, all);
+    return paths === undefined ? [] : [[document, paths]];
+  });
 
 /** Text that changes whenever the documents of the built-in API do. */
 export function builtinFacts(): string {

@@ -3,15 +3,16 @@ import type { AggregatedDocuments } from '../../aggregation/documents.ts';
 import { mergeSwagger } from '../../aggregation/swagger.ts';
 import type { JsonObject } from '../../api/object.ts';
 import { jsonText } from '../../codec/json.ts';
+import { defaultApis } from '../../config/served-apis.ts';
 import { bufferedResponse } from '../../request/buffered-response.ts';
 import type { ClientHeaders } from '../../request/client-request.ts';
 import { allowsGzip, GZIP_THRESHOLD, gzipInit, isNotModified } from '../../request/compression.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { type Catalog, derived, type GroupVersionRows } from '../catalog.ts';
 import { sha512 } from '../document.ts';
-import { builtinDefinitions, builtinFacts, builtinPaths, builtinTexts } from './builtin.ts';
+import { builtinFacts, builtinPaths, builtinTexts, pathsOf } from './builtin.ts';
 import { customDefinitions, customPaths } from './custom.ts';
-import type { Paths, Specification } from './model.ts';
+import { closure, namedDefinitions, type Paths, type Specification } from './model.ts';
 import { encodeV2, encodeV3 } from './protobuf.ts';
 import { writeV2 } from './v2.ts';
 import { withOwnKinds, writeV3 } from './v3.ts';
@@ -148,26 +149,27 @@ const customFacts = ({ rows }: GroupVersionRows): string =>
 
 const hashOf = (...parts: string[]): Promise<string> => sha512(encoder.encode([String(FORMAT), ...parts].join('\n')));
 
-/** Isolate cache: the documents of the built-in API by name, and the digest of its facts. */
-const builtinMemo = new Map<string, OpenApiDocument>();
+/** Isolate caches: the digest of the built-in API's facts, and its documents, which clusters share by their paths. */
+let builtinDigest: string | undefined;
+const byPaths = new WeakMap<Paths, OpenApiDocument>();
 
-async function builtinDocuments(): Promise<ReadonlyMap<string, OpenApiDocument>> {
-  if (builtinMemo.size > 0) return builtinMemo;
-  const digest = await hashOf(builtinFacts());
-  const made = await Promise.all(
-    [...builtinPaths()].map(
-      async ([name, paths]): Promise<[string, OpenApiDocument]> => [
-        name,
-        {
-          hash: await hashOf(digest, name),
-          specification: () => writeV3(withOwnKinds(builtinSpecification(paths))),
-          bodies: new Map(),
-        },
-      ],
-    ),
-  );
-  for (const [name, document] of made) if (!builtinMemo.has(name)) builtinMemo.set(name, document);
-  return builtinMemo;
+async function builtinDocument(digest: string, name: string, paths: Paths): Promise<OpenApiDocument> {
+  const known = byPaths.get(paths);
+  if (known !== undefined) return known;
+  const isWhole = paths === builtinPaths().get(name);
+  const document: OpenApiDocument = {
+    hash: await hashOf(digest, name, ...(isWhole ? [] : Object.keys(paths))),
+    specification: () => writeV3(withOwnKinds(builtinSpecification(paths))),
+    bodies: isWhole ? new Map() : evictableBodies(),
+  };
+  byPaths.set(paths, document);
+  return document;
+}
+
+async function builtinDocuments({ apis }: Catalog): Promise<[string, OpenApiDocument][]> {
+  builtinDigest ??= await hashOf(builtinFacts());
+  const digest = builtinDigest;
+  return Promise.all(pathsOf(apis).map(async ([name, paths]) => [name, await builtinDocument(digest, name, paths)]));
 }
 
 /** Every document of OpenAPI 3 by name, sorted. */
@@ -186,7 +188,7 @@ async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenAp
       ],
     ),
   );
-  const all = [...(await builtinDocuments()), ...custom].sort(([a], [b]) => (a < b ? -1 : 1));
+  const all = [...(await builtinDocuments(catalog)), ...custom].sort(([a], [b]) => (a < b ? -1 : 1));
   return derived(catalog, 'openapi v3', () => new Map(all));
 }
 
@@ -194,21 +196,24 @@ function writeAll(catalog: Catalog): JsonObject {
   const custom = customVersions(catalog);
   const builtin = builtinTexts();
   const own = new Map(custom.flatMap((rows) => [...customDefinitions(rows, builtin.definition)]));
-  const paths = [...builtinPaths().values(), ...custom.map(customPaths)].flatMap(Object.entries);
+  const paths = [...pathsOf(catalog.apis).map(([, served]) => served), ...custom.map(customPaths)].flatMap(
+    Object.entries,
+  );
   paths.sort(([a], [b]) => (a < b ? -1 : 1));
   const specification = builtinSpecification(Object.fromEntries(paths) as Paths);
-  return writeV2({ ...specification, definition: (name) => own.get(name) ?? builtin.definition(name) }, [
-    ...builtinDefinitions,
-    ...own.keys(),
-  ]);
+  const definition: Specification['definition'] = (name) => own.get(name) ?? builtin.definition(name);
+  const names = closure([...namedDefinitions(specification.paths), ...own.keys()], definition);
+  return writeV2({ ...specification, definition }, names);
 }
 
 /** The one document of OpenAPI 2. */
 async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   const known = catalog.memo.get('openapi v2') as OpenApiDocument | undefined;
   if (known !== undefined) return known;
-  const hash = await hashOf('v2', builtinFacts(), ...customVersions(catalog).map(customFacts));
-  const bodies = catalog.custom.size + catalog.aggregated.length === 0 ? new Map() : evictableBodies();
+  const served = [...catalog.apis].map(([groupVersion, rows]) => [groupVersion, ...rows.keys()].join());
+  const hash = await hashOf('v2', builtinFacts(), ...served, ...customVersions(catalog).map(customFacts));
+  const isShared = catalog.apis === defaultApis && catalog.custom.size + catalog.aggregated.length === 0;
+  const bodies = isShared ? new Map() : evictableBodies();
   return derived(catalog, 'openapi v2', () => ({ hash, specification: () => writeAll(catalog), bodies }));
 }
 

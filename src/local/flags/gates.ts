@@ -1,3 +1,136 @@
-import type { FlagGroup } from './group.ts';
+import { changedGates, type FeatureGates, type GateSpec } from '../../api/features.ts';
+import { versionInfo } from '../../api/version.ts';
+import { featureGatesError } from '../../config/feature-gates.ts';
+import {
+  canonicalKey,
+  canonicalKeys,
+  type RuntimeConfig,
+  runtimeConfigError,
+  unimplementedKeys,
+  WILDCARDS,
+} from '../../config/runtime-config.ts';
+import { UsageError } from '../usage.ts';
+import { type FlagGroup, flagGroup, refused } from './group.ts';
+import { bool, list, map, parseBool, reject, string, type ValueType } from './values.ts';
 
-export const gateFlags: readonly FlagGroup[] = [];
+type Texts = Readonly<Record<string, string>>;
+
+/** A later occurrence may replace a bad value, so values are read once all are known. */
+function requestedApis(texts: Texts): RuntimeConfig {
+  const entries = Object.entries(texts).map(([key, text]): [string, boolean] => {
+    if (WILDCARDS.has(key) && text !== 'true' && text !== 'false')
+      throw new UsageError(`--runtime-config: invalid value ${key}=${text}.`);
+    const value = text === '' || key === 'api/legacy' || parseBool(text);
+    if (value !== undefined) return [key, value];
+    throw new UsageError(`--runtime-config: invalid value of ${canonicalKey(key)}: ${text}; must be true or false.`);
+  });
+  return canonicalKeys(Object.fromEntries(entries));
+}
+
+/** Unimplemented resources that only a wildcard asks for. The stored setting disables them by name. */
+function leftOut(config: RuntimeConfig): string[] {
+  const named = unimplementedKeys(Object.fromEntries(Object.entries(config).filter(([key]) => !WILDCARDS.has(key))));
+  return unimplementedKeys(config).filter((key) => !named.includes(key));
+}
+
+const runtimeConfigFlag = flagGroup(
+  {
+    'runtime-config': {
+      type: { ...map(string(), ''), placeholder: 'API=true|false,...' },
+      help: 'APIs to serve or not: GROUP/VERSION, GROUP/VERSION/RESOURCE, api/all, api/ga, api/beta or api/alpha; see docs/features.md',
+      notice(texts: Texts) {
+        const keys = leftOut(requestedApis(texts));
+        return keys.length > 0 && `not implemented, so not served: ${keys.join(', ')}`;
+      },
+    },
+  },
+  ({ 'runtime-config': texts = {} }) => {
+    const requested = requestedApis(texts);
+    const runtimeConfig = { ...requested, ...Object.fromEntries(leftOut(requested).map((key) => [key, false])) };
+    const error = runtimeConfigError(runtimeConfig);
+    if (error !== undefined) throw new UsageError(`--runtime-config: ${error}.`);
+    return { runtimeConfig };
+  },
+);
+
+interface GivenGates {
+  gates: FeatureGates;
+  /** Whether they had the prefix `kube:`. */
+  prefixed?: boolean;
+}
+
+function withGate({ gates, prefixed: before }: GivenGates, entry: string): GivenGates {
+  const [, component = '', name = '', text] = /^(?:([^:]*):)?([^=]*)(?:=(.*))?$/s
+    .exec(entry)!
+    .map((part) => part?.trim());
+  if (component !== '' && component !== 'kube') reject(`component not registered: ${component}`);
+  const prefixed = component !== '';
+  if (before === !prefixed)
+    reject('set kube feature gates with default empty prefix or kube: prefix consistently, do not mix use');
+  if (name === '' && text === undefined) return { gates, prefixed };
+  const value = parseBool(text ?? reject(`missing bool value for ${name}`));
+  return {
+    gates: { ...gates, [name]: value ?? reject(`invalid value of ${name}=${text}; must be true or false`) },
+    prefixed,
+  };
+}
+
+const gateList: ValueType<GivenGates> = {
+  placeholder: 'GATE=true|false,...',
+  repeatable: true,
+  read: (text, previous = { gates: {} }) => text.split(',').filter(Boolean).reduce(withGate, previous),
+};
+
+export const IGNORED_REASONS: Readonly<Record<NonNullable<GateSpec['ignored']>, string>> = {
+  component: 'only other components read them',
+  internals: "they switch kube-apiserver's internals",
+};
+
+function ignoredNotice({ gates }: GivenGates): string {
+  const changed = changedGates(gates);
+  return Object.entries(IGNORED_REASONS)
+    .flatMap(([kind, reason]) => {
+      const names = changed.filter(([, { ignored }]) => ignored === kind).map(([gate]) => gate);
+      return names.length > 0 ? `no effect of ${names.join(', ')} (${reason})` : [];
+    })
+    .join('; ');
+}
+
+const featureGatesFlag = flagGroup(
+  { 'feature-gates': { type: gateList, help: 'features to switch; see docs/features.md', notice: ignoredNotice } },
+  ({ 'feature-gates': { gates } = { gates: {} } }) => {
+    const error = featureGatesError(gates);
+    if (error !== undefined) throw new UsageError(`--feature-gates: ${error}.`);
+    return { featureGates: gates };
+  },
+);
+
+/** `1.36` or `kube=1.36`, as `MAJOR.MINOR`. */
+const componentVersions = list({
+  placeholder: 'VERSION',
+  read(text: string): string {
+    const [, component = 'kube', version = ''] = /^(?:([^=]*)=)?(.*)$/s.exec(text)!.map((part) => part?.trim());
+    if (component !== 'kube') reject(`component not registered: ${component}`);
+    const [, release, patch = '0'] =
+      /^v?(\d+\.\d+)(?:\.(\d+))?$/.exec(version) ?? reject('must be a version such as 1.36');
+    return Number(patch) === 0 ? release! : reject(`patch version not allowed, got: kube=${version}`);
+  },
+});
+
+const { major, minor, minCompatibilityMinor } = versionInfo;
+const NOT_EMULATING = 'it needs an emulated version, and no earlier release is emulated';
+
+export const gateFlags: readonly FlagGroup[] = [
+  runtimeConfigFlag,
+  featureGatesFlag,
+  flagGroup({
+    'emulated-version': refused(componentVersions, 'no other release is emulated', `${major}.${minor}`),
+    'min-compatibility-version': refused(
+      componentVersions,
+      'storage versions and CEL libraries are fixed',
+      `${major}.${minCompatibilityMinor}`,
+    ),
+    'emulation-forward-compatible': refused(bool, NOT_EMULATING, 'false'),
+    'runtime-config-emulation-forward-compatible': refused(bool, NOT_EMULATING, 'false'),
+  }),
+];

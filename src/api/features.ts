@@ -1,0 +1,31 @@
+/** The feature gates of kube-apiserver 1.36.3. */
+import table from '#tables/features';
+
+export type Gate = keyof typeof table;
+
+export interface GateSpec {
+  stage: 'ALPHA' | 'BETA' | 'GA' | 'DEPRECATED';
+  default: boolean;
+  locked?: true;
+  /** Gates that must be on while this one is. */
+  requires?: Gate[];
+  /** What the non-default value does. With neither this nor `ignored`, that value is refused. */
+  effect?: string;
+  /** The gate belongs to another component, or to internals that no client sees. */
+  ignored?: 'component' | 'internals';
+}
+
+/** Values that were set, by name, including `AllAlpha` and `AllBeta`. */
+export type FeatureGates = Readonly<Record<string, boolean>>;
+
+export const gateSpecs: ReadonlyMap<Gate, GateSpec> = new Map(Object.entries(table) as [Gate, GateSpec][]);
+
+export function isEnabled(gates: FeatureGates | undefined, gate: Gate): boolean {
+  const { stage, default: fallback } = gateSpecs.get(gate)!;
+  const ofStage = stage === 'ALPHA' ? gates?.AllAlpha : stage === 'BETA' ? gates?.AllBeta : undefined;
+  return gates?.[gate] ?? ofStage ?? fallback;
+}
+
+/** The gates that differ from their defaults. */
+export const changedGates = (gates: FeatureGates): [Gate, GateSpec][] =>
+  [...gateSpecs].filter(([gate, spec]) => isEnabled(gates, gate) !== spec.default);
