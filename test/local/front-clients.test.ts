@@ -1,11 +1,14 @@
 import 'reflect-metadata';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text as readText } from 'node:stream/consumers';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { clusterKeys, serverNames } from '../../src/local/certificates.ts';
 import { type Front, type FrontOptions, startFront } from '../../src/local/front/front.ts';
@@ -24,7 +27,8 @@ beforeAll(async () => {
   const keys = await clusterKeys(join(folder, 'pki'), serverNames('10.0.0.1', []));
   upstream = createServer((request, response) => {
     seen.push(request);
-    if (request.url !== '/wait') response.end('ok');
+    if (request.url?.startsWith('/refuse/')) response.writeHead(Number(request.url.slice(-3))).end();
+    else if (request.url !== '/wait') response.end('ok');
   });
   const path = join(folder, 'api.sock');
   await new Promise<void>((resolve) => upstream.listen(path, resolve));
@@ -248,5 +252,38 @@ describe('what a request is for', () => {
     const lines = 'host: x\r\nauthorization: Bearer one\r\nAuthorization: Bearer two\r\nconnection: close\r\n\r\n';
     await exchange('http/1.1', `GET / HTTP/1.1\r\n${lines}`);
     expect(seen[0]!.headers.authorization).toBe('Bearer one');
+  });
+});
+
+describe('a client that reads only after it has sent everything gets the response', () => {
+  // More than the kernel's socket buffers hold, so the server responds with input unread.
+  const filler = 'a'.repeat(16 << 20);
+  const post = (target: string, host = 'x'): string =>
+    `POST ${target} HTTP/1.1\r\nhost: ${host}\r\ncontent-length: ${filler.length}\r\n\r\n${filler}`;
+  const next = 'GET /next HTTP/1.1\r\nhost: x\r\n\r\n';
+
+  test.each([
+    ['large headers', 431, `GET / HTTP/1.1\r\nhost: x\r\nx-a: ${filler}\r\n\r\n`],
+    ['a malformed header', 400, `POST / HTTP/1.1\r\nhost: x\r\nx a: b\r\n\r\n${filler}`],
+    ['a malformed host', 400, post('/', 'a b')],
+    ['a large body', 413, post('/refuse/413')],
+    ['a long target', 414, post('/refuse/414')],
+  ])('%s', async (_name, status, bytes) => {
+    const socket = tls('http/1.1').pause();
+    await once(socket, 'secureConnect');
+    await promisify(socket.on('error', () => {}).write.bind(socket))(bytes + next);
+    expect((await readText(socket)).match(/^HTTP\/1\.1 \d+/gm)).toEqual([`HTTP/1.1 ${status}`]);
+    expect(seen.map(({ url }) => url)).not.toContain('/next');
+  });
+
+  test('but not one that never stops sending', async () => {
+    const impatient = await startFront({ ...options, limits: { ...PATIENT, header: SHORT } });
+    const socket = tls('http/1.1', impatient.port).on('error', () => {});
+    socket.allowHalfOpen = true;
+    const timer = setInterval(() => socket.write('no request\r\n'), 20);
+    await new Promise((resolve) => socket.resume().on('close', resolve));
+    clearInterval(timer);
+    expect(impatient.connections.open.size).toBe(0);
+    impatient.close();
   });
 });

@@ -1,4 +1,5 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
+import type { Socket } from 'node:net';
 import { type Duplex, pipeline } from 'node:stream';
 import { ClientResponse } from './client-response.ts';
 import type { Connection } from './connections.ts';
@@ -36,29 +37,55 @@ export function http1Server(pool: UpstreamPool, connectionOf: (socket: Duplex) =
   server.emit('listening');
   server.on('request', (request, response) => {
     const { socket } = request;
+    if (socket.writableEnded) return void socket.destroy();
     socket.setTimeout(0);
     response.on('close', () => socket.setTimeout(limits.idle));
+    // Before Node's own listener. The rest of a body that nobody reads would be taken for the next request.
+    response.prependListener('finish', () => {
+      if (request.complete) return;
+      request.removeAllListeners('data').resume();
+      closeLingering(socket, limits);
+    });
     forward(request, response, pool, connectionOf(socket));
   });
-  server.on('upgrade', (request, socket, head) => upgrade(request, socket, head, pool, connectionOf(socket)));
+  server.on('upgrade', (request, socket, head) => {
+    if (socket.writableEnded) socket.destroy();
+    else upgrade(request, socket, head, pool, connectionOf(socket));
+  });
   // All together are bounded by maxHeaderSize; Node leaves out those beyond a number without a word.
   server.maxHeadersCount = 0;
-  server.on('clientError', (error, socket) => answerUnread(error, socket));
+  server.on('clientError', (error, socket) => answerUnread(error, socket as Socket, limits));
   return server;
 }
 
 const REQUEST_LINE = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+ \S+ HTTP\/\d\.\d\r?\n/;
 
 /** Answers what Node's parser could not read, as Go's server does; an unknown method gets the API's answer. */
-function answerUnread(error: NodeJS.ErrnoException & { rawPacket?: Buffer }, socket: Duplex): void {
+function answerUnread(error: NodeJS.ErrnoException & { rawPacket?: Buffer }, socket: Socket, limits: Limits): void {
   const { code, rawPacket } = error;
-  if (!socket.writable || code === 'ECONNRESET' || code === 'ERR_HTTP_REQUEST_TIMEOUT') socket.destroy();
-  else if (code === 'HPE_INVALID_METHOD' && REQUEST_LINE.test(rawPacket?.toString('latin1') ?? ''))
-    socket.end(unread('405 Method Not Allowed', 'application/json', UNKNOWN_METHOD));
-  else {
-    const status = code === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request';
-    socket.end(unread(status, TEXT, status));
+  // The parser reports its error again for every later chunk.
+  if (socket.writableEnded && code?.startsWith('HPE_')) return;
+  if (!socket.writable || code === 'ECONNRESET' || code === 'ERR_HTTP_REQUEST_TIMEOUT') {
+    socket.destroy();
+    return;
   }
+  const status = code === 'HPE_HEADER_OVERFLOW' ? '431 Request Header Fields Too Large' : '400 Bad Request';
+  if (code === 'HPE_INVALID_METHOD' && REQUEST_LINE.test(rawPacket?.toString('latin1') ?? ''))
+    socket.write(unread('405 Method Not Allowed', 'application/json', UNKNOWN_METHOD));
+  else socket.write(unread(status, TEXT, status));
+  closeLingering(socket, limits);
+}
+
+/**
+ * Ends the output and lets the parser discard input until the client closes (RFC 9112, 9.6). Closing with input unread
+ * resets the connection, and the client loses the response.
+ */
+function closeLingering(socket: Socket, limits: Limits): void {
+  // Node calls this after a response with `connection: close`.
+  socket.destroySoon = () => undefined;
+  socket.end();
+  const timer = setTimeout(() => socket.destroy(), limits.header).unref();
+  socket.on('close', () => clearTimeout(timer));
 }
 
 const TEXT = 'text/plain; charset=utf-8';
@@ -100,10 +127,6 @@ function forward(request: IncomingMessage, response: ServerResponse, pool: Upstr
     );
     // An answer without a length streams: its head must not wait for the first event.
     if (!fields.some(({ name }) => name === 'content-length')) response.flushHeaders();
-  });
-  response.on('finish', () => {
-    // What is left of a body that nobody reads would be taken for the next request.
-    if (!request.complete) request.socket.destroySoon();
   });
   const refused = connection.admit(head, response) ?? refusal(head);
   if (refused) sink.fail(refused);
