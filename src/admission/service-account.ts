@@ -5,6 +5,7 @@ import type { Attributes, Plugin, RequestContext } from '../context/context.ts';
 import { pathSegment } from '../meta/names.ts';
 import { generatedName } from '../resources/names.ts';
 import { plainError } from '../status/status.ts';
+import { parseBool } from '../util/go-strings.ts';
 import { refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 
@@ -87,8 +88,7 @@ function refuseMirror(attributes: Attributes, spec: JsonObject): void {
 }
 
 const ENFORCED = 'kubernetes.io/enforce-mountable-secrets';
-const TRUE: ReadonlySet<string> = new Set(['1', 't', 'T', 'TRUE', 'true', 'True']);
-const isEnforced = ({ metadata }: KubeObject) => TRUE.has(metadata.annotations?.[ENFORCED] ?? '');
+const isEnforced = ({ metadata }: KubeObject) => parseBool(metadata.annotations?.[ENFORCED] ?? '') === true;
 
 const namesIn = (account: KubeObject, list: string) => objectsAt(account, list).map(({ name }) => name ?? '');
 

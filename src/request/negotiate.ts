@@ -1,4 +1,5 @@
 import { noAcceptedRepresentation, notAcceptable } from '../status/status.ts';
+import { parseBool } from '../util/go-strings.ts';
 
 export type MediaType = 'application/json' | 'application/yaml' | 'application/vnd.kubernetes.protobuf';
 
@@ -240,12 +241,11 @@ export function negotiateError(accept: string | null, pretty = false): Negotiate
   return pretty ? { ...chosen, pretty } : chosen;
 }
 
-const truths = new Set(['1', 't', 'T', 'true', 'TRUE', 'True']);
 const people = /^(curl|Wget|Mozilla\/5\.0)/;
 
 /** Whether JSON is to be indented: the `pretty` query parameter decides, else whether people read the answers. */
 export function wantsPretty(query: URLSearchParams, userAgent: string | null): boolean {
   const asked = query.get('pretty');
-  if (asked !== null && asked !== '') return truths.has(asked);
+  if (asked !== null && asked !== '') return parseBool(asked) === true;
   return userAgent !== null && people.test(userAgent);
 }

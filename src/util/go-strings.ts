@@ -1,4 +1,4 @@
-/** Strings as Go measures and orders them: by their UTF-8 bytes. */
+/** Strings as Go parses them, and as it measures and orders them: by their UTF-8 bytes. */
 
 const encoder = new TextEncoder();
 
@@ -13,4 +13,10 @@ export function compareText(a: string, b: string): number {
     if (a.charCodeAt(i) !== b.charCodeAt(i)) return unitRank(a.charCodeAt(i)) - unitRank(b.charCodeAt(i));
   }
   return a.length - b.length;
+}
+
+/** The spellings of Go's `strconv.ParseBool`. */
+export function parseBool(text: string): boolean | undefined {
+  if (/^(1|t|T|true|True|TRUE)$/.test(text)) return true;
+  return /^(0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
 }

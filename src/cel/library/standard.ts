@@ -1,3 +1,4 @@
+import { parseBool } from '../../util/go-strings.ts';
 import type { Definition } from '../functions.ts';
 import { Duration, Fault, Timestamp, TypeValue, typeName, Uint, type Value } from '../values.ts';
 import { formatDuration, formatTimestamp, parseDuration, parseTimestamp } from './time.ts';
@@ -141,13 +142,8 @@ function stringToDouble(text: string): number {
   return Number(text);
 }
 
-const TRUTHS: Readonly<Record<string, boolean>> = Object.fromEntries([
-  ...['1', 't', 'T', 'TRUE', 'true', 'True'].map((text) => [text, true]),
-  ...['0', 'f', 'F', 'FALSE', 'false', 'False'].map((text) => [text, false]),
-]);
-
 function stringToBool(text: string): boolean {
-  const value = Object.hasOwn(TRUTHS, text) ? TRUTHS[text] : undefined;
+  const value = parseBool(text);
   if (value === undefined) throw conversion(text, 'bool');
   return value;
 }

@@ -9,9 +9,10 @@ import {
   unimplementedKeys,
   WILDCARDS,
 } from '../../config/runtime-config.ts';
+import { parseBool } from '../../util/go-strings.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, refused } from './group.ts';
-import { bool, list, map, parseBool, reject, string, type ValueType } from './values.ts';
+import { bool, list, map, reject, string, type ValueType } from './values.ts';
 
 type Texts = Readonly<Record<string, string>>;
 

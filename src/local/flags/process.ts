@@ -1,5 +1,6 @@
+import { parseBool } from '../../util/go-strings.ts';
 import { alias, flagGroup } from './group.ts';
-import { integer, oneOf, orEmpty, parseBool, path, reject, string, type ValueType } from './values.ts';
+import { integer, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';
 
 const port = integer(0, 65535);
 

@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { goDuration } from '../../audit/latency.ts';
 import { parseDuration } from '../../request/numbers.ts';
+import { parseBool } from '../../util/go-strings.ts';
 
 export interface ValueType<T> {
   /** Stands for the value in `--help`. */
@@ -20,12 +21,6 @@ export interface ValueType<T> {
 
 export function reject(reason: string): never {
   throw new Error(reason);
-}
-
-/** The spellings of Go's `strconv.ParseBool`. */
-export function parseBool(text: string): boolean | undefined {
-  if (/^(1|t|T|true|True|TRUE)$/.test(text)) return true;
-  return /^(0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
 }
 
 export const bool: ValueType<boolean> = {
@@ -57,7 +52,8 @@ export const ipAddress = orEmpty({
 export const oneOf = <const T extends string | number>(...choices: readonly T[]): ValueType<T> => ({
   placeholder: choices.join('|'),
   read: (text) =>
-    choices.find((choice) => String(choice) === text) ?? reject(`${text || '""'} is none of ${choices.join(', ')}`),
+    choices.find((choice) => choice === (typeof choice === 'number' && text !== '' ? Number(text) : text)) ??
+    reject(`${text || '""'} is none of ${choices.join(', ')}`),
 });
 
 const GO_INTEGER = /^([+-]?)(0x(?:_?[\da-f])+|0b(?:_?[01])+|0o?(?:_?[0-7])+|\d(?:_?\d)*)$/i;
