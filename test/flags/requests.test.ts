@@ -1,4 +1,6 @@
+import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
+import { browserHeaders } from '../../src/request/browser-headers.ts';
 import { deadlineOf } from '../../src/request/deadline.ts';
 import { flaggedApp } from './flagged-app.ts';
 
@@ -84,6 +86,16 @@ test.each([
     allowed ? origin : null,
     'max-age=5; preload',
   ]);
+});
+
+test.each([
+  ['default', '/clusters/default/version', 'max-age=5'],
+  ['team', '/version', 'max-age=5'],
+  ['team', '/clusters/team/version', null],
+])('the HSTS header of the cluster %s at %s is %s', async (name, path, expected) => {
+  const config = { tenant: { name }, corsAllowedOrigins: [], hstsDirectives: ['max-age=5'] };
+  const app = new Hono().use(browserHeaders({ config })).get('*', (c) => c.text('ok'));
+  expect((await app.request(path)).headers.get('strict-transport-security')).toBe(expected);
 });
 
 test('--request-timeout is the default and the maximum', async () => {

@@ -31,7 +31,7 @@ export const requestFlags: readonly FlagGroup[] = [
   }),
   setting('strict-transport-security-directives', 'hstsDirectives', {
     type: list(checked(string('DIRECTIVE'), hstsDirectiveError)),
-    help: 'HSTS header of responses; a browser applies it to every cluster on the same host',
+    help: 'HSTS header of responses; not sent below /clusters/NAME, where the host is shared, except for default',
   }),
   toggle(
     'enable-aggregator-routing',
