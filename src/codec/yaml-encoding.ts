@@ -1,18 +1,17 @@
 /** Decodes a YAML stream as libyaml does: UTF-8, or UTF-16 after a byte order mark. */
-import { sequenceAt } from './utf8.ts';
+import { controlFault, readerFault } from './yaml-faults.ts';
 
 const utf8 = new TextDecoder();
-const CONTROL = { error: 'control characters are not allowed' };
 
 /** The text without its byte order mark, or libyaml's error. */
 export function decodeYaml(bytes: Uint8Array): string | { error: string } {
   const mark = (bytes[0] ?? 0) * 256 + (bytes[1] ?? 0);
-  const text = mark === 0xfffe || mark === 0xfeff ? fromUtf16(bytes, mark === 0xfffe) : fromUtf8(bytes);
-  return typeof text === 'string' && UNPRINTABLE.test(text) ? CONTROL : text;
+  const isUtf16 = mark === 0xfffe || mark === 0xfeff;
+  const text = isUtf16 ? fromUtf16(bytes, mark === 0xfffe) : utf8.decode(bytes);
+  if (typeof text !== 'string') return text;
+  const error = isUtf16 ? controlFault(text) : readerFault(bytes, text);
+  return error === undefined ? text : { error };
 }
-
-// biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
-const UNPRINTABLE = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ufffe\uffff]/;
 
 function fromUtf16(bytes: Uint8Array, littleEndian: boolean): string | { error: string } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -26,16 +25,4 @@ function fromUtf16(bytes: Uint8Array, littleEndian: boolean): string | { error: 
     if (surrogateAt(at) !== 0xdc00) return { error: 'expected low surrogate area' };
   }
   return new TextDecoder(littleEndian ? 'utf-16le' : 'utf-16be').decode(bytes);
-}
-
-function fromUtf8(bytes: Uint8Array): string | { error: string } {
-  const text = utf8.decode(bytes);
-  if (!text.includes('\ufffd')) return text;
-  for (let at = 0; at < bytes.length; ) {
-    const width = sequenceAt(bytes, at);
-    if (typeof width === 'string')
-      return UNPRINTABLE.test(utf8.decode(bytes.subarray(0, at))) ? CONTROL : { error: width };
-    at += width;
-  }
-  return text;
 }

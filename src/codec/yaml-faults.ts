@@ -1,5 +1,6 @@
 import type { LineCounter } from 'yaml';
 import type { JsonValue } from '../api/object.ts';
+import { sequenceAt } from './utf8.ts';
 
 /** A fault that the library has found: where it begins and ends. */
 export interface YamlFault {
@@ -92,4 +93,21 @@ export function faultText(faults: readonly YamlFault[], text: string, lines: Lin
     return `line ${finder === 'scanner' ? before + 1 : before}: ${words}`;
   }
   return faults[0]!.message.split('\n')[0]!;
+}
+
+// biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
+const UNPRINTABLE = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ufffe\uffff]/;
+
+export const controlFault = (text: string): string | undefined =>
+  UNPRINTABLE.test(text) ? 'control characters are not allowed' : undefined;
+
+/** libyaml's first error about the characters of a UTF-8 stream, if any. `text`: the bytes, decoded leniently. */
+export function readerFault(bytes: Uint8Array, text: string): string | undefined {
+  if (!text.includes('\ufffd')) return controlFault(text);
+  for (let at = 0; at < bytes.length; ) {
+    const width = sequenceAt(bytes, at);
+    if (typeof width === 'string') return controlFault(new TextDecoder().decode(bytes.subarray(0, at))) ?? width;
+    at += width;
+  }
+  return controlFault(text);
 }

@@ -230,3 +230,16 @@ export function validateSchema(object: JsonValue, schema: Structural, old?: Json
   // Pairing list items with their old versions is worth its cost only for an invalid object.
   return found.length === 0 || old === undefined ? found : memberFaults([object], 0, schema, '', old);
 }
+
+/** Drops the errors of fields that an update leaves as they were. {@link validateSchema} also pairs list items. */
+export function ratchet(faults: StatusCause[], object: JsonValue, old: JsonValue): StatusCause[] {
+  return faults.filter(({ field = '' }) => {
+    let [now, before]: (JsonValue | undefined)[] = [object, old];
+    for (const key of field.split(/[.[]/)) {
+      if (!isObject(now) || !isObject(before)) break;
+      [now, before] = [now[key], before[key]];
+      if (now !== undefined && deepEqual(now, before)) return false;
+    }
+    return true;
+  });
+}

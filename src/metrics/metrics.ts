@@ -3,9 +3,10 @@ import type { AuditLevel } from '../config/audit/policy.ts';
 import { SeriesLimit } from '../protocol/series-limit.ts';
 import { AUDIT_ERRORS, type Sample } from '../protocol/telemetry.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
+import { healthFamilies } from './collectors.ts';
 import { FlowMetrics } from './flow-metrics.ts';
 import { LoopMetrics } from './loop-metrics.ts';
-import { type Family, Histogram, type Kind, Series } from './prometheus.ts';
+import { type Family, Histogram, type Kind, renderFamilies, Series } from './prometheus.ts';
 import { RequestMetrics, type RequestOutcome } from './request-metrics.ts';
 
 const EXPIRY_HOURS = [0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 8640];
@@ -152,4 +153,12 @@ export class Metrics {
       ...this.loops.families(),
     ];
   }
+}
+
+/** The state of health checks in the text format. `outcomes`: by endpoint and check, why it fails. */
+export function renderHealth(outcomes: ReadonlyMap<string, ReadonlyMap<string, string | undefined>>): string {
+  const checks = [...outcomes].flatMap(([type, reasons]) =>
+    [...reasons].map(([name, reason]) => ({ name, type, passed: reason === undefined })),
+  );
+  return renderFamilies(healthFamilies(checks));
 }
