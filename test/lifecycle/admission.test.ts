@@ -26,7 +26,7 @@ test.each([
   ['a', { settings: { colour: 1 } }, 'unknown setting "colour"'],
   ['a', { settings: { eventTTLSeconds: 'x' } }, 'eventTTLSeconds'],
   ['a', { settings: { admissionPlugins: { enable: ['Nope'] } } }, 'Nope'],
-  ...['x', '10.0.0.0/24,10.1.0.0/24', '10.0.0.0/32', 'fd00::/16'].map((serviceClusterIPRange) => [
+  ...['x', '10.0.0.0/24,10.1.0.0/24', 'fd00::/128', 'fd00::/16'].map((serviceClusterIPRange) => [
     'a',
     { settings: { serviceClusterIPRange } },
     'serviceClusterIPRange',

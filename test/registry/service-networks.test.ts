@@ -134,7 +134,7 @@ describe('settings', () => {
     [...RANGE, `${V4}, ${V6}`, 'not a valid CIDR'],
     [...RANGE, `${V4},10.1.0.0/24`, 'different IP family'],
     [...RANGE, `${DUAL},${V4}`, 'more than two'],
-    [...RANGE, '10.0.0.0/31', 'too small'],
+    [...RANGE, 'fd00::/126', 'too small'],
     [...RANGE, 'fd00::/48', 'too large'],
     [...PORTS, '2-1', 'less than start port'],
     [...PORTS, '65535+1', 'greater than 65535'],

@@ -8,8 +8,8 @@ export const DEFAULT_ADVERTISE_ADDRESS = '127.0.0.1';
 export const ENDPOINT_RECONCILERS = ['lease', 'master-count', 'none'] as const;
 export const MAX_PORT = 65535;
 
-/** kube-apiserver stops at /29 for IPv4, but clusters with a /30 exist. */
-const PREFIX_LENGTHS = { 4: [0, 30], 6: [64, 125] } as const;
+/** kube-apiserver stops at /29 for IPv4, but clusters with smaller ranges exist. */
+const PREFIX_LENGTHS = { 4: [0, 32], 6: [64, 125] } as const;
 
 function parseServiceRange(text: string): Cidr {
   const cidr = parseCidr(text);

@@ -9,6 +9,8 @@ export interface ParsedFlags {
   given: Record<string, string>;
   /** Their parsed values. */
   values: Record<string, unknown>;
+  /** Notices about values that used to mean something else. */
+  corrections?: string[];
 }
 
 export interface Flag<T = unknown> {

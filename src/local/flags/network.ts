@@ -21,6 +21,8 @@ const ranges = flagGroup(
       type: { placeholder: 'CIDR[,CIDR]', read: normalizeServiceRanges },
       help: 'addresses of Services: an IPv4 range, an IPv6 range, or one of each with the primary family first',
       default: DEFAULT_SERVICE_RANGE,
+      notice: (text: string) =>
+        /\/3[0-2](,|$)/.test(text) && 'kube-apiserver refuses so small a range; add a ServiceCIDR for your Services',
     },
   },
   (values) => ({ serviceClusterIPRange: values['service-cluster-ip-range'] }),

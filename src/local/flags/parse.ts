@@ -1,6 +1,8 @@
 /** Reads a command line against the flag table. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { UsageError } from '../usage.ts';
+import { correctionsOf } from './corrections.ts';
 import { defaultOf, type Flag, type ParsedFlags } from './group.ts';
 import { canonicalName, flagTable } from './table.ts';
 
@@ -61,7 +63,11 @@ export function readFlags(flags: readonly Occurrence[]): ParsedFlags {
     if (flag.status === 'refused' && text !== '' && !isDeepStrictEqual(values[name], defaultOf(flag)))
       throw new UsageError(`--${name}=${text} is not supported: ${flag.help}.`);
   }
-  return { given, values };
+  const corrections = Object.keys(given).flatMap((name) => {
+    const texts = flags.filter(([written]) => canonicalName(written) === name).map(([, text]) => text);
+    return correctionsOf(name, texts, values[name]);
+  });
+  return { given, values, corrections };
 }
 
 /** One line per reason why flags have no effect, or not the expected one. */
@@ -73,7 +79,7 @@ export function noticesOf(parsed: ParsedFlags): string[] {
       value !== undefined && (flag.status === 'ignored' ? `no effect; ${flag.help}` : flag.notice?.(value, parsed));
     if (notice) names.set(notice, [...(names.get(notice) ?? []), `--${name}`]);
   }
-  return [...names].map(([notice, flags]) => `${flags.join(', ')}: ${notice}.`);
+  return [...(parsed.corrections ?? []), ...[...names].map(([notice, flags]) => `${flags.join(', ')}: ${notice}.`)];
 }
 
 export function printNotices(notices: readonly string[]): void {
