@@ -152,7 +152,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       if (name === 'peekstats')
         return jsonResponse(statsOf(this.#running, this.#bytes(), this.#dormant !== undefined), driver.leader);
       if (name === 'peekcounts')
-        return jsonResponse(await countsOf(driver, this.ctx.storage.kv, fromJson(body)), driver.leader);
+        return jsonResponse(await countsOf(driver.readServer, this.ctx.storage.kv, fromJson(body)), driver.leader);
       const serve = OPERATIONS.get(name!);
       if (serve === undefined) throw new Refusal('malformed');
       if (passive && driver.replaying) await driver.replay();

@@ -1,7 +1,9 @@
 /** What a replica reports to a scrape of `/metrics`. Nothing here runs, or is stored, unless the cluster is scraped. */
+import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import type { ReplicaStats } from '../../src/protocol/stats.ts';
 import type { KeyCounts } from '../keyspace/counts.ts';
 import type { Driver } from './driver.ts';
+import type { ReadServer } from './read-server.ts';
 import type { Settings } from './settings.ts';
 
 const COUNTS_KEY = 'key-counts';
@@ -31,10 +33,19 @@ export function statsOf(
 }
 
 /** The number of keys below each prefix. The result is stored, because a replica is evicted between two scrapes. */
-export async function countsOf({ readServer }: Driver, kv: SyncKvStorage, prefixes: string[]): Promise<number[]> {
+export async function countsOf(
+  readServer: ReadServer,
+  kv: Pick<SyncKvStorage, 'get' | 'put'>,
+  prefixes: string[],
+): Promise<number[]> {
   const stored = kv.get<KeyCounts>(COUNTS_KEY);
   const current = await readServer.count(prefixes, stored);
-  if (current.revision !== stored?.revision || prefixes.some((prefix) => !stored.counts.has(prefix)))
-    kv.put(COUNTS_KEY, current);
+  try {
+    if (current.revision !== stored?.revision || prefixes.some((prefix) => !stored.counts.has(prefix)))
+      kv.put(COUNTS_KEY, current);
+  } catch (error) {
+    // A full database must still be scraped.
+    logPlatformError('storing object counts', error);
+  }
   return prefixes.map((prefix) => current.counts.get(prefix)!);
 }

@@ -2,6 +2,7 @@
 import { decodeJwt } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CLUSTERS_PATH, type ClusterSpec } from '../../src/tenants/cluster-resource.ts';
+import { valuesOf } from '../monitoring/series.ts';
 import { CORE, named } from './api-support.ts';
 import { AGGREGATED, type Backend, settingsFor, startBackend } from './isolation/backend.ts';
 import { clientCertificate, marksIn, populate, Subject, serviceAccountToken, WIDGETS } from './isolation/subject.ts';
@@ -263,6 +264,12 @@ describe.each([
       const series = /^apiserver_request_total(?=.*"podtemplates")(?=.*"LIST").* (\d+)$/m;
       expect(Number(series.exec(await at.text('/metrics'))?.[1]), at.name).toBe(listsOf(at));
     }
+    const count = async (at: Subject) =>
+      valuesOf(await at.text('/metrics'), 'apiserver_storage_objects', 'podtemplates')[0]!;
+    const [first, ...others] = await Promise.all(subjects.map(count));
+    const template = { spec: { containers: [{ name: 'a', image: 'a' }] } };
+    await subjects[0]!.text(`${CORE}/podtemplates`, { body: { metadata: { generateName: 'a' }, template } });
+    expect(await Promise.all(subjects.map(count))).toEqual([first! + 1, ...others]);
   });
 
   it("audit events reach only their cluster's webhook", async () => {

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { valuesOf } from '../monitoring/series.ts';
 import { releaseFolder } from '../support/release.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
@@ -59,6 +60,10 @@ it('loses no write and no watch event while replicas are upgraded and rolled bac
       await load.progress(5);
       // Only the current code reports round trips.
       expect('roundTrips' in (await rig.replicaStatus(id))).toBe(version === 'current');
+      const metrics = await (await rig.fetch('/metrics', { isolate: 1 })).text();
+      expect(valuesOf(metrics, 'gunwale_raft_replica_up')).toEqual([1, 1, 1]);
+      expect(valuesOf(metrics, 'gunwale_raft_term')).toHaveLength(version === 'current' ? id : 3 - id);
+      expect(valuesOf(metrics, 'apiserver_storage_objects', '"namespaces"')).toEqual([4]);
       for (const leader of [id, (id % 3) + 1]) {
         await lead(leader);
         await load.progress(8);

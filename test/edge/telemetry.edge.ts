@@ -2,11 +2,14 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { CORE, statusOf } from './api-support.ts';
+import { valuesOf } from '../monitoring/series.ts';
+import { CORE, named, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 
 const TELEMETRY = 'default/telemetry';
+const TEMPLATE = { spec: { containers: [{ name: 'a', image: 'a' }] } };
 const received = new Set<string>();
 let behaviour: 'accept' | 'fail' | 'hang' = 'accept';
 const webhook = createServer(async (request, response) => {
@@ -34,9 +37,11 @@ afterAll(async () => {
   webhook.close().closeAllConnections();
 });
 
+const scrape = async (isolate = 0): Promise<string> => (await rig.fetch('/metrics', { isolate })).text();
+
 /** The sum of the series that match. */
 async function metric(series: RegExp, isolate = 0): Promise<number> {
-  const lines = (await (await rig.fetch('/metrics', { isolate })).text()).split('\n');
+  const lines = (await scrape(isolate)).split('\n');
   return lines.filter((line) => series.test(line)).reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
 }
 
@@ -61,6 +66,42 @@ it('counts watch events and failed authentications, but no invented resources', 
   expect(await metric(/^apiserver_watch_events_total.*"namespaces"/)).toBe(4);
   expect(await metric(/^authentication_attempts.*"error"/)).toBe(1);
   expect(await metric(/invented/)).toBe(0);
+});
+
+it('a scrape costs 7 object requests, and rows only for the changes since the last one', async () => {
+  const create = (i: number) => rig.json(`${CORE}/podtemplates`, { body: named(`t${i}`, { template: TEMPLATE }) });
+  await Promise.all(Array.from({ length: 50 }, (_, i) => create(i)));
+  await scrape();
+  await create(50);
+  await expect.poll(async () => (await rig.replicaStatus(1)).pending.timers).toBe(0);
+  await rig.restart();
+  // Loading a replica has a cost of its own.
+  for (const id of [1, 2, 3]) await rig.callReplica(id, 'peeksize');
+  for (const rowsWritten of [2, 1]) {
+    await rig.resetCounts();
+    const text = await scrape();
+    const usage = await rig.usage();
+    expect(valuesOf(text, 'apiserver_storage_objects', 'podtemplates')).toEqual([51]);
+    expect(valuesOf(text, 'gunwale_raft_idle')).toEqual([1, 1, 1]);
+    expect(usage).toMatchObject({ objectRequests: 7, objectMessages: 0, rowsWritten });
+    expect(usage.rowsRead).toBeLessThanOrEqual(25);
+  }
+});
+
+it('reports Raft and storage without a quorum, and no process', async () => {
+  await rig.configure({ faults: [1, 2].map((id) => ({ kind: 'overloaded', to: `default/main/${id}` })) });
+  const text = await scrape().finally(() => rig.configure({ faults: [] }));
+  expect(valuesOf(text, 'gunwale_raft_replica_up')).toEqual([0, 0, 1]);
+  expect(valuesOf(text, 'apiserver_storage_objects', '"namespaces"')).toEqual([4]);
+  expect(valuesOf(text, 'apiserver_storage_size_bytes')[0]).toBeGreaterThan(100_000);
+  expect(text.match(/^process_\w+/gm)).toEqual(['process_start_time_seconds']);
+});
+
+it.each(['/metrics', '/openapi/v2', '/openapi/v3/api/v1'])('%s is compressed once', async (path) => {
+  const response = await rig.fetch(path, { headers: { 'accept-encoding': 'gzip' } });
+  expect(response.headers.get('content-encoding')).toBe('gzip');
+  expect(gunzipSync(await response.arrayBuffer()).toString()).toMatch(/^[#{]/);
+  expect(await (await rig.fetch(path)).text()).toMatch(/^[#{]/);
 });
 
 it('a healthy audit webhook costs no object request', async () => {

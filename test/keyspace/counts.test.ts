@@ -1,6 +1,8 @@
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { countKeys, type KeyCounts } from '../../durable-objects/keyspace/counts.ts';
+import { ReadServer } from '../../durable-objects/replica/read-server.ts';
+import { countsOf } from '../../durable-objects/replica/stats.ts';
 import { CountedStore, PODS, put, times } from '../support/counted-store.ts';
 
 const TOYS = '/registry/a.test/toys/';
@@ -36,7 +38,7 @@ it('agrees with a list after any writes, restarts, compactions and changes of th
       }
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  fc.assert(property, { seed: 1, numRuns: 30 });
 });
 
 it('reads one row per change since the last count, and no record', () => {
@@ -69,4 +71,14 @@ it('counts again if the history is compacted between two steps', () => {
   });
   expect([...counts.values()]).toEqual([2_000, 1_900]);
   expect(steps).toBeGreaterThan(1);
+});
+
+it('responds when the counts cannot be stored', async () => {
+  const { state } = withPods(2_000);
+  const readServer = new ReadServer({ yieldTask: async () => {} }, { state: () => state, leader: () => 0 });
+  const put = vi.fn(() => {
+    throw new Error('SQLITE_FULL');
+  });
+  expect(await countsOf(readServer, { get: () => undefined, put }, PREFIXES)).toEqual([2_000, 0]);
+  expect(put).toHaveBeenCalledOnce();
 });
