@@ -1,4 +1,5 @@
 /** Families that are built from current state at each scrape. */
+import { type FeatureGates, gateSpecs, isEnabled } from '../api/features.ts';
 import { versionInfo } from '../api/version.ts';
 import type { ReplicaReport } from '../keyspace/replica-stats.ts';
 import type { ProcessStats, QueueStats, ReplicaStats } from '../protocol/stats.ts';
@@ -136,6 +137,19 @@ export function buildFamilies(): Family[] {
     1,
   );
   return [series];
+}
+
+export function featureFamilies(gates: FeatureGates | undefined): Family[] {
+  const rows = [
+    { name: 'AllAlpha', stage: 'ALPHA', enabled: gates?.AllAlpha ?? false },
+    { name: 'AllBeta', stage: 'BETA', enabled: gates?.AllBeta ?? false },
+    ...[...gateSpecs].map(([name, { stage }]) => ({ name, stage, enabled: isEnabled(gates, name) })),
+  ];
+  return table(rows, { name: ({ name }) => name, stage: ({ stage }) => (stage === 'GA' ? '' : stage) }, [
+    'kubernetes_feature_enabled',
+    'Whether a feature gate is on.',
+    ({ enabled }) => enabled,
+  ]);
 }
 
 export function healthFamilies(checks: readonly { name: string; type: string; passed: boolean }[]): Family[] {

@@ -1,5 +1,5 @@
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../api/identity.ts';
-import { builtins } from '../api/resource.ts';
+import { type Apis, knownApis } from '../api/resource.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import type { Observed, Stage } from '../request/stage.ts';
 import { afterBody } from '../request/streamed-response.ts';
@@ -8,12 +8,12 @@ import type { Metrics } from './metrics.ts';
 import type { MetricsReporter } from './reporter.ts';
 
 /** The part of a request's policy that names the custom resources. */
-type Served = { bundle: { resources: typeof builtins } };
+type Served = { bundle: { resources: Apis } };
 
 /** Anyone can invent a path, so only resources that are served become metric labels. */
 function measuredInfo(info: RequestInfo, policy: Served | undefined): RequestInfo {
   const groupVersion = info.group === '' ? info.version : `${info.group}/${info.version}`;
-  const row = (builtins.get(groupVersion) ?? policy?.bundle.resources.get(groupVersion))?.get(info.resource);
+  const row = (knownApis.get(groupVersion) ?? policy?.bundle.resources.get(groupVersion))?.get(info.resource);
   if (row !== undefined && (info.subresource === '' || row.subresources.has(info.subresource))) return info;
   return { ...info, group: '', version: '', resource: '', subresource: '' };
 }

@@ -1,5 +1,6 @@
 /** Reads what a cluster stores for `/metrics`, without a quorum and without waking the replicas. */
-import { builtins, type Resource } from '../api/resource.ts';
+import { type Apis, builtins, type Resource } from '../api/resource.ts';
+import { servedApis } from '../config/served-apis.ts';
 import type { ShardMembers } from '../keyspace/members.ts';
 import { recordsOf } from '../keyspace/pages.ts';
 import type { ReplicaReport } from '../keyspace/replica-stats.ts';
@@ -22,7 +23,7 @@ const prefixOf = ({ storage }: Resource): string => `${storage!.prefix}/`;
 export function inspectShards({ tenant, bare, bundle }: RequestPolicy, deps: AppDeps): Promise<ShardReport[]> {
   const { shards } = deps.config.tenant;
   const placement = new Placement(shards);
-  const byShard = Map.groupBy(storedResources(bundle), (row) => placement.of(prefixOf(row)));
+  const byShard = Map.groupBy(storedResources(servedApis(deps.config), bundle), (row) => placement.of(prefixOf(row)));
   const inspect = async (shard: string, index: number): Promise<ShardReport> => {
     const [members, rows = []] = [deps.members?.(tenant, shard), byShard.get(index)];
     const replicas = (await members?.reports()) ?? [];
@@ -54,9 +55,9 @@ function leaderFirst(a: ReplicaReport, b: ReplicaReport): number {
 }
 
 /** One row per storage prefix. Versions of a resource share one, as do the two groups of events. */
-function storedResources({ resources }: PolicyBundle): Resource[] {
+function storedResources(served: Apis, { resources }: PolicyBundle): Resource[] {
   const byPrefix = new Map<string, Resource>();
-  for (const rows of [...builtins.values(), ...resources.values()])
+  for (const rows of [...served.values(), ...resources.values()])
     for (const row of rows.values())
       if (row.storage && (row.group === '' || !byPrefix.has(row.storage.prefix))) byPrefix.set(row.storage.prefix, row);
   return [...byPrefix.values()];

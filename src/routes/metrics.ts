@@ -3,6 +3,7 @@ import { checksOf, healthEndpoints, runChecks } from '../discovery/health.ts';
 import {
   apiServiceFamilies,
   buildFamilies,
+  featureFamilies,
   healthFamilies,
   processFamilies,
   queueFamilies,
@@ -33,7 +34,7 @@ export async function serveMetrics(ctx: RequestContext, policy: RequestPolicy, d
 }
 
 async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Family[]> {
-  const { metrics, sources } = deps;
+  const { metrics, sources, config } = deps;
   const [storage, queues = [], process] = await Promise.all([
     collectStorage(policy, deps),
     sources?.queues(),
@@ -41,7 +42,13 @@ async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Famil
   ]);
   metrics.requests.initialize();
   metrics.loops.initialize(queues.map(({ name }) => name));
-  return [...queueFamilies(queues), ...storage, ...buildFamilies(), ...processFamilies(process)];
+  return [
+    ...queueFamilies(queues),
+    ...storage,
+    ...buildFamilies(),
+    ...featureFamilies(config.featureGates),
+    ...processFamilies(process),
+  ];
 }
 
 async function collectStorage(policy: RequestPolicy, deps: AppDeps): Promise<Family[]> {

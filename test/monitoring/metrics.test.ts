@@ -151,6 +151,15 @@ it('reports an APIService that becomes unavailable once', async () => {
   );
 });
 
+it('reports feature gates, and counts only served resources', async () => {
+  const settings = { featureGates: { AtomicFIFO: false }, runtimeConfig: { 'batch/v1': false } };
+  const texts = [await scrape(await testApp()), await scrape(await testApp([], undefined, settings))];
+  const values = (name: string, label: string) => texts.map((text) => valuesOf(text, name, label));
+  expect(values('kubernetes_feature_enabled', 'name="AtomicFIFO",stage="BETA"')).toEqual([[1], [0]]);
+  expect(values('kubernetes_feature_enabled', 'name="APIServerTracing",stage=""')).toEqual([[1], [1]]);
+  expect(values('apiserver_resource_objects', 'cronjobs')).toEqual([[0], []]);
+});
+
 it('reports and counts health checks', async () => {
   const app = await testApp([]);
   for (const query of ['', '?exclude=ping']) await app.call('GET', `/readyz${query}`);
