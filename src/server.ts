@@ -73,7 +73,8 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
     sources: metricSources(env, config.tenant.uid, shards().placement),
     auditor: auditorOf(env, options, outbound),
   };
-  return { config, stored, fetch: lazyApp({ ...deps, fanOut }), loopback: lazyApp({ ...deps, loopback: SERVER }) };
+  const loopback = lazyApp({ ...deps, loopback: SERVER });
+  return { config, stored, fetch: lazyApp({ ...deps, fanOut, loopbackFetch: loopback }), loopback };
 }
 
 /** Most isolates use only one of a server's two apps. */

@@ -12,6 +12,8 @@ import type { Layer } from './latency.ts';
 export interface FilterVariables {
   credential?: UnverifiedCredential;
   issued?: IssuedCredential;
+  /** Audit annotations from authentication, which precedes the record. */
+  annotations?: Record<string, string>;
   audit: AuditRecord | undefined;
   policy: RequestPolicy;
 }
@@ -28,6 +30,8 @@ export interface FilterDeps {
   outbound?: Outbound;
   /** Waits so many milliseconds; absent: by the clock. */
   sleep?: (milliseconds: number) => Promise<void>;
+  /** Calls the cluster's API as the server itself. */
+  loopbackFetch?: (request: Request) => Promise<Response>;
   /** The runtime's `waitUntil`. */
   keep?: (work: Promise<unknown>) => void;
 }

@@ -19,6 +19,7 @@ export interface Arrived {
   url: URL;
   info: RequestInfo;
   user: UserInfo;
+  annotations?: Record<string, string>;
 }
 
 /** Whom the record of an unauthenticated request names. */
@@ -72,7 +73,8 @@ export class Auditor {
         if (written instanceof Promise) record.blocking.push(written);
       }
     });
-    for (const [key, value] of this.#annotations) record.annotate(key, value);
+    for (const [key, value] of [...this.#annotations, ...Object.entries(arrived.annotations ?? {})])
+      record.annotate(key, value);
     return record;
   }
 }

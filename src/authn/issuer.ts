@@ -1,10 +1,13 @@
 import { isDefaultTenant } from '../api/identity.ts';
+import { externalAddress } from '../config/fields/keys.ts';
+import { hostPort } from '../config/fields/network.ts';
 import type { Config } from '../config/index.ts';
+import { isDiscoverable } from '../config/service-accounts.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { requestUrl } from '../request/url.ts';
 import { methodNotAllowed, notAcceptable } from '../status/status.ts';
 import { pathPrefixOf } from '../tenants/resolve.ts';
-import { serviceAccountKeys } from './service-account-keys.ts';
+import { verificationKeys } from './service-account-keys.ts';
 
 const JWK_SET = 'application/jwk-set+json';
 const cacheable = { 'Cache-Control': 'public, max-age=3600' };
@@ -18,24 +21,26 @@ function accepts(accept: string | null, type: string): boolean {
 /** `/openid/v1/jwks`: the public keys of service account tokens. 406 unless JWK sets are accepted. */
 export async function serveKeys(config: Config, request: ClientRequest): Promise<Response> {
   if (!accepts(request.headers.get('accept'), JWK_SET)) throw notAcceptable([JWK_SET]);
-  const keys = (await serviceAccountKeys(config)).map((k) => k.publicJwk);
+  const keys = (await verificationKeys(config)).map((k) => k.publicJwk);
   return new Response(JSON.stringify({ keys }), { headers: { 'Content-Type': JWK_SET, ...cacheable } });
 }
 
 /** The advertised address leads to `default`, so other clusters use the URL that the client used. */
-function clusterUrl({ tenant, advertiseAddress, securePort }: Config, request: ClientRequest): string {
-  if (isDefaultTenant(tenant.uid)) return `https://${advertiseAddress}:${securePort}`;
+function clusterUrl(config: Config, request: ClientRequest): string {
+  const { tenant, advertiseAddress, securePort } = config;
+  const external = externalAddress(config);
+  if (isDefaultTenant(tenant.uid)) return `https://${external ?? hostPort(advertiseAddress, securePort)}`;
   const { host, pathname } = requestUrl(request.url);
-  return `https://${host}${pathPrefixOf(pathname)}`;
+  return `https://${external ?? host}${pathPrefixOf(pathname)}`;
 }
 
 /** `/.well-known/openid-configuration`: the issuer's discovery document (OpenID Connect Discovery 1.0, section 3). */
 export async function serveConfiguration(config: Config, request: ClientRequest): Promise<Response> {
   if (!accepts(request.headers.get('accept'), 'application/json')) throw notAcceptable(['application/json']);
-  const algorithms = [...new Set((await serviceAccountKeys(config)).map((k) => k.alg))].sort();
+  const algorithms = [...new Set((await verificationKeys(config)).map((k) => k.alg))].sort();
   const document = {
     issuer: config.serviceAccountIssuer,
-    jwks_uri: `${clusterUrl(config, request)}/openid/v1/jwks`,
+    jwks_uri: config.serviceAccountJwksUri || `${clusterUrl(config, request)}/openid/v1/jwks`,
     response_types_supported: ['id_token'],
     subject_types_supported: ['public'],
     id_token_signing_alg_values_supported: algorithms,
@@ -48,11 +53,11 @@ const paths: Record<string, (config: Config, request: ClientRequest) => Promise<
   '/.well-known/openid-configuration': serveConfiguration,
 };
 
-/** Answers the issuer's two paths; undefined for any other. Throws 405 for all but GET, 406 as the two do. */
+/** Answers the issuer's two paths; undefined for any other, and unless the issuer is discoverable. Throws 405 for all but GET, 406 as the two do. */
 export async function serveIssuer(config: Config, request: ClientRequest, path: string): Promise<Response | undefined> {
   const known = path.replace(/\/+$/, '');
   const serve = Object.hasOwn(paths, known) ? paths[known] : undefined;
-  if (serve === undefined) return undefined;
+  if (serve === undefined || !isDiscoverable(config.serviceAccountIssuer)) return undefined;
   if (request.method !== 'GET') throw methodNotAllowed();
   return serve(config, request);
 }

@@ -1,17 +1,20 @@
-import { importJWK, type JWK } from 'jose';
+import { importJWK, type JWK, SignJWT } from 'jose';
+import type { JsonObject } from '../api/object.ts';
 import type { Config } from '../config/index.ts';
 
-/** One service account key, ready for use. */
-export interface ServiceAccountKey {
+export interface VerificationKey {
   kid: string;
   alg: string;
-  privateKey: CryptoKey;
   publicKey: CryptoKey;
   publicJwk: JWK;
 }
 
+/** One service account key, ready for use. */
+export interface ServiceAccountKey extends VerificationKey {
+  privateKey: CryptoKey;
+}
+
 const curves: Record<string, string> = { 'P-256': 'ES256', 'P-384': 'ES384', 'P-521': 'ES512' };
-const publicMembers = ['kty', 'n', 'e', 'crv', 'x', 'y'] as const;
 
 function algorithm(jwk: JWK): string {
   const alg = jwk.kty === 'RSA' ? 'RS256' : curves[jwk.crv ?? ''];
@@ -19,22 +22,50 @@ function algorithm(jwk: JWK): string {
   return alg;
 }
 
-async function load(kid: string, jwk: JWK): Promise<ServiceAccountKey> {
+async function loadPublic(kid: string, jwk: JWK): Promise<VerificationKey> {
   const alg = algorithm(jwk);
-  const members = Object.fromEntries(publicMembers.filter((m) => jwk[m] !== undefined).map((m) => [m, jwk[m]]));
-  const publicJwk = { use: 'sig', ...members, kid, alg } as JWK;
-  const [privateKey, publicKey] = await Promise.all([importJWK(jwk, alg), importJWK(publicJwk, alg)]);
-  return { kid, alg, privateKey: privateKey as CryptoKey, publicKey: publicKey as CryptoKey, publicJwk };
+  const { kty, crv, n, e, x, y } = jwk;
+  const publicJwk = { use: 'sig', kty, kid, crv, alg, n, e, x, y } as JWK;
+  return { kid, alg, publicKey: (await importJWK(publicJwk, alg)) as CryptoKey, publicJwk };
 }
 
-/** Imported keys by configuration: importing an RSA key costs more than a signature check. */
-const loaded = new WeakMap<Config, ServiceAccountKey[]>();
+async function load(kid: string, jwk: JWK): Promise<ServiceAccountKey> {
+  const key = await loadPublic(kid, jwk);
+  return { ...key, privateKey: (await importJWK(jwk, key.alg)) as CryptoKey };
+}
 
-/** The configured keys: the first signs, all verify. */
-export async function serviceAccountKeys(config: Config): Promise<ServiceAccountKey[]> {
-  const known = loaded.get(config);
-  if (known !== undefined) return known;
-  const keys = await Promise.all(config.serviceAccountKeys.map((k) => load(k.kid, k.privateJwk as JWK)));
-  loaded.set(config, keys);
-  return keys;
+/** Caches imported keys by configuration: importing an RSA key costs more than a signature check. */
+function perConfig<Key>(importAll: (config: Config) => Promise<Key>[]): (config: Config) => Promise<Key[]> {
+  const cache = new WeakMap<Config, Key[]>();
+  return async (config) => {
+    const keys = cache.get(config) ?? (await Promise.all(importAll(config)));
+    cache.set(config, keys);
+    return keys;
+  };
+}
+
+const privateKeysOf = ({
+  serviceAccountSigningKey: given,
+  serviceAccountKeys,
+}: Config): Config['serviceAccountKeys'] => (given ? [given] : serviceAccountKeys);
+
+/** The private keys: the first signs. */
+export const serviceAccountKeys: (config: Config) => Promise<ServiceAccountKey[]> = perConfig((config) =>
+  privateKeysOf(config).map(({ kid, privateJwk }) => load(kid, privateJwk as JWK)),
+);
+
+/** Every key that verifies tokens, in the order of the JWKS. */
+export const verificationKeys: (config: Config) => Promise<VerificationKey[]> = perConfig((config) => {
+  const listed = config.serviceAccountPublicKeys;
+  const unlisted = privateKeysOf(config).filter(({ kid }) => !listed.some((key) => key.kid === kid));
+  return [
+    ...unlisted.map(({ kid, privateJwk }) => loadPublic(kid, privateJwk as JWK)),
+    ...listed.map(({ kid, publicJwk }) => loadPublic(kid, publicJwk as JWK)),
+  ];
+});
+
+export async function signToken(config: Config, claims: JsonObject): Promise<string> {
+  const [key] = await serviceAccountKeys(config);
+  if (key === undefined) throw new TypeError('no service account signing key is configured');
+  return new SignJWT(claims).setProtectedHeader({ alg: key.alg, kid: key.kid }).sign(key.privateKey);
 }

@@ -2,13 +2,15 @@ import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import type { Config } from '../config/index.ts';
-import type { Consistency, StoredRecord } from '../protocol/keyspace.ts';
-import { unauthorized } from '../status/status.ts';
+import { issuersOf } from '../config/service-accounts.ts';
 import { ExpiringCache } from '../util/cache.ts';
-import { type ServiceAccountKey, serviceAccountKeys } from './service-account-keys.ts';
+import { apiAudiences } from './audiences.ts';
+import { checkLegacyToken, LEGACY_ISSUER } from './legacy-token.ts';
+import { type VerificationKey, verificationKeys } from './service-account-keys.ts';
 import { digest } from './static-token.ts';
-import { keys, parseRecord } from './stored.ts';
+import { keys } from './stored.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
+import { checkObjects } from './token-objects.ts';
 import type { TokenDeps } from './types.ts';
 
 /** Clocks may differ by this much, and a deleted object's tokens live on for it. */
@@ -26,6 +28,7 @@ interface Claims {
   expires?: number;
   notBefore?: number;
   issuedAt?: number;
+  warnAfter?: number | undefined;
   id: string;
   namespace: string;
   serviceAccount: Ref;
@@ -52,6 +55,7 @@ function readClaims(payload: JsonObject): Claims {
     ...(expires === undefined ? {} : { expires }),
     ...(notBefore === undefined ? {} : { notBefore }),
     ...(issuedAt === undefined ? {} : { issuedAt }),
+    warnAfter: seconds(kubernetes.warnafter),
     id: text(payload.jti),
     namespace: text(kubernetes.namespace),
     serviceAccount: ref(kubernetes.serviceaccount) ?? { name: '', uid: '' },
@@ -72,7 +76,7 @@ function unverified(token: string): { issuer: string; kid?: string } | undefined
   }
 }
 
-async function verifiedPayload(token: string, candidates: readonly ServiceAccountKey[]): Promise<JsonObject> {
+async function verifiedPayload(token: string, candidates: readonly VerificationKey[]): Promise<JsonObject> {
   for (const key of candidates) {
     try {
       const { payload } = await compactVerify(token, key.publicKey, { algorithms: [key.alg] });
@@ -87,22 +91,21 @@ async function verifiedPayload(token: string, candidates: readonly ServiceAccoun
 }
 
 /** By the token's digest. A configuration's keys never change; times, audiences and objects are checked on every use. */
-const signed = new WeakMap<Config, ExpiringCache<Claims>>();
+const signed = new WeakMap<Config, ExpiringCache<JsonObject>>();
 
 /** Undefined for a token of another issuer. Throws TokenFault for a bad signature. */
-async function signedClaims(token: string, { config, now }: TokenDeps): Promise<Claims | undefined> {
-  const cache = signed.get(config) ?? new ExpiringCache<Claims>(2_000, 3_600_000);
+async function signedPayload(token: string, { config, now }: TokenDeps): Promise<JsonObject | undefined> {
+  const cache = signed.get(config) ?? new ExpiringCache<JsonObject>(2_000, 3_600_000);
   signed.set(config, cache);
   const id = await digest(token);
   const cached = cache.get(id, now().getTime());
   if (cached !== undefined) return cached;
   const claimed = unverified(token);
-  if (claimed?.issuer !== config.serviceAccountIssuer) return undefined;
-  const all = await serviceAccountKeys(config);
-  const named = claimed.kid === undefined ? all : all.filter((k) => k.kid === claimed.kid);
-  const claims = readClaims(await verifiedPayload(token, named));
-  cache.set(id, claims, now().getTime());
-  return claims;
+  if (claimed === undefined || ![LEGACY_ISSUER, ...issuersOf(config)].includes(claimed.issuer)) return undefined;
+  const all = await verificationKeys(config);
+  const payload = await verifiedPayload(token, claimed.kid ? all.filter(({ kid }) => kid === claimed.kid) : all);
+  cache.set(id, payload, now().getTime());
+  return payload;
 }
 
 function checkTimes(claims: Claims, now: number): void {
@@ -132,10 +135,9 @@ function boundTo(claims: Claims): { kind: string; ref: Ref; key: string } | unde
 }
 
 /** Why the token's account and bound object do not back it; undefined if they do. */
-function faultOf(claims: Claims, records: (StoredRecord | undefined)[], now: number): string | undefined {
+function faultOf(claims: Claims, [account, object]: (KubeObject | undefined)[], now: number): string | undefined {
   const { namespace, serviceAccount } = claims;
   const bound = boundTo(claims);
-  const [account, object] = records.map(parseRecord);
   if (account === undefined) return `serviceaccounts ${JSON.stringify(serviceAccount.name)} not found`;
   if (account.metadata.uid !== serviceAccount.uid)
     return `service account UID (${account.metadata.uid}) does not match claim (${serviceAccount.uid})`;
@@ -146,49 +148,31 @@ function faultOf(claims: Claims, records: (StoredRecord | undefined)[], now: num
   return `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`;
 }
 
-/**
- * Faults of revoked tokens, so that a client that retries wakes no replica. Only a restore brings a uid back, and it also
- * replaces the configuration.
- */
-const revocations = new WeakMap<Config, ExpiringCache<string>>();
-
-async function checkObjects(claims: Claims, deps: TokenDeps, now: number): Promise<void> {
-  const revoked = revocations.get(deps.config) ?? new ExpiringCache<string>(1_000, 3_600_000);
-  revocations.set(deps.config, revoked);
+async function checkBoundToken(claims: Claims, deps: TokenDeps): Promise<Claims> {
+  const now = Math.floor(deps.now().getTime() / 1000);
+  checkTimes(claims, now);
+  const { namespace, serviceAccount, subject, warnAfter } = claims;
   const bound = boundTo(claims);
-  const wanted = [keys.serviceAccount(claims.namespace, claims.serviceAccount.name), ...(bound ? [bound.key] : [])];
-  const id = JSON.stringify([deps.tenant, wanted, claims.serviceAccount.uid, bound?.ref.uid]);
-  // One key per read, since only those pass through the isolate's record cache.
-  const read = (consistency: Consistency) =>
-    Promise.all(wanted.map(async (key) => (await deps.keyspace.get([key], consistency)).records[0]));
-  const knownFault = (): string | undefined => deps.untrusted && revoked.get(id, now * 1000);
-  const confirmedFault = async (): Promise<string | undefined> => {
-    const fault = knownFault() ?? faultOf(claims, await read({ type: 'linearizable' }), now);
-    if (fault !== undefined) revoked.set(id, fault, now * 1000);
-    return fault;
-  };
-  const cached = deps.defer && !knownFault() ? await read({ type: 'leader', remembered: true }) : undefined;
-  if (cached === undefined || faultOf(claims, cached, now) !== undefined) {
-    const fault = await confirmedFault();
-    if (fault !== undefined) throw new TokenFault(fault);
-    return;
-  }
-  deps.defer?.({
-    conditions: cached.map((record) => ({ type: 'revision', key: record!.key, revision: record!.modRevision })),
-    async verify(type) {
-      if (type === 'any' && faultOf(claims, await read({ type }), now) === undefined) return;
-      if ((await confirmedFault()) !== undefined) throw unauthorized();
-    },
+  await checkObjects(deps, {
+    keys: [keys.serviceAccount(namespace, serviceAccount.name), ...(bound ? [bound.key] : [])],
+    uids: [serviceAccount.uid, bound?.ref.uid],
+    faultOf: (objects) => faultOf(claims, objects, now),
+    isFinal: () => true,
   });
+  if (warnAfter && now > warnAfter) {
+    const stale = `subject: ${subject}, seconds after warning threshold: ${now - warnAfter}`;
+    deps.annotate?.('authentication.k8s.io/stale-token', stale);
+  }
+  return claims;
 }
 
-function userOf(claims: Claims): UserInfo {
+function userOf(claims: Pick<Claims, 'namespace' | 'serviceAccount'> & Partial<Claims>): UserInfo {
   const { namespace, serviceAccount, pod, node } = claims;
   const extra: Record<string, string[]> = {};
   const add = (key: string, value: string | undefined) => {
     if (value !== undefined && value !== '') extra[`authentication.kubernetes.io/${key}`] = [value];
   };
-  add('credential-id', claims.id === '' ? undefined : `JTI=${claims.id}`);
+  add('credential-id', claims.id && `JTI=${claims.id}`);
   add('node-name', node?.name);
   add('node-uid', node?.uid);
   add('pod-name', pod?.name);
@@ -202,7 +186,7 @@ function userOf(claims: Claims): UserInfo {
 }
 
 /**
- * Service account tokens: JWTs of this cluster's issuer, signed with one of its keys, within their times, for one of
+ * Service account tokens: JWTs of this cluster's issuers, signed with one of its keys, within their times, for one of
  * the asked audiences, whose account and bound object still exist with the uids that the token names (KEP-1205).
  */
 export async function serviceAccountToken(
@@ -210,16 +194,19 @@ export async function serviceAccountToken(
   audiences: readonly string[],
   deps: TokenDeps,
 ): Promise<TokenIdentity | undefined> {
-  const claims = await signedClaims(token, deps);
-  if (claims === undefined) return undefined;
-  const own = claims.audiences.length === 0 ? [deps.config.serviceAccountIssuer] : claims.audiences;
+  const payload = await signedPayload(token, deps);
+  if (payload === undefined) return undefined;
+  const claims = readClaims(payload);
+  if (claims.audiences.length === 0) deps.annotate?.('authentication.k8s.io/legacy-token', claims.subject);
+  const own = claims.audiences.length === 0 ? apiAudiences(deps) : claims.audiences;
   const good = audiences.filter((a) => own.includes(a));
   if (good.length === 0) {
     const list = (a: readonly string[]) => `[${a.map((s) => JSON.stringify(s)).join(' ')}]`;
     throw new TokenFault(`token audiences ${list(own)} is invalid for the target audiences ${list(audiences)}`);
   }
-  const now = Math.floor(deps.now().getTime() / 1000);
-  checkTimes(claims, now);
-  await checkObjects(claims, deps, now);
-  return { user: userOf(claims), audiences: good };
+  // Some clusters also give their bound tokens the legacy issuer.
+  const isBound = 'kubernetes.io' in payload && issuersOf(deps.config).includes(text(payload.iss));
+  const isLegacy = payload.iss === LEGACY_ISSUER && !isBound;
+  const account = await (isLegacy ? checkLegacyToken(token, payload, deps) : checkBoundToken(claims, deps));
+  return { user: userOf(account), audiences: good };
 }

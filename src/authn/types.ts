@@ -23,6 +23,15 @@ export interface TokenDeps {
   defer?: (credential: UnverifiedCredential) => void;
   /** Takes over the check that an issued credential is not revoked; absent if that has to be made at once. */
   onIssued?: (credential: IssuedCredential) => void;
+  /** Set where one replica's state may authenticate the request, without a quorum. */
+  passive?: boolean;
+  /** The runtime's `waitUntil`. */
+  keep?: ((work: Promise<unknown>) => void) | undefined;
+  /** Calls the cluster's API as the server itself. */
+  loopbackFetch?: ((request: Request) => Promise<Response>) | undefined;
+  /** Add to the response and to the audit event; absent in a TokenReview. */
+  warn?: (text: string) => void;
+  annotate?: (key: string, value: string) => void;
 }
 
 /** What authenticators may look at besides the request. */

@@ -19,6 +19,7 @@ import { networkFields, nodePortError } from './fields/network.ts';
 import { nonNegative, positive } from './fields/numbers.ts';
 import { requestFields } from './fields/requests.ts';
 import type { Restrictions } from './restrictions.ts';
+import { issuersOf } from './service-accounts.ts';
 import { parseJsonText, textReadBy } from './text.ts';
 
 export { SERVICE_ACCOUNT_ISSUER } from './fields/keys.ts';
@@ -116,13 +117,14 @@ const schema = v.pipe(
   fields,
   v.rawCheck(({ dataset, addIssue }) => {
     if (!dataset.typed) return;
-    const { admission, admissionPlugins, authentication, authorization, serviceAccountIssuer } = dataset.value;
+    const { admission, admissionPlugins, authentication, authorization } = dataset.value;
     const fault = settingsFault(admission, admissionPlugins.enable);
     if (fault !== undefined) addIssue({ message: `admission: ${fault}` });
     const portError = nodePortError(dataset.value.serviceNodePortRange, dataset.value.kubernetesServiceNodePort);
     if (portError !== undefined) addIssue({ message: `kubernetesServiceNodePort: ${portError}` });
     const { jwt, anonymous } = authentication;
-    for (const fault of authenticationFaults(jwt, anonymous, serviceAccountIssuer))
+    const ownIssuer = issuersOf(dataset.value).find((own) => jwt.some(({ issuer }) => issuer.url === own));
+    for (const fault of authenticationFaults(jwt, anonymous, ownIssuer ?? dataset.value.serviceAccountIssuer))
       addIssue({ message: `authentication.${fault}` });
     for (const fault of authorizationFaults(authorization.authorizers)) addIssue({ message: `authorization.${fault}` });
   }),

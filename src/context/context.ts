@@ -39,6 +39,8 @@ export interface RequestContext {
   literals?: ReadonlyMap<string, string> | undefined;
   /** Adds an annotation to the request's audit event, where one is written. */
   readonly annotate?: (key: string, value: string) => void;
+  /** Calls the cluster's API as the server itself; absent in unit tests. */
+  readonly loopbackFetch?: ((request: Request) => Promise<Response>) | undefined;
   readonly now: () => Date;
   /** Sends to webhooks and other peers; absent only in unit tests of the store. */
   readonly outbound?: Outbound;

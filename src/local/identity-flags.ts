@@ -22,7 +22,7 @@ type IdentityFlag = keyof typeof texts;
 /** What these flags were given, by name; those that were not are absent. */
 export type IdentityFlags = Partial<Record<IdentityFlag, string>>;
 
-/** Flags of kube-apiserver and kube-controller-manager, with their names. */
+/** For programs written against 4803aff. The flags are declared in flags/keys.ts. */
 export const identityFlags: Flag<{ identity: IdentityFlags }>[] = Object.entries(texts).map(
   ([name, [value, help]]) => ({
     name,
@@ -35,12 +35,11 @@ export const identityFlags: Flag<{ identity: IdentityFlags }>[] = Object.entries
 );
 
 /** The pair of files that two flags name together; undefined without them. Throws UsageError. */
-function pairOf(flags: IdentityFlags, prefix: 'proxy-client' | 'cluster-signing'): KeyPair | undefined {
-  const [certFile, keyFile] = [flags[`${prefix}-cert-file`], flags[`${prefix}-key-file`]];
-  if (certFile === undefined && keyFile === undefined) return undefined;
-  if (certFile === undefined || keyFile === undefined)
-    throw new UsageError(`--${prefix}-cert-file and --${prefix}-key-file must be given together.`);
-  return readKeyPair(`--${prefix}-cert-file`, certFile, `--${prefix}-key-file`, keyFile);
+export function pairOf(flags: Partial<Record<string, string>>, certFlag: string, keyFlag: string): KeyPair | undefined {
+  const [certFile, keyFile] = [flags[certFlag], flags[keyFlag]];
+  if (!certFile && !keyFile) return undefined;
+  if (!certFile || !keyFile) throw new UsageError(`--${certFlag} and --${keyFlag} must be given together.`);
+  return readKeyPair(`--${certFlag}`, resolve(certFile), `--${keyFlag}`, resolve(keyFile));
 }
 
 /** What the Worker is told of them: the cluster's own keys, where the flags say nothing else. Throws UsageError. */
@@ -56,7 +55,7 @@ export function clusterSigningOf(
   flags: IdentityFlags,
   fallback?: KeyPair,
 ): { clusterSigning: Partial<Config['clusterSigning']> } {
-  const signing = pairOf(flags, 'cluster-signing') ?? fallback;
+  const signing = pairOf(flags, 'cluster-signing-cert-file', 'cluster-signing-key-file') ?? fallback;
   const duration = durationMilliseconds(flags['cluster-signing-duration'] ?? '8760h0m0s');
   if (duration === undefined) throw new UsageError('--cluster-signing-duration must be a duration such as 8760h0m0s.');
   return {
@@ -68,6 +67,6 @@ export function clusterSigningOf(
 }
 
 export function proxyClientOf(flags: IdentityFlags, fallback?: KeyPair): Pick<Config, 'proxyClient'> {
-  const proxy = pairOf(flags, 'proxy-client') ?? fallback;
+  const proxy = pairOf(flags, 'proxy-client-cert-file', 'proxy-client-key-file') ?? fallback;
   return proxy === undefined ? {} : { proxyClient: { certificate: proxy.cert, key: proxy.key } };
 }

@@ -1,5 +1,5 @@
 /** Reads keys and certificates from the PEM files that flags name. Every function throws UsageError. */
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { KeyPair } from '../tenants/pki.ts';
 import { readGiven } from './files.ts';
 import { UsageError } from './usage.ts';
@@ -22,7 +22,7 @@ function readBlocks(flag: string, path: string): Block[] {
   }));
 }
 
-function unusable(flag: string, path: string, cause: string): never {
+export function unusable(flag: string, path: string, cause: string): never {
   throw new UsageError(`The ${flag} ${path} ${cause}.`);
 }
 
@@ -63,6 +63,29 @@ export function readPrivateKey(flag: string, path: string): string {
   // The JWK drops explicit curve parameters and point compression, which Web Crypto does not read.
   const normalized = createPrivateKey({ key: key.export({ format: 'jwk' }), format: 'jwk' });
   return normalized.export({ type: 'pkcs8', format: 'pem' }).toString();
+}
+
+function publicKeyOf(block: Block): KeyObject | undefined {
+  const { der } = block;
+  return [
+    () => createPublicKey({ key: der, format: 'der', type: 'spki' }),
+    () => new X509Certificate(der).publicKey,
+    () => createPublicKey(privateKeyOf(block)!),
+    () => createPublicKey({ key: der, format: 'der', type: 'pkcs1' }),
+  ]
+    .map(attempt)
+    .find(Boolean);
+}
+
+/** The public keys of all the public keys, private keys and certificates in a file. */
+export function readPublicKeys(flag: string, path: string): KeyObject[] {
+  const blocks = readBlocks(flag, path).filter(({ label }) => /(KEY|CERTIFICATE)$/.test(label));
+  if (blocks.length === 0) unusable(flag, path, 'holds no PEM key or certificate');
+  return blocks.map(
+    (block) =>
+      publicKeyOf(block) ??
+      unusable(flag, path, isPrivateKey(block) ? whyNoKey([block]) : `holds a damaged ${block.label.toLowerCase()}`),
+  );
 }
 
 /** The certificates of a file in their order, as PEM and without anything else that it holds. */

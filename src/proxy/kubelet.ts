@@ -1,14 +1,12 @@
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { int, objectAt, objectsAt, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
+import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../config/fields/keys.ts';
 import type { RequestContext } from '../context/context.ts';
 import { notFound, plainError } from '../status/status.ts';
 import type { Location } from './backend.ts';
 import { authorityOf } from './target.ts';
 
-/** Kinds of addresses at which kubelets are called, the best first: upstream's default. */
-const ADDRESS_TYPES = ['Hostname', 'InternalDNS', 'InternalIP', 'ExternalDNS', 'ExternalIP'];
-const DEFAULT_PORT = 10250;
 const nodes = builtinRow('v1', 'nodes');
 
 /** How a node's kubelet is reached. */
@@ -33,11 +31,12 @@ export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kube
   const status = objectAt(node, 'status');
   const addresses = objectsAt(status, 'addresses');
   const settings = ctx.config?.kubelet;
-  const types = settings?.addressTypes ?? ADDRESS_TYPES;
+  const types = settings?.addressTypes ?? KUBELET_ADDRESS_TYPES;
   const best = types.flatMap((type) => addresses.filter((address) => address.type === type))[0];
   if (best === undefined) throw plainError(`no preferred addresses found; known addresses: [${shown(node)}]`);
   const host = text(best.address);
-  const port = String(int(objectAt(objectAt(status, 'daemonEndpoints'), 'kubeletEndpoint').Port) || DEFAULT_PORT);
+  const reported = int(objectAt(objectAt(status, 'daemonEndpoints'), 'kubeletEndpoint').Port);
+  const port = String(reported > 0 ? reported : (settings?.port ?? KUBELET_PORT));
   const authority = settings?.authority ?? '';
   const peer = {
     ...(authority === '' ? { insecure: true } : { authority }),

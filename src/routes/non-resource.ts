@@ -2,6 +2,7 @@ import { AggregatedDocuments } from '../aggregation/documents.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
 import { ANONYMOUS } from '../api/identity.ts';
 import { serveIssuer } from '../authn/issuer.ts';
+import { externalAddress } from '../config/fields/keys.ts';
 import { isServed, servedApis } from '../config/served-apis.ts';
 import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
@@ -86,7 +87,7 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       signal,
       cf: request.cf,
       query: url.searchParams,
-      host: url.host,
+      host: externalAddress(deps.config) ?? url.host,
       ...(ctx.answered && { answered: ctx.answered }),
     },
     {

@@ -90,6 +90,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     config,
     plugins,
     createNamespace,
+    loopbackFetch: deps.loopbackFetch,
     warnings: c.get('warnings'),
     now,
     outbound,

@@ -1,7 +1,8 @@
 /** Generates a cluster's certificates and signing keys, in Node.js and in the Worker. */
 import { Buffer } from 'node:buffer';
-import { webcrypto } from 'node:crypto';
+import { createPublicKey, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
+import { keyIdOf } from '../config/service-accounts.ts';
 
 /** A certificate and its private key, both PEM. */
 export interface KeyPair {
@@ -99,5 +100,6 @@ export async function makeServiceAccountKey(algorithm: 'RS256' | 'ES256' = 'RS25
     'sign',
     'verify',
   ]);
-  return { kid: webcrypto.randomUUID(), privateJwk: await webcrypto.subtle.exportKey('jwk', privateKey) };
+  const kid = keyIdOf(createPublicKey(await privatePem(privateKey)));
+  return { kid, privateJwk: await webcrypto.subtle.exportKey('jwk', privateKey) };
 }

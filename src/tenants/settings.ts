@@ -2,6 +2,7 @@
 
 import { CompactEncrypt, compactDecrypt, decodeProtectedHeader } from 'jose';
 import type { TenantUid } from '../api/identity.ts';
+import { keyPairFault } from '../certificates/key-pair.ts';
 import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
 import { ShardAbsentError } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
@@ -49,7 +50,6 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
 }
 
 const OF_DEPLOYMENT = 'it belongs to the deployment';
-const GENERATED = 'each cluster generates its own keys';
 /** Settings that only `default` takes, and why. */
 const RESERVED: Readonly<Record<string, string>> = {
   explicitIdentity: OF_DEPLOYMENT,
@@ -57,10 +57,8 @@ const RESERVED: Readonly<Record<string, string>> = {
   maxRequestsInflight: OF_DEPLOYMENT,
   maxMutatingRequestsInflight: OF_DEPLOYMENT,
   storageQuotaBytes: 'use spec.limits.storage',
-  serviceAccountKeys: GENERATED,
-  clusterSigning: GENERATED,
-  frontProxyCA: GENERATED,
-  proxyClient: GENERATED,
+  serviceAccountKeys: 'use serviceAccountSigningKey',
+  frontProxyCA: 'use authentication.requestHeader',
 };
 
 /** Leaves out what {@link tenantSettingsError} would reject by name. */
@@ -73,12 +71,27 @@ export function tenantSettingsError(settings: Record<string, unknown>): string |
     if (!SETTING_NAMES.includes(name)) return `unknown setting ${JSON.stringify(name)}`;
     if (name in RESERVED) return `${name} cannot be set: ${RESERVED[name]}`;
   }
+  // A duration alone keeps the generated CA.
+  const clusterSigning = settings.clusterSigning && { certificate: '', key: '', ...settings.clusterSigning };
   try {
-    parseConfig(JSON.stringify({ ...settings, tenant: { uid: 'any', name: 'any', replicas: [1] } }));
-    return undefined;
+    const tenant = { uid: 'any', name: 'any', replicas: [1] };
+    const config = parseConfig(JSON.stringify({ ...settings, clusterSigning, tenant }));
+    const { certificate, key } = (settings.clusterSigning ?? {}) as Partial<Identity>;
+    return (
+      pairError('clusterSigning', (certificate ?? key) === undefined ? undefined : config.clusterSigning) ??
+      pairError('proxyClient', config.proxyClient) ??
+      pairError('kubelet.identity', config.kubelet.identity)
+    );
   } catch (error) {
     return (error as Error).message;
   }
+}
+
+type Identity = NonNullable<Config['proxyClient']>;
+
+function pairError(field: string, pair: Identity | undefined): string | undefined {
+  const fault = pair && keyPairFault(pair.certificate, pair.key);
+  return fault && `${field}: ${fault}`;
 }
 
 /** For `catch`: a read of a cluster that does not exist gives undefined. */

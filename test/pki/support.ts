@@ -1,7 +1,10 @@
 import 'reflect-metadata';
 import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import type { KeyPair } from '../../src/tenants/pki.ts';
+import { temporaryFolder } from '../support/temporary.ts';
 
 export const KINDS = ['RSA', 'P-256', 'P-384', 'P-521'] as const;
 export type Kind = (typeof KINDS)[number];
@@ -32,4 +35,11 @@ export async function foreignAuthority(kind: Kind | 'Ed25519'): Promise<KeyPair>
   const der = Buffer.from((await crypto.subtle.exportKey('pkcs8', keys.privateKey)) as ArrayBuffer);
   const key = pemOf(createPrivateKey({ key: der, format: 'der', type: 'pkcs8' }));
   return { cert: `${certificate.toString('pem')}\n`, key };
+}
+
+/** Writes files for the current test. Returns a function that replaces each `@NAME` in a text with that file's path. */
+export function withFiles(files: Record<string, string | Buffer>): (text: string) => string {
+  const folder = temporaryFolder();
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
+  return (text) => text.replaceAll('@', `${folder}/`);
 }

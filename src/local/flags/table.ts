@@ -6,12 +6,11 @@ import { authorizationGroup } from '../authorization-flags.ts';
 import { admissionFlags } from './admission.ts';
 import { gateFlags } from './gates.ts';
 import type { Flag, FlagGroup } from './group.ts';
-import { keyFlags } from './keys.ts';
+import { keyFlags, serviceAccountFlags } from './keys.ts';
 import { lifecycleFlags } from './lifecycle.ts';
 import { metricFlags } from './metrics.ts';
 import { networkFlags } from './network.ts';
 import { processFlags } from './process.ts';
-import { remainingFlags } from './remaining.ts';
 import { requestFlags } from './requests.ts';
 import { storageFlags } from './storage.ts';
 import { tlsFlags } from './tls.ts';
@@ -22,8 +21,9 @@ export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
   'Connections and shutdown': lifecycleFlags,
   Requests: requestFlags,
   'Serving certificates': tlsFlags,
-  'Certificates and keys': keyFlags,
+  'Kubelets, aggregation and signing': keyFlags,
   Authentication: authenticationGroups,
+  'Service account tokens': serviceAccountFlags,
   Authorization: [authorizationGroup],
   Admission: admissionFlags,
   Auditing: auditFlags,
@@ -31,7 +31,6 @@ export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
   Services: networkFlags,
   'Storage and control loops': storageFlags,
   Metrics: metricFlags,
-  Other: remainingFlags.filter(({ flags }) => !keyFlags.some((group) => Object.keys(flags)[0]! in group.flags)),
 };
 
 export const groups: readonly FlagGroup[] = [unsupportedFlags, ...Object.values(sections).flat()];

@@ -19,7 +19,8 @@ type RotationRequest = v.InferOutput<typeof requestSchema>;
 
 const HOW_TO_ROTATE: Record<KeyKind, string> = {
   ca: 'put the new CA in clusterSigning and both CAs in clientCA, and later remove the old one',
-  'service-account': 'put a new key first in serviceAccountKeys, and later remove the old one',
+  'service-account':
+    'give a new --service-account-signing-key-file and the old key as --service-account-key-file, or put a new key first in serviceAccountKeys, and later remove the old one',
 };
 
 export const rotate: Subresource = {
@@ -40,12 +41,12 @@ const inProgress = (keys: Keys | undefined): KeyKind[] =>
   KEY_KINDS.filter((kind) => keys !== undefined && rotations[kind].inProgress(keys));
 
 function isSupplied(kind: KeyKind, stored: StoredSettings | undefined): boolean {
-  const { clusterSigning, serviceAccountKeys }: Partial<Config> = stored?.settings ?? {};
-  return (kind === 'ca' ? clusterSigning?.key : serviceAccountKeys) !== undefined;
+  const { clusterSigning, serviceAccountKeys, serviceAccountSigningKey }: Partial<Config> = stored?.settings ?? {};
+  return (kind === 'ca' ? clusterSigning?.key : (serviceAccountSigningKey ?? serviceAccountKeys)) !== undefined;
 }
 
 function notGenerated({ ref }: Tenant, kinds: KeyKind[], configured: boolean): Error {
-  const source = configured ? 'GUNWALE_CONFIG' : 'the settings that it was deployed with';
+  const source = configured ? 'GUNWALE_CONFIG' : 'its settings';
   const steps = kinds.map((kind) => `For ${kind}, ${HOW_TO_ROTATE[kind]}.`).join(' ');
   const local = configured ? ' "gunwale start" takes them from the files in DATA/pki: see docs/credentials.md.' : '';
   return conflict(CLUSTER_RESOURCE, ref.name, `its keys come from ${source}, so rotate them there. ${steps}${local}`);

@@ -23,6 +23,8 @@ const INHERITED: readonly (keyof Config)[] = [
   'auditLog',
   'auditLogOptions',
   ...(Object.keys(requestFields) as (keyof Config)[]),
+  'serviceAccountMaxTokenSeconds',
+  'serviceAccountExtendTokens',
   'admissionPlugins',
   'admission',
   'authorization',

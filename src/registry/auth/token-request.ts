@@ -1,7 +1,7 @@
-import { SignJWT } from 'jose';
 import { text } from '../../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
-import { serviceAccountKeys } from '../../authn/service-account-keys.ts';
+import { apiAudiences } from '../../authn/audiences.ts';
+import { signToken } from '../../authn/service-account-keys.ts';
 import { keys, readStored } from '../../authn/stored.ts';
 import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
@@ -126,12 +126,10 @@ async function accountOf(ctx: RequestContext, metadata: JsonObject): Promise<Kub
   return account;
 }
 
-async function sign(config: Config, payload: JsonObject): Promise<string> {
-  const [key] = await serviceAccountKeys(config);
-  if (key === undefined) throw new TypeError('no service account signing key is configured');
-  return new SignJWT(payload as Record<string, unknown>)
-    .setProtectedHeader({ alg: key.alg, kid: key.kid })
-    .sign(key.privateKey);
+function shortened(ctx: RequestContext, seconds: number, { serviceAccountMaxTokenSeconds: max }: Config): number {
+  if (max === 0 || seconds <= max) return seconds;
+  ctx.warnings.push(`requested expiration of ${seconds} seconds shortened to ${max} seconds`);
+  return max;
 }
 
 /**
@@ -151,7 +149,8 @@ export async function issueServiceAccountToken(
   const account = await accountOf(ctx, metadata);
 
   const named = Array.isArray(spec.audiences) ? spec.audiences.map(text) : [];
-  const audiences = named.length === 0 ? [config.serviceAccountIssuer] : named;
+  const own = apiAudiences({ config });
+  const audiences = named.length === 0 ? own : named;
   const seconds = typeof spec.expirationSeconds === 'number' ? spec.expirationSeconds : DEFAULT_SECONDS;
   validate(seconds);
   const ref = isObject(spec.boundObjectRef) ? spec.boundObjectRef : undefined;
@@ -163,13 +162,15 @@ export async function issueServiceAccountToken(
   const bound = ref === undefined ? undefined : await resolveBound(ctx, name, ref);
 
   const issuedAt = Math.floor(now / 1000);
-  const forServer = audiences.every((a) => a === config.serviceAccountIssuer);
-  const extended = bound?.isPod === true && seconds === WARN_ONLY_SECONDS && forServer;
+  const granted = shortened(ctx, seconds, config);
+  const forServer = audiences.every((audience) => own.includes(audience));
+  const extended =
+    config.serviceAccountExtendTokens && bound?.isPod === true && granted === WARN_ONLY_SECONDS && forServer;
   const jti = crypto.randomUUID();
   ctx.annotate?.('authentication.kubernetes.io/issued-credential-id', `JTI=${jti}`);
-  const token = await sign(config, {
+  const token = await signToken(config, {
     aud: audiences,
-    exp: issuedAt + (extended ? EXTENDED_SECONDS : seconds),
+    exp: issuedAt + (extended ? EXTENDED_SECONDS : granted),
     iat: issuedAt,
     iss: config.serviceAccountIssuer,
     jti,
@@ -177,7 +178,7 @@ export async function issueServiceAccountToken(
       namespace,
       ...bound?.claims,
       serviceaccount: refClaim(account),
-      ...(extended ? { warnafter: issuedAt + seconds } : {}),
+      ...(extended ? { warnafter: issuedAt + granted } : {}),
     },
     nbf: issuedAt,
     sub: `system:serviceaccount:${namespace}:${name}`,
@@ -186,7 +187,7 @@ export async function issueServiceAccountToken(
   return {
     ...typeMeta,
     metadata: withSender(ctx, sent, typeMeta.apiVersion, typeMeta.kind, 'token').metadata,
-    spec: asked,
-    status: { token, expirationTimestamp: rfc3339(now + seconds * 1000) },
+    spec: { ...asked, expirationSeconds: granted },
+    status: { token, expirationTimestamp: rfc3339(now + granted * 1000) },
   };
 }

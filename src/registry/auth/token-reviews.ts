@@ -45,7 +45,7 @@ async function identityOf(
   audiences: string[],
 ): Promise<Required<TokenIdentity> | { error: string }> {
   const { tenant, keyspace, now, outbound = unreachable, sleep = async () => undefined } = ctx;
-  const deps = { config, tenant, keyspace, now, outbound, sleep };
+  const deps = { config, tenant, keyspace, now, outbound, sleep, loopbackFetch: ctx.loopbackFetch };
   const [token = ''] = sent.trimEnd().split(' ');
   try {
     if (token === '') return { user: anonymous({ config, path: '' }).user, audiences };
