@@ -152,10 +152,10 @@ it('reports an APIService that becomes unavailable once', async () => {
 });
 
 it('reports feature gates, and counts only served resources', async () => {
-  const settings = { featureGates: { AtomicFIFO: false }, runtimeConfig: { 'batch/v1': false } };
+  const settings = { featureGates: { ContainerCheckpoint: false }, runtimeConfig: { 'batch/v1': false } };
   const texts = [await scrape(await testApp()), await scrape(await testApp([], undefined, settings))];
   const values = (name: string, label: string) => texts.map((text) => valuesOf(text, name, label));
-  expect(values('kubernetes_feature_enabled', 'name="AtomicFIFO",stage="BETA"')).toEqual([[1], [0]]);
+  expect(values('kubernetes_feature_enabled', 'name="ContainerCheckpoint",stage="BETA"')).toEqual([[1], [0]]);
   expect(values('kubernetes_feature_enabled', 'name="APIServerTracing",stage=""')).toEqual([[1], [1]]);
   expect(values('apiserver_resource_objects', 'cronjobs')).toEqual([[0], []]);
 });
