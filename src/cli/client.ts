@@ -119,7 +119,8 @@ export class Client {
     return {
       agent: this.#agent,
       rejectUnauthorized: !insecure,
-      ...(authority && { ca: authority }),
+      // As for kubectl, an intermediate CA or the server's own certificate is enough.
+      ...(authority && { ca: authority, allowPartialTrustChain: true }),
       ...(serverName && { servername: serverName }),
       ...(identity && { cert: identity.certificate, key: identity.key }),
       headers: {

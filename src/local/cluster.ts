@@ -4,29 +4,36 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { parseAuditPolicy, passedOver } from '../config/audit/policy.ts';
+import { operatorToken } from '../tenants/root-key.ts';
 import { openAuditLog } from './audit-log.ts';
-import { type ClusterKeys, clusterKeys, serverNames } from './certificates.ts';
+import type { ClusterKeys } from './certificates.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
 import { defragmentAtStart } from './defrag.ts';
 import { drain } from './drain.ts';
 import { openEgress } from './egress.ts';
 import { readChecked, writePrivately } from './files.ts';
+import { flagzOf } from './flags/describe.ts';
 import { http2Flags } from './flags/lifecycle.ts';
+import { servingFlags } from './flags/tls.ts';
 import { openFolderBucket } from './folder-bucket.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
 import { type Front, type FrontOptions, startFront } from './front/front.ts';
 import { cfBlob } from './front/request-head.ts';
 import { serverTls } from './host-certificates.ts';
-import { identityOf } from './identity-flags.ts';
-import { kubeconfig, localHost, localUrl, operatorKubeconfig, writeKubeconfigs } from './kubeconfig.ts';
+import { localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
 import { planProcesses } from './layout.ts';
+import { checkPort, listenError } from './listening.ts';
 import { type Options, UsageError } from './options.ts';
 import { openProcessStats } from './process-stats.ts';
 import { buildFolder } from './project.ts';
 import { startReaper } from './reaper.ts';
+import { setupReloader } from './reloading.ts';
 import { localRootKey, watchRootKey } from './root-key.ts';
-import { firstAddress, settingsWithDefaults, wantsAuditLog } from './settings.ts';
+import { type Settings, settingsWithDefaults, wantsAuditLog } from './settings.ts';
+import { checkInputs, firstServiceAddresses, prepareKeys, type Setup, warnOfMissingNames, withKeys } from './setup.ts';
+import { serviceAddresses } from './stored-network.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
 import { WorkerClient } from './worker-client.ts';
 import { type ClusterWiring, workerdConfig } from './workerd-config.ts';
@@ -55,27 +62,27 @@ export async function startCluster(
   say: (line: string) => void,
   stopping?: AbortSignal,
 ): Promise<LocalCluster> {
-  const record = openDataFolder(options, DEFAULT_PROCESSES);
   const { data } = options;
+  const settings = checkInputs(options);
+  // Otherwise the folder's lock gives the better reason.
+  if (!existsSync(join(data, 'cluster.json'))) await checkPort(options);
+  const record = openDataFolder(options, DEFAULT_PROCESSES);
   const lock = await lockFolder(data);
   const rootKey = await localRootKey(data);
   const replicas = Array.from({ length: record.replicas }, (_, i) => i + 1);
   const plans = planProcesses(data, replicas, record.processes);
   const disks = plans.map(({ disk }) => disk);
   await defragmentAtStart(disks, say);
-  const keys = await clusterKeys(
-    join(data, 'pki'),
-    serverNames(firstAddress(options.serviceClusterIPRange), [
-      options.advertiseAddress,
-      localHost(options.bindAddress),
-    ]),
-  );
+  const keys = await prepareKeys(options, firstServiceAddresses(options));
+  const files = setupReloader(options, settings, keys);
   const runFolder = join(data, 'run');
   const socketFolder = prepareFolders(runFolder, disks);
   const cfBlobHeader = `cf-${randomBytes(16).toString('hex')}`;
   const socket = (name: string) => join(socketFolder, `${name}.sock`);
-  const front = await openFront(options, { tls: serverTls(keys), upstream: { path: socket('api') }, cfBlobHeader });
-  const config = workerConfig({ ...options, port: front.port }, tenantOf(record), keys);
+  const tls = serverTls(keys.ca, () => files.value.certificates);
+  const front = await openFront(options, { tls, upstream: { path: socket('api') }, cfBlobHeader });
+  const configOf = ({ fields }: Setup): string =>
+    configText({ ...options, port: front.port }, tenantOf(record), fields);
   for (const fault of passedOver(readChecked('audit policy', options.auditPolicyFile, parseAuditPolicy)))
     say(`The audit policy ${options.auditPolicyFile} has a fault that is passed over: ${fault}.`);
   const auditLog = logsAudits(options) ? await openAuditLog(options, socket('audit')) : undefined;
@@ -87,18 +94,16 @@ export async function startCluster(
   const variables = { GUNWALE_ROOT_KEY: rootKey, GUNWALE_URL: url };
   const wiring: ClusterWiring = {
     plans,
-    config,
+    config: configOf(files.value),
     variables,
     cfBlobHeader,
     egressKey,
     socket,
     audits: auditLog !== undefined,
   };
-  const kubeconfigFile = writeKubeconfigs(
-    data,
-    kubeconfig(url, keys.ca.cert, keys.admin),
-    await operatorKubeconfig(url, keys.ca.cert, rootKey),
-  );
+  const writeKubeconfigs = ({ trust }: Setup): Promise<string> =>
+    writeLocalKubeconfigs(data, url, trust, keys.admin, variables.GUNWALE_ROOT_KEY);
+  const kubeconfigFile = await writeKubeconfigs(files.value);
 
   const reaper = startReaper();
   const runFile = join(data, 'run.json');
@@ -123,7 +128,26 @@ export async function startCluster(
     await worker.deliver({ type: 'rootKey', rootKey: key }, () => variables.GUNWALE_ROOT_KEY === key);
   };
   const unwatch = watchRootKey(data, useRootKey, say);
+  const stopped = new AbortController();
+  const apply = async (next: Setup, previous: Setup): Promise<void> => {
+    if (stopped.signal.aborted) return;
+    if (!isDeepStrictEqual(next.trust, previous.trust)) await writeKubeconfigs(next);
+    const config = configOf(next);
+    if (config === wiring.config) return;
+    // A process that is started again reads the file.
+    wiring.config = config;
+    writeConfigs(wiring, runFolder, options.inspect);
+    await worker.deliver({ type: 'config', config }, () => !stopped.signal.aborted);
+  };
+  const certifyStoredService = async (): Promise<void> => {
+    const token = await operatorToken(variables.GUNWALE_ROOT_KEY);
+    const addresses = await serviceAddresses(options, (path) => worker.get(path, token), say);
+    await prepareKeys(options, addresses);
+    await files.reload({ apply, say });
+    warnOfMissingNames(options, files.value, addresses[0]!);
+  };
   const stop = async () => {
+    stopped.abort();
     unwatch();
     front.close();
     await supervisor.stop();
@@ -142,10 +166,15 @@ export async function startCluster(
   try {
     const administrator = cfBlob([new X509Certificate(keys.admin.cert).raw]);
     await ready(() => worker.isReady(administrator), join(runFolder, 'api.log'), stopping);
+    if (!stopping?.aborted)
+      await certifyStoredService().catch(({ message }: Error) =>
+        say(`The certificate may lack the address of the kubernetes Service: ${message}`),
+      );
   } catch (error) {
     await stop();
     throw error;
   }
+  void files.watch({ apply, say }, stopped.signal);
   return { kubeconfig: kubeconfigFile, url, stop, drain: (force) => drain(front, worker, options, { force, say }) };
 }
 
@@ -158,18 +187,12 @@ function prepareFolders(runFolder: string, disks: string[]): string {
 
 /** JSON text of the Worker's configuration, see src/config/index.ts. */
 export function workerConfig(options: Options, tenant: object, keys: ClusterKeys): string {
-  const settings = settingsWithDefaults(options);
-  return JSON.stringify({
-    tenant,
-    ...settings,
-    clientCA: keys.ca.cert + (settings.clientCA ?? ''),
-    serverCA: keys.ca.cert,
-    ...identityOf(options.identity, keys),
-    auditLog: logsAudits(options),
-    serviceAccountKeys: keys.serviceAccount,
-    securePort: options.port,
-    flags: options.given,
-  });
+  return configText(options, tenant, withKeys(options, settingsWithDefaults(options), keys));
+}
+
+function configText(options: Options, tenant: object, fields: Settings): string {
+  const local = { auditLog: logsAudits(options), securePort: options.port, flags: flagzOf(options) };
+  return JSON.stringify({ tenant, ...fields, ...local });
 }
 
 function logsAudits(options: Options): boolean {
@@ -181,15 +204,11 @@ type FrontWiring = Pick<FrontOptions, 'tls' | 'upstream' | 'cfBlobHeader'>;
 /** Starts the front; throws UsageError when its port cannot be opened. */
 export async function openFront(options: Options, wiring: FrontWiring): Promise<Front> {
   const { 'goaway-chance': goAwayChance, 'http2-max-streams-per-connection': maxStreams } = http2Flags.values(options);
-  const http2 = { goAwayChance, maxStreams };
+  const http2 = !servingFlags.values(options)['disable-http2-serving'] && { goAwayChance, maxStreams };
   try {
     return await startFront({ port: options.port, host: options.bindAddress, http2, ...wiring });
   } catch (error) {
-    if (!(error instanceof Error && 'code' in error)) throw error;
-    const reasons: Record<string, string> = { EADDRINUSE: 'is taken', EACCES: 'may not be used by this user' };
-    throw new UsageError(
-      `Port ${options.port} on ${options.bindAddress} ${reasons[String(error.code)] ?? `cannot be opened (${error.message})`}: choose another with --port.`,
-    );
+    throw listenError(options, error);
   }
 }
 

@@ -10,6 +10,8 @@ import { UsageError } from './options.ts';
 
 /** Format of the data folder; raised when an older launcher could not read what a newer one wrote. 2 added shards, 3 encrypted Secrets. */
 export const FORMAT = 3;
+/** The folder of keys in a data folder. A user may fill it before the first start. */
+export const PKI = 'pki';
 /** The folder of `npm run dev` in a data folder. */
 export const DEVELOPMENT = 'dev';
 /** The folder of `gunwale deploy` in a data folder. */
@@ -55,7 +57,7 @@ export function assertDataFolder(data: string): void {
   if (!existsSync(data) || ['cluster.json', DEPLOYMENT_RECORD].some((name) => existsSync(join(data, name)))) return;
   if (!statSync(data).isDirectory())
     throw new UsageError(`${data} cannot be the data folder (it is a file): choose another with --data.`);
-  const own = [DEVELOPMENT, IGNORE_FILE];
+  const own = [DEVELOPMENT, IGNORE_FILE, PKI];
   if (existsSync(join(data, DEPLOYMENT))) own.push(DEPLOYMENT, KUBECONFIG, OPERATOR_KUBECONFIG);
   if (readdirSync(data).some((name) => !own.includes(name)))
     throw new UsageError(`${data} is not empty and is no data folder of Gunwale: choose another with --data.`);

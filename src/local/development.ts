@@ -2,17 +2,19 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ClusterKeys, clusterKeys, serverNames } from './certificates.ts';
+import type { ClusterKeys } from './certificates.ts';
 import { workerConfig } from './cluster.ts';
 import { type ClusterRecord, tenantOf } from './data-folder.ts';
 import { writePrivately } from './files.ts';
-import { localHost } from './kubeconfig.ts';
+import { serverAddresses } from './flags/network.ts';
 import type { Options } from './options.ts';
 import { localRootKey } from './root-key.ts';
-import type { Settings } from './settings.ts';
+import { type Settings, settingsWithDefaults } from './settings.ts';
+import { prepareKeys, readSetup, type Setup } from './setup.ts';
 
 export interface DevelopmentCluster {
   keys: ClusterKeys;
+  setup: Setup;
   /** The administrator's token. */
   token: string;
   rootKey: string;
@@ -26,13 +28,15 @@ export async function developmentCluster(
   overrides: Settings = {},
 ): Promise<DevelopmentCluster> {
   const rootKey = await localRootKey(options.data);
-  const keys = await clusterKeys(join(options.data, 'pki'), serverNames('10.0.0.1', [localHost(options.bindAddress)]));
+  const keys = await prepareKeys(options, [serverAddresses(options)[0]]);
+  const setup = readSetup(options, settingsWithDefaults(options), keys);
   const tokenFile = join(options.data, 'token');
   if (!existsSync(tokenFile)) writePrivately(tokenFile, randomBytes(24).toString('hex'));
   const token = readFileSync(tokenFile, 'utf8');
   const config = JSON.parse(workerConfig(options, tenantOf(record), keys)) as Settings;
   const json = JSON.stringify({
     ...config,
+    serverCA: setup.fields.serverCA,
     explicitIdentity: true,
     // wrangler dev requests no client certificate, so one in `request.cf` proves nothing.
     edgeClientCertificates: false,
@@ -43,6 +47,7 @@ export async function developmentCluster(
   const escaped = json.replaceAll("'", '\\u0027').replaceAll('$', '\\u0024');
   return {
     keys,
+    setup,
     token,
     rootKey,
     variables: [`GUNWALE_CONFIG='${escaped}'`, `GUNWALE_ROOT_KEY=${rootKey}`, 'GUNWALE_LOCAL_FETCH=1'],

@@ -69,7 +69,7 @@ export function decodeText(bytes: Buffer): string {
 }
 
 /** Prints each warning once, although settings are computed again on every reload. */
-function warn(what: string, path: string, finding: string): void {
+export function warn(what: string, path: string, finding: string): void {
   const message = `Warning: ${what} ${path}, ${finding}.`;
   if (!warned.has(message)) console.warn(message);
   warned.add(message);

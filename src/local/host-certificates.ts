@@ -1,27 +1,45 @@
-/** Certificates for NAME.localhost. One per name, because OpenSSL and browsers reject the wildcard `*.localhost`. */
-import { createSecureContext, type SecureContext, type TlsOptions } from 'node:tls';
+/**
+ * Chooses the certificate of a connection, and issues those for NAME.localhost: one per name, because OpenSSL and browsers
+ * reject the wildcard `*.localhost`.
+ */
+import type { SecureContext } from 'node:tls';
 import { LRUCache } from 'lru-cache';
 import { DAY_MS, type KeyPair } from '../tenants/pki.ts';
-import { type ClusterKeys, makeServer } from './certificates.ts';
+import { makeServer } from './certificates.ts';
+import type { FrontOptions } from './front/front.ts';
+import {
+  certificateFor,
+  LOOPBACK_NAME,
+  namedCertificate,
+  type ServingCertificates,
+  servingCertificate,
+} from './serving-certificates.ts';
+import { hasName } from './x509.ts';
 
 const CLUSTER_HOST = /^[a-z0-9-]{1,63}\.localhost$/;
 const MAX_CACHED = 256;
 
-export type ServerTls = KeyPair & Pick<TlsOptions, 'SNICallback'>;
-
-export function serverTls({ ca, server }: Pick<ClusterKeys, 'ca' | 'server'>): ServerTls {
-  const contexts = new LRUCache<string, SecureContext>({
+/** `current` is asked for each connection. */
+export function serverTls(ca: KeyPair, current: () => ServingCertificates): FrontOptions['tls'] {
+  const issued = new LRUCache<string, SecureContext>({
     max: MAX_CACHED,
     ttl: DAY_MS,
     ignoreFetchAbort: true,
-    fetchMethod: async (host) => createSecureContext(await makeServer(ca, [host])),
-  });
-  return {
-    ...server,
-    SNICallback(name, done) {
-      const host = name.toLowerCase();
-      if (CLUSTER_HOST.test(host)) contexts.fetch(host).then((context) => done(null, context), done);
-      else done(null);
+    async fetchMethod(host) {
+      const { default: standard, authorities } = current();
+      return servingCertificate(host, await makeServer(ca, [host]), standard.options, authorities).context;
     },
+  });
+  async function contextFor(host: string): Promise<SecureContext | undefined> {
+    if (host === LOOPBACK_NAME) return issued.fetch(host);
+    const certificates = current();
+    const named = namedCertificate(certificates, host);
+    if (named !== undefined) return named.context;
+    const { chain, context } = certificates.default;
+    return CLUSTER_HOST.test(host) && !hasName(chain[0]!, host) ? issued.fetch(host) : context;
+  }
+  return {
+    forAddress: (address) => certificateFor(current(), address).options,
+    SNICallback: (name, done) => void contextFor(name.toLowerCase()).then((context) => done(null, context), done),
   };
 }

@@ -1,5 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
+import { normalizeAddress } from '../config/fields/network.ts';
 import type { KeyPair } from '../tenants/pki.ts';
 import { operatorToken } from '../tenants/root-key.ts';
 import { writePrivately } from './files.ts';
@@ -60,9 +61,27 @@ export function writeKubeconfigs(folder: string, admin: string, operator = admin
   return join(folder, KUBECONFIG);
 }
 
+/** How a kubeconfig verifies the server. */
+export interface Trust {
+  authority: string;
+  serverName: string | undefined;
+}
+
+/** The kubeconfigs of a local server. Returns the administrator's path. */
+export async function writeLocalKubeconfigs(
+  folder: string,
+  url: string,
+  { authority, serverName }: Trust,
+  admin: Credential,
+  rootKey: string,
+): Promise<string> {
+  const operator = await operatorKubeconfig(url, authority, rootKey, serverName);
+  return writeKubeconfigs(folder, kubeconfig(url, authority, admin, serverName), operator);
+}
+
 /** How clients on this machine name a server that listens on `address`, which may stand for every address. */
 export function localHost(address: string): string {
-  return address === '0.0.0.0' || address === '::' ? '127.0.0.1' : address;
+  return ['0.0.0.0', '::'].includes(normalizeAddress(address)) ? '127.0.0.1' : address;
 }
 
 /** URL of a server that listens on `address`, for clients on this machine. */

@@ -28,6 +28,20 @@ export function settingsWithDefaults(parsed: ParsedFlags): Settings {
   return settings;
 }
 
+/** `settings` with the groups of these flags read again. Throws UsageError. */
+export function rereadSettings(settings: Settings, parsed: ParsedFlags, flags: readonly string[]): Settings {
+  const chosen = new Set(flags.map(groupOf));
+  const next = {
+    ...settings,
+    ...read(
+      groups.filter((group) => chosen.has(group)),
+      parsed,
+    ),
+  };
+  validateSettings(next);
+  return next;
+}
+
 /** Applies the Worker's checks, which also compare the flags of different groups. Throws UsageError. */
 export function validateSettings(settings: Settings): void {
   const tenant = { uid: 'default', name: 'default', replicas: [1] };
@@ -37,12 +51,4 @@ export function validateSettings(settings: Settings): void {
   } catch (error) {
     throw new UsageError(`Invalid ${(error as Error).message}`);
   }
-}
-
-/** The first usable address of an IPv4 range, which the `kubernetes` Service gets. */
-export function firstAddress(range: string): string {
-  const parts = /^(\d+)\.(\d+)\.(\d+)\.(\d+)\/\d+$/.exec(range)?.slice(1).map(Number);
-  if (!parts || parts.some((part) => part > 255))
-    throw new UsageError(`--service-cluster-ip-range ${range} is not an IPv4 range such as 10.0.0.0/24.`);
-  return [...parts.slice(0, 3), parts[3]! + 1].join('.');
 }

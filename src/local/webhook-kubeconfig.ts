@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
 import { parse } from 'yaml';
@@ -115,11 +114,11 @@ export function credentialsOf(what: string, path: string): Record<string, Creden
 /** Data in base64, or else a file's. */
 function dataOf(encoded: string | null, file: string | null, folder: string): string {
   if (encoded) return Buffer.from(encoded, 'base64').toString();
-  return file ? readFileSync(resolve(folder, file), 'utf8') : '';
+  return file ? readGiven('file', resolve(folder, file)) : '';
 }
 
 function authorizationOf({ token, tokenFile, username, password }: User, folder: string): string {
-  const bearer = tokenFile ? readFileSync(resolve(folder, tokenFile), 'utf8').trim() : token;
+  const bearer = tokenFile ? readGiven('token file', resolve(folder, tokenFile)).trim() : token;
   if (bearer) return `Bearer ${bearer}`;
   return username ? `Basic ${Buffer.from(`${username}:${password ?? ''}`).toString('base64')}` : '';
 }

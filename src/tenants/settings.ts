@@ -53,7 +53,6 @@ const OF_DEPLOYMENT = 'it belongs to the deployment';
 /** Settings that only `default` takes, and why. */
 const RESERVED: Readonly<Record<string, string>> = {
   explicitIdentity: OF_DEPLOYMENT,
-  serverCA: OF_DEPLOYMENT,
   maxRequestsInflight: OF_DEPLOYMENT,
   maxMutatingRequestsInflight: OF_DEPLOYMENT,
   storageQuotaBytes: 'use spec.limits.storage',
@@ -61,8 +60,8 @@ const RESERVED: Readonly<Record<string, string>> = {
   frontProxyCA: 'use authentication.requestHeader',
 };
 
-/** Leaves out what {@link tenantSettingsError} would reject by name. */
-export const portableSettings = (settings: Record<string, unknown>): Record<string, unknown> =>
+/** Leaves out what {@link tenantSettingsError} would reject by name, and the CA of what may be another deployment. */
+export const portableSettings = ({ serverCA: _, ...settings }: Record<string, unknown>): Record<string, unknown> =>
   Object.fromEntries(Object.entries(settings).filter(([name]) => SETTING_NAMES.includes(name) && !(name in RESERVED)));
 
 /** Why these cannot be the settings of a cluster other than `default`; undefined if they can. */

@@ -78,12 +78,9 @@ describe('stored clusters', () => {
     expect([serverCA, serviceRoutes]).toEqual(['roots', {}]);
   });
 
-  test.each(['tenant', 'egress', 'limits', 'serverCA', 'serviceAccountKeys'])(
-    'a tenant cannot set %s',
-    async (name) => {
-      await expect(a.updateSettings((stored) => ({ ...stored, settings: { [name]: {} } }))).rejects.toThrow(name);
-    },
-  );
+  test.each(['tenant', 'egress', 'limits', 'serviceAccountKeys'])('a tenant cannot set %s', async (name) => {
+    await expect(a.updateSettings((stored) => ({ ...stored, settings: { [name]: {} } }))).rejects.toThrow(name);
+  });
 
   test("one tenant's settings record does not open as another's", async () => {
     const [record] = (await a.keyspace().get([SETTINGS_KEY], { type: 'linearizable' })).records;

@@ -14,7 +14,9 @@ export function provision(operator: Client, flags: DeployFlags, settings: Settin
   return untilLive(operator, flags, async () => {
     const existing = await getCluster(operator);
     const defaults = existing === undefined || replace ? edgeDefaults() : {};
-    return putCluster(operator, { settings: { ...defaults, ...settings }, replace, rotateAdminToken });
+    // An empty --root-ca-file asks for the default.
+    const roots = 'serverCA' in settings && { serverCA: settings.serverCA ?? edgeDefaults().serverCA };
+    return putCluster(operator, { settings: { ...defaults, ...settings, ...roots }, replace, rotateAdminToken });
   });
 }
 

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module';
 import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
 import { readCertificates, writePrivately } from '../files.ts';
-import { firstCommands, kubeconfig, localUrl, operatorKubeconfig, writeKubeconfigs } from '../kubeconfig.ts';
+import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { projectFile } from '../project.ts';
 import { UsageError } from '../usage.ts';
@@ -42,11 +42,7 @@ export async function configureWranglerDev(): Promise<number> {
   const url = localUrl((flags.ip ?? dev?.ip ?? 'localhost').replace('*', 'localhost'), options.port);
   setVariables([...variables, `GUNWALE_URL=${url}`].map((line) => `${HEADER}\n${line}\n`).join('') + own);
   const serverName = certificate ? undefined : 'localhost';
-  const file = writeKubeconfigs(
-    options.data,
-    kubeconfig(url, serverCA, { token }, serverName),
-    await operatorKubeconfig(url, serverCA, rootKey, serverName),
-  );
+  const file = await writeLocalKubeconfigs(options.data, url, { authority: serverCA, serverName }, { token }, rootKey);
   process.stdout.write(`When wrangler is ready:\n${firstCommands(file)}`);
   return 0;
 }

@@ -8,9 +8,10 @@ import { openEgress } from '../egress.ts';
 import { writePrivately } from '../files.ts';
 import { lockFolder } from '../folder-lock.ts';
 import { serverTls } from '../host-certificates.ts';
-import { firstCommands, kubeconfig, localUrl, operatorKubeconfig, writeKubeconfigs } from '../kubeconfig.ts';
+import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { projectFolder } from '../project.ts';
+import { checkInputs } from '../setup.ts';
 import { isCheckout, portableConfig, wranglerScript } from '../wrangler.ts';
 
 const DEFAULT_PORT = 8787;
@@ -22,9 +23,10 @@ const DEFAULT_PORT = 8787;
 export async function dev(args: string[]): Promise<number> {
   const chosen = parseOptions(['--port', String(DEFAULT_PORT), ...args]);
   const options = { ...chosen, data: join(chosen.data, DEVELOPMENT) };
+  checkInputs(options);
   const record = openDataFolder(options, 1);
   const lock = await lockFolder(options.data);
-  const { keys, token, rootKey, variables: lines } = await developmentCluster(options, record);
+  const { keys, setup, token, rootKey, variables: lines } = await developmentCluster(options, record);
   const variables = join(options.data, 'variables.env');
   const egressKey = randomBytes(32).toString('hex');
   const url = localUrl(options.bindAddress, options.port + 1);
@@ -34,13 +36,9 @@ export async function dev(args: string[]): Promise<number> {
   const upstream = { port: options.port, host: '127.0.0.1' };
   const front = await openFront(
     { ...options, port: options.port + 1 },
-    { tls: serverTls(keys), upstream, cfBlobHeader: 'cf-unused' },
+    { tls: serverTls(keys.ca, () => setup.certificates), upstream, cfBlobHeader: 'cf-unused' },
   );
-  const file = writeKubeconfigs(
-    options.data,
-    kubeconfig(url, keys.ca.cert, { token }),
-    await operatorKubeconfig(url, keys.ca.cert, rootKey),
-  );
+  const file = await writeLocalKubeconfigs(options.data, url, setup.trust, { token }, rootKey);
   process.stdout.write(`\n${firstCommands(file)}\n`);
   const code = await wrangler(options.data, [
     'dev',

@@ -1,6 +1,13 @@
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { createServer, type DetailedPeerCertificate, type TLSSocket, type TlsOptions } from 'node:tls';
+import {
+  createServer,
+  type DetailedPeerCertificate,
+  type SecureContextOptions,
+  type TLSSocket,
+  type TlsOptions,
+} from 'node:tls';
+import { normalizeAddress } from '../../config/fields/network.ts';
 import { type Connection, Connections } from './connections.ts';
 import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';
@@ -24,14 +31,18 @@ export interface FrontOptions {
   port: number;
   host: string;
   /** PEM certificate chain and key. */
-  tls: Pick<TlsOptions, 'cert' | 'key' | 'SNICallback'>;
+  tls: Pick<TlsOptions, 'cert' | 'key' | 'SNICallback'> & {
+    /** Replaces them for a connection to this local address. The same object means no change. */
+    forAddress?(address: string): SecureContextOptions;
+  };
   /** The Worker's socket. */
   upstream: UpstreamAddress;
   /** Header in which the Worker's runtime expects `request.cf`. */
   cfBlobHeader: string;
   /** How long it waits for its clients; kube-apiserver's times where left out. */
   limits?: Limits;
-  http2?: Http2Options;
+  /** False: HTTP/1.1 only. */
+  http2?: Http2Options | false;
 }
 
 /**
@@ -39,7 +50,7 @@ export interface FrontOptions {
  * and handed on unverified (RFC 9440 form): the Worker verifies it. Rejects when the port cannot be opened.
  */
 export function startFront(options: FrontOptions): Promise<Front> {
-  const { port, host, tls, upstream, cfBlobHeader, limits = Limits } = options;
+  const { port, host, tls, upstream, cfBlobHeader, limits = Limits, http2 = {} } = options;
   const pool = new UpstreamPool(upstream, cfBlobHeader);
   const bySocket = new WeakMap<Duplex, Connection>();
   const http1 = http1Server(pool, (socket) => bySocket.get(socket)!, limits);
@@ -48,11 +59,18 @@ export function startFront(options: FrontOptions): Promise<Front> {
     ...tls,
     requestCert: true,
     rejectUnauthorized: false,
-    ALPNProtocols: SUPPORTS_HTTP2 ? ['h2', 'http/1.1'] : ['http/1.1'],
+    ALPNProtocols: SUPPORTS_HTTP2 && http2 ? ['h2', 'http/1.1'] : ['http/1.1'],
     noDelay: true,
     handshakeTimeout: limits.header,
   });
 
+  let inUse: SecureContextOptions = tls;
+  // SNICallback is not called for a client that sends no name.
+  server.prependListener('connection', (socket: Socket) => {
+    const wanted = tls.forAddress?.(socket.localAddress ?? '') ?? tls;
+    if (wanted !== inUse) server.setSecureContext(wanted);
+    inUse = wanted;
+  });
   // Failed and late handshakes.
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
     if (error.code === 'ERR_SSL_HTTP_REQUEST') refusePlainHttp(socket);
@@ -61,10 +79,15 @@ export function startFront(options: FrontOptions): Promise<Front> {
   server.on('secureConnection', (socket) => {
     socket.on('error', () => socket.destroy());
     const offer = { header: pool.fanOut.header };
-    const fields = clientFields(cfBlobHeader, certificatesOf(socket), socket.remoteAddress ?? '', offer);
+    const fields = clientFields(
+      cfBlobHeader,
+      certificatesOf(socket),
+      normalizeAddress(socket.remoteAddress ?? ''),
+      offer,
+    );
     const connection = connections.add(socket, fields);
-    if (socket.alpnProtocol === 'h2') {
-      serveHttp2(connection, pool, limits, options.http2);
+    if (http2 && socket.alpnProtocol === 'h2') {
+      serveHttp2(connection, pool, limits, http2);
       return;
     }
     bySocket.set(socket, connection);
