@@ -51,10 +51,15 @@ it('neither a revoked token that is retried nor a scrape wakes the replicas', as
   const token = await serviceAccountToken(rig, 'gone');
   await rig.json(`${CORE}/serviceaccounts/gone`, { method: 'DELETE', isolate: 0 });
   expect(await statusOf(rig, CORE, { token, isolate: 1 })).toBe(401);
+  const scraper = { token: await serviceAccountToken(rig, 'scraper'), isolate: 1 };
+  await grant(rig, 'system:serviceaccount:default:scraper', 'system:monitoring');
   await idle();
   expect(await statusOf(rig, CORE, { token, isolate: 1 })).toBe(401);
-  expect(await (await rig.fetch('/metrics', { isolate: 1 })).text()).toContain('objects{resource="namespaces"} 4\n');
+  expect(await statusOf(rig, '/metrics', { token, isolate: 1 })).toBe(401);
+  expect(await (await rig.fetch('/metrics', scraper)).text()).toContain('objects{resource="namespaces"} 4\n');
   await expectStillIdle();
+  await rig.json(`${CORE}/serviceaccounts/scraper`, { method: 'DELETE', isolate: 0 });
+  expect(await statusOf(rig, '/metrics', scraper)).toBe(401);
 });
 
 it('unauthenticated traffic to a cold isolate leaves evicted replicas idle and is rate-limited', async () => {

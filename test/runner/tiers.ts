@@ -55,6 +55,11 @@ export function ciTier(): Suite[] {
     suite('wrangler-dev', vitest('--config', 'test/cli/vitest.config.ts', 'wrangler-dev.e2e')),
     // Not isolated: it installs from the npm registry.
     { name: 'package', command: vitest('--config', 'test/cli/vitest.config.ts', 'package.e2e') },
+    {
+      ...suite('prometheus', vitest('--config', 'test/monitoring/vitest.config.ts')),
+      requires: [program('prometheus'), program('promtool')],
+      alongside: 'auth',
+    },
     suite('auth', node('test/auth/run.ts')),
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
     suite('kill-storage', node('test/robustness/kill-storage.ts')),
