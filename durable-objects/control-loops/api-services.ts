@@ -19,10 +19,17 @@ import {
   serviceFault,
   withAvailability,
 } from '../../src/resources/api-service-availability.ts';
-import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import {
+  ApiClient,
+  ApiError,
+  isConflict,
+  type LoopConnection,
+  pathOf,
+  SERVER_AGENT,
+  unlessMissing,
+} from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
-const USER_AGENT = 'kube-apiserver/v1.36.3';
 /** Priorities of groups of custom resources. */
 const PRIORITIES = { groupPriorityMinimum: 1000, versionPriority: 100 };
 /** A server that answers is asked again after so long. */
@@ -47,7 +54,7 @@ export class ApiServices {
 
   constructor(connection: LoopConnection) {
     this.#connection = connection;
-    this.#api = new ApiClient(connection, USER_AGENT);
+    this.#api = new ApiClient(connection, SERVER_AGENT);
   }
 
   async handle(item: string): Promise<Outcome> {

@@ -1,3 +1,4 @@
+import type { AggregatedVersion } from '../../src/api/api-service.ts';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
 import { parseTree, stringifyJson } from '../../src/codec/json.ts';
@@ -20,6 +21,8 @@ export interface LoopConnection {
   api: (request: Request) => Promise<Response>;
   /** The rows of custom resources in force, besides the built-in ones. */
   customResources: () => Promise<Resource[]>;
+  /** The group versions that other API servers serve. */
+  aggregated: () => Promise<AggregatedVersion[]>;
   now: () => Date;
   /** Sends to peers outside of the cluster. */
   outbound: Outbound;
@@ -43,9 +46,16 @@ export class ApiError extends Error {
 }
 
 const USER_AGENT = 'kube-controller-manager/v1.36.3';
+/** The user agent of the loops that kube-apiserver runs itself. */
+export const SERVER_AGENT = 'kube-apiserver/v1.36.3';
 
 /** The path of an object, or of a collection without a name, with an optional subresource. */
-export function pathOf(resource: Resource, namespace: string, name = '', subresource = ''): string {
+export function pathOf(
+  resource: Pick<Resource, 'group' | 'version' | 'groupVersion' | 'resource' | 'namespaced'>,
+  namespace: string,
+  name = '',
+  subresource = '',
+): string {
   const root = resource.group === '' ? `/api/${resource.version}` : `/apis/${resource.groupVersion}`;
   const scope = resource.namespaced ? `/namespaces/${encodeURIComponent(namespace)}` : '';
   const object = name === '' ? '' : `/${encodeURIComponent(name)}`;
@@ -79,6 +89,11 @@ export class ApiClient {
 
   get(path: string): Promise<KubeObject> {
     return this.#send('GET', path).then(parseBody);
+  }
+  /** Asks for metadata only, which not every server offers. */
+  listMetadata(path: string): Promise<KubeObject> {
+    const accept = 'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json';
+    return this.#send('GET', path, undefined, { Accept: accept }).then(parseBody);
   }
   create(path: string, object: JsonObject): Promise<KubeObject> {
     return this.#send('POST', path, object).then(parseBody);

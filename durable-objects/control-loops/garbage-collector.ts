@@ -1,9 +1,18 @@
 import { deepEqual, type JsonObject, type OwnerReference } from '../../src/api/object.ts';
 import { writeInParallel } from '../../src/keyspace/parallel-writes.ts';
-import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import { Cluster } from './cluster.ts';
+import { type ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import { warn } from './events.ts';
 import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';
-import { type Dependent, deletesDependents, FOREGROUND, Ownership, type Summary } from './ownership.ts';
+import {
+  type Dependent,
+  deletesDependents,
+  FOREGROUND,
+  type KnownOwner,
+  Ownership,
+  type Summary,
+} from './ownership.ts';
 import type { Pause } from './task.ts';
 
 const ORPHAN = 'orphan';
@@ -14,12 +23,14 @@ const PARENTS_PER_STEP = 16;
 
 /**
  * The garbage collector, one item of work at a time:
- * `owner-deleted:UID` looks after the dependents of an owner that is gone, `check-owners:KEY` after an object whose
+ * `owner-deleted:UID` looks after the dependents of an owner that is gone (`cluster-owner-deleted:UID` after the
+ * cluster-scoped ones of a cluster-scoped custom resource), `check-owners:KEY` after an object whose
  * owners may not exist, `finalize:KEY` after an object that waits for its dependents to go or to be orphaned.
  * Deletes carry the uid and resourceVersion that were looked at, so a lost race deletes nothing.
  */
 export class GarbageCollector {
   readonly #api: ApiClient;
+  readonly #cluster: Cluster;
   readonly #ownership: Ownership;
   readonly #pause: Pause;
   /** Whether this attempt met someone else's write. */
@@ -27,7 +38,8 @@ export class GarbageCollector {
   #rejection: ApiError | undefined;
 
   private constructor(connection: LoopConnection, resources: Resources, pause: Pause) {
-    this.#api = new ApiClient(connection);
+    this.#cluster = new Cluster(connection, pause);
+    this.#api = this.#cluster.api;
     this.#ownership = new Ownership(connection.keyspace, resources, pause);
     this.#pause = pause;
   }
@@ -50,8 +62,13 @@ export class GarbageCollector {
   }
 
   async #decide(what: string, subject: string): Promise<Outcome> {
-    if (what === 'owner-deleted') await this.#ownership.eachPage(subject, (page) => this.#collect(page));
-    if (what === 'check-owners') await this.#collect(await this.#ownership.read([subject]));
+    if (what === 'owner-deleted' || what === 'cluster-owner-deleted') {
+      const clusterScoped = what === 'cluster-owner-deleted';
+      const isConcerned = ({ namespace }: Summary): boolean => !clusterScoped || namespace === '';
+      const known = { uid: subject, clusterScoped, waits: false };
+      await this.#ownership.eachPage(subject, (page) => this.#collect(page.filter(isConcerned), known));
+    }
+    if (what === 'check-owners') await this.#checkOwners(subject);
     if (what !== 'finalize') return 'done';
     const [owner] = await this.#ownership.read([subject]);
     if (!owner?.deleting) return 'done';
@@ -59,8 +76,40 @@ export class GarbageCollector {
     return deletesDependents(owner) ? this.#awaitDependents(owner) : 'done';
   }
 
+  async #checkOwners(key: string): Promise<void> {
+    const [object] = await this.#ownership.read([key]);
+    if (object === undefined || object.deleting) return;
+    const dependents = await this.#ownership.withOwners([object]);
+    const unresolved = object.owners.filter((ref) => !dependents[0]?.solid.includes(ref));
+    for (const ref of await this.#ownership.misplaced(object, unresolved)) await this.#warnMisplaced(object, ref);
+    await this.#release(dependents);
+  }
+
+  #warnMisplaced({ resource, namespace, name, uid }: Summary, ref: OwnerReference): Promise<void> {
+    const metadata = { name, uid, ...(namespace !== '' && { namespace }) };
+    const owner = `[${ref.apiVersion}/${ref.kind}, namespace: ${namespace}, name: ${ref.name}, uid: ${ref.uid}]`;
+    return warn(
+      this.#cluster,
+      { apiVersion: resource.groupVersion, kind: resource.kind, metadata },
+      {
+        component: 'garbage-collector-controller',
+        reason: 'OwnerRefInvalidNamespace',
+        message: `ownerRef ${owner} does not exist in namespace "${namespace}"`,
+      },
+    );
+  }
+
+  async #collect(objects: readonly Summary[], known: KnownOwner): Promise<void> {
+    await this.#release(
+      await this.#ownership.withOwners(
+        objects.filter(({ deleting }) => !deleting),
+        known,
+      ),
+    );
+  }
+
   /** Deletes the objects whose owners are all gone or waiting, and takes such owners off the references of the others. */
-  async #collect(objects: readonly Summary[]): Promise<void> {
+  async #release(dependents: Dependent[]): Promise<void> {
     const parents: Summary[] = [];
     const collectOne = async ({ object, solid, awaited }: Dependent): Promise<void> => {
       if (solid.length === object.owners.length) return;
@@ -68,7 +117,6 @@ export class GarbageCollector {
       else if (awaited && (await this.#ownership.hasDependents(object.uid))) parents.push(object);
       else await this.#delete(object, propagationOf(object));
     };
-    const dependents = await this.#ownership.withOwners(objects.filter(({ deleting }) => !deleting));
     await writeInParallel(dependents, ({ object }) => object.bytes, collectOne);
     for (const [i, parent] of parents.entries()) {
       if (i > 0 && i % PARENTS_PER_STEP === 0) await this.#pause();
@@ -101,7 +149,8 @@ export class GarbageCollector {
   async #awaitDependents(owner: Summary): Promise<Outcome> {
     const blocks = ({ owners }: Summary): boolean =>
       owners.some((ref) => ref.uid === owner.uid && ref.blockOwnerDeletion === true);
-    await this.#ownership.eachPage(owner.uid, (page) => this.#collect(page.filter(blocks)));
+    const known = { uid: owner.uid, clusterScoped: owner.namespace === '', waits: true };
+    await this.#ownership.eachPage(owner.uid, (page) => this.#collect(page.filter(blocks), known));
     if (await this.#ownership.someDependent(owner.uid, blocks)) return 'later';
     await this.#removeFinalizer(owner, FOREGROUND);
     return { unblocks: this.#ownership.ownerKeys(owner).map((key) => `finalize:${key}`) };

@@ -1,64 +1,13 @@
-import { isLoopOn, type LoopName } from '../../src/config/control-loops.ts';
-import type { Config } from '../../src/config/index.ts';
 import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
 import type { Operation } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
-import { ApiServices } from './api-services.ts';
-import { cleanBootstrapToken } from './bootstrap-tokens.ts';
-import { CertificateRequests } from './certificates.ts';
-import { ClusterRoleAggregation } from './cluster-role-aggregation.ts';
 import type { LoopConnection } from './connection.ts';
-import { settleDefinition } from './custom-resource-definition.ts';
-import { markDangling } from './flow-schemas.ts';
-import { GarbageCollector } from './garbage-collector.ts';
-import { NamespaceTermination } from './namespace.ts';
-import { fillNamespace } from './namespace-content.ts';
-import type { Outcome } from './outcome.ts';
-import { checkPolicyTypes } from './policy-types.ts';
+import { handleRow, queueNames, rowOf } from './dispatch.ts';
 import { QueueMeter } from './queue-meter.ts';
-import { QuotaRecount } from './resource-quota.ts';
 import { SizeReporter } from './size-reporter.ts';
-import { type Pause, Task } from './task.ts';
+import { Task } from './task.ts';
 import { type Entry, type Row, WorkQueue } from './work-queue.ts';
-
-type Step = (item: string, connection: LoopConnection, pause: Pause) => Promise<Outcome>;
-/** A loop of the API server itself is never off. */
-type Loop = ({ loop: LoopName; own?: false } | { loop: string; own: true }) & { run: Step };
-
-/** What each kind of work is for: the loops that take it, in order. */
-const steps: Record<Row['loop'], readonly Loop[]> = {
-  namespace: [
-    { loop: 'namespace', run: (item, connection, pause) => new NamespaceTermination(connection, pause).handle(item) },
-    { loop: 'serviceaccount', run: (item, connection) => fillNamespace('serviceaccount', item, connection) },
-    {
-      loop: 'root-ca-cert-publisher',
-      run: (item, connection) => fillNamespace('root-ca-cert-publisher', item, connection),
-    },
-  ],
-  'garbage-collector': [
-    {
-      loop: 'garbage-collector',
-      run: async (item, connection, pause) => (await GarbageCollector.open(connection, pause)).handle(item),
-    },
-  ],
-  'clusterrole-aggregation': [
-    { loop: 'clusterrole-aggregation', run: (_item, connection) => new ClusterRoleAggregation(connection).handle() },
-  ],
-  resourcequota: [
-    { loop: 'resourcequota', run: (item, connection, pause) => new QuotaRecount(connection, pause).handle(item) },
-  ],
-  customresourcedefinition: [{ loop: 'customresourcedefinition', own: true, run: settleDefinition }],
-  'validatingadmissionpolicy-status': [{ loop: 'validatingadmissionpolicy-status', run: checkPolicyTypes }],
-  certificatesigningrequest: [
-    { loop: 'csr', run: (item, connection) => new CertificateRequests(connection).handle(item) },
-  ],
-  bootstraptoken: [{ loop: 'tokencleaner', run: cleanBootstrapToken }],
-  flowschema: [{ loop: 'flowschema', own: true, run: markDangling }],
-  apiservice: [{ loop: 'apiservice', own: true, run: (item, connection) => new ApiServices(connection).handle(item) }],
-};
-
-const isOn = ({ controlLoops }: Config, { loop, own }: Loop): boolean => own === true || isLoopOn(controlLoops, loop);
 
 /** Items handled side by side. */
 const PARALLEL = 8;
@@ -125,7 +74,7 @@ export class ControlLoopsObject {
   /** For a scrape. Reporting only then costs a cluster that nobody monitors nothing. */
   async #stats(): Promise<Response> {
     await this.#connection.reportMetrics?.();
-    return Response.json(this.#meter.stats(Object.keys(steps), this.#queue.due(this.#now())));
+    return Response.json(this.#meter.stats(queueNames, this.#queue.due(this.#now())));
   }
 
   /** For a deleted tenant. A run in progress stores nothing more. */
@@ -213,7 +162,7 @@ export class ControlLoopsObject {
       this.#allowance.steps -= started * STEPS_PER_CLUSTER;
       if (clusters.busy) await this.#arm(this.#now() + BACKSTOP);
     }
-    return (await outbox).filter((row): row is Row => row.loop !== 'cluster');
+    return (await outbox).flatMap(rowOf);
   }
 
   /** Advances every due item by one step. Returns whether there was anything to do. */
@@ -238,23 +187,8 @@ export class ControlLoopsObject {
   async #advance(entry: Entry): Promise<boolean> {
     this.#allowance.steps--;
     entry.task ??= new Task((pause) =>
-      this.#meter.run(entry, this.#connection.metrics, () => this.#handle(entry, pause)),
+      this.#meter.run(entry, this.#connection.metrics, () => handleRow(entry, this.#connection, pause)),
     );
     return this.#queue.settle(entry, await entry.task.advance(), this.#now());
-  }
-
-  async #handle({ loop, item }: Row, pause: Pause): Promise<Outcome> {
-    let outcome: Outcome = 'done';
-    for (const step of steps[loop]) {
-      if (!isOn(this.#connection.config, step)) continue;
-      try {
-        const made = await step.run(item, this.#connection, pause);
-        if (made !== 'done' && outcome !== 'later') outcome = made;
-      } catch (error) {
-        console.error(`control loop ${step.loop}: ${item}:`, error instanceof Error ? error.message : error);
-        outcome = 'later';
-      }
-    }
-    return outcome;
   }
 }

@@ -1,4 +1,5 @@
-import { builtins, type Resource } from '../../src/api/resource.ts';
+import type { Resource } from '../../src/api/resource.ts';
+import { servedApis } from '../../src/config/served-apis.ts';
 import type { LoopConnection } from './connection.ts';
 
 /** Where a record belongs in the API. */
@@ -24,7 +25,7 @@ export class Resources {
   }
 
   static async load(connection: LoopConnection): Promise<Resources> {
-    const builtin = [...builtins.values()].flatMap((rows) => [...rows.values()]);
+    const builtin = [...servedApis(connection.config).values()].flatMap((rows) => [...rows.values()]);
     return new Resources([...builtin, ...(await connection.customResources())]);
   }
 

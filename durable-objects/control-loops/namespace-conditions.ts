@@ -8,6 +8,28 @@ export interface ContentReport {
   finalizers: Map<string, number>;
   /** Faults of deleting. */
   faults: string[];
+  /** Aggregated group versions whose servers did not list their resources. */
+  undiscovered: string[];
+}
+
+export function countRemaining(
+  report: ContentReport,
+  { resource, group }: { resource: string; group: string },
+  finalizers: readonly string[],
+): void {
+  const increment = (counts: Map<string, number>, name: string) => counts.set(name, (counts.get(name) ?? 0) + 1);
+  increment(report.remaining, `${resource}.${group}`);
+  for (const finalizer of finalizers) increment(report.finalizers, finalizer);
+}
+
+function discoveryFailure({ undiscovered }: ContentReport): Finding | undefined {
+  if (undiscovered.length === 0) return undefined;
+  const causes = undiscovered.toSorted().map((version) => `${version}: stale GroupVersion discovery: ${version}`);
+  const message = `unable to retrieve the complete list of server APIs: ${causes.join(', ')}`;
+  return {
+    reason: 'DiscoveryFailed',
+    message: `Discovery failed for some groups, ${causes.length} failing: ${message}`,
+  };
 }
 
 interface Finding {
@@ -20,7 +42,7 @@ const conditions: readonly { type: string; well: Finding; find: (report: Content
   {
     type: 'NamespaceDeletionDiscoveryFailure',
     well: { reason: 'ResourcesDiscovered', message: 'All resources successfully discovered' },
-    find: () => undefined,
+    find: discoveryFailure,
   },
   {
     type: 'NamespaceDeletionGroupVersionParsingFailure',

@@ -6,7 +6,8 @@ import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 import { collectionPrefix } from '../../src/resources/keys.ts';
 import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
-import { type ContentReport, nextConditions } from './namespace-conditions.ts';
+import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
+import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
 import type { Outcome } from './outcome.ts';
 import { type Pause, pageByPage } from './task.ts';
 
@@ -20,10 +21,6 @@ const path = (name: string, subresource = '') =>
 const isPods = (row: Resource) => row.group === '' && row.resource === 'pods';
 const isTerminating = (namespace: KubeObject) => namespace.metadata.deletionTimestamp !== undefined;
 const prefixOf = (row: Resource, { metadata }: KubeObject): string => collectionPrefix(row, metadata.name ?? '', []);
-
-function increment(counts: Map<string, number>, name: string): void {
-  counts.set(name, (counts.get(name) ?? 0) + 1);
-}
 
 function finalizersOf(namespace: KubeObject): string[] {
   const finalizers = isObject(namespace.spec) ? namespace.spec.finalizers : undefined;
@@ -52,12 +49,13 @@ export class NamespaceTermination {
     if (!finalizersOf(namespace).includes(FINALIZER)) return 'done';
     const report = await this.#empty(namespace);
     await this.#updateConditions(namespace, report);
-    if (report.remaining.size > 0 || report.faults.length > 0) return 'later';
+    if (report.remaining.size > 0 || report.faults.length + report.undiscovered.length > 0) return 'later';
     return this.#finalize(namespace);
   }
 
   async #empty(namespace: KubeObject): Promise<ContentReport> {
-    const report: ContentReport = { remaining: new Map(), finalizers: new Map(), faults: [] };
+    const report: ContentReport = { remaining: new Map(), finalizers: new Map(), faults: [], undiscovered: [] };
+    const aggregated = await discoverAggregated(this.#api, await this.#connection.aggregated(), report);
     const resources = await Resources.load(this.#connection);
     const rows = resources.all().filter((row) => row.namespaced && row.verbs.has('deletecollection'));
     const pods = rows.filter(isPods);
@@ -68,6 +66,9 @@ export class NamespaceTermination {
       namespace,
       report,
     );
+    for (const resource of aggregated)
+      if (await this.#current(namespace))
+        await emptyAggregated(this.#api, this.#pause, resource, namespace.metadata.name!, report);
     return report;
   }
 
@@ -97,10 +98,7 @@ export class NamespaceTermination {
 
   #countRemaining(row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
     const count = (records: readonly StoredRecord[]): void => {
-      for (const record of records) {
-        increment(report.remaining, `${row.resource}.${row.group}`);
-        for (const finalizer of decodeStored(record).metadata.finalizers ?? []) increment(report.finalizers, finalizer);
-      }
+      for (const record of records) countRemaining(report, row, decodeStored(record).metadata.finalizers ?? []);
     };
     const prefix = prefixOf(row, namespace);
     return pageByPage(this.#pause, (after) => visitPage(this.#connection.keyspace, { prefix, after }, count));

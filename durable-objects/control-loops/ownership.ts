@@ -2,7 +2,7 @@
 import type { OwnerReference } from '../../src/api/object.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { isEmpty, type Query, visitPage } from '../../src/keyspace/single-page.ts';
-import type { Keyspace, StoredRecord } from '../../src/protocol/keyspace.ts';
+import type { Keyspace, Selector, StoredRecord } from '../../src/protocol/keyspace.ts';
 import { keyOf } from '../../src/resources/keys.ts';
 import type { Location, Resources } from './locate.ts';
 import { type Pause, pageByPage } from './task.ts';
@@ -31,6 +31,15 @@ export interface Dependent {
   solid: OwnerReference[];
   /** Whether an owner waits in the foreground. */
   awaited: boolean;
+}
+
+/** An owner whose state is known without its kind, whose definition may be gone. */
+export interface KnownOwner {
+  uid: string;
+  /** False where that is not known. */
+  clusterScoped: boolean;
+  /** Whether it waits in the foreground; otherwise it is deleted. */
+  waits: boolean;
 }
 
 const dependentsOf = (uid: string): Query => ({ prefix: '/registry/', term: `owner:${uid}` });
@@ -75,9 +84,12 @@ export class Ownership {
     return found;
   }
 
-  /** Reads each owner once, linearizably. Leaves out objects with an owner whose existence cannot be checked. */
-  async withOwners(objects: readonly Summary[]): Promise<Dependent[]> {
-    const checkable = objects.filter((object) => object.owners.every((ref) => this.#isServed(object, ref)));
+  /**
+   * Reads each owner once, linearizably. An owner of a kind that is not served counts as present, unless it is the known one.
+   * Leaves out objects with an invalid reference.
+   */
+  async withOwners(objects: readonly Summary[], known?: KnownOwner): Promise<Dependent[]> {
+    const checkable = objects.filter((object) => !object.owners.some((ref) => this.#isInvalid(object, ref)));
     const keys = [...new Set(checkable.flatMap((one) => this.ownerKeys(one)))];
     const owners = new Map<string | undefined, Summary>();
     while (keys.length > 0)
@@ -85,6 +97,11 @@ export class Ownership {
     return checkable.map((object) => {
       const dependent: Dependent = { object, solid: [], awaited: false };
       for (const ref of object.owners) {
+        if (this.#resources.ofKind(ref.apiVersion, ref.kind) === undefined) {
+          if (ref.uid !== known?.uid || (object.namespace === '' && !known.clusterScoped)) dependent.solid.push(ref);
+          else dependent.awaited ||= known.waits;
+          continue;
+        }
         const owner = owners.get(this.#keyOf(object, ref));
         if (owner === undefined || owner.uid !== ref.uid) continue;
         if (deletesDependents(owner)) dependent.awaited = true;
@@ -98,9 +115,24 @@ export class Ownership {
     return object.owners.flatMap((ref) => this.#keyOf(object, ref) ?? []);
   }
 
-  #isServed({ namespace }: Summary, ref: OwnerReference): boolean {
-    const resource = this.#resources.ofKind(ref.apiVersion, ref.kind);
-    return resource !== undefined && (!resource.namespaced || namespace !== '');
+  /** Of references that did not resolve, those that name an owner in another namespace than the dependent's. */
+  async misplaced(object: Summary, refs: readonly OwnerReference[]): Promise<OwnerReference[]> {
+    const found: OwnerReference[] = [];
+    for (const ref of refs) {
+      const resource = this.#resources.ofKind(ref.apiVersion, ref.kind);
+      if (!resource?.namespaced) continue;
+      const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values: [ref.name] }] };
+      await visitPage(this.#keyspace, { prefix: `${resource.storage!.prefix}/`, selector }, (records) => {
+        if (this.#summaries(records).some(({ uid, namespace }) => uid === ref.uid && namespace !== object.namespace))
+          found.push(ref);
+      });
+    }
+    return found;
+  }
+
+  /** A cluster-scoped object cannot have a namespaced owner. */
+  #isInvalid({ namespace }: Summary, ref: OwnerReference): boolean {
+    return namespace === '' && this.#resources.ofKind(ref.apiVersion, ref.kind)?.namespaced === true;
   }
 
   /** Undefined for a kind or name that no object can have. */

@@ -1,3 +1,4 @@
+import type { Controller } from '../../src/protocol/controller-work.ts';
 import type { WorkItem } from '../../src/protocol/keyspace.ts';
 import type { Outcome } from './outcome.ts';
 import type { Task } from './task.ts';
@@ -19,8 +20,10 @@ const delayOf = (tries: number): number =>
 
 export interface Row {
   id: number;
-  loop: Exclude<WorkItem['loop'], 'cluster'>;
+  loop: Exclude<WorkItem['loop'], 'cluster'> | Controller;
   item: string;
+  /** The time before which the handler must not run. */
+  at?: number;
 }
 
 /** An item of work. Its first row stays in the outbox until a run that started after its last row is done. */
@@ -36,7 +39,7 @@ export interface Entry extends Row {
   dirty: boolean;
 }
 
-const keyOf = ({ loop, item }: Omit<Row, 'id'>): string => `${loop} ${item}`;
+const keyOf = ({ loop, at = 0, item }: Omit<Row, 'id'>): string => `${loop} ${at} ${item}`;
 
 /** Decides when each item of the outbox runs. */
 export class WorkQueue {

@@ -83,14 +83,14 @@ export function* configMapNames(pod: KubeObject): Generator<string> {
   for (const volume of volumesOf(pod)) yield text(mapOf(volume.configMap).name);
 }
 
-function* claimNames(pod: KubeObject): Generator<string> {
+export function* claimNames(pod: KubeObject): Generator<string> {
   for (const volume of volumesOf(pod)) {
     yield text(mapOf(volume.persistentVolumeClaim).claimName);
     if (isObject(volume.ephemeral)) yield `${pod.metadata.name}-${text(volume.name)}`;
   }
 }
 
-function* resourceClaimNames(pod: KubeObject): Generator<string> {
+export function* resourceClaimNames(pod: KubeObject): Generator<string> {
   for (const { resourceClaimName } of objects(mapOf(pod.spec).resourceClaims)) yield text(resourceClaimName);
   for (const { resourceClaimName } of objects(mapOf(pod.status).resourceClaimStatuses)) yield text(resourceClaimName);
 }

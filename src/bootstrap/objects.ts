@@ -1,11 +1,13 @@
 import table from '#tables/bootstrap';
 import { mapOf, objects } from '../api/fields.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject, type ManagedFieldsEntry } from '../api/object.ts';
+import { isObject, type JsonObject, type KubeObject, type ManagedFieldsEntry } from '../api/object.ts';
+import { bootstrapTable } from '../config/bootstrap-table.ts';
 import { isLoopOn } from '../config/control-loops.ts';
 import { endpointAddress, hostPort, kubernetesServiceAddress, serviceRanges } from '../config/fields/network.ts';
 import type { Config } from '../config/index.ts';
 import { danglingCondition } from '../flowcontrol/dangling.ts';
 import { familyOf } from '../registry/services/ranges.ts';
+import { SERVICE_CIDR_PROTECTION } from '../resources/controlled.ts';
 import { AGGREGATION_MANAGER, aggregatedRules } from './aggregated-roles.ts';
 import { CONTENT_LOOPS, namespaceContent } from './namespace-content.ts';
 
@@ -30,10 +32,9 @@ export interface BootstrapObject {
   sent?: KubeObject;
   /** Fields that a control loop owns. */
   applied?: ManagedFieldsEntry;
+  /** Added by a control loop. */
+  finalizers?: string[];
 }
-
-type Table = Record<string, JsonValue>;
-const facts = table as unknown as Table;
 
 const SERVER = 'kube-apiserver';
 const FLOW_CONTROL = 'api-priority-and-fairness-config-producer-v1';
@@ -127,18 +128,25 @@ const fills: Record<string, Fill> = {
     const labels = { ...object.metadata.labels, 'ipaddress.kubernetes.io/ip-family': familyOf(name) };
     return { ...object, metadata: { name, labels } };
   },
-  services: (object, { config }) => {
-    const address = kubernetesServiceAddress(config.serviceClusterIPRange);
-    const nodePort = config.kubernetesServiceNodePort;
-    const port = { name: 'https', protocol: 'TCP', port: 443, targetPort: config.securePort };
-    const exposure =
-      nodePort === 0
-        ? { ports: [port] }
-        : { ports: [{ ...port, nodePort }], type: 'NodePort', externalTrafficPolicy: 'Cluster' };
-    const addresses = { clusterIP: address, clusterIPs: [address], ipFamilies: [familyOf(address)] };
-    return { ...object, spec: { ...mapOf(object.spec), ...exposure, ...addresses } };
-  },
+  services: (_, { config }) => kubernetesService(config, config.serviceClusterIPRange),
 };
+
+/** The `kubernetes` Service at the first address of these ranges. */
+export function kubernetesService(config: Config, ranges: string): KubeObject {
+  const object = table.services[0] as KubeObject;
+  const address = kubernetesServiceAddress(ranges);
+  const nodePort = config.kubernetesServiceNodePort;
+  const port = { name: 'https', protocol: 'TCP', port: 443, targetPort: config.securePort };
+  const exposure =
+    nodePort === 0
+      ? { ports: [port] }
+      : { ports: [{ ...port, nodePort }], type: 'NodePort', externalTrafficPolicy: 'Cluster' };
+  const addresses = { clusterIP: address, clusterIPs: [address], ipFamilies: [familyOf(address)] };
+  return { ...object, spec: { ...mapOf(object.spec), ...exposure, ...addresses } };
+}
+
+/** The first usable address of a range. */
+export const firstAddress = (range: string): string => kubernetesServiceAddress(range);
 
 /** What the server fills into a spec itself, and its creator has not sent. */
 const allocated: Record<string, readonly string[]> = {
@@ -174,8 +182,10 @@ function aggregated(
 }
 
 function fromTable(input: BootstrapInput): BootstrapObject[] {
+  const facts = bootstrapTable(input.config) as unknown as Record<string, KubeObject[]>;
+  const protectsRanges = input.withLoopResults && isLoopOn(input.config.controlLoops, 'service-cidr');
   return resources.flatMap(({ groupVersion, resource, manager }) => {
-    const rows = (facts[resource] ?? []) as unknown as KubeObject[];
+    const rows = facts[resource] ?? [];
     return rows.map((row) => {
       const object = fills[resource]?.(row, input) ?? row;
       return {
@@ -185,6 +195,7 @@ function fromTable(input: BootstrapInput): BootstrapObject[] {
         object,
         ...asSent(resource, object),
         ...aggregated(object, rows, input),
+        ...(resource === 'servicecidrs' && protectsRanges && { finalizers: [SERVICE_CIDR_PROTECTION] }),
       };
     });
   });
@@ -250,11 +261,11 @@ function identityLease({ config, now, identity }: BootstrapInput): BootstrapObje
 
 function namespaceContents({ config }: BootstrapInput): BootstrapObject[] {
   const loops = CONTENT_LOOPS.filter((loop) => isLoopOn(config.controlLoops, loop));
-  return (facts.namespaces as KubeObject[]).flatMap(({ metadata }) =>
+  return table.namespaces.flatMap(({ metadata }) =>
     loops.map((loop) => ({
       groupVersion: 'v1',
       manager: 'kube-controller-manager',
-      ...namespaceContent(loop, metadata.name!, config),
+      ...namespaceContent(loop, metadata.name, config),
     })),
   );
 }

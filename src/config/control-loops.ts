@@ -9,6 +9,18 @@ export const loopNames = [
   'validatingadmissionpolicy-status',
   'csr',
   'tokencleaner',
+  'bootstrapsigner',
+  'serviceaccount-token',
+  'legacy-service-account-token-cleaner',
+  'pvc-protection',
+  'pv-protection',
+  'volumeattributesclass-protection',
+  'persistentvolume-phase',
+  'ephemeral-volume',
+  'resource-claim',
+  'service-cidr',
+  'podgc',
+  'ttl',
 ] as const;
 
 export type LoopName = (typeof loopNames)[number];

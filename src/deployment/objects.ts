@@ -66,6 +66,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
       const { resources } = await currentPolicy(uid, runtime().keyspace());
       return [...resources.values()].flatMap((rows) => [...rows.values()]);
     },
+    aggregated: async () => [...(await currentPolicy(uid, runtime().keyspace())).aggregated.values()],
     now: () => deployment.now(),
     outbound: (request) => outboundOf(deployment.env, config.egress)(request),
     ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),

@@ -1,3 +1,4 @@
+import { resyncIfStale } from '../bootstrap/marker.ts';
 import type { Config } from '../config/index.ts';
 import type { ShardedTenant } from '../keyspace/client.ts';
 import { TenantMemory } from '../keyspace/tenant-memory.ts';
@@ -6,6 +7,7 @@ import { type KeyspaceView, unauthenticatedBudget } from '../keyspace/view.ts';
 import { currentPolicy, forgetPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
 import { type Revision, type StoredRecord, UnavailableError } from '../protocol/keyspace.ts';
 import { isManagedTenant } from '../protocol/placement.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import type { ReplayableRequest } from '../request/replayable.ts';
 import { createServer, type Instruments, instrumentsOf, type Server } from '../server.ts';
@@ -57,6 +59,8 @@ export class TenantRuntime {
   #connection: (() => KeyspaceView) | undefined;
   #instruments: Instruments | undefined;
   #latest: { revision: Revision; configured: Config | undefined; server: Server } | undefined;
+  /** The `GUNWALE_CONFIG` that the stored objects were last compared with. */
+  #checked: Config | undefined;
   #absent = false;
   #settingsBytes = 0;
 
@@ -157,12 +161,26 @@ export class TenantRuntime {
     const config = await this.configOf(stored);
     // A concurrent request may have built the server meanwhile.
     if (this.#latest === undefined || this.#latest.revision < revision) {
+      if (configured !== undefined && stored?.state === undefined) this.#checkSynced(config, configured);
       this.#latest = { revision, configured, server: this.#build(config, stored, revision) };
       this.#memory.moved(stored?.moved);
       this.deleted ||= stored?.state === 'deleted';
       this.#settingsBytes = SETTINGS_EXPANSION * (record?.value.length ?? 0);
     }
     return this.#latest.server;
+  }
+
+  /** `GUNWALE_CONFIG` changes without a write, and every tenant inherits part of it. */
+  #checkSynced(config: Config, configured: Config): void {
+    if (this.#checked === configured) return;
+    // Co-located replicas mean a local server, whose only isolate starts with the process.
+    const restarted = this.#checked === undefined && this.configured?.tenant.together === true;
+    this.#checked = configured;
+    const check = resyncIfStale(this.keyspace(), config, restarted).catch((error: unknown) => {
+      this.#checked = undefined;
+      logPlatformError('checking for changed settings', error);
+    });
+    this.#deps.platform.keep(check);
   }
 
   #build(config: Config, stored: StoredSettings | undefined, revision: Revision): Server {

@@ -1,6 +1,7 @@
 import type { Config } from '../config/index.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import { currentPolicy, notePolicyRevision } from '../policy/bundle.ts';
+import { resyncOperation } from '../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY, type WorkItem } from '../protocol/keyspace.ts';
 import { encodeStorageLimits, MAX_QUOTA_BYTES, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { badRequest, requestEntityTooLarge, tooManyRequests } from '../status/status.ts';
@@ -13,6 +14,13 @@ import type { TenantRuntime } from './runtime.ts';
 const ATTEMPTS = 20;
 /** Any outbox row makes the leader notify the control loops, which ignored their work while the tenant was not serving. */
 const WAKE_LOOPS: WorkItem[] = [{ loop: 'namespace', item: 'default' }];
+
+const configurationOf = ({ settings, inherited, deployment, keys }: StoredSettings): string =>
+  JSON.stringify([settings, inherited, deployment, keys]);
+
+/** A change of settings and the end of a restore are to a tenant what a restart is to kube-apiserver. */
+const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>
+  after.state === undefined && (before.state === 'restoring' || configurationOf(before) !== configurationOf(after));
 
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
 export class TenantHandle implements Tenant {
@@ -55,6 +63,7 @@ export class TenantHandle implements Tenant {
       const stored = await change(existing?.stored ?? (await this.#generate()));
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
       const operations = await this.#operations(stored, state !== undefined && stored.state === undefined);
+      if (existing !== undefined && needsResync(existing.stored, stored)) operations.push(resyncOperation());
       const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
         conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
         operations: [...operations, ...alongside],

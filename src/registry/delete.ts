@@ -208,7 +208,7 @@ async function attempt(
     const gone = step.type === 'delete' || step.type === 'markAndDelete';
     return { object, gone, marked: step.type === 'mark' || (step.type === 'none' && isNamespace(scope)) };
   }
-  const remove: Operation = { type: 'delete', key, work: workOfDelete(old) };
+  const remove: Operation = { type: 'delete', key, work: workOfDelete(old, ctx.now()) };
   const operations: Operation[] = [
     ...(put === undefined ? [] : [put]),
     ...(step.type === 'mark' ? [] : [remove, ...releasesOf(scope, old)]),

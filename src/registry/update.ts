@@ -127,7 +127,7 @@ async function attempt(
       scope,
       key,
       record!,
-      [{ type: 'delete', key, work: workOfDelete(old) }, ...releasesOf(scope, old)],
+      [{ type: 'delete', key, work: workOfDelete(old, ctx.now()) }, ...releasesOf(scope, old)],
       undefined,
     );
     return outcome.ok ? { object, created: false } : again(update, outcome.current);

@@ -7,6 +7,7 @@ import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
 import type { RecordMeta, ValueTag, WorkItem } from '../protocol/keyspace.ts';
 import { isBuiltIn } from '../tenants/cluster-resource.ts';
 import { apiServiceTerms, apiServiceWork } from './api-service-work.ts';
+import { triggeredWork, triggerTerms } from './triggers.ts';
 
 /** Seconds that an event lives after its last write. */
 export const EVENT_TTL = 3600;
@@ -128,7 +129,7 @@ function terms(stored: KubeObject): string[] {
   const node = stored.kind === 'Pod' && stored.apiVersion === 'v1' ? text(at(stored, ['spec', 'nodeName'])) : '';
   if (node !== '') out.push(`node:${node}`);
   if (isQuota(stored)) out.push(quotaTerm(stored));
-  return [...out, ...apiServiceTerms(stored), ...flowSchemaTerms(stored)];
+  return [...out, ...apiServiceTerms(stored), ...flowSchemaTerms(stored), ...triggerTerms(stored)];
 }
 
 /** What replicas filter and index a record by, read off the object in its storage version. */
@@ -185,10 +186,10 @@ const countAgain = (object: KubeObject): WorkItem => ({
 
 /**
  * Work for the control loops that storing `object` makes, to be written in the same batch: owners to look for, dependents
- * to wait for or to orphan, a namespace to empty.
+ * to wait for or to orphan, a namespace to empty. `now` is given for writes through the API.
  */
-export function workOfPut(key: string, object: KubeObject, old: KubeObject | undefined): WorkItem[] {
-  const work: WorkItem[] = [];
+export function workOfPut(key: string, object: KubeObject, old: KubeObject | undefined, now?: Date): WorkItem[] {
+  const work = triggeredWork({ object, old, now });
   const { metadata } = object;
   const known = new Set(old === undefined ? [] : uidsOfOwners(old));
   if (uidsOfOwners(object).some((uid) => !known.has(uid))) {
@@ -234,10 +235,13 @@ function credentialWork({ kind, apiVersion, type, metadata }: KubeObject): WorkI
 const KEPT_IN_NAMESPACES: ReadonlySet<string> = new Set(['ServiceAccount default', 'ConfigMap kube-root-ca.crt']);
 
 /** Work that the end of an object makes: its dependents have lost an owner. */
-export function workOfDelete(object: KubeObject): WorkItem[] {
+export function workOfDelete(object: KubeObject, now?: Date): WorkItem[] {
   const { uid, namespace = '', name = '' } = object.metadata;
   if (uid === undefined) return [];
-  const work: WorkItem[] = [];
+  const work = triggeredWork({ object, gone: true, now });
+  // The definition may be gone before the collector runs, and with it the knowledge that the owner was cluster-scoped.
+  if (namespace === '' && !builtins.has(object.apiVersion ?? ''))
+    work.push({ loop: 'garbage-collector', item: `cluster-owner-deleted:${uid}`, ifTerm: `owner:${uid}` });
   if (object.kind === 'ClusterRole') work.push({ loop: 'clusterrole-aggregation', item: '' });
   if (KEPT_IN_NAMESPACES.has(`${object.kind} ${name}`)) work.push({ loop: 'namespace', item: namespace });
   if (namespace !== '' && object.kind !== 'Event') work.push(countAgain(object));

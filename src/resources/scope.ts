@@ -108,7 +108,7 @@ function encodeWithinLimit(scope: Scope, object: KubeObject) {
 /** The operation that stores an object in place of `old`, with the work that this makes. */
 export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined) {
   const ttlSeconds = ttlOf(scope.resource, scope.ctx.config?.eventTTLSeconds);
-  const work = workOfPut(key, object, old);
+  const work = workOfPut(key, object, old, scope.ctx.now());
   if (scope.ctx.tenant === 'system' && key.startsWith(CLUSTERS_PREFIX)) work.push(...clusterWork(object, old));
   return {
     type: 'put',

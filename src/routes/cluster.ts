@@ -7,6 +7,7 @@ import * as v from 'valibot';
 import { bootstrap } from '../bootstrap/index.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
+import { resyncOperation } from '../protocol/controller-work.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { releaseMemory } from '../request/memory.ts';
 import { badRequest, conflict, methodNotAllowed, notFound } from '../status/status.ts';
@@ -61,5 +62,7 @@ async function apply(update: ClusterUpdate, tenant: Tenant): Promise<StoredSetti
   const unchanged = existing !== undefined && JSON.stringify(existing) === JSON.stringify(change(existing));
   const stored = unchanged ? existing : await tenant.updateSettings(change);
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), new Date());
+  // A deploy restarts the server. Changed settings have requested the resync already.
+  if (unchanged) await tenant.keyspace().propose({ conditions: [], operations: [resyncOperation()] });
   return stored;
 }

@@ -109,6 +109,7 @@ describe('bootstrap', () => {
     const work = await keyspace.work(100);
     expect(work.map(({ loop, item }) => `${loop} ${item}`.trim()).sort()).toEqual([
       'clusterrole-aggregation',
+      'garbage-collector service-cidr@0:',
       'namespace default',
       'namespace kube-node-lease',
       'namespace kube-public',

@@ -1,6 +1,8 @@
+import { expect } from 'vitest';
 import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
-import { ApiClient } from '../../durable-objects/control-loops/connection.ts';
+import { ApiClient, unlessMissing } from '../../durable-objects/control-loops/connection.ts';
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
+import { documentCache } from '../../src/aggregation/documents.ts';
 import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { createApp } from '../../src/app.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
@@ -10,6 +12,7 @@ import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';
 import { type Outbound, unreachable } from '../../src/outbound/index.ts';
 import { currentPolicy } from '../../src/policy/bundle.ts';
+import { resyncOperation } from '../../src/protocol/controller-work.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const server: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
@@ -23,6 +26,8 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
     metrics: new Metrics(now()),
     flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
     now,
+    outbound,
+    documents: documentCache(),
     loopback: server,
   });
   return {
@@ -31,6 +36,7 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
     now,
     outbound,
     api: async (request) => app.fetch(request),
+    aggregated: async () => [...(await currentPolicy(config.tenant.uid as TenantUid, memory)).aggregated.values()],
     customResources: async () => {
       const { resources } = await currentPolicy(config.tenant.uid as TenantUid, memory);
       return [...resources.values()].flatMap((rows) => [...rows.values()]);
@@ -41,15 +47,19 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
 /** A cluster in memory with its control loops, whose time only moves when told. */
 export class Cluster {
   readonly keyspace: MemoryKeyspace = memoryKeyspace();
-  readonly api: ApiClient;
-  readonly connection: LoopConnection;
-  readonly loops: ControlLoopsObject;
+  api!: ApiClient;
+  connection!: LoopConnection;
+  loops!: ControlLoopsObject;
   /** When the alarm goes off, if it is set. */
   alarm: number | undefined;
   #now = Date.UTC(2026, 10, 29, 12);
   #pending: Promise<unknown>[] = [];
 
   private constructor(config: Config, outbound: Outbound) {
+    this.#connect(config, outbound);
+  }
+
+  #connect(config: Config, outbound: Outbound): void {
     this.connection = connectTo(config, this.keyspace, () => new Date(this.#now), outbound);
     this.api = new ApiClient(this.connection);
     this.loops = new ControlLoopsObject(this.#state(), this.connection);
@@ -68,6 +78,36 @@ export class Cluster {
     await bootstrap(config, uid as TenantUid, cluster.keyspace, new Date(cluster.#now));
     await cluster.settle();
     return cluster;
+  }
+
+  /** Starts a new server on the same data, with these settings changed. */
+  async restart(settings: Partial<Config> = {}): Promise<void> {
+    this.#connect({ ...this.connection.config, ...settings }, this.connection.outbound);
+    await this.keyspace.propose({ conditions: [], operations: [resyncOperation()] });
+    await this.settle();
+  }
+
+  /** Drops what the loops hold in memory, as hibernation does. */
+  evict(): void {
+    this.loops = new ControlLoopsObject(this.#state(), this.connection);
+  }
+
+  /** Lets the loops work for this long, and checks that nothing then keeps the cluster awake. */
+  async idle(milliseconds = 0): Promise<void> {
+    await this.settle();
+    await this.pass(milliseconds);
+    expect({ work: await this.work(), alarm: this.alarm }).toEqual({ work: [], alarm: undefined });
+  }
+
+  // biome-ignore lint/suspicious/noExplicitAny: tests look into objects of every shape
+  find(path: string): Promise<any> {
+    return unlessMissing(this.api.get(path));
+  }
+
+  /** `REASON: MESSAGE` of the events in a namespace. */
+  async events(namespace = 'default'): Promise<string[]> {
+    const { items } = await this.find(`/api/v1/namespaces/${namespace}/events`);
+    return items.map(({ reason, message }: Record<string, string>) => `${reason}: ${message}`);
   }
 
   #state(): DurableObjectState {

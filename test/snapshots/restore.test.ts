@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { signLegacyToken } from '../../src/authn/legacy-token.ts';
 import { cloneInto } from '../../src/management/snapshots/clone.ts';
 import { partKey } from '../../src/management/snapshots/restore-record.ts';
 import { UPLOAD_IDLE_MS } from '../../src/management/snapshots/upload.ts';
@@ -82,11 +83,13 @@ describe('restore', () => {
     const cluster = await populated();
     const [before, file] = [await cluster.records(), await cluster.save()];
     await cluster.restore(FILE);
-    const owners = async () => (await shardOf(cluster).work(1_000)).filter(({ loop }) => loop === 'garbage-collector');
+    const items = async () => (await shardOf(cluster).work(1_000)).map(({ item }) => item);
+    const owners = async () => (await items()).filter((item) => item.startsWith('check-owners:'));
     expect(await owners()).toEqual([]);
+    expect(await items()).toContain('resync@0:');
     await cluster.restore(file);
     expect(await cluster.records()).toEqual(before);
-    expect(await owners()).toMatchObject([{ item: 'check-owners:/registry/secrets/default/a' }]);
+    expect(await owners()).toEqual(['check-owners:/registry/secrets/default/a']);
     shardOf(cluster).advance(3_601_000);
     expect(await cluster.records('/registry/events/')).toEqual({});
   });
@@ -102,6 +105,21 @@ describe('restore', () => {
     await target.restore(file);
     expect(Number((await target.api(CORE)).metadata.resourceVersion)).toBeGreaterThan(await revisionOf(source));
     for (const stream of [open, await watch()]) expect(await stream.next()).toMatchObject([{ type: 'compacted' }]);
+  });
+
+  it("keeps a Secret's service account token only in the cluster that signed it", async () => {
+    const [source, target] = [await create(), await create()];
+    const claims = { namespace: 'default', serviceAccountName: 'a', serviceAccountUid: 'u', secretName: 't' };
+    const token = await signLegacyToken(await source.tenant.config(), claims);
+    await source.api(`${CORE}/secrets`, {
+      metadata: { name: 't', annotations: { 'kubernetes.io/service-account.name': 'a' } },
+      type: 'kubernetes.io/service-account-token',
+      stringData: { token, other: 'x' },
+    });
+    const file = await source.save();
+    for (const cluster of [source, target]) await cluster.restore(file);
+    expect((await source.api(`${CORE}/secrets/t`)).data).toEqual({ token: btoa(token), other: btoa('x') });
+    expect((await target.api(`${CORE}/secrets/t`)).data).toEqual({ other: btoa('x') });
   });
 
   it("keeps the target's bootstrap tokens, and warns of another Service range", async () => {

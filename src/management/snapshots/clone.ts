@@ -1,10 +1,11 @@
 /** Copies a cluster's objects and settings, but none of its credentials, into one that is being provisioned. */
 
 import { mapOf } from '../../api/fields.ts';
-import { MARKER as BOOTSTRAP_MARKER } from '../../bootstrap/index.ts';
+import { MARKER as BOOTSTRAP_MARKER, markerOperation, parseMarker, syncedFor } from '../../bootstrap/marker.ts';
 import { decodeStored } from '../../codec/stored.ts';
 import { requestFields } from '../../config/fields/requests.ts';
 import type { Config } from '../../config/index.ts';
+import { resyncOperation } from '../../protocol/controller-work.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
@@ -70,7 +71,10 @@ async function* copy({ deployment, tenant: target }: ManagedCluster, source: Ten
   await target.updateSettings((current) => ({ ...current, inherited }));
   const config = await target.config();
   for (; !reader.done; yield) await reader.nextPage((records) => writeEntries(entriesOf(records), config, commit));
-  if (marker !== undefined) await commit([{ type: 'put', key: marker.key, value: marker.value, meta: marker.meta }]);
+  if (marker === undefined) return {};
+  const synced = syncedFor(config);
+  const apis = parseMarker(marker)?.synced?.apis ?? '';
+  await commit([markerOperation({ ...synced, apis }), ...(apis === synced.apis ? [] : [resyncOperation()])]);
   return {};
 }
 

@@ -1,6 +1,7 @@
 /** Writes copied objects into a cluster that serves no clients, with the records and work that they imply. */
-import { mapOf } from '../../api/fields.ts';
-import type { JsonObject } from '../../api/object.ts';
+import { decodeProtectedHeader } from 'jose';
+import { mapOf, text } from '../../api/fields.ts';
+import type { JsonObject, KubeObject } from '../../api/object.ts';
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import type { Config } from '../../config/index.ts';
 import { visitPage } from '../../keyspace/single-page.ts';
@@ -15,6 +16,7 @@ import {
 import { portKey } from '../../registry/services/allocation.ts';
 import { specOf } from '../../registry/services/fields.ts';
 import { nodePortsOf } from '../../registry/services/node-ports.ts';
+import { TOKEN_SECRET } from '../../resources/controlled.ts';
 import { ttlOf, workOfPut } from '../../resources/meta.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { jsonLine } from './format.ts';
@@ -44,15 +46,26 @@ export const putJson = (key: string, value: object): Extract<Operation, { type: 
 
 export const deletesOf = (records: StoredRecord[]): Operation[] => records.map(({ key }) => ({ type: 'delete', key }));
 
+/** A token that another cluster signed is useless here, and would give this cluster's readers access to that one. */
+function withoutForeignToken(secret: KubeObject, config: Config): JsonObject | undefined {
+  const { token, ...data } = mapOf(secret.data);
+  const { serviceAccountKeys: own, serviceAccountPublicKeys: listed, serviceAccountSigningKey: given } = config;
+  try {
+    const { kid } = decodeProtectedHeader(atob(text(token)));
+    return kid === undefined || [...own, ...listed, given].some((key) => key?.kid === kid) ? undefined : { data };
+  } catch {
+    return undefined;
+  }
+}
+
 function serverFields({ key, object }: Entry, config: Config): JsonObject | undefined {
+  if (key.startsWith('/registry/secrets/') && object.type === TOKEN_SECRET) return withoutForeignToken(object, config);
   if (ROOT_CA.test(key)) return { data: { 'ca.crt': config.serverCA } };
   const pick = SERVER_FIELDS[key];
   if (pick === undefined) return undefined;
   const all = bootstrapObjects({ config, now: new Date(0), identity: '' }).map((own) => own.object);
-  return pick(
-    all.find(({ kind, metadata }) => kind === object.kind && metadata.name === object.metadata.name)!,
-    object,
-  );
+  const own = all.find(({ kind, metadata }) => kind === object.kind && metadata.name === object.metadata.name);
+  return own && pick(own, object);
 }
 
 /** The work is that of a new object, which includes whatever was pending in the source. */

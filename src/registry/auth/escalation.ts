@@ -67,6 +67,10 @@ function covers(owned: PolicyRule, wanted: PolicyRule): boolean {
   );
 }
 
+/** The parts of the wanted rules that no owned rule covers. */
+export const uncoveredRules = (owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] =>
+  wanted.flatMap(breakDown).filter((w) => !owned.some((o) => covers(o, w)));
+
 /** Joins the verbs of broken-down rules that differ in nothing else. */
 function compact(rules: readonly PolicyRule[]): PolicyRule[] {
   const bySubject = new Map<string, PolicyRule>();
@@ -116,7 +120,7 @@ function missingRights(
     if (rules === undefined) faults.push(`${resource}.${GROUP} ${JSON.stringify(binding.roleRef.name)} not found`);
     else owned.push(...rules);
   }
-  const missing = wanted.flatMap(breakDown).filter((w) => !owned.some((o) => covers(o, w)));
+  const missing = uncoveredRules(owned, wanted);
   if (missing.length === 0) return undefined;
   const lines = [...new Set(compact(missing).map(describeRule))].sort();
   const who = `user ${JSON.stringify(user.name)} (groups=${list(user.groups)})`;

@@ -14,6 +14,9 @@ export interface Range {
 
 export const familyOf = (address: string): Family => (address.includes(':') ? 'IPv6' : 'IPv4');
 
+/** An address as a number; undefined for other text. */
+export const parseAddress = (text: string): bigint | undefined => parseLeniently(text)?.address;
+
 /** A number as an address in canonical form (RFC 5952). */
 export const formatAddress = (value: bigint, family: Family): string => addressText(family === 'IPv4' ? 4 : 6, value);
 
@@ -38,7 +41,7 @@ const lastOffset = ({ family, size }: Range): bigint => size - (family === 'IPv4
 
 /** Whether an address is in a range and may be given out. */
 export function isUsable(range: Range, address: string): boolean {
-  const offset = (parseLeniently(address)?.address ?? 0n) - range.first;
+  const offset = (parseAddress(address) ?? 0n) - range.first;
   return familyOf(address) === range.family && offset >= 1n && offset <= lastOffset(range);
 }
 

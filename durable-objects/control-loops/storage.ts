@@ -1,0 +1,66 @@
+/** Keeps claims, volumes and attributes classes while they are in use, and lets them go afterwards. */
+import { builtinRow } from '../../src/admission/lookup.ts';
+import { at, mapOf, objects, text } from '../../src/api/fields.ts';
+import type { KubeObject } from '../../src/api/object.ts';
+import {
+  attributesClassesOf,
+  claimUidOf,
+  ephemeralVolumesOf,
+  isShutDown,
+  nodeNameOf,
+  owningPod,
+  PV_PROTECTION,
+  PVC_PROTECTION,
+  phaseOf,
+  VAC_PROTECTION,
+} from '../../src/resources/controlled.ts';
+import { type Cluster, core } from './cluster.ts';
+
+const [pods, claims, volumes] = [core('pods'), core('persistentvolumeclaims'), core('persistentvolumes')];
+const attributesClasses = builtinRow('storage.k8s.io/v1', 'volumeattributesclasses');
+
+/** An unscheduled pod does not count: no kubelet starts it with a claim that is being deleted. */
+function uses(pod: KubeObject, claim: KubeObject): boolean {
+  if (nodeNameOf(pod) === '') return false;
+  const { name } = claim.metadata;
+  if (objects(at(pod, 'spec', 'volumes')).some((volume) => at(volume, 'persistentVolumeClaim', 'claimName') === name))
+    return true;
+  if (isShutDown(pod) || owningPod(claim)?.uid !== pod.metadata.uid) return false;
+  return ephemeralVolumesOf(pod).some((volume) => `${pod.metadata.name}-${text(volume.name)}` === name);
+}
+
+export async function protectClaim(cluster: Cluster, item: string): Promise<void> {
+  const [namespace = '', name = ''] = item.split('/');
+  await cluster.protect(claims, await cluster.get(claims, namespace, name), PVC_PROTECTION, (claim) =>
+    cluster.some(pods, { namespace }, (pod) => uses(pod, claim)),
+  );
+}
+
+export async function protectVolume(cluster: Cluster, name: string): Promise<void> {
+  const isBound = (volume: KubeObject): boolean => phaseOf(volume) === 'Bound';
+  await cluster.protect(volumes, await cluster.get(volumes, '', name), PV_PROTECTION, isBound);
+}
+
+export async function protectAttributesClass(cluster: Cluster, name: string): Promise<void> {
+  const refers = (object: KubeObject): boolean => attributesClassesOf(object).includes(name);
+  const isInUse = async (): Promise<boolean> =>
+    (await cluster.some(volumes, {}, refers)) || cluster.some(claims, {}, refers);
+  await cluster.protect(attributesClasses, await cluster.get(attributesClasses, '', name), VAC_PROTECTION, isInUse);
+}
+
+/** Marks a volume without a claim Available, and one whose claim is gone Released. It binds nothing. */
+export async function updateVolumePhase(cluster: Cluster, name: string): Promise<void> {
+  const volume = await cluster.get(volumes, '', name);
+  const phase = volume && (await nextPhase(cluster, volume));
+  if (volume !== undefined && phase !== undefined && phase !== phaseOf(volume))
+    await cluster.patch(volumes, volume, { status: { phase, message: null } }, 'status');
+}
+
+async function nextPhase(cluster: Cluster, volume: KubeObject): Promise<string | undefined> {
+  const uid = claimUidOf(volume);
+  if (uid === '') return phaseOf(volume) === 'Bound' ? undefined : 'Available';
+  if (phaseOf(volume) === 'Failed') return undefined;
+  const reference = mapOf(at(volume, 'spec', 'claimRef'));
+  const claim = await cluster.get(claims, text(reference.namespace), text(reference.name));
+  return claim?.metadata.uid === uid ? undefined : 'Released';
+}

@@ -1,0 +1,233 @@
+/** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
+import { at, condition, list, objects, text, texts } from '../api/fields.ts';
+import { deepEqual, type KubeObject } from '../api/object.ts';
+import { claimNames, resourceClaimNames } from '../authz/node-relations.ts';
+import { controllerWork as work } from '../protocol/controller-work.ts';
+import type { WorkItem } from '../protocol/keyspace.ts';
+import * as is from './controlled.ts';
+
+export interface Change {
+  /** The new state; for a deletion, the last one. */
+  object: KubeObject;
+  /** Undefined for a creation or deletion. */
+  old?: KubeObject | undefined;
+  gone?: boolean;
+  /** The time of a write through the API. Undefined for an object that is copied or looked at again. */
+  now?: Date | undefined;
+}
+
+type Trigger = (change: Change) => (WorkItem | false | undefined)[];
+
+/** Leaves time for a client that deletes and creates an object in two steps. */
+const REPAIR_DELAY_MS = 3_000;
+/** How long a node may be missing before its pods are collected. */
+const QUARANTINE_MS = 40_000;
+/** Pods that are deleted within this interval share an item. */
+const POD_BATCH_MS = 5_000;
+
+const nameOf = ({ metadata }: KubeObject): string => metadata.name ?? '';
+const inNamespace = ({ metadata }: KubeObject, name = metadata.name): string => `${metadata.namespace}/${name}`;
+const nonEmpty = (names: Iterable<string>): string[] => [...new Set(names)].filter((name) => name !== '');
+
+const became = ({ object, old, gone }: Change, test: (object: KubeObject) => boolean): boolean =>
+  !gone && test(object) && !(old !== undefined && test(old));
+
+const edited = ({ object, old }: Change, ...path: string[]): boolean =>
+  old !== undefined && !deepEqual(at(object, ...path), at(old, ...path));
+
+const needsProtection = ({ object, gone }: Change, finalizer: string): boolean =>
+  !gone && is.protectionIsDue(object, finalizer);
+
+/** For an object that the server owns, after an edit or deletion. */
+const repair = ({ now, old, gone }: Change): WorkItem | undefined =>
+  now && (gone || old) ? work('server-objects', '', now.getTime() + REPAIR_DELAY_MS) : undefined;
+
+const repairIfNamed = (change: Change, ...names: string[]): WorkItem | undefined =>
+  names.includes(inNamespace(change.object)) ? repair(change) : undefined;
+
+const addressReleased: WorkItem = { ...work('service-cidr'), ifTerm: is.TERMINATING_CIDR };
+
+function releasedClasses({ object, old, gone }: Change): WorkItem[] {
+  const kept = gone ? [] : is.attributesClassesOf(object);
+  return nonEmpty(is.attributesClassesOf(old ?? object))
+    .filter((name) => !kept.includes(name))
+    .map((name) => work('volumeattributesclass-protection', name));
+}
+
+function terminatingPod(pod: KubeObject): WorkItem | undefined {
+  const { deletionTimestamp = '', deletionGracePeriodSeconds: grace = 0, finalizers = [] } = pod.metadata;
+  if (grace === 0 && (finalizers.length === 0 || is.isTerminal(pod))) return undefined;
+  if (is.nodeNameOf(pod) === '') return work('podgc', `unscheduled/${inNamespace(pod)}`);
+  const due = Math.max(0, Date.parse(deletionTimestamp) - Number(grace) * 1000) + QUARANTINE_MS;
+  return work('podgc', `terminating/${is.nodeNameOf(pod)}`, Math.ceil(due / POD_BATCH_MS) * POD_BATCH_MS);
+}
+
+const pod: Trigger = (change) => {
+  const { object, old, gone } = change;
+  const isNew = old === undefined && !gone;
+  const volumes = gone || became(change, is.isShutDown) ? nonEmpty(claimNames(object)) : [];
+  const devices = gone || became(change, is.isPodDone) ? nonEmpty(resourceClaimNames(object)) : [];
+  const claimsDevices = list(at(object, 'spec', 'resourceClaims')).length > 0;
+  return [
+    became(change, is.isDeleting) && terminatingPod(object),
+    isNew && is.ephemeralVolumesOf(object).length > 0 && work('ephemeral-volume', inNamespace(object)),
+    claimsDevices &&
+      (isNew || edited(change, 'spec', 'nodeName')) &&
+      work('resource-claim', `pod/${inNamespace(object)}`),
+    ...volumes.map((name) => work('pvc-protection', inNamespace(object, name))),
+    ...devices.map((name) => work('resource-claim', `claim/${inNamespace(object, name)}`)),
+  ];
+};
+
+const node: Trigger = (change) => {
+  const { object, gone, now } = change;
+  const name = nameOf(object);
+  const ifTerm = `node:${name}`;
+  return [
+    (gone || object.metadata.annotations?.[is.NODE_TTL] === undefined) && work('ttl', name),
+    gone && now && { ...work('podgc', `orphaned/${name}`, now.getTime() + QUARANTINE_MS), ifTerm },
+    became(change, is.isOutOfService) && { ...work('podgc', `terminating/${name}`), ifTerm },
+  ];
+};
+
+const persistentVolumeClaim: Trigger = (change) => {
+  const { object, gone } = change;
+  const [volume, owner] = [text(at(object, 'spec', 'volumeName')), is.owningPod(object)];
+  return [
+    needsProtection(change, is.PVC_PROTECTION) && work('pvc-protection', inNamespace(object)),
+    gone && volume !== '' && work('persistentvolume', volume),
+    gone && owner && work('ephemeral-volume', inNamespace(object, owner.name)),
+    ...releasedClasses(change),
+  ];
+};
+
+const persistentVolume: Trigger = (change) => {
+  const { object, old, gone } = change;
+  const phaseIsDue = !gone && (old === undefined || edited(change, 'spec', 'claimRef'));
+  const isDue = phaseIsDue || needsProtection(change, is.PV_PROTECTION);
+  return [isDue && work('persistentvolume', nameOf(object)), ...releasedClasses(change)];
+};
+
+const resourceClaim: Trigger = (change) => {
+  const { object, old, gone } = change;
+  const owner = is.owningPod(object);
+  if (gone) return [owner && work('resource-claim', `pod/${inNamespace(object, owner.name)}`)];
+  const isReserved = objects(at(object, 'status', 'reservedFor')).length > 0;
+  const isDue =
+    (is.isDeleting(object) && is.hasFinalizer(object, is.RESOURCE_CLAIM_PROTECTION)) ||
+    (old === undefined ? isReserved || owner !== undefined : edited(change, 'status', 'reservedFor'));
+  const awaitsPod = !isReserved && became(change, (claim) => at(claim, 'status', 'allocation') !== undefined);
+  return [
+    isDue && work('resource-claim', `claim/${inNamespace(object)}`),
+    awaitsPod && work('resource-claim', `namespace/${object.metadata.namespace}`),
+  ];
+};
+
+/** Subjects are `NAMESPACE/ACCOUNT/SECRET`; without a Secret, all of the account's. */
+const tokenWork = ({ metadata }: KubeObject, account: string, secret = ''): WorkItem =>
+  work('serviceaccount-token', `${metadata.namespace}/${account}/${secret}`);
+
+function secret({ object }: Change): ReturnType<Trigger> {
+  const { namespace, annotations } = object.metadata;
+  return [
+    object.type === is.TOKEN_SECRET && tokenWork(object, annotations?.[is.ACCOUNT_NAME] ?? '', nameOf(object)),
+    object.type === is.BOOTSTRAP_TOKEN_SECRET && namespace === 'kube-system' && work('bootstrapsigner'),
+  ];
+}
+
+const configMap: Trigger = (change) => {
+  const { object, old, gone } = change;
+  const { namespace = '', name } = object.metadata;
+  return [
+    name === 'kube-root-ca.crt' && old && { loop: 'namespace', item: namespace },
+    !gone && inNamespace(object) === 'kube-public/cluster-info' && work('bootstrapsigner'),
+    repairIfNamed(
+      change,
+      'kube-system/extension-apiserver-authentication',
+      'kube-system/kube-apiserver-legacy-service-account-token-tracking',
+    ),
+  ];
+};
+
+const service: Trigger = (change) => {
+  const { object, old, gone } = change;
+  const hadAddress = texts(at(old ?? object, 'spec', 'clusterIPs')).some((address) => address !== 'None');
+  return [
+    gone && repairIfNamed(change, 'default/kubernetes'),
+    hadAddress && (gone || edited(change, 'spec', 'clusterIPs')) && addressReleased,
+  ];
+};
+
+const serviceCidr: Trigger = (change) => {
+  const { object, gone } = change;
+  const isReady = condition(at(object, 'status', 'conditions'), 'Ready')?.status === 'True';
+  const isSettled = isReady && !is.isDeleting(object) && is.hasFinalizer(object, is.SERVICE_CIDR_PROTECTION);
+  return [
+    !gone && (!isSettled || edited(change, 'spec')) && work('service-cidr'),
+    nameOf(object) === 'kubernetes' && (gone || !isReady) && repair(change),
+  ];
+};
+
+/** The allocator's own writes do not pass through here. */
+function ipAddress({ object, gone, now }: Change): ReturnType<Trigger> {
+  if (now === undefined || !is.isAllocatorAddress(object)) return [];
+  const { namespace = '', name = '' } = at(object, 'spec', 'parentRef') as Record<string, string>;
+  const subject = `${nameOf(object)}/${namespace}/${name}`;
+  return [work('ipaddress-repair', subject, now.getTime() + REPAIR_DELAY_MS), gone && addressReleased];
+}
+
+const flowControl: Trigger = (change) => {
+  const { object, old, gone } = change;
+  const isDefault = (old ?? object).metadata.annotations?.[is.AUTO_UPDATE_SPEC] !== undefined;
+  return [isDefault && (gone || edited(change, 'spec') || edited(change, 'metadata', 'annotations')) && repair(change)];
+};
+
+const endpoints: Trigger = (change) => [repairIfNamed(change, 'default/kubernetes')];
+
+const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
+  ['v1 Pod', pod],
+  ['v1 Node', node],
+  ['v1 PersistentVolumeClaim', persistentVolumeClaim],
+  ['v1 PersistentVolume', persistentVolume],
+  ['v1 Secret', secret],
+  ['v1 ConfigMap', configMap],
+  ['v1 Service', service],
+  ['v1 Endpoints', endpoints],
+  ['v1 Namespace', (change) => [change.gone && nameOf(change.object) === 'kube-node-lease' && repair(change)]],
+  [
+    'v1 ServiceAccount',
+    (change) => [(change.gone || edited(change, 'secrets')) && tokenWork(change.object, nameOf(change.object))],
+  ],
+  ['discovery.k8s.io/v1 EndpointSlice', endpoints],
+  [
+    'coordination.k8s.io/v1 Lease',
+    (change) => [
+      change.gone && !!change.object.metadata.labels?.['apiserver.kubernetes.io/identity'] && repair(change),
+    ],
+  ],
+  ['networking.k8s.io/v1 ServiceCIDR', serviceCidr],
+  ['networking.k8s.io/v1 IPAddress', ipAddress],
+  ['flowcontrol.apiserver.k8s.io/v1 FlowSchema', flowControl],
+  ['flowcontrol.apiserver.k8s.io/v1 PriorityLevelConfiguration', flowControl],
+  ['resource.k8s.io/v1 ResourceClaim', resourceClaim],
+  [
+    'resource.k8s.io/v1 ResourceClaimTemplate',
+    ({ object, old, gone }) => [!old && !gone && work('resource-claim', `namespace/${object.metadata.namespace}`)],
+  ],
+  [
+    'storage.k8s.io/v1 VolumeAttributesClass',
+    (change) => [
+      needsProtection(change, is.VAC_PROTECTION) && work('volumeattributesclass-protection', nameOf(change.object)),
+    ],
+  ],
+]);
+
+/** Takes objects in their storage version. */
+export function triggeredWork(change: Change): WorkItem[] {
+  const trigger = triggers.get(`${change.object.apiVersion} ${change.object.kind}`);
+  return trigger?.(change).filter((item): item is WorkItem => Boolean(item)) ?? [];
+}
+
+export function triggerTerms(object: KubeObject): string[] {
+  return object.kind === 'ServiceCIDR' && is.isDeleting(object) ? [is.TERMINATING_CIDR] : [];
+}
