@@ -5,7 +5,7 @@ import { mapOf, text } from '../api/fields.ts';
 import { deepEqual, type JsonValue } from '../api/object.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
-import { requireSigner } from './permission.ts';
+import { onlyCollectionFields, requireSigner } from './permission.ts';
 
 const REQUESTS = 'certificates.k8s.io/certificatesigningrequests';
 const CLIENT_SIGNER = 'kubernetes.io/kube-apiserver-client';
@@ -71,7 +71,7 @@ export const clusterTrustBundleAttest: Plugin = {
   validate: async (attributes) => {
     const { object, old } = attributes;
     const signer = signerOf(object?.spec);
-    if (signer === '' || (old !== undefined && deepEqual(object?.spec ?? null, old.spec ?? null))) return;
+    if (signer === '' || (old !== undefined && onlyCollectionFields(object!, old))) return;
     await requireSigner(attributes.ctx, 'attest', signer, () =>
       refuse(attributes, `user not permitted to attest for signerName ${JSON.stringify(signer)}`),
     );

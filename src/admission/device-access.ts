@@ -1,3 +1,4 @@
+import { devicesToV1 } from '../api/conversions/devices.ts';
 import { mapOf, objects, text } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
@@ -125,9 +126,9 @@ export async function deviceAccessFaults(
 ): Promise<StatusCause[]> {
   if (resource.group !== GROUP) return [];
   const namespace = object.metadata.namespace ?? '';
-  if (resource.resource === 'resourceclaimtemplates') return templateFaults(ctx, object, old);
+  if (resource.resource === 'resourceclaimtemplates') return templateFaults(ctx, devicesToV1(object), old);
   if (resource.resource !== 'resourceclaims') return [];
-  const out = await adminFaults(ctx, namespace, adminField(subresource, object, old));
+  const out = await adminFaults(ctx, namespace, adminField(subresource, devicesToV1(object), old));
   if (subresource !== 'status') return out;
   const [status, before] = [mapOf(object.status), mapOf(old?.status)];
   out.push(...(await bindingFaults(ctx, status, before)));

@@ -1,3 +1,4 @@
+import { isEnabled } from '../api/features.ts';
 import { mapOf, text } from '../api/fields.ts';
 import { deepCopy, deepEqual, type KubeObject } from '../api/object.ts';
 import { nodeOf } from '../authz/node.ts';
@@ -66,6 +67,7 @@ const KUBELET_SIGNERS: readonly string[] = [
 
 const restrictRequest: Restriction = (attributes, node) => {
   if (attributes.operation !== 'CREATE') return;
+  if (isEnabled(attributes.ctx.config?.featureGates, 'AllowInsecureKubeletCertificateSigningRequests')) return;
   const { signerName, request } = mapOf(attributes.object?.spec);
   if (!KUBELET_SIGNERS.includes(text(signerName))) return;
   const expected = `system:node:${node}`;

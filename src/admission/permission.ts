@@ -1,3 +1,4 @@
+import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { Attributes as Question } from '../policy/authorizer.ts';
@@ -48,4 +49,13 @@ export async function requireSigner(
   const names = [signer, `${signer.split('/')[0]}/*`];
   const wanted = names.map((name) => ({ verb, group: 'certificates.k8s.io', resource: 'signers', name }));
   await requireAny(ctx, wanted, refusal);
+}
+
+/** Whether an update changes nothing but what garbage collection needs: owner references and finalizers. */
+export function onlyCollectionFields(object: KubeObject, old: KubeObject): boolean {
+  const strip = ({ metadata, ...rest }: KubeObject): JsonObject => {
+    const { ownerReferences: _o, finalizers: _f, managedFields: _m, resourceVersion: _r, ...kept } = metadata;
+    return { ...rest, metadata: kept };
+  };
+  return deepEqual(strip(object), strip(old));
 }

@@ -1,3 +1,4 @@
+import { type Gate, isEnabled } from '../api/features.ts';
 import type { Settings } from '../config/admission/configuration.ts';
 import { chosen, type PluginChoice } from '../config/admission/order.ts';
 import type { Config } from '../config/index.ts';
@@ -90,8 +91,17 @@ function run(choice: PluginChoice, settings: Settings): readonly Plugin[] {
   return chosen(choice).flatMap((name) => byName.get(name) ?? []);
 }
 
+const PLUGIN_GATES: Readonly<Record<string, Gate>> = {
+  MutatingAdmissionPolicy: 'MutatingAdmissionPolicy',
+  PodTopologyLabels: 'PodTopologyLabelsAdmission',
+};
+
 /** The plugins that run in a cluster, in order. To be asked for once: they may keep count of what they saw. */
-export const enabledPlugins = (config: Config): readonly Plugin[] => run(config.admissionPlugins, settingsOf(config));
+export const enabledPlugins = (config: Config): readonly Plugin[] =>
+  run(config.admissionPlugins, settingsOf(config)).filter(({ name }) => {
+    const gate = PLUGIN_GATES[name];
+    return gate === undefined || isEnabled(config.featureGates, gate);
+  });
 
 /** The plugins that look at a request. */
 export const pluginsOf = (ctx: RequestContext): readonly Plugin[] =>

@@ -1,4 +1,5 @@
 import { autoscalerFromV2, autoscalerToV2 } from './conversions/autoscaler.ts';
+import { devicesToV1, devicesToV1beta1, isDeviceV1beta1 } from './conversions/devices.ts';
 import { eventFromCore, eventToCore } from './conversions/event.ts';
 import type { KubeObject } from './object.ts';
 import type { Resource } from './resource.ts';
@@ -35,7 +36,10 @@ export function storageVersion(resource: Resource): string {
 export function convertTo(object: KubeObject, groupVersion: string): KubeObject {
   if (object.apiVersion === groupVersion) return object;
   const conversion = conversions.get(`${object.kind} ${object.apiVersion} ${groupVersion}`);
-  return conversion?.(object) ?? { ...object, apiVersion: groupVersion };
+  if (conversion !== undefined) return conversion(object);
+  return isDeviceV1beta1(groupVersion)
+    ? devicesToV1beta1(object)
+    : { ...devicesToV1(object), apiVersion: groupVersion };
 }
 
 /** The object in the version of a row. */

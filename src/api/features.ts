@@ -29,3 +29,30 @@ export function isEnabled(gates: FeatureGates | undefined, gate: Gate): boolean 
 /** The gates that differ from their defaults. */
 export const changedGates = (gates: FeatureGates): [Gate, GateSpec][] =>
   [...gateSpecs].filter(([gate, spec]) => isEnabled(gates, gate) !== spec.default);
+
+let current: FeatureGates | undefined;
+
+/** Runs synchronous validation under a cluster's gates, which the validators read with {@link isOn}. */
+export function withGates<T>(gates: FeatureGates | undefined, validate: () => T): T {
+  const outer = current;
+  current = gates;
+  try {
+    return validate();
+  } finally {
+    current = outer;
+  }
+}
+
+/** Outside {@link withGates}, the default. */
+export const isOn = (gate: Gate): boolean => isEnabled(current, gate);
+
+const GATED_PATHS: ReadonlyMap<string, Gate> = new Map([
+  ['/flagz', 'ComponentFlagz'],
+  ['/statusz', 'ComponentStatusz'],
+]);
+
+/** Whether a non-resource path belongs to a disabled feature. */
+export function isPathDisabled(gates: FeatureGates | undefined, path: string): boolean {
+  const gate = GATED_PATHS.get(path);
+  return gate !== undefined && !isEnabled(gates, gate);
+}

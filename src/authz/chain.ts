@@ -1,3 +1,4 @@
+import type { FeatureGates } from '../api/features.ts';
 import { parseAbacPolicy } from '../config/authz/abac.ts';
 import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
 import type { Config } from '../config/index.ts';
@@ -10,17 +11,17 @@ import { authorizeByRbac } from './rbac.ts';
 import { WebhookAuthorizer } from './webhook/index.ts';
 
 const rbac: Authorizer = (attributes, { bundle }) => authorizeByRbac(bundle.rbac, attributes);
-const node: Authorizer = (attributes, { keyspace }) => authorizeByNode(attributes, keyspace);
 
 function authorizerOf(
   { type, webhook }: AuthorizerConfiguration,
   abacPolicies: ReturnType<typeof parseAbacPolicy>,
   runtime: ReviewRuntime,
   now: () => Date,
+  gates?: FeatureGates,
 ): Authorizer {
   switch (type) {
     case 'Node':
-      return node;
+      return (attributes, { keyspace }) => authorizeByNode(attributes, keyspace, gates);
     case 'RBAC':
       return rbac;
     case 'ABAC':
@@ -42,10 +43,11 @@ export function authorizerChain(
   { authorizers, abacPolicy }: Config['authorization'],
   runtime: ReviewRuntime,
   now: () => Date,
+  gates?: FeatureGates,
 ): AuthorizerChain {
   const abac = parseAbacPolicy(abacPolicy);
   return {
-    authorizers: authorizers.map((one) => authorizerOf(one, abac, runtime, now)),
+    authorizers: authorizers.map((one) => authorizerOf(one, abac, runtime, now, gates)),
     types: authorizers.map(({ type }) => type),
     abac,
   };

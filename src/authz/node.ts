@@ -1,6 +1,8 @@
 import bootstrap from '#tables/bootstrap';
+import type { FeatureGates } from '../api/features.ts';
 import type { UserInfo } from '../api/identity.ts';
 import type { JsonValue } from '../api/object.ts';
+import { gatedRules } from '../config/bootstrap-table.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { policyRules } from '../policy/rbac-index.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
@@ -152,11 +154,16 @@ const rules: ReadonlyMap<string, Rule> = new Map([
  * The Node authorizer: users `system:node:NAME` in `system:nodes` reach their own Node and what the pods bound to it
  * refer to, and the rest by the rules of the bootstrap role. No opinion on anyone else.
  */
-export async function authorizeByNode(attributes: Attributes, keyspace: Keyspace): Promise<Verdict> {
+export async function authorizeByNode(
+  attributes: Attributes,
+  keyspace: Keyspace,
+  gates?: FeatureGates,
+): Promise<Verdict> {
   const node = nodeOf(attributes.user);
   if (node === undefined) return noOpinion('');
   if (node === '') return noOpinion(`unknown node for user ${JSON.stringify(attributes.user.name)}`);
   const rule = attributes.isResourceRequest ? rules.get(`${attributes.group}/${attributes.resource}`) : undefined;
   if (rule !== undefined) return rule({ node, attributes, keyspace });
-  return nodeRules.some((r) => ruleAllows(r, attributes)) ? allow : noOpinion('');
+  const all = [...nodeRules, ...policyRules(gatedRules(gates, 'system:node'))];
+  return all.some((r) => ruleAllows(r, attributes)) ? allow : noOpinion('');
 }

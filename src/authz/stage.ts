@@ -21,7 +21,7 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
   outbound = unreachable,
   sleep = pause,
 }) => {
-  const chain = authorizerChain(config.authorization, { outbound, sleep }, now);
+  const chain = authorizerChain(config.authorization, { outbound, sleep }, now, config.featureGates);
   const anonymousBudget = unauthenticatedBudget();
   return async (c, next) => {
     const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;

@@ -1,10 +1,11 @@
 /** The default objects of a cluster, as its APIs and feature gates change them. */
 import table from '#tables/bootstrap';
-import { type Gate, isEnabled } from '../api/features.ts';
+import { type FeatureGates, type Gate, isEnabled, isPathDisabled } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { type ApiSettings, servedApis } from './served-apis.ts';
 
 const RBAC = 'rbac.authorization.k8s.io';
+const DRA = 'resource.k8s.io';
 const READ = ['get', 'list', 'watch'];
 
 /** Priorities of the versions that are off by default. Their groups have the priority of `v1`. */
@@ -54,9 +55,16 @@ interface GatedRole {
   subject?: JsonObject;
 }
 
+const TAINT_EVICTION = 'system:controller:device-taint-eviction-controller';
 const PUBLISHER = 'kube-apiserver-serving-clustertrustbundle-publisher';
 
 const GATED_ROLES: readonly GatedRole[] = [
+  { gate: 'DRADeviceTaintRules', name: 'system:kube-scheduler', rules: [rule(DRA, 'devicetaintrules', READ)] },
+  {
+    gate: 'DRADeviceTaintRules',
+    name: TAINT_EVICTION,
+    rules: [rule(DRA, 'devicetaintrules/status', ['patch', 'update']), rule(DRA, 'devicetaintrules', READ)],
+  },
   { gate: 'ClusterTrustBundle', name: 'system:node', rules: [trustBundles(READ)] },
   {
     gate: 'ClusterTrustBundle',
@@ -90,23 +98,46 @@ const rbacObject = (kind: string, name: string, content: JsonObject): KubeObject
   ...content,
 });
 
-/** `#tables/bootstrap` with the APIServices of the served versions, and with the RBAC objects that gates add. */
+/** The rules that gates add to a default role. */
+export const gatedRules = (gates: FeatureGates | undefined, role: string): JsonObject[] =>
+  GATED_ROLES.filter(({ gate, name }) => name === role && isEnabled(gates, gate)).flatMap(({ rules }) => rules);
+
+interface DefaultRole {
+  metadata: { name: string };
+  rules?: { nonResourceURLs?: string[] }[] | null;
+}
+
+function withGatedRules(role: DefaultRole, gates: FeatureGates): object {
+  if (!role.rules) return role;
+  const own = role.rules.map((one) =>
+    one.nonResourceURLs
+      ? { ...one, nonResourceURLs: one.nonResourceURLs.filter((path) => !isPathDisabled(gates, path)) }
+      : one,
+  );
+  return { ...role, rules: [...own, ...gatedRules(gates, role.metadata.name)] };
+}
+
+/** `#tables/bootstrap` with the APIServices of the served versions, and with RBAC objects as the gates have them. */
 export function bootstrapTable(config: ApiSettings): typeof table {
-  const gated = GATED_ROLES.filter(({ gate }) => isEnabled(config.featureGates, gate));
-  const added = gated.filter(({ subject }) => subject !== undefined);
-  const extended = table.clusterroles.map((role) => {
-    const rules = gated.filter(({ name }) => name === role.metadata.name).flatMap((one) => one.rules);
-    return rules.length === 0 ? role : { ...role, rules: [...(role.rules ?? []), ...rules] };
-  });
-  const bindingOf = ({ name, subject }: GatedRole): KubeObject =>
-    rbacObject('ClusterRoleBinding', name, {
-      roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name },
-      subjects: [subject!],
-    });
+  const { featureGates: gates } = config;
+  const added = GATED_ROLES.filter(({ gate, subject }) => subject !== undefined && isEnabled(gates, gate));
+  const exists = ({ metadata }: DefaultRole): boolean =>
+    metadata.name !== TAINT_EVICTION || isEnabled(gates, 'DRADeviceTaints');
   return {
     ...table,
     apiservices: [...servedApis(config).keys()].flatMap((groupVersion) => localApiService(groupVersion) ?? []),
-    clusterroles: [...extended, ...added.map(({ name, rules }) => rbacObject('ClusterRole', name, { rules }))],
-    clusterrolebindings: [...table.clusterrolebindings, ...added.map(bindingOf)],
+    clusterroles: [
+      ...(table.clusterroles as DefaultRole[]).filter(exists).map((role) => withGatedRules(role, gates)),
+      ...added.map(({ name, rules }) => rbacObject('ClusterRole', name, { rules })),
+    ],
+    clusterrolebindings: [
+      ...table.clusterrolebindings.filter(exists),
+      ...added.map(({ name, subject }) =>
+        rbacObject('ClusterRoleBinding', name, {
+          roleRef: { apiGroup: RBAC, kind: 'ClusterRole', name },
+          subjects: [subject!],
+        }),
+      ),
+    ],
   } as typeof table;
 }

@@ -39,16 +39,8 @@ type Resources = readonly [groupVersion: string, resources: string];
 
 /** What kube-apiserver would serve if asked and Gunwale cannot, except resources whose feature gate is refused anyway. */
 export const UNIMPLEMENTED: readonly Resources[] = [
-  ['admissionregistration.k8s.io/v1beta1', 'mutatingadmissionpolicies mutatingadmissionpolicybindings'],
-  ['admissionregistration.k8s.io/v1alpha1', 'mutatingadmissionpolicies mutatingadmissionpolicybindings'],
-  ['coordination.k8s.io/v1beta1', 'leasecandidates'],
-  ['coordination.k8s.io/v1alpha2', 'leasecandidates'],
   ['internal.apiserver.k8s.io/v1alpha1', 'storageversions'],
-  ['networking.k8s.io/v1beta1', 'ipaddresses servicecidrs'],
-  ['resource.k8s.io/v1beta2', 'deviceclasses devicetaintrules resourceclaims resourceclaimtemplates resourceslices'],
-  ['resource.k8s.io/v1beta1', 'deviceclasses resourceclaims resourceclaimtemplates resourceslices'],
-  ['resource.k8s.io/v1alpha3', 'devicetaintrules resourcepoolstatusrequests'],
-  ['storage.k8s.io/v1beta1', 'volumeattributesclasses'],
+  ['resource.k8s.io/v1alpha3', 'resourcepoolstatusrequests'],
 ];
 
 const STILL_IN_FORCE = 'the stored objects would stay in force with no way to change them';

@@ -1,4 +1,5 @@
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
+import { isPathDisabled } from '../api/features.ts';
 import type { Apis } from '../api/resource.ts';
 import { versionInfo } from '../api/version.ts';
 import { servedApis } from '../config/served-apis.ts';
@@ -50,7 +51,9 @@ export function unknownPath(path: string, served?: Apis): Response {
 export function answerDiscovery(request: DiscoveryRequest, deps: DiscoveryDeps): Answer {
   const parts = request.path.split('/').slice(1);
   while (parts.length > 1 && parts.at(-1) === '') parts.pop();
-  return sections.get(parts[0] ?? '')?.(request, deps, parts);
+  return isPathDisabled(deps.config?.featureGates, request.path)
+    ? undefined
+    : sections.get(parts[0] ?? '')?.(request, deps, parts);
 }
 
 const catalogFor = ({ custom, aggregated, config }: DiscoveryDeps): Catalog =>
@@ -67,7 +70,7 @@ const health: Section = ({ path, query }, deps, parts) => {
 };
 
 const root: Section = ({ path }, deps) =>
-  path === '/' || path === '/index.html' ? rawJson({ paths: rootPaths(catalogFor(deps)) }) : undefined;
+  path === '/' || path === '/index.html' ? rawJson({ paths: rootPaths(deps) }) : undefined;
 
 const version: Section = (request, _, parts) => {
   if (parts.length > 1) return undefined;
@@ -106,7 +109,7 @@ const apis: Section = (request, deps, parts) => {
 };
 
 const statusz: Section = async (request, deps, parts) => {
-  const paths = rootPaths(catalogFor(deps));
+  const paths = rootPaths(deps);
   return parts.length > 1 || request.path.endsWith('/') ? pageNotFound() : answerStatusz(request, deps, paths);
 };
 
@@ -226,11 +229,11 @@ const fixedPaths = [
   '/version',
 ];
 
-function rootPaths(catalog: Catalog): string[] {
-  const named = catalog.groups.filter((group) => group.name !== '');
+function rootPaths(deps: DiscoveryDeps): string[] {
+  const named = catalogFor(deps).groups.filter((group) => group.name !== '');
   const ofGroups = named.flatMap(({ name, versions }) => [
     `/apis/${name}`,
     ...versions.map(({ groupVersion }) => `/apis/${groupVersion}`),
   ]);
-  return [...fixedPaths, ...ofGroups].sort();
+  return [...fixedPaths.filter((path) => !isPathDisabled(deps.config?.featureGates, path)), ...ofGroups].sort();
 }

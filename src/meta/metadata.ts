@@ -1,3 +1,4 @@
+import { mapOf } from '../api/fields.ts';
 import {
   deepEqual,
   isObject,
@@ -9,12 +10,13 @@ import {
 import type { Resource } from '../api/resource.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { labelValueErrors, qualifiedNameErrors } from './labels.ts';
-import { dnsLabelErrors, type NameRule, nameRule, pathSegment } from './names.ts';
+import { dnsLabelErrors, type NameRule, nameRule, pathSegment, trustBundleName } from './names.ts';
 
 /** Most bytes that the keys and values of all annotations of an object may have together. */
 export const ANNOTATIONS_LIMIT = 262144;
 const MANAGER_LIMIT = 128;
 const SUBRESOURCE_LIMIT = 256;
+const TRUST_BUNDLES = 'certificates.k8s.io/clustertrustbundles';
 const IMMUTABLE = 'field is immutable';
 const standardFinalizers: ReadonlySet<string> = new Set(['kubernetes', 'orphan', 'foregroundDeletion']);
 
@@ -48,6 +50,9 @@ const repeats: ReadonlyMap<string, Repeats> = new Map([
   ['/persistentvolumes', ['create', 'create']],
   ['resource.k8s.io/resourceclaims', ['create', 'update']],
   ['resource.k8s.io/deviceclasses', ['create', 'update']],
+  [TRUST_BUNDLES, ['create', 'update']],
+  ['coordination.k8s.io/leasecandidates', ['update']],
+  ['resource.k8s.io/devicetaintrules', ['update']],
   ['policy/poddisruptionbudgets', []],
   ['/events', []],
 ]);
@@ -260,14 +265,17 @@ const keyOf = (resource: Resource) => `${resource.group}/${resource.resource}`;
 const repeatsOf = (resource: Resource): Repeats =>
   repeats.get(keyOf(resource)) ?? (resource.custom === undefined ? ['update', 'create'] : ['update']);
 
-function validateAsNew(resource: Resource, meta: ObjectMeta): StatusCause[] {
-  const rule = nameRule(resource.group, resource.resource);
+function validateAsNew(resource: Resource, { metadata: meta, spec }: KubeObject): StatusCause[] {
+  const rule =
+    keyOf(resource) === TRUST_BUNDLES
+      ? trustBundleName(text(mapOf(spec).signerName))
+      : nameRule(resource.group, resource.resource);
   return [...validateNew(meta, resource.namespaced, rule), ...validateFinalizerForms(resource, meta)];
 }
 
 /** Causes in the metadata of a new object, as the resource's own validation finds them; empty when it is valid. */
 export function validateMetadata(resource: Resource, object: KubeObject): StatusCause[] {
-  return repeatsOf(resource).length === 0 ? [] : validateAsNew(resource, object.metadata);
+  return repeatsOf(resource).length === 0 ? [] : validateAsNew(resource, object);
 }
 
 /** The checks that every resource gets after its own have passed: names that no URL could hold, and the rest again. */
@@ -287,11 +295,12 @@ export function validateMetadataUpdate(
 ): StatusCause[] {
   const { metadata: meta } = object;
   const out = [...validateNew(meta, resource.namespaced, pathSegment), ...validateChange(meta, old.metadata)];
-  const sameNames = meta.generateName === old.metadata.generateName;
+  // The rule for a trust bundle's name depends on its spec.
+  const sameNames = meta.generateName === old.metadata.generateName && resource.kind !== 'ClusterTrustBundle';
   if (out.length === 0 && subresource === '' && !meta.finalizers?.length && sameNames) return out;
   const own: Repeats = subresource === '' ? repeatsOf(resource) : ['update'];
   for (const check of own) {
-    if (check === 'create') out.push(...validateAsNew(resource, meta));
+    if (check === 'create') out.push(...validateAsNew(resource, object));
     else out.push(...validateChange(meta, old.metadata), ...validateFinalizerForms(resource, meta));
   }
   return out;

@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { exceedsBytes } from '../util/go-strings.ts';
 import { canonicalAddressErrors } from './cidr.ts';
 
@@ -44,6 +45,22 @@ export function dns1035LabelErrors(name: string): string[] {
   ];
 }
 
+const CONFIG_KEY = /^[-._a-zA-Z0-9]+$/;
+const CONFIG_KEY_RULE =
+  "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
+
+/** Whether a string can be a key of a ConfigMap or Secret. */
+export function configKeyErrors(key: string): string[] {
+  const errors = exceedsBytes(key, 253) ? ['must be no more than 253 characters'] : [];
+  if (!CONFIG_KEY.test(key)) return [...errors, CONFIG_KEY_RULE];
+  if (key === '.') return [...errors, "must not be '.'"];
+  if (key === '..') return [...errors, "must not be '..'"];
+  return key.startsWith('..') ? [...errors, "must not start with '..'"] : errors;
+}
+
+export const serviceNameErrors = (name: string): string[] =>
+  isOn('RelaxedServiceNameValidation') ? dnsLabelErrors(name) : dns1035LabelErrors(name);
+
 /** Whether a string can be one segment of a URL path. */
 export const pathSegment: NameRule = (name, prefix) => {
   if (!prefix && (name === '.' || name === '..')) return [`may not be '${name}'`];
@@ -53,6 +70,7 @@ export const pathSegment: NameRule = (name, prefix) => {
 const withoutTrailingDash = (name: string) => (name.length > 1 && name.endsWith('-') ? `${name.slice(0, -2)}a` : name);
 const dnsLabel: NameRule = (name, prefix) => dnsLabelErrors(prefix ? withoutTrailingDash(name) : name);
 const dnsSubdomain: NameRule = (name, prefix) => dnsSubdomainErrors(prefix ? withoutTrailingDash(name) : name);
+const serviceName: NameRule = (name, prefix) => serviceNameErrors(prefix ? withoutTrailingDash(name) : name);
 const ipAddress: NameRule = (name) => canonicalAddressErrors(name);
 
 /** The same rule in the words of upstream's newer validation. */
@@ -62,7 +80,7 @@ const longName: NameRule = (name, prefix) =>
 /** Resources whose names follow another rule than DNS subdomains, by `group/resource`. */
 const rules: ReadonlyMap<string, NameRule> = new Map([
   ['/namespaces', dnsLabel],
-  ['/services', dnsLabel],
+  ['/services', serviceName],
   ['/replicationcontrollers', longName],
   ['apps/statefulsets', dnsLabel],
   ['rbac.authorization.k8s.io/roles', pathSegment],
@@ -74,7 +92,21 @@ const rules: ReadonlyMap<string, NameRule> = new Map([
   ['policy/poddisruptionbudgets', pathSegment],
   ['certificates.k8s.io/certificatesigningrequests', () => []],
   ['/events', pathSegment],
+  ['coordination.k8s.io/leasecandidates', configKeyErrors],
 ]);
+
+/** A ClusterTrustBundle is named after its signer, if it has one. */
+export const trustBundleName =
+  (signer: string): NameRule =>
+  (name, prefix) => {
+    if (signer === '')
+      return name.includes(':')
+        ? ['ClusterTrustBundle without signer name must not have ":" in its name']
+        : dnsSubdomain(name, prefix);
+    const start = `${signer.replaceAll('/', ':')}:`;
+    if (name.startsWith(start)) return dnsSubdomain(name.slice(start.length), prefix);
+    return [`ClusterTrustBundle for signerName ${signer} must be named with prefix ${start}`];
+  };
 
 /** The rule that names of a resource follow. */
 export function nameRule(group: string, resource: string): NameRule {

@@ -1,4 +1,4 @@
-import { at, bool, condition, int, objects, present, size, text, textOr } from '../api/fields.ts';
+import { at, bool, condition, int, mapOf, objects, present, size, text, textOr } from '../api/fields.ts';
 import type { JsonValue, KubeObject } from '../api/object.ts';
 import { age, humanDuration, nameOf } from './format.ts';
 import type { Printer, Printers } from './printer.ts';
@@ -60,16 +60,30 @@ function resourceSlice(o: KubeObject, now: number): JsonValue[] {
   return [nameOf(o), text(at(spec, 'nodeName')), text(at(spec, 'driver')), text(at(spec, 'pool', 'name')), age(o, now)];
 }
 
+function deviceTaintRule(o: KubeObject, now: number): JsonValue[] {
+  const { key, value, effect, timeAdded } = mapOf(at(o.spec, 'taint'));
+  const added = present(timeAdded) ? humanDuration(now - Date.parse(text(timeAdded))) : '';
+  return [nameOf(o), text(key), text(value), text(effect), added, age(o, now)];
+}
+
+function leaseCandidate(o: KubeObject, now: number): JsonValue[] {
+  const { leaseName, binaryVersion, emulationVersion } = mapOf(o.spec);
+  return [nameOf(o), text(leaseName), text(binaryVersion), text(emulationVersion), age(o, now)];
+}
+
 const nameAndAge: Printer = (o, now) => [nameOf(o), age(o, now)];
 
 /** The remaining groups: RBAC, certificates, coordination, node, resource and scheduling. */
 export const accessPrinters: Printers = {
   'certificates.k8s.io/certificatesigningrequests': signingRequest,
+  'certificates.k8s.io/clustertrustbundles': (o) => [nameOf(o), textOr(at(o.spec, 'signerName'), '<none>')],
+  'coordination.k8s.io/leasecandidates': leaseCandidate,
   'coordination.k8s.io/leases': (o, now) => [nameOf(o), text(at(o.spec, 'holderIdentity')), age(o, now)],
   'node.k8s.io/runtimeclasses': (o, now) => [nameOf(o), text(o.handler), age(o, now)],
   'rbac.authorization.k8s.io/clusterrolebindings': binding,
   'rbac.authorization.k8s.io/rolebindings': binding,
   'resource.k8s.io/deviceclasses': nameAndAge,
+  'resource.k8s.io/devicetaintrules': deviceTaintRule,
   'resource.k8s.io/resourceclaims': (o, now) => [nameOf(o), claimState(o), age(o, now)],
   'resource.k8s.io/resourceclaimtemplates': nameAndAge,
   'resource.k8s.io/resourceslices': resourceSlice,

@@ -1,3 +1,4 @@
+import { isEnabled } from '../api/features.ts';
 import { text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
@@ -54,8 +55,9 @@ const calls = {
 } as const satisfies Record<string, Call>;
 
 /** Whoever opens a stream by GET, as WebSockets do, must be allowed to create it. Throws 403 with the authorizers' reason. */
-async function requireCreate({ user, info, policy }: RequestContext): Promise<void> {
+async function requireCreate({ user, info, policy, config }: RequestContext): Promise<void> {
   if (policy === undefined || info.verb === 'create') return;
+  if (!isEnabled(config?.featureGates, 'AuthorizePodWebsocketUpgradeCreatePermission')) return;
   await policy.decide(async (bundle) => {
     const asked = { ...attributesOf(user, info), verb: 'create' };
     const { decision, reason, error } = await authorize(asked, policy.data(bundle));

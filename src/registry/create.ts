@@ -4,6 +4,7 @@ import { prefetchForPod } from '../admission/lookup.ts';
 import { namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
+import { withGates } from '../api/features.ts';
 import { deepCopy, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
 import { withFloats } from '../codec/floats.ts';
@@ -129,10 +130,11 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   object.metadata.uid = crypto.randomUUID();
   object.metadata.creationTimestamp = formatTime(now);
   ensureNamespace(scope, object);
-  prepareForCreate(resource, object, { now, user: ctx.user, warnings: ctx.warnings });
+  const gates = ctx.config?.featureGates;
+  prepareForCreate(resource, object, { now, gates, user: ctx.user, warnings: ctx.warnings });
   const own = [
     ...(await deviceAccessFaults(ctx, resource, '', object)),
-    ...withFloats(ctx.literals, object, undefined, () => validateCreate(resource, object)),
+    ...withFloats(ctx.literals, object, undefined, () => withGates(gates, () => validateCreate(resource, object))),
   ];
   if (ctx.config?.allowPrivileged === false) own.push(...privilegeErrors(resource, '', object));
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);

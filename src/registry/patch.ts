@@ -185,7 +185,7 @@ function settle(
 ): KubeObject {
   report(scope, options, [...own, ...strict], shown);
   object.metadata ??= {};
-  return defaulted(scope.resource, scope.subresource, object);
+  return defaulted(scope.resource, scope.subresource, object, scope.ctx.config?.featureGates);
 }
 
 /** What an apply made of an object, as its kind. Only numbers that do not fit tell the two decoders apart. */
@@ -217,7 +217,7 @@ function applyTransform(scope: Scope, bytes: Uint8Array, options: WriteOptions):
         ? applied(scope.resource, merged, config as JsonObject)
         : decodeUntyped(plainValue(deepCopy(merged)));
     object.metadata ??= {};
-    return defaulted(scope.resource, scope.subresource, object);
+    return defaulted(scope.resource, scope.subresource, object, scope.ctx.config?.featureGates);
   };
   return (existing) => {
     if (existing === undefined && scope.subresource !== '') throw notFound(subject(scope), scope.name);

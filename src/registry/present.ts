@@ -1,5 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { convert } from '../api/conversion.ts';
+import { isEnabled } from '../api/features.ts';
 import { type JsonObject, type KubeObject, omitEmpty } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { arrange } from '../codec/arrange.ts';
@@ -37,7 +38,9 @@ const calls = new Set(['binding', 'eviction', 'token']);
 /** Parts of objects that have no columns, by subresource or by `resource/subresource`. */
 const withoutColumns: ReadonlySet<string> = new Set([
   ...['approval', 'ephemeralcontainers', 'resize'],
-  ...['apiservices', 'customresourcedefinitions', 'resourceclaims'].map((resource) => `${resource}/status`),
+  ...['apiservices', 'customresourcedefinitions', 'devicetaintrules', 'resourceclaims'].map(
+    (resource) => `${resource}/status`,
+  ),
 ]);
 
 function endpointOf({ info }: RequestContext, resource: Resource, collection: boolean): Endpoint {
@@ -144,11 +147,14 @@ export function encodeRecord(resource: Resource, form: Negotiated, record: Store
   return form.mediaType === 'application/json' && !form.pretty ? objectJson(record) : undefined;
 }
 
+const mayCompress = ({ request, config }: RequestContext): boolean =>
+  acceptsGzip(request) && isEnabled(config?.featureGates, 'APIResponseCompression');
+
 /** A large response, compressed if the client accepts that. */
 export function respondStreamed(ctx: RequestContext, body: BodySource, contentType: string): StreamedResponse {
   const { signal } = ctx.request;
   const headers = { 'Content-Type': contentType };
-  if (acceptsGzip(ctx.request)) return new StreamedResponse(new GzipSource(body), gzipInit(headers), signal);
+  if (mayCompress(ctx)) return new StreamedResponse(new GzipSource(body), gzipInit(headers), signal);
   return new StreamedResponse(body, { headers }, signal);
 }
 
@@ -168,7 +174,7 @@ export function respondEncoded(
   const kind = ctx.info.verb === 'list' ? 'page' : 'request';
   ctx.answered?.(body, contentType);
   const headers = { 'Content-Type': contentType };
-  if (body.byteLength < GZIP_THRESHOLD || !acceptsGzip(ctx.request)) {
+  if (body.byteLength < GZIP_THRESHOLD || !mayCompress(ctx)) {
     return bufferedResponse(body, { status, headers }, ctx.request, kind);
   }
   encoded.gzip ??= gzipSync(body, { level: 1 });

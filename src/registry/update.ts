@@ -2,6 +2,7 @@ import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
+import { withGates } from '../api/features.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { keepTimesOfNoop } from '../apply/managed-fields.ts';
@@ -28,6 +29,7 @@ import {
 } from '../resources/scope.ts';
 import { prepareForUpdate, strategyOf } from '../resources/strategy.ts';
 import { causes, conflict, invalid, notFound, plainError, StatusError } from '../status/status.ts';
+import { gatesForUpdate } from '../validation/features-in-use.ts';
 import { validateUpdate } from '../validation/index.ts';
 import { privilegeErrors } from '../validation/privileged.ts';
 import { releasesOf } from './allocation.ts';
@@ -252,13 +254,23 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   const { metadata } = object;
   if (old.metadata.generation === undefined) delete metadata.generation;
   else metadata.generation = old.metadata.generation;
-  prepareForUpdate(resource, subresource, object, old, { now: ctx.now(), user: ctx.user, warnings: ctx.warnings });
+  const gates = ctx.config?.featureGates;
+  prepareForUpdate(resource, subresource, object, old, {
+    now: ctx.now(),
+    gates,
+    user: ctx.user,
+    warnings: ctx.warnings,
+  });
   keepSystemMetadata(object, old);
   // storage drops it, and a dry run stores nothing
   if (!scope.options.dryRun) delete metadata.selfLink;
   const own = [
     ...(update.internal ? [] : await deviceAccessFaults(ctx, resource, subresource, object, old)),
-    ...withFloats(ctx.literals, object, old, () => validateUpdate(resource, subresource, object, old, ctx.warnings)),
+    ...withFloats(ctx.literals, object, old, () =>
+      withGates(gatesForUpdate(resource, old, gates), () =>
+        validateUpdate(resource, subresource, object, old, ctx.warnings),
+      ),
+    ),
   ];
   if (ctx.config?.allowPrivileged === false && !update.internal)
     own.push(...privilegeErrors(resource, subresource, object));

@@ -1,3 +1,4 @@
+import { isEnabled } from '../api/features.ts';
 import type { Resource } from '../api/resource.ts';
 import { revocationOf } from '../authn/revocation.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
@@ -50,7 +51,12 @@ export async function serveWatch(ctx: RequestContext, resource: Resource, forceW
   );
   const protocols = offeredProtocols(ctx.request.headers);
   if (protocols.length > 1) throw badRequest('a watch chooses no subprotocol: offer one at most');
-  const options = parseListOptions(ctx.url.searchParams, resource, forceWatch);
+  const options = parseListOptions(
+    ctx.url.searchParams,
+    resource,
+    forceWatch,
+    isEnabled(ctx.config?.featureGates, 'WatchList'),
+  );
   const request = watchRequest(ctx, resource, options, forceWatch);
   const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
   const { stream, lease } = await openWithinQuota(ctx, request, idleBytes(ctx, resource));

@@ -41,13 +41,19 @@ export function parseResourceVersion(text: string | null, list = false): Revisio
 
 /**
  * Reads and checks list options as upstream does: bad numbers and selectors are 400, bad combinations 422 with causes
- * on `ListOptions.meta.k8s.io`; what a watch from no version or 0 begins with ends with a bookmark. `forceWatch` is set for the deprecated `/watch/` paths.
+ * on `ListOptions.meta.k8s.io`; what a watch from no version or 0 begins with ends with a bookmark. `forceWatch` is set for the deprecated `/watch/` paths;
+ * `watchList` is the feature gate.
  */
-export function parseListOptions(query: URLSearchParams, resource: Resource, forceWatch = false): ListOptions {
+export function parseListOptions(
+  query: URLSearchParams,
+  resource: Resource,
+  forceWatch = false,
+  watchList = true,
+): ListOptions {
   const watch = forceWatch || (flag(query, 'watch') ?? false);
   const match = query.get('resourceVersionMatch') ?? '';
   const resourceVersion = query.get('resourceVersion') ?? '';
-  const legacy = watch && match === '' && (resourceVersion === '' || resourceVersion === '0');
+  const legacy = watchList && watch && match === '' && (resourceVersion === '' || resourceVersion === '0');
   const asked = flag(query, 'sendInitialEvents');
   const sendInitialEvents = asked ?? (legacy ? true : undefined);
   const token = query.get('continue') ?? '';
@@ -55,7 +61,7 @@ export function parseListOptions(query: URLSearchParams, resource: Resource, for
   const timeoutSeconds = integer(query, 'timeoutSeconds');
   const labels = parseLabelSelector(query.get('labelSelector') ?? '');
   const found = watch
-    ? watchFaults(match, resourceVersion, asked, token)
+    ? watchFaults(match, asked, token, { legacy, watchList })
     : listFaults(match, resourceVersion, sendInitialEvents, token);
   if (found.length > 0) throw invalid({ group: 'meta.k8s.io', name: 'ListOptions' }, '', found);
   return {
@@ -95,14 +101,21 @@ function listFaults(
 
 function watchFaults(
   match: string,
-  version: string,
   sendInitialEvents: boolean | undefined,
   token: string,
+  { legacy, watchList }: { legacy: boolean; watchList: boolean },
 ): StatusCause[] {
   const out: StatusCause[] = [];
   const field = 'resourceVersionMatch';
   if (sendInitialEvents !== undefined && match !== 'NotOlderThan')
     out.push(causes.forbidden(field, 'sendInitialEvents requires setting resourceVersionMatch to NotOlderThan'));
+  if (sendInitialEvents !== undefined && !watchList)
+    out.push(
+      causes.forbidden(
+        'sendInitialEvents',
+        'sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled',
+      ),
+    );
   if (match !== '') {
     if (sendInitialEvents === undefined)
       out.push(
@@ -111,7 +124,7 @@ function watchFaults(
     if (match !== 'NotOlderThan') out.push(unsupported(match, ['NotOlderThan']));
     if (token !== '') out.push(causes.forbidden(field, 'resourceVersionMatch is forbidden when continue is provided'));
   }
-  if (token !== '' && match === '' && sendInitialEvents === undefined && (version === '' || version === '0'))
+  if (token !== '' && legacy && sendInitialEvents === undefined)
     out.push(causes.forbidden(field, 'resourceVersionMatch is forbidden when continue is provided'));
   return out;
 }

@@ -1,4 +1,5 @@
 import defaults from '#tables/defaults';
+import { changeAsV1 } from '../api/conversions/devices.ts';
 import { objects, size } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { deepCopy, EmptyMap, isObject, setKey } from '../api/object.ts';
@@ -24,6 +25,9 @@ interface Node {
   pointer: boolean;
 }
 
+/** Alpha and beta versions have the defaults of `v1`, and then their own. */
+const PRERELEASE = /(alpha|beta)\d+$/;
+
 /** Isolate cache, constant once built: compiled defaults by kind. */
 const compiled = new Map<string, Node>();
 
@@ -34,8 +38,10 @@ const compiled = new Map<string, Node>();
  */
 export function applyDefaults(object: KubeObject, groupVersion: string, kind: string, now: Date = new Date()): void {
   const key = `${groupVersion} ${kind}`;
-  if (!Object.hasOwn(table, key)) return;
+  if (PRERELEASE.test(groupVersion))
+    changeAsV1(object, (v1) => applyDefaults(v1, groupVersion.replace(PRERELEASE, ''), kind, now));
   functions.get(key)?.(object, now);
+  if (!Object.hasOwn(table, key)) return;
   let root = compiled.get(key);
   if (root === undefined) {
     root = compile(key, messageName(groupVersion, kind));
@@ -348,6 +354,10 @@ const functions: ReadonlyMap<string, Default> = new Map<string, Default>([
   ['admissionregistration.k8s.io/v1 MutatingAdmissionPolicyBinding', matching('matchResources')],
   ['admissionregistration.k8s.io/v1 ValidatingAdmissionPolicy', matching('matchConstraints')],
   ['admissionregistration.k8s.io/v1 ValidatingAdmissionPolicyBinding', matching('matchResources')],
+  [
+    'admissionregistration.k8s.io/v1alpha1 MutatingAdmissionPolicyBinding',
+    ({ spec }) => fill(member(spec, 'paramRef') ?? {}, 'parameterNotFoundAction', 'Deny'),
+  ],
   ['apiextensions.k8s.io/v1 CustomResourceDefinition', customResourceDefinition],
   ['apps/v1 DaemonSet', rollingUpdate('updateStrategy', { maxUnavailable: 1, maxSurge: 0 })],
   ['apps/v1 Deployment', rollingUpdate('strategy', { maxUnavailable: '25%', maxSurge: '25%' })],
@@ -360,6 +370,10 @@ const functions: ReadonlyMap<string, Default> = new Map<string, Default>([
   ['networking.k8s.io/v1 NetworkPolicy', networkPolicy],
   ['rbac.authorization.k8s.io/v1 ClusterRoleBinding', subjects],
   ['rbac.authorization.k8s.io/v1 RoleBinding', subjects],
+  [
+    'resource.k8s.io/v1 DeviceTaintRule',
+    ({ spec }, now) => fill(member(spec, 'taint') ?? {}, 'timeAdded', formatTime(now)),
+  ],
   ['resource.k8s.io/v1 ResourceClaim', ({ spec }) => deviceRequests(isObject(spec) ? spec : undefined)],
   ['resource.k8s.io/v1 ResourceClaimTemplate', ({ spec }) => deviceRequests(member(spec, 'spec'))],
   [

@@ -1,3 +1,4 @@
+import type { FeatureGates } from '../api/features.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { attributesOf as authorizationOf, forbiddenError } from '../authz/attributes.ts';
@@ -8,6 +9,7 @@ import type { WriteOptions } from '../request/options.ts';
 import { badRequest } from '../status/status.ts';
 import { defaultCustom } from './custom.ts';
 import { applyDefaults } from './defaults.ts';
+import { applyGatedDefaults } from './gated-fields.ts';
 import type { Scope } from './scope.ts';
 import { applyStrategyDefaults } from './strategy.ts';
 
@@ -21,9 +23,16 @@ export function expectedOf(resource: Resource, subresource = ''): Expected {
 }
 
 /** Fills in the defaults of a decoded object, in place. */
-export function defaulted(resource: Resource, subresource: string, object: KubeObject): KubeObject {
-  if (resource.custom === undefined) applyDefaults(object, resource.groupVersion, resource.kind);
-  else defaultCustom(resource, object);
+export function defaulted(
+  resource: Resource,
+  subresource: string,
+  object: KubeObject,
+  gates?: FeatureGates,
+): KubeObject {
+  if (resource.custom === undefined) {
+    applyDefaults(object, resource.groupVersion, resource.kind);
+    applyGatedDefaults(resource, object, gates);
+  } else defaultCustom(resource, object);
   applyStrategyDefaults(resource, subresource, object);
   return object;
 }

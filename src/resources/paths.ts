@@ -1,6 +1,7 @@
+import { present } from '../api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 
-/** A path of the strategy tables: keys separated by dots, `[]` after a key for each element of its list. */
+/** A path of the strategy tables: keys separated by dots, `[]` after a key for each element of its list or map. */
 export type TablePath = readonly { key: string; each: boolean }[];
 
 /** Parses `spec.containers[].image`. */
@@ -24,8 +25,9 @@ function visit(
   const next = object[step.key];
   if (!step.each) {
     if (isObject(next)) visit(next, path, at + 1, change);
-  } else if (Array.isArray(next)) {
-    for (const element of next) if (isObject(element)) visit(element, path, at + 1, change);
+  } else if (Array.isArray(next) || isObject(next)) {
+    for (const element of Array.isArray(next) ? next : Object.values(next))
+      if (isObject(element)) visit(element, path, at + 1, change);
   }
 }
 
@@ -44,6 +46,15 @@ export function removePath(object: JsonObject, path: TablePath): void {
     delete lifecycle[last];
     if (Object.keys(lifecycle).length === 0) delete container[key];
   });
+}
+
+/** Whether a path leads to any value. */
+export function hasPath(object: JsonObject, path: TablePath): boolean {
+  let found = false;
+  visit(object, path, 0, (parent, key) => {
+    found ||= present(parent[key]);
+  });
+  return found;
 }
 
 /** Sets what a path leads to where its parents exist, in place. */

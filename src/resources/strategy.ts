@@ -11,6 +11,7 @@ import { knownApis, type Resource, type Strategy } from '../api/resource.ts';
 import { formatTime } from '../api/time.ts';
 import { plainValue } from '../codec/json.ts';
 import { decodeTyped } from '../codec/typed.ts';
+import { dropGatedFields } from './gated-fields.ts';
 import { keepPath, removePath, setPath, type TablePath, tablePath } from './paths.ts';
 import { resetMetadata, type StrategyContext, type StrategyHooks } from './strategies/hooks.ts';
 import { strategyHooks } from './strategies/index.ts';
@@ -20,7 +21,7 @@ export type { StrategyContext } from './strategies/hooks.ts';
 /** A row of the strategy table, its paths parsed. */
 interface Compiled {
   removes: readonly TablePath[];
-  /** Those outside the status, which updates remove too: fields of features that are off. */
+  /** Those outside the status, which updates remove too: fields of features that cannot be enabled. */
   disabled: readonly TablePath[];
   sets: readonly (readonly [TablePath, JsonValue])[];
   /** The whole status is the server's at creation. */
@@ -102,6 +103,7 @@ export function prepareForCreate(resource: Resource, object: KubeObject, context
     else object.status = status;
   }
   for (const [path, value] of table.sets) setPath(object, path, value === '<now>' ? formatTime(context.now) : value);
+  dropGatedFields(resource, object, undefined, context.gates);
   if (table.generation) object.metadata.generation = 1;
   hooksOf(resource, '').prepareForCreate?.(object, context);
 }
@@ -139,6 +141,7 @@ export function prepareForUpdate(
     }
   }
   if (subresource !== 'status') for (const path of compiled.get(resource.strategy)!.disabled) removePath(object, path);
+  dropGatedFields(resource, object, old, context.gates);
   hooks.prepareForUpdate?.(object, old, context);
   if (strategy.generationRises.some((part) => hasChanged(resource, part, object, old))) {
     object.metadata.generation = (old.metadata.generation ?? 0) + 1;

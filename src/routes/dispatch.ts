@@ -1,4 +1,5 @@
 import { serveAggregated } from '../aggregation/serve.ts';
+import { deprecationOf } from '../api/deprecations.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource, Verb } from '../api/resource.ts';
 import type { Config } from '../config/index.ts';
@@ -185,17 +186,13 @@ function requireNames({ info }: RequestContext, resource: Resource): void {
   throw plainError(`invalid key: ${JSON.stringify(key)}`);
 }
 
-/** Warnings that every use of a resource gets. */
-const deprecations: ReadonlyMap<string, string> = new Map([
-  ['v1 endpoints', 'v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice'],
-  ['v1 componentstatuses', 'v1 ComponentStatus is deprecated in v1.19+'],
-]);
-
-function warnOfDeprecation(ctx: RequestContext, warning: string | undefined): void {
-  if (warning === undefined) return;
-  ctx.warnings.push(warning);
+function warnOfDeprecation(ctx: RequestContext, resource: Resource): void {
+  const deprecation = deprecationOf(resource);
+  if (deprecation === undefined) return;
+  ctx.warnings.push(deprecation.warning);
   if (ctx.observed) ctx.observed.deprecated = true;
   ctx.annotate?.('k8s.io/deprecated', 'true');
+  if (deprecation.removedRelease !== undefined) ctx.annotate?.('k8s.io/removed-release', deprecation.removedRelease);
 }
 
 const groupVersionOf = ({ info: { group, version } }: RequestContext) =>
@@ -273,7 +270,7 @@ async function serveResolved(ctx: RequestContext, resource: Resource | undefined
   if (connect !== undefined) return connect(ctx, resource);
   const prefixed = isWatchPath(ctx) && ctx.info.verb === 'watch';
   if (resource.custom !== undefined) {
-    warnOfDeprecation(ctx, resource.custom.deprecation);
+    warnOfDeprecation(ctx, resource);
     const handler = customHandler(ctx, resource, prefixed);
     if (handler === undefined) return unknownPath(ctx.info.path);
     requireNames(ctx, resource);
@@ -287,6 +284,6 @@ async function serveResolved(ctx: RequestContext, resource: Resource | undefined
   const handler = served ? route[ctx.info.verb as Verb] : undefined;
   if (handler === undefined) throw methodNotAllowed();
   requireNames(ctx, resource);
-  warnOfDeprecation(ctx, deprecations.get(`${resource.groupVersion} ${resource.resource}`));
+  warnOfDeprecation(ctx, resource);
   return handler(ctx, resource, config);
 }

@@ -1,4 +1,5 @@
 import { convertTo } from '../api/conversion.ts';
+import { isOn } from '../api/features.ts';
 import { groupOf } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
@@ -240,7 +241,7 @@ function leniencyOf(spec: JsonObject, old: JsonObject | undefined): Leniency {
       versionFault(describedVersion(metric), 'well-formed') !== undefined,
   );
   return {
-    fewest: old?.minReplicas === 0 ? 0 : 1,
+    fewest: old?.minReplicas === 0 || isOn('HPAScaleToZero') ? 0 : 1,
     target: same ? 'any' : ref.kind === 'ReplicationController' ? 'well-formed' : 'grouped',
     metrics: wasBad ? 'any' : 'well-formed',
   };

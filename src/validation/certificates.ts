@@ -20,21 +20,23 @@ const CONDITIONS = 'status.conditions';
 const MAX_DOMAIN = 253;
 const MAX_PATH = 317;
 
-interface Block {
+export interface PemBlock {
   type: string;
   rawData: ArrayBuffer;
   headers: number;
 }
 
-/** PEM blocks of base64 text; none where it holds no PEM. */
-function blocksOf(base64: string): Block[] {
+/** None where the text holds no PEM. */
+export function pemBlocks(pem: string): PemBlock[] {
   try {
-    const blocks = PemConverter.decodeWithHeaders(atob(base64));
+    const blocks = PemConverter.decodeWithHeaders(pem);
     return blocks.map(({ type, rawData, headers }) => ({ type, rawData, headers: headers.length }));
   } catch {
     return [];
   }
 }
+
+const blocksOf = (base64: string): PemBlock[] => pemBlocks(Buffer.from(base64, 'base64').toString('latin1'));
 
 function parses(parse: () => unknown): boolean {
   try {
@@ -72,8 +74,7 @@ function labelFaults(half: string, at: string, rule: (label: string) => string[]
   return rule(bad).map((why) => causes.invalid(at, half, `validating label ${JSON.stringify(bad)}: ${why}`));
 }
 
-function signerFaults(signer: string): StatusCause[] {
-  const at = 'spec.signerName';
+export function signerFaults(signer: string, at = 'spec.signerName'): StatusCause[] {
   if (signer === '') return [causes.required(at)];
   const [domain = '', path = '', ...more] = signer.split('/');
   if (!signer.includes('/') || more.length > 0) {

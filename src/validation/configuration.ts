@@ -2,26 +2,15 @@ import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/ob
 import { jsonTypeName } from '../apply/json-type.ts';
 import { JsonSyntaxError, parseJson } from '../codec/json.ts';
 import { part, text, unchanged } from '../meta/checks.ts';
+import { configKeyErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { fromBase64 } from '../util/base64.ts';
-import { exceedsBytes } from '../util/go-strings.ts';
 import type { Validator } from './validator.ts';
 
 /** Most bytes that the values of a ConfigMap or Secret may have together. */
 const LIMIT = 1048576;
-const KEY = /^[-._a-zA-Z0-9]+$/;
-const KEY_RULE =
-  "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
 const REDACTED = '<secret contents redacted>';
 const utf8 = new TextEncoder();
-
-function keyFaults(key: string): string[] {
-  const faults = exceedsBytes(key, 253) ? ['must be no more than 253 characters'] : [];
-  if (!KEY.test(key)) return [...faults, KEY_RULE];
-  if (key === '.') return [...faults, "must not be '.'"];
-  if (key === '..') return [...faults, "must not be '..'"];
-  return key.startsWith('..') ? [...faults, "must not start with '..'"] : faults;
-}
 
 const decodedSize = (base64: string) =>
   (base64.length / 4) * 3 - (base64.endsWith('==') ? 2 : base64.endsWith('=') ? 1 : 0);
@@ -32,13 +21,13 @@ function validateConfigMap(object: KubeObject): StatusCause[] {
   const [data, binary] = [part(object, 'data'), part(object, 'binaryData')];
   let size = 0;
   for (const [key, value] of Object.entries(data)) {
-    for (const why of keyFaults(key)) out.push(causes.invalid(`data[${key}]`, key, why));
+    for (const why of configKeyErrors(key)) out.push(causes.invalid(`data[${key}]`, key, why));
     if (Object.hasOwn(binary, key))
       out.push(causes.invalid(`data[${key}]`, key, 'duplicate of key present in binaryData'));
     size += utf8Size(text(value));
   }
   for (const [key, value] of Object.entries(binary)) {
-    for (const why of keyFaults(key)) out.push(causes.invalid(`binaryData[${key}]`, key, why));
+    for (const why of configKeyErrors(key)) out.push(causes.invalid(`binaryData[${key}]`, key, why));
     size += decodedSize(text(value));
   }
   if (size > LIMIT) out.push(causes.tooLong('[]', LIMIT));
@@ -100,7 +89,7 @@ function validateSecret(object: KubeObject): StatusCause[] {
   const data = part(object, 'data');
   let size = 0;
   for (const [key, value] of Object.entries(data)) {
-    for (const why of keyFaults(key)) out.push(causes.invalid(`data[${key}]`, key, why));
+    for (const why of configKeyErrors(key)) out.push(causes.invalid(`data[${key}]`, key, why));
     size += decodedSize(text(value));
   }
   if (size > LIMIT) out.push(causes.tooLong('data', LIMIT));

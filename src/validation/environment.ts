@@ -1,32 +1,20 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { each, has, part, parts, text } from '../meta/checks.ts';
-import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
+import { configKeyErrors, dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { ENVIRONMENT_FIELDS, fieldReferenceFaults, resourceReferenceFaults } from './field-references.ts';
 import { filePathFaults } from './paths.ts';
 
 const ENV_NAME = /^[ -<>-~]+$/;
 const ENV_RULE = "a valid environment variable name must consist only of printable ASCII characters other than '='";
-const KEY = '[-._a-zA-Z0-9]+';
-const keyPattern = new RegExp(`^${KEY}$`);
-const KEY_RULE = `a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '${KEY}')`;
-const MAX_KEY = 253;
 
 const nameErrors = (name: string) => (ENV_NAME.test(name) ? [] : [ENV_RULE]);
-
-function keyErrors(key: string): string[] {
-  const out = key.length > MAX_KEY ? [`must be no more than ${MAX_KEY} characters`] : [];
-  if (!keyPattern.test(key)) out.push(KEY_RULE);
-  if (key === '.') out.push("must not be '.'");
-  else if (key === '..') out.push("must not be '..'");
-  else if (key.startsWith('..')) out.push("must not start with '..'");
-  return out;
-}
 
 function keyReferenceFaults(ref: JsonObject, at: string): StatusCause[] {
   const [name, key] = [text(ref.name), text(ref.key)];
   const out = each(`${at}.name`, name, dnsSubdomainErrors(name));
-  return [...out, ...(key === '' ? [causes.required(`${at}.key`)] : each(`${at}.key`, key, keyErrors(key)))];
+  return [...out, ...(key === '' ? [causes.required(`${at}.key`)] : each(`${at}.key`, key, configKeyErrors(key)))];
 }
 
 function fileReferenceFaults(ref: JsonObject, at: string): StatusCause[] {
@@ -53,9 +41,8 @@ function validateSource(env: JsonObject, at: string): StatusCause[] {
   const out = present.flatMap((key) => SOURCES[key]!(part(from, key), `${at}.${key}`));
   const fault = (why: string) => [...out, causes.invalid(at, '', why)];
   if (present.length === 0) {
-    return fault(
-      'must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`',
-    );
+    const last = isOn('EnvFiles') ? ', `secretKeyRef` or `fileKeyRef`' : ' or `secretKeyRef`';
+    return fault(`must specify one of: \`fieldRef\`, \`resourceFieldRef\`, \`configMapKeyRef\`${last}`);
   }
   if (text(env.value) !== '') return fault('may not be specified when `value` is not empty');
   return present.length > 1 ? fault('may not have more than one field specified at a time') : out;

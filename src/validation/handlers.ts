@@ -3,6 +3,7 @@ import { each, has, integer, nonNegative, oneOf, part, parts, text, texts } from
 import { causes, type StatusCause } from '../status/status.ts';
 import { isNumeric } from '../util/go-numbers.ts';
 import { portFaults, portNameErrors } from './ports.ts';
+import { stopSignalErrors } from './stop-signals.ts';
 
 const HEADER = '[-A-Za-z0-9]+';
 const headerPattern = new RegExp(`^${HEADER}$`);
@@ -79,6 +80,7 @@ export function handlersFaults(container: JsonObject, pod: JsonObject, at: strin
   const hooks = ['postStart', 'preStop'].filter((key) => has(lifecycle, key));
   return [
     ...hooks.flatMap((key) => handlerFaults(part(lifecycle, key), `${at}.lifecycle.${key}`, grace)),
+    ...stopSignalErrors(container, pod, at),
     ...LASTING_FIELDS.slice(1).flatMap((key) => probeFaults(container, key, at, grace)),
   ];
 }

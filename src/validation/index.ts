@@ -1,3 +1,4 @@
+import { devicesToV1 } from '../api/conversions/devices.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { validateCommonMetadata, validateMetadata, validateMetadataUpdate } from '../meta/metadata.ts';
@@ -14,6 +15,7 @@ import { customFaults, typeFaults } from './custom.ts';
 import { deviceClaimValidators } from './device-claims.ts';
 import { deviceSliceValidators } from './device-slices.ts';
 import { deviceStatusValidators } from './device-status.ts';
+import { deviceTaintRuleValidators } from './device-taint-rules.ts';
 import { endpointSliceValidators } from './endpoint-slices.ts';
 import { endpointValidators } from './endpoints.ts';
 import { eventValidators } from './events.ts';
@@ -28,6 +30,7 @@ import { runtimeClassValidators } from './runtime-classes.ts';
 import { schedulingValidators } from './scheduling.ts';
 import { serviceValidators } from './services.ts';
 import { storageValidators } from './storage.ts';
+import { trustBundleValidators } from './trust-bundles.ts';
 import type { Validator } from './validator.ts';
 import { volumeValidators } from './volumes.ts';
 import { webhookConfigurationValidators } from './webhook-configurations.ts';
@@ -51,6 +54,8 @@ const validators: ReadonlyMap<string, Validator> = new Map<string, Validator>([
   ...nodeValidators,
   ...eventValidators,
   ...certificateValidators,
+  ...trustBundleValidators,
+  ...deviceTaintRuleValidators,
   ...definitionValidators,
   ...deviceClaimValidators,
   ...deviceSliceValidators,
@@ -83,8 +88,9 @@ function validateOwn(
 ): StatusCause[] {
   if (resource.custom !== undefined) return customFaults(resource.custom, object, old, warnings);
   const validator = validatorOf(resource, subresource);
-  if (old !== undefined && validator?.update !== undefined) return validator.update(object, old);
-  return validator?.create?.(object) ?? [];
+  if (old !== undefined && validator?.update !== undefined)
+    return validator.update(devicesToV1(object), devicesToV1(old));
+  return validator?.create?.(devicesToV1(object)) ?? [];
 }
 
 const foreignKind = (resource: Resource, object: KubeObject) =>

@@ -13,7 +13,7 @@ import {
   unchanged,
 } from '../meta/checks.ts';
 import { addressErrors, parseLeniently } from '../meta/cidr.ts';
-import { dnsLabelErrors, dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
+import { dnsLabelErrors, dnsSubdomainErrors, pathSegment, serviceNameErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { portFaults, portNameErrors } from './ports.ts';
 import type { Validator } from './validator.ts';
@@ -47,7 +47,7 @@ function validateBackend(backend: JsonObject, at: string): StatusCause[] {
   if (resource) return validateReference(part(backend, 'resource'), `${at}.resource`);
   if (!service) return [causes.invalid(at, '', 'resource or service backend is required')];
   const target = part(backend, 'service');
-  const out = requiredText(target.name, `${at}.service.name`, dnsLabelErrors);
+  const out = requiredText(target.name, `${at}.service.name`, serviceNameErrors);
   const port = part(target, 'port');
   const [name, number] = [text(port.name), integer(port.number)];
   if (name !== '' && number !== 0) return [...out, causes.invalid(at, '', 'cannot set both port name & port number')];

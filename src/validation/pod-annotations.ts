@@ -1,4 +1,5 @@
 import { APP_ARMOR_ANNOTATION as APP_ARMOR } from '../api/annotations.ts';
+import { isOn } from '../api/features.ts';
 import { objects } from '../api/fields.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
 import { JsonSyntaxError, parseJson } from '../codec/json.ts';
@@ -66,7 +67,7 @@ export function podAnnotationFaults(metadata: JsonObject, spec: JsonObject, at: 
   }
   if (annotations[TOLERATIONS]) out.push(...writtenTolerations(annotations[TOLERATIONS], at));
   const cost = annotations[DELETION_COST];
-  if (cost !== undefined && !isInt32(cost)) {
+  if (cost !== undefined && !isInt32(cost) && isOn('PodDeletionCost')) {
     out.push(causes.invalid(`${at}[${DELETION_COST}]`, cost, 'must be a 32bit integer'));
   }
   return [

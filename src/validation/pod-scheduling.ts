@@ -1,7 +1,9 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { each, has, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
+import { integerFault } from '../request/numbers.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { nodeSelectorFaults, nodeSelectorTermFaults } from './node-selector.ts';
@@ -84,7 +86,15 @@ export function affinityFaults(spec: JsonObject, path: string): StatusCause[] {
   ];
 }
 
-function tolerationFault(toleration: JsonObject, at: string): StatusCause[] {
+export const isComparison = ({ operator }: JsonObject): boolean => operator === 'Lt' || operator === 'Gt';
+
+function comparedValueErrors(value: string): string[] {
+  const form = value === '' ? 'must be non-empty' : 'must be a valid decimal integer in canonical form';
+  const parseError = integerFault(value, 64);
+  return [...(/^(0|-?[1-9]\d*)$/.test(value) ? [] : [form]), ...(parseError === undefined ? [] : [parseError])];
+}
+
+function tolerationFault(toleration: JsonObject, at: string, mayCompare: boolean): StatusCause[] {
   const [operator, value] = [text(toleration.operator), text(toleration.value)];
   const here = `${at}.operator`;
   if (operator === '' || operator === 'Equal') {
@@ -94,12 +104,17 @@ function tolerationFault(toleration: JsonObject, at: string): StatusCause[] {
   if (operator === 'Exists') {
     return value === '' ? [] : [causes.invalid(here, value, "value must be empty when `operator` is 'Exists'")];
   }
-  const numeric = operator === 'Lt' || operator === 'Gt';
+  const numeric = isComparison(toleration);
+  if (numeric && mayCompare) return each(`${at}.value`, value, comparedValueErrors(value));
   return [causes.notSupported(here, operator, numeric ? ['Equal', 'Exists', 'Lt', 'Gt'] : ['Equal', 'Exists'])];
 }
 
-/** Causes in tolerations, whose list is at a path. */
-export function tolerationFaults(tolerations: readonly JsonObject[], path: string): StatusCause[] {
+/** Causes in tolerations, whose list is at a path. Only those of pods may ever compare numbers. */
+export function tolerationFaults(
+  tolerations: readonly JsonObject[],
+  path: string,
+  mayCompare = isOn('TaintTolerationComparisonOperators'),
+): StatusCause[] {
   return tolerations.flatMap((toleration, i) => {
     const at = `${path}[${i}]`;
     const [key, operator, effect] = [text(toleration.key), text(toleration.operator), text(toleration.effect)];
@@ -112,7 +127,7 @@ export function tolerationFaults(tolerations: readonly JsonObject[], path: strin
       const why = "effect must be 'NoExecute' when `tolerationSeconds` is set";
       out.push(causes.invalid(`${at}.effect`, effect, why));
     }
-    out.push(...tolerationFault(toleration, at));
+    out.push(...tolerationFault(toleration, at, mayCompare));
     return effect === '' ? out : [...out, ...oneOf(effect, `${at}.effect`, EFFECTS, false)];
   });
 }

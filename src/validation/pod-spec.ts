@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject, ObjectMeta } from '../api/object.ts';
 import { each, has, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { addressErrors } from '../meta/cidr.ts';
@@ -97,7 +98,10 @@ const HOST_SPACES: readonly [string, string][] = [
 
 function userFaults(spec: JsonObject, at: string): StatusCause[] {
   if (spec.hostUsers !== false) return [];
-  const spaces = HOST_SPACES.filter(([key]) => spec[key] === true).map(([, shown]) => `${at}.${shown}`);
+  const mayShareNetwork = isOn('UserNamespacesHostNetworkSupport');
+  const spaces = HOST_SPACES.filter(([key]) => spec[key] === true && !(key === 'hostNetwork' && mayShareNetwork)).map(
+    ([, shown]) => `${at}.${shown}`,
+  );
   const devices = containersOf(spec, at).filter(([container]) => parts(container, 'volumeDevices').length > 0);
   return [...spaces, ...devices.map(([, here]) => `${here}.volumeDevices`)].map((field) =>
     causes.forbidden(field, 'when `hostUsers` is false'),

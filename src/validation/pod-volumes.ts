@@ -19,6 +19,7 @@ import {
 } from './network-volumes.ts';
 import { backstepFaults, fileModeFaults, filePathFaults } from './paths.ts';
 import { driverNameFaults } from './persistent-sources.ts';
+import { trustBundleProjectionErrors } from './trust-bundles.ts';
 import { claimSpecFaults } from './volumes.ts';
 
 const PULL_POLICIES = ['Always', 'IfNotPresent', 'Never'];
@@ -93,7 +94,7 @@ function tokenFaults(token: JsonObject, at: string, here: string): StatusCause[]
   return [...out, ...(path === '' ? [causes.required(`${at}.path`)] : filePathFaults(path, `${at}.path`))];
 }
 
-const PROJECTED = ['secret', 'configMap', 'downwardAPI', 'serviceAccountToken'];
+const PROJECTED = ['secret', 'configMap', 'downwardAPI', 'serviceAccountToken', 'clusterTrustBundle'];
 
 /** Causes in what a volume brings together: its parts, and paths that several of them fill. */
 function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
@@ -116,6 +117,11 @@ function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
     for (const { path } of parts(downward, 'items')) collide(text(path), text(path));
     if (has(source, 'serviceAccountToken')) {
       out.push(...tokenFaults(part(source, 'serviceAccountToken'), at, `${here}.serviceAccountToken`));
+    }
+    if (has(source, 'clusterTrustBundle')) {
+      const bundle = part(source, 'clusterTrustBundle');
+      out.push(...trustBundleProjectionErrors(bundle, `${here}.clusterTrustBundle`));
+      collide(text(bundle.path), text(bundle.path));
     }
     if (PROJECTED.filter((key) => has(source, key)).length > 1) {
       out.push(causes.forbidden(here, 'may not specify more than 1 volume type per source'));

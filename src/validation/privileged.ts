@@ -1,22 +1,14 @@
 import { mapOf, objects } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
+import { POD_SPEC_PATHS } from '../api/pod-spec-paths.ts';
 import type { Resource } from '../api/resource.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 
-const TEMPLATE = 'spec.template.spec';
 /** Where the pod spec is, by `group/resource[/subresource]`. */
 const POD_SPECS: Readonly<Record<string, string>> = {
-  '/pods': 'spec',
+  ...POD_SPEC_PATHS,
   '/pods/ephemeralcontainers': 'spec',
   '/pods/resize': 'spec',
-  '/podtemplates': 'template.spec',
-  '/replicationcontrollers': TEMPLATE,
-  'apps/daemonsets': TEMPLATE,
-  'apps/deployments': TEMPLATE,
-  'apps/replicasets': TEMPLATE,
-  'apps/statefulsets': TEMPLATE,
-  'batch/jobs': TEMPLATE,
-  'batch/cronjobs': `spec.jobTemplate.${TEMPLATE}`,
 };
 
 const hostProcessOf = ({ securityContext }: JsonObject): unknown =>

@@ -22,7 +22,7 @@ function validateClass(object: KubeObject): StatusCause[] {
   return [
     ...out,
     ...validateLabels(scheduling.nodeSelector, 'scheduling.nodeSelector'),
-    ...tolerationFaults(parts(scheduling, 'tolerations'), 'scheduling.tolerations'),
+    ...tolerationFaults(parts(scheduling, 'tolerations'), 'scheduling.tolerations', false),
     ...parts(scheduling, 'tolerations').flatMap((toleration, i) =>
       keys.indexOf(keys[i]!) < i
         ? [causes.duplicate(`scheduling.tolerations[${i}]`, structure('Toleration', toleration))]

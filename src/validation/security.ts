@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { has, oneOf, part, parts, text } from '../meta/checks.ts';
 import { structure } from '../meta/structures.ts';
@@ -18,7 +19,7 @@ const POD_CHOICES: readonly [string, readonly string[]][] = [['fsGroupChangePoli
 const LATER_CHOICES: readonly [string, readonly string[]][] = [['supplementalGroupsPolicy', ['Merge', 'Strict']]];
 /** A pod that has a policy may change it to one that is not for all yet. */
 const labelChoices = (old: JsonObject): typeof POD_CHOICES => {
-  const free = has(part(old, 'securityContext'), 'seLinuxChangePolicy');
+  const free = has(part(old, 'securityContext'), 'seLinuxChangePolicy') || isOn('SELinuxMount');
   return [['seLinuxChangePolicy', free ? ['MountOption', 'Recursive'] : ['Recursive']]];
 };
 

@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { compareQuantities, unitsOf } from '../api/quantity.ts';
 import { each, has, missing, oneOf, part, text, texts, unchanged } from '../meta/checks.ts';
@@ -137,7 +138,7 @@ function sameButNames(value: JsonValue | undefined, old: JsonValue | undefined):
 }
 
 function affinityChangeFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
-  if (!has(old, 'nodeAffinity')) return [];
+  if (!has(old, 'nodeAffinity') || isOn('MutablePVNodeAffinity')) return [];
   if (sameButNames(spec.nodeAffinity, old.nodeAffinity)) return [];
   const why = 'field is immutable, except for updating from beta label to GA';
   return [causes.invalid('nodeAffinity', structure('VolumeNodeAffinity', spec.nodeAffinity), why)];

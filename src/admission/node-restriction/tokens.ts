@@ -1,3 +1,4 @@
+import { isEnabled } from '../../api/features.ts';
 import { mapOf, objects, text, texts } from '../../api/fields.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
 import type { Attributes } from '../../context/context.ts';
@@ -85,5 +86,6 @@ export async function restrictToken(attributes: Attributes, node: string): Promi
   if (text(mapOf(pod.spec).nodeName) !== node) {
     throw refuse(attributes, 'node requested token bound to a pod scheduled on a different node');
   }
-  await restrictAudience(attributes, pod, texts(spec.audiences));
+  if (isEnabled(attributes.ctx.config?.featureGates, 'ServiceAccountNodeAudienceRestriction'))
+    await restrictAudience(attributes, pod, texts(spec.audiences));
 }

@@ -1,3 +1,4 @@
+import { devicesToV1 } from '../../api/conversions/devices.ts';
 import { int, mapOf, objects, text } from '../../api/fields.ts';
 import type { JsonObject } from '../../api/object.ts';
 import { add, max, type ResourceList } from '../../api/resource-lists.ts';
@@ -18,7 +19,8 @@ export const resourceClaims: Evaluator = {
   handles: ({ subresource, operation }) => subresource === '' && operation !== 'DELETE',
   counts: (name) => name === COUNT || name.endsWith(CLASS_SUFFIX),
   inScope: () => false,
-  usage: ({ spec }) => {
+  usage: (claim) => {
+    const { spec } = devicesToV1(claim);
     let total: ResourceList = { [COUNT]: '1' };
     for (const request of objects(mapOf(mapOf(spec).devices).requests)) {
       const alternatives = objects(request.firstAvailable);

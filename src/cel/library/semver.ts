@@ -101,7 +101,10 @@ function splitThree(text: string): string[] {
 
 const semver = (text: string, normalize = false) => parse(normalize ? normalized(text) : text);
 
-function isSemver(text: string, normalize = false): boolean {
+/** The order of two versions: negative, zero or positive. Both must be valid. */
+export const compareSemvers = (a: string, b: string): number => Number(compare(parse(a), parse(b)));
+
+export function isSemver(text: string, normalize = false): boolean {
   try {
     semver(text, normalize);
     return true;

@@ -82,9 +82,9 @@ const gateList: ValueType<GivenGates> = {
   read: (text, previous = { gates: {} }) => text.split(',').filter(Boolean).reduce(withGate, previous),
 };
 
-export const IGNORED_REASONS: Readonly<Record<NonNullable<GateSpec['ignored']>, string>> = {
-  component: 'only other components read them',
-  internals: "they switch kube-apiserver's internals",
+const IGNORED_REASONS: Readonly<Record<NonNullable<GateSpec['ignored']>, string>> = {
+  component: 'read only by other components',
+  internals: 'internal to kube-apiserver',
 };
 
 function ignoredNotice({ gates }: GivenGates): string {

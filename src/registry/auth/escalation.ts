@@ -1,5 +1,6 @@
+import { onlyCollectionFields } from '../../admission/permission.ts';
 import type { UserInfo } from '../../api/identity.ts';
-import { deepEqual, isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
+import { isObject, type KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { authorize, isSuperuser } from '../../authz/index.ts';
 import { aggregate, grantsFor } from '../../authz/rbac.ts';
@@ -126,15 +127,6 @@ function missingRights(
   const who = `user ${JSON.stringify(user.name)} (groups=${list(user.groups)})`;
   const resolution = faults.length === 0 ? '' : `; resolution errors: [${aggregate(faults)}]`;
   return `${who} is attempting to grant RBAC permissions not currently held:\n${lines.join('\n')}${resolution}`;
-}
-
-/** Whether an update changes nothing but what garbage collection needs: owner references and finalizers. */
-function onlyCollectionFields(object: KubeObject, old: KubeObject): boolean {
-  const strip = ({ metadata, ...rest }: KubeObject): JsonObject => {
-    const { ownerReferences: _o, finalizers: _f, managedFields: _m, resourceVersion: _r, ...kept } = metadata;
-    return { ...rest, metadata: kept };
-  };
-  return deepEqual(strip(object), strip(old));
 }
 
 function hasAggregation(object: KubeObject | undefined): boolean {

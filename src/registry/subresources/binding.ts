@@ -1,3 +1,4 @@
+import { isEnabled } from '../../api/features.ts';
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
@@ -67,7 +68,10 @@ export async function serveBinding(ctx: RequestContext, resource: Resource): Pro
   }
   const pods = builtins.get('v1')!.get('pods')!;
   const scope: Scope = { ctx, resource: pods, subresource: '', namespace, name, options };
-  await admitCall({ ...scope, resource, subresource: ctx.info.subresource }, binding, () => bind(scope, binding));
+  await admitCall({ ...scope, resource, subresource: ctx.info.subresource }, binding, () => {
+    if (!isEnabled(ctx.config?.featureGates, 'PodTopologyLabelsAdmission')) delete binding.metadata.labels;
+    return bind(scope, binding);
+  });
   return respondObject(ctx, resource, success(201), 201);
 }
 

@@ -1,3 +1,4 @@
+import type { FeatureGates } from '../../api/features.ts';
 import type { UserInfo } from '../../api/identity.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
 
@@ -5,6 +6,7 @@ import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
 export interface StrategyContext {
   now: Date;
   user: UserInfo;
+  gates?: FeatureGates | undefined;
   /** Texts of Warning headers, which a strategy may add to. */
   warnings: string[];
 }

@@ -1,11 +1,12 @@
 import { convertTo } from '../../api/conversion.ts';
+import { isEnabled } from '../../api/features.ts';
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { deepCopy, deepEqual, EmptyMap, isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { formatTime } from '../../api/time.ts';
 import { LOCAL, withAvailability } from '../api-service-availability.ts';
 import { labelsOfTemplate } from '../defaults.ts';
 import { daemonSetHooks, daemonSetStatusHooks } from './daemon-set.ts';
-import { assign, type StrategyHooks } from './hooks.ts';
+import { assign, type StrategyContext, type StrategyHooks } from './hooks.ts';
 import { ephemeralContainersHooks, podHooks, podStatusHooks, resizeHooks } from './pod.ts';
 
 const NAMESPACE_LABEL = 'kubernetes.io/metadata.name';
@@ -78,13 +79,11 @@ const endpointSlice: StrategyHooks = {
   },
 };
 
-/** What devices take of their node's own resources is an alpha feature. */
-const resourceSlice: StrategyHooks = {
-  prepareForUpdate: (object, old) => {
-    const key = 'nodeAllocatableResourceMappings';
-    const devices = (slice: JsonObject) => objectsAt(objectAt(slice, 'spec'), 'devices');
-    if (devices(old).some((device) => device[key] !== undefined)) return;
-    for (const device of devices(object)) delete device[key];
+/** A taint that changes its effect is added anew, unless the client says when. */
+const deviceTaintRule: StrategyHooks = {
+  prepareForUpdate: (object, old, { now }) => {
+    const [taint, before] = [objectAt(objectAt(object, 'spec'), 'taint'), objectAt(objectAt(old, 'spec'), 'taint')];
+    if (taint.effect !== before.effect && taint.timeAdded === before.timeAdded) taint.timeAdded = formatTime(now);
   },
 };
 
@@ -119,9 +118,9 @@ const signing: StrategyHooks = {
 const SNAPSHOTS = 'snapshot.storage.k8s.io';
 
 /** Data sources of a claim: what is no claim or snapshot is dropped, and the two fields that say it are made to agree. */
-function normalizeDataSources(spec: JsonObject, old: JsonObject): void {
-  // Sources in other namespaces are an alpha feature.
-  if (objectAt(spec, 'dataSourceRef').namespace && !isObject(old.dataSourceRef)) delete spec.dataSourceRef;
+function normalizeDataSources(spec: JsonObject, old: JsonObject, { gates }: StrategyContext): void {
+  const mayCross = isEnabled(gates, 'CrossNamespaceVolumeDataSource') || isObject(old.dataSourceRef);
+  if (objectAt(spec, 'dataSourceRef').namespace && !mayCross) delete spec.dataSourceRef;
   const inUse = isObject(old.dataSource) || isObject(old.dataSourceRef);
   if (isObject(spec.dataSource) && !isObject(spec.dataSourceRef) && !inUse) {
     const { apiGroup, kind } = spec.dataSource;
@@ -140,12 +139,12 @@ function normalizeDataSources(spec: JsonObject, old: JsonObject): void {
 
 const claim: StrategyHooks = {
   ownsOnCreate: ['spec'],
-  prepareForCreate: (object) => {
-    if (isObject(object.spec)) normalizeDataSources(object.spec, {});
+  prepareForCreate: (object, context) => {
+    if (isObject(object.spec)) normalizeDataSources(object.spec, {}, context);
     object.status = { phase: 'Pending' };
   },
-  prepareForUpdate: (object, old) => {
-    if (isObject(object.spec)) normalizeDataSources(object.spec, objectAt(old, 'spec'));
+  prepareForUpdate: (object, old, context) => {
+    if (isObject(object.spec)) normalizeDataSources(object.spec, objectAt(old, 'spec'), context);
   },
 };
 
@@ -260,9 +259,8 @@ export const strategyHooks: ReadonlyMap<string, StrategyHooks> = new Map([
   ['/serviceaccounts', serviceAccount],
   ['/nodes', { prepareForUpdate: withoutNew('spec', 'configSource') }],
   ['/nodes/status', { prepareForUpdate: withoutNew('status', 'config') }],
-  ['storage.k8s.io/csidrivers', { prepareForUpdate: withoutNew('spec', 'preventPodSchedulingIfMissing') }],
   ['discovery.k8s.io/endpointslices', endpointSlice],
-  ['resource.k8s.io/resourceslices', resourceSlice],
+  ['resource.k8s.io/devicetaintrules', deviceTaintRule],
   ['/persistentvolumeclaims', claim],
   ['/persistentvolumes', volume],
   ['/persistentvolumes/status', volumeStatus],

@@ -1,0 +1,38 @@
+/** An object that already uses a feature stays valid when the feature's gate is turned off. */
+import { type FeatureGates, type Gate, isEnabled } from '../api/features.ts';
+import type { JsonObject, KubeObject } from '../api/object.ts';
+import { POD_SPEC_PATHS } from '../api/pod-spec-paths.ts';
+import type { Resource } from '../api/resource.ts';
+import { has, part, parts, text } from '../meta/checks.ts';
+import { isComparison } from './pod-scheduling.ts';
+
+type Uses = readonly (readonly [Gate, (spec: JsonObject) => boolean])[];
+
+const POD_SPEC: Uses = [
+  ['SELinuxMount', (spec) => has(part(spec, 'securityContext'), 'seLinuxChangePolicy')],
+  ['TaintTolerationComparisonOperators', (spec) => parts(spec, 'tolerations').some(isComparison)],
+  ['UserNamespacesHostNetworkSupport', (spec) => spec.hostUsers === false && spec.hostNetwork === true],
+];
+
+function namesServiceByDigit(spec: JsonObject): boolean {
+  const paths = parts(spec, 'rules').flatMap((rule) => parts(part(rule, 'http'), 'paths'));
+  const backends = [part(spec, 'defaultBackend'), ...paths.map((path) => part(path, 'backend'))];
+  return backends.some((backend) => /^\d/.test(text(part(backend, 'service').name)));
+}
+
+const USES: ReadonlyMap<string, { path: string[]; uses: Uses }> = new Map([
+  ...Object.entries(POD_SPEC_PATHS).map(([key, path]) => [key, { path: path.split('.'), uses: POD_SPEC }] as const),
+  ['networking.k8s.io/ingresses', { path: ['spec'], uses: [['RelaxedServiceNameValidation', namesServiceByDigit]] }],
+]);
+
+/** The gates to validate an update with: the cluster's, and those that the old object uses. */
+export function gatesForUpdate(
+  { group, resource }: Resource,
+  old: KubeObject,
+  gates: FeatureGates | undefined,
+): FeatureGates | undefined {
+  const { path = [], uses = [] } = USES.get(`${group}/${resource}`) ?? {};
+  const spec = path.reduce<JsonObject>(part, old);
+  const kept = uses.filter(([gate, isUsed]) => !isEnabled(gates, gate) && isUsed(spec));
+  return kept.length === 0 ? gates : { ...gates, ...Object.fromEntries(kept.map(([gate]) => [gate, true])) };
+}
