@@ -2,6 +2,7 @@
 import { versionInfo } from '../../api/version.ts';
 import type { Flag, ParsedFlags } from './group.ts';
 import { canonicalName, flagTable, sections } from './table.ts';
+import type { SniFiles } from './tls.ts';
 
 /** Where descriptions begin; a longer flag has its description on the next line. */
 const HELP_COLUMN = 36;
@@ -47,12 +48,31 @@ export function versionText(raw: boolean): string {
   return `version.Info{${fields.join(', ')}}`;
 }
 
+const sortedPairs = (pairs: Iterable<[string, string]>): string =>
+  [...new Map(pairs)]
+    .map(([key, value]) => `${key}=${value}`)
+    .sort()
+    .join();
+
+const sniText = ({ cert, key, names }: SniFiles): string => `${cert},${key}${names.length > 0 ? `:${names}` : ''}`;
+
+/** Flags for which kube-apiserver prints the parsed value in a form of its own. */
+const FLAGZ_FORMS: Readonly<Record<string, (value: never, text: string) => string>> = {
+  'feature-gates': (_, text) => text.replace(/(?<=^|,)(?=[^:,]+(,|$))/g, ':'),
+  'oidc-required-claim': sortedPairs,
+  'runtime-config': (apis: Record<string, string>) => sortedPairs(Object.entries(apis)),
+  'service-node-port-range': String,
+  'tls-sni-cert-key': (files: SniFiles[]) => `[${files.map(sniText).join(';')}]`,
+};
+
 /** Every flag with its given or default value. */
-export function flagzOf({ given }: ParsedFlags): Record<string, string> {
+export function flagzOf({ given, values }: ParsedFlags): Record<string, string> {
   const entries = [...flagTable].map(([name, { type }]) => {
     const canonical = canonicalName(name);
     const text = given[canonical] ?? flagTable.get(canonical)?.default ?? '';
-    return [name, type.show?.(text) ?? text];
+    const value = values[canonical];
+    const form = FLAGZ_FORMS[name] ?? (/^(N|NUMBER)$/.test(type.placeholder) ? String : undefined);
+    return [name, form && value !== undefined ? form(value as never, text) : (type.show?.(text) ?? text)];
   });
   return Object.fromEntries(entries);
 }
