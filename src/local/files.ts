@@ -88,7 +88,8 @@ export function readCertificates(what: string, path: string): string {
   const pem = readGiven(what, path);
   if (!pem.includes('-----BEGIN CERTIFICATE-----'))
     throw new UsageError(`The ${what} ${path} holds no PEM certificate.`);
-  return pem;
+  // CA bundles are published in ConfigMaps.
+  return pem.replace(/-----BEGIN ([A-Z ]*PRIVATE KEY)-----.*?-----END \1-----\s*/gs, '');
 }
 
 /**

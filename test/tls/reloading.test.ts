@@ -49,6 +49,8 @@ test.each([
   '--client-ca-file=DIR/a.crt',
   '--root-ca-file=DIR/a.crt',
   '--requestheader-client-ca-file=DIR/a.crt',
+  '--kubelet-certificate-authority=DIR/a.crt',
+  '--kubelet-client-certificate=DIR/a.crt --kubelet-client-key=DIR/a.key',
   '--proxy-client-cert-file=DIR/a.crt --proxy-client-key-file=DIR/a.key',
   '--cluster-signing-cert-file=DIR/a.crt --cluster-signing-key-file=DIR/a.key',
   '--tls-sni-cert-key=DIR/a.crt,DIR/a.key',
@@ -76,6 +78,14 @@ test('files that kube-apiserver reads once are not reloaded along with others', 
   expect(await poll()).toEqual(['Reloaded a.crt, a.key.']);
   expect(config()).toContain('old-token');
   expect(config()).not.toContain(second.cert);
+});
+
+test('a new serving key does not replace the service account key in the same file', async () => {
+  const { path, poll, setup } = await watch(`${SERVING} --service-account-signing-key-file=DIR/a.key`);
+  const before = setup().fields.serviceAccountSigningKey;
+  putPair(path('a'), second);
+  expect(await poll()).toEqual(['Reloaded a.crt, a.key.']);
+  expect(setup().fields.serviceAccountSigningKey).toEqual(before);
 });
 
 test("a mounted Secret's swapped link is followed", async () => {

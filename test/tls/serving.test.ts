@@ -74,6 +74,11 @@ test('--root-ca-file is published as it is, also by a tenant', async () => {
   expect([settings, tenantSettingsError(settings)]).toEqual([{ serverCA: corp.cert }, undefined]);
 });
 
+test('a key in a client CA file stays out of the settings', async () => {
+  const { settings } = await serve('--client-ca-file=DIR/corp.crt', { corp: { cert: corp.key + corp.cert } });
+  expect(settings.clientCA).toBe(corp.cert);
+});
+
 test('under an intermediate CA, the root verifies the server', async () => {
   const { port } = await serve('', { 'pki/ca': team });
   for (const servername of ['', 'a.localhost'])

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
+import { normalizeAddress } from '../../config/fields/network.ts';
 import { readCertificateChain } from '../pem.ts';
 import {
   CURVES,
@@ -32,7 +33,7 @@ function readSniFiles(text: string): SniFiles {
 const HOST_NAME = /^(\*\.(?=.*\.))?[\w-]{1,63}(\.[\w-]{1,63})*$/;
 
 const alternativeName = checked(
-  { placeholder: 'NAME', read: (text: string) => text.trim().toLowerCase() },
+  { placeholder: 'NAME', read: (text: string) => normalizeAddress(text.trim().toLowerCase()) },
   (name) => !HOST_NAME.test(name) && (!isIP(name) || name.includes('%')) && `${name} is not a host name or IP address`,
 );
 
