@@ -57,6 +57,8 @@ test('tokens stay valid for as long as their key is listed', async () => {
   await cluster.configure(at('--service-account-key-file=@next'));
   expect(await cluster.statuses(...tokens)).toEqual([200, 401, 200]);
   expect(JSON.stringify((await cluster.tenant.settings())?.settings)).not.toContain('"d"');
+  await cluster.configure('--service-account-key-file=');
+  expect(await cluster.statuses(...tokens)).toEqual([200, 401, 401]);
 });
 
 test("a generated key has kube-apiserver's id", async () => {

@@ -12,7 +12,6 @@ import {
   file,
   integer,
   list,
-  path,
   positiveDuration,
   repeated,
   signedDuration,
@@ -41,13 +40,15 @@ const tokenKeyFlags = flagGroup(
       help: 'RSA or EC private key; replaces the generated key, whose tokens are then rejected',
     },
     'service-account-key-file': {
-      type: repeated(path()),
+      type: repeated(file),
       help: 'more keys that verify tokens: PEM public keys, private keys or certificates, or a JWKS',
     },
   },
   ({ 'service-account-signing-key-file': signing, 'service-account-key-file': paths = [] }) => ({
     serviceAccountSigningKey: signing ? readSigningKey('--service-account-signing-key-file', signing) : null,
-    serviceAccountPublicKeys: paths.flatMap((path) => readVerificationKeys('--service-account-key-file', path)),
+    serviceAccountPublicKeys: paths.flatMap((path) =>
+      path ? readVerificationKeys('--service-account-key-file', path) : [],
+    ),
   }),
 );
 
