@@ -53,6 +53,7 @@ test.each([
   '--kubelet-client-certificate=DIR/a.crt --kubelet-client-key=DIR/a.key',
   '--proxy-client-cert-file=DIR/a.crt --proxy-client-key-file=DIR/a.key',
   '--cluster-signing-cert-file=DIR/a.crt --cluster-signing-key-file=DIR/a.key',
+  '--kubelet-client-certificate=DIR/a.crt --kubelet-client-key=DIR/a.key',
   '--tls-sni-cert-key=DIR/a.crt,DIR/a.key',
   '--authentication-token-webhook-config-file=DIR/hook',
 ])('%s is reloaded', async (line) => {
