@@ -22,9 +22,16 @@ export interface Clock {
   timeout(ms: number, callback: () => void): () => void;
 }
 
+const STEP_MS = 1_000;
+
+/** Counts in steps, so that a stall of this process, during which no response could be read, uses up only one. */
 export const realTime: Clock = {
   timeout: (ms, callback) => {
-    const timer = setTimeout(callback, ms);
+    let timer: ReturnType<typeof setTimeout>;
+    const wait = (left: number): void => {
+      timer = left > STEP_MS ? setTimeout(() => wait(left - STEP_MS), STEP_MS) : setTimeout(callback, left);
+    };
+    wait(ms);
     return () => clearTimeout(timer);
   },
 };
