@@ -59,7 +59,7 @@ export function serveHttp2(
       if (--streams === 0 && !session.destroyed) deadline.set(limits.idle);
     });
     forward(stream, headers, fieldsOf(rawHeaders), pool, connection);
-    if (Math.random() < goAwayChance) connection.closing = true;
+    if (Math.random() < goAwayChance) connection.closeWhenIdle();
   });
 }
 
