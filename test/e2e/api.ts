@@ -65,9 +65,11 @@ export class Api {
   readonly #server: URL;
   readonly #tls: AgentOptions;
   readonly #agent: Agent;
+  readonly #credentials: Record<string, string>;
 
   constructor(kubeconfig: string) {
-    const { server, tls } = connectionOf(kubeconfig);
+    const { server, tls, token } = connectionOf(kubeconfig);
+    this.#credentials = token === undefined ? {} : { Authorization: `Bearer ${token}` };
     this.#server = server;
     this.#tls = tls;
     this.#agent = new Agent({ ...this.#tls, keepAlive: true, maxSockets: 16 });
@@ -90,6 +92,7 @@ export class Api {
     const bytes =
       body === undefined ? undefined : typeof body === 'string' || body instanceof Buffer ? body : JSON.stringify(body);
     const headers = {
+      ...this.#credentials,
       'User-Agent': 'gunwale-test/1',
       Accept: sent.accept ?? 'application/json',
       ...(bytes === undefined
@@ -130,7 +133,11 @@ export class Api {
   /** Opens a watch: `path` carries the parameters but for `watch=1`. Resolves with the answer's head. */
   watch(path: string, headers: Record<string, string> = {}): Promise<Watch> {
     const target = new URL(`${path}${path.includes('?') ? '&' : '?'}watch=1`, this.#server);
-    const options = { ...this.#tls, agent: false, headers: { Accept: 'application/json', ...headers } };
+    const options = {
+      ...this.#tls,
+      agent: false,
+      headers: { ...this.#credentials, Accept: 'application/json', ...headers },
+    };
     return new Promise((resolve, reject) => {
       const outgoing = request(target, options, (incoming) => {
         const events: Event[] = [];
@@ -181,7 +188,7 @@ export class Api {
 }
 
 /** Where a kubeconfig leads, and its certificates: in the file or in files that it names. */
-export function connectionOf(kubeconfig: string): { server: URL; tls: AgentOptions } {
+export function connectionOf(kubeconfig: string): { server: URL; tls: AgentOptions; token: string | undefined } {
   const { clusters, users } = parse(readFileSync(kubeconfig, 'utf8'));
   const [{ cluster }, { user }] = [clusters[0], users[0]];
   const content = (from: Tree, field: string) =>
@@ -194,7 +201,7 @@ export function connectionOf(kubeconfig: string): { server: URL; tls: AgentOptio
     key: content(user, 'client-key'),
     rejectUnauthorized: cluster['insecure-skip-tls-verify'] !== true,
   };
-  return { server: new URL(cluster.server), tls };
+  return { server: new URL(cluster.server), tls, token: user.token };
 }
 
 /** Asks until the answer is yes; throws after a minute. */
