@@ -1,8 +1,9 @@
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
 import { type Settings, settingsFault, settingsSchema } from '../config/admission/configuration.ts';
+import { order } from '../config/admission/order.ts';
 import { parseLenientFile } from '../config/text.ts';
-import { readGiven } from './files.ts';
+import { readGiven, warn } from './files.ts';
 import { UsageError } from './usage.ts';
 import { connectionOf, credentialsOf } from './webhook-kubeconfig.ts';
 
@@ -127,6 +128,12 @@ function readFile(path: string): Given {
   try {
     for (const { name, path: file, configuration } of v.parse(admissionFile, parseLenientFile(source).value).plugins ??
       []) {
+      if (!order.some((plugin) => plugin.name === name))
+        warn(
+          'admission configuration',
+          path,
+          `plugins: ${JSON.stringify(name)} is no admission plugin, so its entry has no effect`,
+        );
       if (!Object.hasOwn(readers, name)) continue;
       at = `${path}, ${name}`;
       const own = resolve(dirname(path), file);

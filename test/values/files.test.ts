@@ -109,3 +109,10 @@ test('a pipe gives the same text every time', () => {
   spawn('sh', ['-c', 'printf text > "$0"', path]);
   expect([readGiven('file', path), readGiven('file', path)]).toEqual(['text', 'text']);
 });
+
+test('a misspelt plugin in an admission configuration draws a warning', () => {
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {});
+  const plugins = '[{name: Podsecurity, configuration: {}}, {name: LimitRanger}]';
+  settings('--admission-control-config-file', file(`${CONFIG}AdmissionConfiguration\nplugins: ${plugins}\n`));
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('"Podsecurity" is no admission plugin')]]);
+});
