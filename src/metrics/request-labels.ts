@@ -1,4 +1,6 @@
+import { deprecationOf } from '../api/deprecations.ts';
 import type { RequestInfo } from '../api/identity.ts';
+import { knownApis } from '../api/resource.ts';
 import { isLongRunning } from '../request/info.ts';
 
 export const REQUEST_LABELS: readonly string[] = ['group', 'resource', 'scope', 'subresource', 'verb', 'version'];
@@ -38,6 +40,12 @@ export const componentOf = (info: RequestInfo): string => (info.isResourceReques
 export function labelsOf(info: RequestInfo, verb: string): string[] {
   if (!info.isResourceRequest) return ['', '', '', pathLabel(info.path), verb, ''];
   return [info.group, info.resource, scopeOf(info), info.subresource, verb, info.version];
+}
+
+/** The labels of `apiserver_requested_deprecated_apis`. */
+export function deprecationLabelsOf({ group, version, resource, subresource }: RequestInfo): string[] {
+  const row = knownApis.get(group === '' ? version : `${group}/${version}`)?.get(resource);
+  return [group, (row && deprecationOf(row)?.removedRelease) ?? '', resource, subresource, version];
 }
 
 export function dryRunOf(values: readonly string[]): string {

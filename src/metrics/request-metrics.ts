@@ -2,7 +2,7 @@ import type { RequestInfo } from '../api/identity.ts';
 import type { Observed } from '../request/stage.ts';
 import { isMetricsPath } from './paths.ts';
 import { type Family, Histogram, Indicator, Series } from './prometheus.ts';
-import { componentOf, dryRunOf, labelsOf, REQUEST_LABELS, verbOf } from './request-labels.ts';
+import { componentOf, deprecationLabelsOf, dryRunOf, labelsOf, REQUEST_LABELS, verbOf } from './request-labels.ts';
 
 /** What is known of a request once it is over. */
 export interface RequestOutcome {
@@ -73,7 +73,7 @@ export class RequestMetrics {
     const [component, dry, labels] = [componentOf(info), dryRunOf(dryRun), labelsOf(info, verb)];
     this.#requests.add([String(code), component, dry, ...labels]);
     if (observed?.terminated) this.#terminations.add([String(code), 'apiserver', ...labels]);
-    if (observed?.deprecated) this.#deprecated.add([info.group, '', info.resource, info.subresource, info.version]);
+    if (observed?.deprecated) this.#deprecated.add(deprecationLabelsOf(info));
     if (verb === 'WATCH') return;
     this.#durations.observe([component, dry, ...labels], seconds);
     if (bytes !== undefined && (verb === 'GET' || verb === 'LIST')) this.#sizes.observe([component, ...labels], bytes);

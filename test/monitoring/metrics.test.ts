@@ -120,6 +120,12 @@ it('counts custom objects once, and marks only their deprecated version', async 
   expect(valuesOf(text, 'apiserver_resource_objects', 'events')).toEqual([0]);
 });
 
+it('names the release that removes a deprecated API', async () => {
+  const app = await testApp([], undefined, { runtimeConfig: { 'networking.k8s.io/v1beta1': true } });
+  await app.call('GET', '/apis/networking.k8s.io/v1beta1/servicecidrs');
+  expect(valuesOf(await scrape(app), 'apiserver_requested_deprecated_apis', 'removed_release="1.37"')).toEqual([1]);
+});
+
 it('reports an APIService that becomes unavailable once', async () => {
   let status = 200;
   const cluster = await Cluster.make('all', async () => new Response('{}', { status }), {
