@@ -63,6 +63,7 @@ export function ciTier(): Suite[] {
     suite('auth', node('test/auth/run.ts')),
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
     suite('kill-storage', node('test/robustness/kill-storage.ts')),
+    { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
     { ...suite('sleep', node('test/robustness/sleep.ts')), alongside: 'e2e' },
     suite('replace', node('test/robustness/replace.ts')),
     { ...suite('simulation', node('test/simulation/main.ts', '--seeds', '150')), alongside: 'transcripts-slow' },
