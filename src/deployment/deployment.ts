@@ -55,6 +55,11 @@ export class IsolateDeployment implements Deployment {
     return [this.defaultRuntime, this.systemRuntime].find(({ ref }) => ref.uid === uid);
   }
 
+  /** A tenant's runtime, if this isolate holds one. */
+  loaded(uid: TenantUid): TenantRuntime | undefined {
+    return this.reserved(uid) ?? this.#runtimes.get(uid);
+  }
+
   runtimeOf(ref: TenantRef): TenantRuntime {
     const cached = this.#runtimes.get(ref.uid);
     cached?.relocate(ref);

@@ -52,6 +52,10 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     get config() {
       return config;
     },
+    get metrics() {
+      return deployment.loaded(uid)?.instruments?.metrics.loops;
+    },
+    reportMetrics: async () => deployment.loaded(uid)?.instruments?.reporter?.reportGrowth(),
     keyspace: {
       get: (keys, consistency) => runtime().keyspace().get(keys, consistency),
       list: (request) => runtime().keyspace().list(request),

@@ -79,6 +79,11 @@ export class TenantRuntime {
     return configured?.tenant.uid === this.#ref.uid ? configured : undefined;
   }
 
+  /** Undefined until the first server is built. */
+  get instruments(): Instruments | undefined {
+    return this.#instruments;
+  }
+
   get bytes(): number {
     return BASE_BYTES + this.#settingsBytes + (this.#instruments?.metrics.limit.bytes ?? 0);
   }

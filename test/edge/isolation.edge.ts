@@ -262,7 +262,9 @@ describe.each([
   it('metrics count only their cluster', async () => {
     for (const at of subjects) {
       const series = /^apiserver_request_total(?=.*"podtemplates")(?=.*"LIST").* (\d+)$/m;
-      expect(Number(series.exec(await at.text('/metrics'))?.[1]), at.name).toBe(listsOf(at));
+      const text = await at.text('/metrics');
+      expect(Number(series.exec(text)?.[1]), at.name).toBe(listsOf(at));
+      expect(Math.max(...valuesOf(text, 'workqueue_adds_total')), at.name).toBeGreaterThan(0);
     }
     const count = async (at: Subject) =>
       valuesOf(await at.text('/metrics'), 'apiserver_storage_objects', 'podtemplates')[0]!;

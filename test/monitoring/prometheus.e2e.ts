@@ -78,7 +78,9 @@ it.each([
 
 it.each([
   p99(SLI),
+  p99('workqueue_queue_duration_seconds'),
   `${p99('apiserver_client_certificate_expiration_seconds')} > 7 * 86400`,
+  rate('workqueue_adds_total'),
   rate('rest_client_requests_total'),
   'count(workqueue_depth)',
   'kubernetes_build_info{git_version=~"v1.36.*"}',
