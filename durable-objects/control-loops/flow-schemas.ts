@@ -1,4 +1,4 @@
-import { mapOf, objects, objectsAt, text } from '../../src/api/fields.ts';
+import { mapOf, objects, text } from '../../src/api/fields.ts';
 import type { JsonObject } from '../../src/api/object.ts';
 import { formatTime } from '../../src/api/time.ts';
 import { danglingCondition } from '../../src/flowcontrol/dangling.ts';
@@ -13,7 +13,7 @@ const MANDATORY: ReadonlySet<string> = new Set(['exempt', 'catch-all']);
 /** Says in the status of each FlowSchema of a priority level whether there is that level. */
 export async function markDangling(level: string, connection: LoopConnection): Promise<Outcome> {
   const api = new ApiClient(connection);
-  const schemas = objectsAt(await api.get(`${ROOT}/flowschemas`), 'items');
+  const schemas = objects((await unlessMissing(api.get(`${ROOT}/flowschemas`)))?.items);
   const own = schemas.filter(({ spec }) => text(mapOf(mapOf(spec).priorityLevelConfiguration).name) === level);
   if (own.length === 0) return 'done';
   const path = `${ROOT}/prioritylevelconfigurations/${encodeURIComponent(level)}`;

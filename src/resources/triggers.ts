@@ -1,5 +1,5 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
-import { at, condition, list, objects, text, texts } from '../api/fields.ts';
+import { at, condition, groupOf, list, mapOf, objects, text, texts } from '../api/fields.ts';
 import { deepEqual, type KubeObject } from '../api/object.ts';
 import { claimNames, resourceClaimNames } from '../authz/node-relations.ts';
 import { controllerWork as work } from '../protocol/controller-work.ts';
@@ -171,8 +171,8 @@ const serviceCidr: Trigger = (change) => {
 /** The allocator's own writes do not pass through here. */
 function ipAddress({ object, gone, now }: Change): ReturnType<Trigger> {
   if (now === undefined || !is.isAllocatorAddress(object)) return [];
-  const { namespace = '', name = '' } = at(object, 'spec', 'parentRef') as Record<string, string>;
-  const subject = `${nameOf(object)}/${namespace}/${name}`;
+  const { namespace, name } = mapOf(at(object, 'spec', 'parentRef'));
+  const subject = `${nameOf(object)}/${text(namespace)}/${text(name)}`;
   return [work('ipaddress-repair', subject, now.getTime() + REPAIR_DELAY_MS), gone && addressReleased];
 }
 
@@ -185,46 +185,46 @@ const flowControl: Trigger = (change) => {
 const endpoints: Trigger = (change) => [repairIfNamed(change, 'default/kubernetes')];
 
 const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
-  ['v1 Pod', pod],
-  ['v1 Node', node],
-  ['v1 PersistentVolumeClaim', persistentVolumeClaim],
-  ['v1 PersistentVolume', persistentVolume],
-  ['v1 Secret', secret],
-  ['v1 ConfigMap', configMap],
-  ['v1 Service', service],
-  ['v1 Endpoints', endpoints],
-  ['v1 Namespace', (change) => [change.gone && nameOf(change.object) === 'kube-node-lease' && repair(change)]],
+  ['/Pod', pod],
+  ['/Node', node],
+  ['/PersistentVolumeClaim', persistentVolumeClaim],
+  ['/PersistentVolume', persistentVolume],
+  ['/Secret', secret],
+  ['/ConfigMap', configMap],
+  ['/Service', service],
+  ['/Endpoints', endpoints],
+  ['/Namespace', (change) => [change.gone && nameOf(change.object) === 'kube-node-lease' && repair(change)]],
   [
-    'v1 ServiceAccount',
+    '/ServiceAccount',
     (change) => [(change.gone || edited(change, 'secrets')) && tokenWork(change.object, nameOf(change.object))],
   ],
-  ['discovery.k8s.io/v1 EndpointSlice', endpoints],
+  ['discovery.k8s.io/EndpointSlice', endpoints],
   [
-    'coordination.k8s.io/v1 Lease',
+    'coordination.k8s.io/Lease',
     (change) => [
       change.gone && !!change.object.metadata.labels?.['apiserver.kubernetes.io/identity'] && repair(change),
     ],
   ],
-  ['networking.k8s.io/v1 ServiceCIDR', serviceCidr],
-  ['networking.k8s.io/v1 IPAddress', ipAddress],
-  ['flowcontrol.apiserver.k8s.io/v1 FlowSchema', flowControl],
-  ['flowcontrol.apiserver.k8s.io/v1 PriorityLevelConfiguration', flowControl],
-  ['resource.k8s.io/v1 ResourceClaim', resourceClaim],
+  ['networking.k8s.io/ServiceCIDR', serviceCidr],
+  ['networking.k8s.io/IPAddress', ipAddress],
+  ['flowcontrol.apiserver.k8s.io/FlowSchema', flowControl],
+  ['flowcontrol.apiserver.k8s.io/PriorityLevelConfiguration', flowControl],
+  ['resource.k8s.io/ResourceClaim', resourceClaim],
   [
-    'resource.k8s.io/v1 ResourceClaimTemplate',
+    'resource.k8s.io/ResourceClaimTemplate',
     ({ object, old, gone }) => [!old && !gone && work('resource-claim', `namespace/${object.metadata.namespace}`)],
   ],
   [
-    'storage.k8s.io/v1 VolumeAttributesClass',
+    'storage.k8s.io/VolumeAttributesClass',
     (change) => [
       needsProtection(change, is.VAC_PROTECTION) && work('volumeattributesclass-protection', nameOf(change.object)),
     ],
   ],
 ]);
 
-/** Takes objects in their storage version. */
+/** Objects come in the version of the request. */
 export function triggeredWork(change: Change): WorkItem[] {
-  const trigger = triggers.get(`${change.object.apiVersion} ${change.object.kind}`);
+  const trigger = triggers.get(`${groupOf(change.object.apiVersion ?? '')}/${change.object.kind}`);
   return trigger?.(change).filter((item): item is WorkItem => Boolean(item)) ?? [];
 }
 

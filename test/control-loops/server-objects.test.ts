@@ -211,6 +211,15 @@ describe('a restart', () => {
     await cluster.idle();
   });
 
+  test('that disables APIs leaves no loop retrying', async () => {
+    const groups = ['flowcontrol.apiserver', 'storage', 'resource', 'certificates', 'coordination'];
+    await cluster.api.delete(`${FLOW}/prioritylevelconfigurations/workload-low`, {});
+    await cluster.restart({ runtimeConfig: Object.fromEntries(groups.map((group) => [`${group}.k8s.io/v1`, false])) });
+    await cluster.api.delete('/api/v1/namespaces/kube-node-lease', {});
+    await cluster.idle(10_000);
+    expect((await cluster.find('/api/v1/namespaces/kube-node-lease')).status.phase).toBe('Active');
+  });
+
   test('on data of the first release deletes no pod that names a missing node', async () => {
     await createPod(cluster, 'p', { nodeName: 'n' });
     await cluster.keyspace.propose({ conditions: [], operations: [markerOperation(undefined)] });
@@ -248,6 +257,16 @@ describe('a ServiceCIDR', () => {
     await release();
     await cluster.idle();
     expect(await ready('more')).toBeUndefined();
+  });
+
+  test('that is written in a beta version gets its finalizer', async () => {
+    await cluster.restart({ runtimeConfig: { 'networking.k8s.io/v1beta1': true } });
+    const spec = { cidrs: ['10.9.0.0/24'] };
+    await cluster.api.create(CIDRS.replace('v1', 'v1beta1'), { kind: 'ServiceCIDR', metadata: { name: 'more' }, spec });
+    await cluster.idle();
+    expect((await cluster.find(`${CIDRS}/more`)).metadata.finalizers).toEqual([
+      'networking.k8s.io/service-cidr-finalizer',
+    ]);
   });
 
   test('that is the default is replaced by the configured range once it is free', async () => {
