@@ -275,14 +275,14 @@ export async function impersonate(
   requestor: UserInfo,
   info: RequestInfo,
   policy: RequestPolicy,
+  withConstraints = true,
 ): Promise<UserInfo> {
   const wanted = wantedUser(headers);
   if (wanted === undefined) return requestor;
   const request = attributesOf(requestor, info);
   return policy.decide(async (bundle) => {
-    const order = holdsOldVerb(bundle, requestor, wanted)
-      ? [legacy, ...constrainedModes]
-      : [...constrainedModes, legacy];
+    const modes = withConstraints ? constrainedModes : [];
+    const order = holdsOldVerb(bundle, requestor, wanted) ? [legacy, ...modes] : [...modes, legacy];
     let refusal: StatusError | undefined;
     for (const mode of order.filter((m) => m.applies(wanted, requestor))) {
       try {

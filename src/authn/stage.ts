@@ -1,3 +1,4 @@
+import { isEnabled } from '../api/features.ts';
 import type { UserInfo } from '../api/identity.ts';
 import { type Filter, timed } from '../audit/filter.ts';
 import { isSuperuser } from '../authz/index.ts';
@@ -53,12 +54,18 @@ export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> =
   c.set('warnings', []);
 };
 
-export const impersonation: Filter = () => async (c, next) => {
-  const [user, record] = [c.get('user'), c.get('audit')];
-  const work = impersonate(c.req.raw.headers, user, c.get('info'), c.get('policy')).catch(refuse);
-  const effective = await timed(record, 'impersonation', work);
-  if (effective !== user)
-    record?.impersonated(effective, isSuperuser(user) ? constraintOf(c.req.raw.headers, user) : '');
-  c.set('user', effective);
-  await next();
-};
+export const impersonation: Filter =
+  ({ config }) =>
+  async (c, next) => {
+    const [user, record] = [c.get('user'), c.get('audit')];
+    const withConstraints = isEnabled(config.featureGates, 'ConstrainedImpersonation');
+    const work = impersonate(c.req.raw.headers, user, c.get('info'), c.get('policy'), withConstraints).catch(refuse);
+    const effective = await timed(record, 'impersonation', work);
+    if (effective !== user)
+      record?.impersonated(
+        effective,
+        withConstraints && isSuperuser(user) ? constraintOf(c.req.raw.headers, user) : '',
+      );
+    c.set('user', effective);
+    await next();
+  };

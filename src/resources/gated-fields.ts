@@ -54,7 +54,10 @@ const FIELDS: Readonly<Partial<Record<Gate, readonly Field[]>>> = {
   ],
   DRADeviceTaints: [...inDevices('taints'), ...inRequests('tolerations')],
   DRAListTypeAttributes: fields(SLICES, 'spec.devices[].attributes[]', 'bools', 'ints', 'strings', 'versions'),
-  DRANodeAllocatableResources: inDevices('nodeAllocatableResourceMappings'),
+  DRANodeAllocatableResources: [
+    ...inDevices('nodeAllocatableResourceMappings'),
+    ['/pods', 'status.nodeAllocatableResourceClaimStatuses'],
+  ],
   DRAPartitionableDevices: [
     ...fields(SLICES, 'spec', 'sharedCounters', 'perDeviceNodeSelection'),
     ...inDevices('consumesCounters', 'nodeName', 'nodeSelector', 'allNodes'),
@@ -68,7 +71,11 @@ const FIELDS: Readonly<Partial<Record<Gate, readonly Field[]>>> = {
     'scaleUp.tolerance',
     'scaleDown.tolerance',
   ),
+  ImageVolumeWithDigest: inContainerStatuses('volumeMounts[].volumeStatus'),
+  InPlacePodLevelResourcesVerticalScaling: fields('/pods', 'status', 'resources', 'allocatedResources'),
+  MatchLabelKeysInPodTopologySpread: inPodSpecs('topologySpreadConstraints[].matchLabelKeys'),
   MaxUnavailableStatefulSet: [['apps/statefulsets', 'spec.updateStrategy.rollingUpdate.maxUnavailable']],
+  PodLevelResources: inPodSpecs('resources'),
   ResourceHealthStatus: inContainerStatuses('allocatedResourcesStatus'),
   ResourceHealthStatusMessage: inContainerStatuses('allocatedResourcesStatus[].resources[].message'),
   VolumeLimitScaling: [['storage.k8s.io/csidrivers', 'spec.preventPodSchedulingIfMissing']],

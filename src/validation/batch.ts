@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type KubeObject, type ObjectMeta } from '../api/object.ts';
 import { copyFields, has, integer, nonNegative, oneOf, part, parts, text, unchanged } from '../meta/checks.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
@@ -72,15 +73,16 @@ function rests(job: KubeObject): boolean {
   return !has(status, 'startTime') || isTrue(status, 'Suspended');
 }
 
-/** The old template of a Job that rests, with all that may change taken from the new one. */
-function leveled(template: JsonObject, old: JsonObject): JsonObject {
-  const out = deepCopy(old);
-  const [pod, spec] = [part(template, 'spec'), part(out, 'spec')];
+/** Takes where pods may run from the new spec, in place. */
+function takeScheduling(pod: JsonObject, spec: JsonObject): void {
   copyFields(pod, spec, ['nodeSelector', 'tolerations', 'schedulingGates']);
   const affinity = { ...part(spec, 'affinity') };
   copyFields(part(pod, 'affinity'), affinity, ['nodeAffinity']);
   if (Object.keys(affinity).length > 0 || has(pod, 'affinity')) spec.affinity = affinity;
   else delete spec.affinity;
+}
+
+function takeResources(pod: JsonObject, spec: JsonObject): void {
   for (const key of ['containers', 'initContainers']) {
     const containers = parts(pod, key);
     const before = parts(spec, key);
@@ -89,13 +91,23 @@ function leveled(template: JsonObject, old: JsonObject): JsonObject {
       if (container.name === containers[i]!.name) copyFields(containers[i]!, container, ['resources']);
     }
   }
-  return out;
 }
 
+/** Compares the new template with the old one, which first gets all that may change. */
 function validateTemplateUpdate(job: KubeObject, old: KubeObject): StatusCause[] {
   const [template, before] = [part(part(job, 'spec'), 'template'), part(part(old, 'spec'), 'template')];
   if (!rests(old)) return unchanged(template, before, 'spec.template', 'PodTemplateSpec');
-  return unchanged(template.spec, leveled(template, before).spec, 'spec.template.spec', 'PodSpec');
+  const allowed = deepCopy(before);
+  const [pod, spec] = [part(template, 'spec'), part(allowed, 'spec')];
+  if (isOn('MutableSchedulingDirectivesForSuspendedJobs') || !has(part(old, 'status'), 'startTime')) {
+    takeScheduling(pod, spec);
+    allowed.metadata = { ...part(allowed, 'metadata') };
+    copyFields(part(template, 'metadata'), allowed.metadata, ['labels', 'annotations']);
+  }
+  if (!isOn('MutablePodResourcesForSuspendedJobs'))
+    return unchanged(template, allowed, 'spec.template', 'PodTemplateSpec');
+  takeResources(pod, spec);
+  return unchanged(template.spec, allowed.spec, 'spec.template.spec', 'PodSpec');
 }
 
 /** What stays in a Job's spec, and upstream's types of structures among it. */

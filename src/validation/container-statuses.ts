@@ -25,7 +25,7 @@ function mayRestart(container: JsonObject, spec: JsonObject, exitCode: number): 
   return rule !== undefined || restarts(container.restartPolicy ?? spec.restartPolicy, exitCode);
 }
 
-const restartsAll = (spec: JsonObject) =>
+export const restartsAll = (spec: JsonObject): boolean =>
   [...parts(spec, 'containers'), ...parts(spec, 'initContainers')].some((container) =>
     parts(container, 'restartPolicyRules').some(({ action }) => action === 'RestartAllContainers'),
   );

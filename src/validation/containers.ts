@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import { each, has, oneOf, part, parts, text } from '../meta/checks.ts';
@@ -12,7 +13,6 @@ import { containerSecurityFaults } from './security.ts';
 
 const PULL_POLICIES = ['Always', 'IfNotPresent', 'Never'];
 const RESTART_POLICIES = ['Always', 'Never', 'OnFailure'];
-const RESTART_ACTIONS = ['Restart', 'RestartAllContainers'];
 const MAX_RULES = 20;
 const MAX_EXIT_CODES = 255;
 
@@ -115,6 +115,11 @@ function resizeFaults(container: JsonObject, pod: JsonObject, path: string): Sta
 /** Causes in when a container is started again; rules need a policy. */
 function restartFaults(container: JsonObject, at: string, isInit = false): StatusCause[] {
   const rules = parts(container, 'restartPolicyRules');
+  const mayRestartAll = isOn('RestartAllContainersOnContainerExits');
+  if (isInit && container.restartPolicy === 'Always' && rules.length > 0 && !mayRestartAll) {
+    const why = 'restartPolicyRules are not allowed for init containers with restart policy Always';
+    return [causes.forbidden(`${at}.restartPolicyRules`, why)];
+  }
   const out: StatusCause[] = [];
   if (has(container, 'restartPolicy')) {
     out.push(...oneOf(container.restartPolicy, `${at}.restartPolicy`, RESTART_POLICIES));
@@ -125,7 +130,9 @@ function restartFaults(container: JsonObject, at: string, isInit = false): Statu
   if (rules.length > MAX_RULES) out.push(causes.tooMany(`${at}.restartPolicyRules`, rules.length, MAX_RULES));
   for (const [i, rule] of rules.entries()) {
     const here = `${at}.restartPolicyRules[${i}]`;
-    out.push(...oneOf(rule.action, `${here}.action`, RESTART_ACTIONS));
+    out.push(
+      ...oneOf(rule.action, `${here}.action`, mayRestartAll ? ['Restart', 'RestartAllContainers'] : ['Restart']),
+    );
     const codes = part(rule, 'exitCodes');
     if (!has(rule, 'exitCodes')) out.push(causes.required(`${here}.exitCodes`, 'must be specified'));
     else out.push(...oneOf(codes.operator, `${here}.exitCodes.operator`, ['In', 'NotIn']));

@@ -1,14 +1,24 @@
 /** An object that already uses a feature stays valid when the feature's gate is turned off. */
+
 import { type FeatureGates, type Gate, isEnabled } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { POD_SPEC_PATHS } from '../api/pod-spec-paths.ts';
 import type { Resource } from '../api/resource.ts';
-import { has, part, parts, text } from '../meta/checks.ts';
-import { isComparison } from './pod-scheduling.ts';
+import { has, part, parts, text, texts } from '../meta/checks.ts';
+import { restartsAll } from './container-statuses.ts';
+import { isComparison, selectsByKey } from './pod-scheduling.ts';
 
 type Uses = readonly (readonly [Gate, (spec: JsonObject) => boolean])[];
 
+const hasMergedKeys = (constraint: JsonObject): boolean =>
+  texts(constraint, 'matchLabelKeys').some((key) => selectsByKey(constraint, key));
+
 const POD_SPEC: Uses = [
+  [
+    'MatchLabelKeysInPodTopologySpreadSelectorMerge',
+    (spec) => parts(spec, 'topologySpreadConstraints').some(hasMergedKeys),
+  ],
+  ['RestartAllContainersOnContainerExits', restartsAll],
   ['SELinuxMount', (spec) => has(part(spec, 'securityContext'), 'seLinuxChangePolicy')],
   ['TaintTolerationComparisonOperators', (spec) => parts(spec, 'tolerations').some(isComparison)],
   ['UserNamespacesHostNetworkSupport', (spec) => spec.hostUsers === false && spec.hostNetwork === true],

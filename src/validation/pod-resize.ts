@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { qosClass } from '../api/qos.ts';
 import { copyFields, has, part, parts, text } from '../meta/checks.ts';
@@ -38,9 +39,10 @@ const isSame = (now: JsonObject, before: JsonObject) =>
   deepEqual(fixedPart(resourcesOf(now)), fixedPart(resourcesOf(before))) &&
   !has(resourcesOf(before), 'claims');
 
+const isSet = (resources: JsonObject): boolean => USES.some((use) => Object.keys(part(resources, use)).length > 0);
+
 function wholeFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
   const [now, before] = [resourcesOf(spec), resourcesOf(old)];
-  const isSet = (resources: JsonObject) => USES.some((use) => Object.keys(part(resources, use)).length > 0);
   if (!isSet(now) && !isSet(before)) return [];
   if (has(old, 'resources') && !has(spec, 'resources')) {
     return [causes.forbidden('spec.resources', 'pod-level resources cannot be removed')];
@@ -66,17 +68,26 @@ function orderFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
   });
 }
 
+const isResizable = (initContainer: JsonObject): boolean =>
+  initContainer.restartPolicy === 'Always' || isOn('InPlacePodVerticalScalingInitContainers');
+
 function removalFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
   return (['initContainers', 'containers'] as const).flatMap((list) =>
     parts(old, list).flatMap((before, i) =>
-      USES.filter((use) => removed(resourcesOf(parts(spec, list)[i]), resourcesOf(before), use)).map((use) =>
-        causes.forbidden(`spec.${list}[${i}].resources.${use}`, `resource ${use} cannot be removed`),
-      ),
+      USES.filter(
+        (use) =>
+          (list === 'containers' || isResizable(before)) &&
+          removed(resourcesOf(parts(spec, list)[i]), resourcesOf(before), use),
+      ).map((use) => causes.forbidden(`spec.${list}[${i}].resources.${use}`, `resource ${use} cannot be removed`)),
     ),
   );
 }
 
 function initFaults(now: JsonObject, before: JsonObject, at: string): StatusCause[] {
+  if (!isResizable(now))
+    return deepEqual(now, before)
+      ? []
+      : [causes.forbidden('spec', 'resources for non-sidecar init containers are immutable')];
   const out = isSame(now, before) ? [] : [causes.forbidden(at, `${ONLY} for init or sidecar containers are mutable`)];
   if (now.restartPolicy === 'Always' || deepEqual(now, before)) return out;
   const why = 'non-sidecar init containers with a resize policy of RestartContainer cannot be resized';
@@ -96,6 +107,11 @@ export function validateResize(pod: KubeObject, old: KubeObject, whole: StatusCa
     out.push(causes.invalid('spec', shown, 'Pod QOS Class may not change as a result of resizing'));
   }
   if (!isSupported(old)) out.push(causes.forbidden('spec', 'Pod running on node without support for resize'));
+  if (!isOn('InPlacePodLevelResourcesVerticalScaling') && isSet(resourcesOf(before))) {
+    const why =
+      'resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled';
+    return [...out, causes.forbidden(NO_PATH, why)];
+  }
   out.push(...wholeFaults(spec, before));
   const order = orderFaults(spec, before);
   if (order.length > 0) return [...out, ...order];

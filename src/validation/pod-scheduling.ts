@@ -135,6 +135,27 @@ export function tolerationFaults(
 const positive = (value: number, at: string) =>
   value > 0 ? [] : [causes.invalid(at, value, 'must be greater than zero')];
 
+/** Whether the selector of a spread constraint names a label. */
+export function selectsByKey(constraint: JsonObject, key: string): boolean {
+  const selector = part(constraint, 'labelSelector');
+  return has(part(selector, 'matchLabels'), key) || parts(selector, 'matchExpressions').some((one) => one.key === key);
+}
+
+/** Where `matchLabelKeys` are not merged into the selector, it must not name them at all. */
+function unmergedKeyErrors(constraint: JsonObject, path: string): StatusCause[] {
+  const [keys, at] = [texts(constraint, 'matchLabelKeys'), `${path}.matchLabelKeys`];
+  const lacksSelector = keys.length > 0 && !has(constraint, 'labelSelector');
+  return [
+    ...(lacksSelector ? [causes.forbidden(at, 'must not be specified when labelSelector is not set')] : []),
+    ...keys.flatMap((key, i) =>
+      each(`${at}[${i}]`, key, [
+        ...qualifiedNameErrors(key),
+        ...(selectsByKey(constraint, key) ? [`${BOTH} labelSelector`] : []),
+      ]),
+    ),
+  ];
+}
+
 /** Causes in the spread constraints of a pod, whose spec is at a path. */
 export function spreadFaults(spec: JsonObject, path: string): StatusCause[] {
   const constraints = parts(spec, 'topologySpreadConstraints');
@@ -160,7 +181,7 @@ export function spreadFaults(spec: JsonObject, path: string): StatusCause[] {
     }
     return [
       ...out,
-      ...labelKeyFaults(constraint, at),
+      ...(isOn('MatchLabelKeysInPodTopologySpreadSelectorMerge') ? labelKeyFaults : unmergedKeyErrors)(constraint, at),
       ...labelSelectorFaults(constraint.labelSelector, `${at}.labelSelector`),
     ];
   });

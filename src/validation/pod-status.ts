@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { each, has, integer, part, parts, pointer, requiredText, text, unchanged } from '../meta/checks.ts';
 import { addressErrors } from '../meta/cidr.ts';
@@ -22,12 +23,30 @@ function validateConditions(status: JsonObject): StatusCause[] {
   });
 }
 
+const MAX_IMAGE_REF = 256;
+
+function imageVolumeErrors(status: JsonObject): StatusCause[] {
+  if (!isOn('ImageVolumeWithDigest')) return [];
+  return ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses'].flatMap((list) =>
+    parts(status, list).flatMap((container, i) =>
+      parts(container, 'volumeMounts').flatMap((mount, j) => {
+        const volume = part(mount, 'volumeStatus');
+        if (!has(volume, 'image')) return [];
+        const at = `status.${list}[${i}].volumeMounts[${j}].volumeStatus.imageVolumeStatus.imageRef`;
+        const reference = text(part(volume, 'image').imageRef);
+        if (reference === '') return [causes.required(at, 'imageRef must not be empty')];
+        return reference.length > MAX_IMAGE_REF ? [causes.tooLong(at, MAX_IMAGE_REF)] : [];
+      }),
+    ),
+  );
+}
+
 function validateNomination(pod: KubeObject, old: KubeObject): StatusCause[] {
   const name = text(part(pod, 'status').nominatedNodeName);
   const at = 'status.nominatedNodeName';
   if (name === '' || name === text(part(old, 'status').nominatedNodeName)) return [];
   const out = each(at, name, dnsSubdomainErrors(name));
-  if (text(part(old, 'spec').nodeName) === '') return out;
+  if (text(part(old, 'spec').nodeName) === '' || !isOn('ClearingNominatedNodeNameAfterBinding')) return out;
   return [...out, causes.forbidden(at, 'may not be set on pods that are already bound to a node')];
 }
 
@@ -133,5 +152,6 @@ export function validatePodStatus(pod: KubeObject, old: KubeObject): StatusCause
     ...validateIPs(status, before, 'hostIPs'),
     ...userFaults(status, spec),
     ...allocatedFaults(status, spec),
+    ...imageVolumeErrors(status),
   ];
 }

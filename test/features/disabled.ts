@@ -1,5 +1,6 @@
 /** APIs and features that are on by default, switched off. */
 import { aggregatedDiscovery, autoscaler, container, openApiCounts, workload } from './enabled.ts';
+import { spread } from './restricted.ts';
 import { get, names, type Profile, patch, post } from './steps.ts';
 
 const about = (paths: string[]): string[] =>
@@ -62,9 +63,15 @@ const features = [
     'p',
     {
       metadata: { name: 'p', annotations: { 'controller.kubernetes.io/pod-deletion-cost': 'x' } },
-      spec: { serviceAccountName: 'pods', hostnameOverride: 'h', containers: [container] },
+      spec: {
+        serviceAccountName: 'pods',
+        hostnameOverride: 'h',
+        containers: [container],
+        resources: { limits: { cpu: '1' } },
+        topologySpreadConstraints: [spread],
+      },
     },
-    ({ spec }) => spec.hostnameOverride,
+    ({ spec }) => [spec.hostnameOverride, spec.resources, spec.topologySpreadConstraints],
   ),
   patch(
     `${PODS}/p/status`,
@@ -89,6 +96,12 @@ const features = [
 ];
 
 const GATES = [
+  ...[
+    'InPlacePodLevelResourcesVerticalScaling',
+    'PodLevelResources',
+    'MatchLabelKeysInPodTopologySpread',
+    'MatchLabelKeysInPodTopologySpreadSelectorMerge',
+  ],
   ...['ComponentFlagz', 'ComponentStatusz', 'DeploymentReplicaSetTerminatingReplicas', 'DRAConsumableCapacity'],
   ...['DRADeviceBindingConditions', 'DRADeviceTaints', 'DRAPartitionableDevices', 'DRAPrioritizedList', 'EnvFiles'],
   ...['HostnameOverride', 'HPAConfigurableTolerance', 'PodDeletionCost', 'PodTopologyLabelsAdmission', 'WatchList'],

@@ -179,7 +179,25 @@ const affinity = (zone: string): object => ({
   required: { nodeSelectorTerms: [{ matchExpressions: [{ key: 'zone', operator: 'In', values: [zone] }] }] },
 });
 
+const PODS = '/api/v1/namespaces/default/pods';
+const digest = (imageRef: string): Step =>
+  patch(
+    `${PODS}/p/status`,
+    {
+      status: {
+        containerStatuses: [
+          { name: 'c', volumeMounts: [{ name: 'v', mountPath: '/v', volumeStatus: { image: { imageRef } } }] },
+        ],
+      },
+    },
+    ({ status }) => status.containerStatuses,
+  );
+
 const features = [
+  post('/api/v1/namespaces/default/serviceaccounts', 'pods', {}),
+  post(PODS, 'p', { spec: { serviceAccountName: 'pods', containers: [container] } }, () => null),
+  digest('i@sha256:0'),
+  digest(''),
   projection('bundles', { name: 'example.com:s:one', path: 'a' }, { signerName: 'example.com/s', path: 'b' }),
   projection('both', { name: 'a', signerName: 'example.com/s', path: 'a' }),
   projection('neither', { path: '' }),
@@ -244,7 +262,14 @@ export const openApiCounts = get('/openapi/v2', ({ paths, definitions }) =>
 
 const GATES = [
   ...['ClusterTrustBundle', 'ClusterTrustBundleProjection', 'ContainerStopSignals', 'CrossNamespaceVolumeDataSource'],
-  ...['DRADeviceTaintRules', 'HPAScaleToZero', 'MaxUnavailableStatefulSet', 'MutablePVNodeAffinity', 'SELinuxMount'],
+  ...[
+    'DRADeviceTaintRules',
+    'ImageVolumeWithDigest',
+    'HPAScaleToZero',
+    'MaxUnavailableStatefulSet',
+    'MutablePVNodeAffinity',
+    'SELinuxMount',
+  ],
   ...['TaintTolerationComparisonOperators', 'UserNamespacesHostNetworkSupport', 'VolumeLimitScaling'],
 ];
 

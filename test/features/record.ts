@@ -4,14 +4,16 @@
  *     node test/features/record.ts PROFILE              # prints the flags to start it with
  *     node test/features/record.ts PROFILE URL TOKEN    # NODE_EXTRA_CA_CERTS names its certificate
  */
+
 import { writeFileSync } from 'node:fs';
 import { disabled } from './disabled.ts';
 import { enabled } from './enabled.ts';
+import { restricted } from './restricted.ts';
 import { run, type Send } from './steps.ts';
 
 const [name = '', url, token] = process.argv.slice(2);
-const profile = { enabled, disabled }[name];
-if (profile === undefined) throw new Error('the profile must be enabled or disabled');
+const profile = { enabled, disabled, restricted }[name];
+if (profile === undefined) throw new Error('the profile must be enabled, disabled or restricted');
 
 const send: Send = async ({ method, path, body, headers }) => {
   const common = { accept: 'application/json', 'content-type': 'application/json', 'user-agent': 'test/1' };

@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { disabled } from './disabled.ts';
 import { enabled } from './enabled.ts';
+import { restricted } from './restricted.ts';
 import { run } from './steps.ts';
 import { appWith } from './support.ts';
 
-test.each(Object.entries({ enabled, disabled }))(
+test.each(Object.entries({ enabled, disabled, restricted }))(
   '%s APIs and features respond as kube-apiserver',
   async (name, profile) => {
     const lines = readFileSync(`${import.meta.dirname}/recorded/${name}.jsonl`, 'utf8')

@@ -10,6 +10,8 @@ export interface Step {
   headers?: Record<string, string>;
   /** The part of a successful response that is compared. */
   pick?: (body: Body) => unknown;
+  /** Of an error, compare the fields at fault and not the message. */
+  causesOnly?: true;
 }
 
 export interface Profile {
@@ -78,12 +80,15 @@ function stable(key: string, value: unknown): unknown {
     .replace(/^-----BEGIN.*/s, 'PEM');
 }
 
+const errorOf = ({ causesOnly }: Step, body: Body): unknown =>
+  causesOnly ? body.details.causes.map(({ field }: Body) => field) : (body.message ?? body);
+
 /** Runs the steps in order. Each result is the request, the status, the warnings if any, and the body or error message. */
 export async function run(steps: readonly Step[], send: Send): Promise<unknown[][]> {
   const results: unknown[][] = [];
   for (const step of steps) {
     const { status, headers, body } = await send(step);
-    const shown = status < 300 ? (step.pick?.(body) ?? (step.pick ? null : body)) : (body.message ?? body);
+    const shown = status < 300 ? (step.pick?.(body) ?? (step.pick ? null : body)) : errorOf(step, body);
     const result = [`${step.method} ${step.path}`, status, headers.get('warning') ?? '', shown];
     results.push(JSON.parse(JSON.stringify(result, stable)));
   }

@@ -29,7 +29,8 @@ export function setPodCondition(pod: KubeObject, condition: JsonObject, now: Dat
 const refused = (name: string, why: string) => conflict({ group: '', name: 'pods/binding' }, name, why);
 
 /** The pod as bound to a node. Throws 409 for one that cannot be bound. */
-function bound(pod: KubeObject, binding: KubeObject, node: string, now: Date): KubeObject {
+function bound(pod: KubeObject, binding: KubeObject, node: string, ctx: RequestContext): KubeObject {
+  const gates = ctx.config?.featureGates;
   const name = pod.metadata.name ?? '';
   const out = deepCopy(pod);
   const spec = objectAt(out, 'spec');
@@ -41,12 +42,13 @@ function bound(pod: KubeObject, binding: KubeObject, node: string, now: Date): K
     throw refused(name, `pod ${name} has non-empty .spec.schedulingGates`);
   }
   out.spec = { ...spec, nodeName: node };
-  if (isObject(out.status)) delete out.status.nominatedNodeName;
+  if (isObject(out.status) && isEnabled(gates, 'ClearingNominatedNodeNameAfterBinding'))
+    delete out.status.nominatedNodeName;
   const { annotations, labels } = binding.metadata;
   if (annotations !== undefined) out.metadata.annotations = { ...out.metadata.annotations, ...annotations };
-  if (labels !== undefined && Object.keys(labels).length > 0)
+  if (labels !== undefined && Object.keys(labels).length > 0 && isEnabled(gates, 'PodTopologyLabelsAdmission'))
     out.metadata.labels = { ...out.metadata.labels, ...labels };
-  setPodCondition(out, { type: 'PodScheduled', status: 'True' }, now);
+  setPodCondition(out, { type: 'PodScheduled', status: 'True' }, ctx.now());
   return out;
 }
 
@@ -68,10 +70,7 @@ export async function serveBinding(ctx: RequestContext, resource: Resource): Pro
   }
   const pods = builtins.get('v1')!.get('pods')!;
   const scope: Scope = { ctx, resource: pods, subresource: '', namespace, name, options };
-  await admitCall({ ...scope, resource, subresource: ctx.info.subresource }, binding, () => {
-    if (!isEnabled(ctx.config?.featureGates, 'PodTopologyLabelsAdmission')) delete binding.metadata.labels;
-    return bind(scope, binding);
-  });
+  await admitCall({ ...scope, resource, subresource: ctx.info.subresource }, binding, () => bind(scope, binding));
   return respondObject(ctx, resource, success(201), 201);
 }
 
@@ -91,7 +90,7 @@ async function bind(scope: Scope, binding: KubeObject): Promise<void> {
       if (resourceVersion !== undefined && resourceVersion !== pod!.metadata.resourceVersion) {
         throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
       }
-      return bound(pod!, binding, String(target.name), scope.ctx.now());
+      return bound(pod!, binding, String(target.name), scope.ctx);
     },
   });
 }

@@ -14,7 +14,7 @@ function extend(owner: JsonObject, field: string, operator: string, labels: Reco
  * Fills the selectors of a new pod's affinities and spread constraints in with the values of its labels that they name
  * by key.
  */
-export function fillInFromLabels(pod: KubeObject): void {
+export function fillInFromLabels(pod: KubeObject, withSpreadConstraints = true): void {
   const labels = pod.metadata.labels ?? {};
   const spec = objectAt(pod, 'spec');
   for (const kind of ['podAffinity', 'podAntiAffinity']) {
@@ -26,6 +26,7 @@ export function fillInFromLabels(pod: KubeObject): void {
       extend(term, 'mismatchLabelKeys', 'NotIn', labels);
     }
   }
+  if (!withSpreadConstraints) return;
   for (const constraint of objectsAt(spec, 'topologySpreadConstraints')) {
     extend(constraint, 'matchLabelKeys', 'In', labels);
   }

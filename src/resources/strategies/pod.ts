@@ -1,3 +1,4 @@
+import { isEnabled } from '../../api/features.ts';
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { qosClass } from '../../api/qos.ts';
@@ -20,10 +21,10 @@ function gatedCondition(now: Date): JsonObject {
 /** Pods: begin as Pending; a gate is shown as a condition; the spec says which quality of service they get. */
 export const podHooks: StrategyHooks = {
   ownsOnCreate: ['status'],
-  prepareForCreate: (pod, { now, warnings }) => {
+  prepareForCreate: (pod, { now, warnings, gates }) => {
     pod.status = { phase: 'Pending', qosClass: qosClass(pod) };
     if (objectsAt(objectAt(pod, 'spec'), 'schedulingGates').length > 0) pod.status.conditions = [gatedCondition(now)];
-    fillInFromLabels(pod);
+    fillInFromLabels(pod, isEnabled(gates, 'MatchLabelKeysInPodTopologySpreadSelectorMerge'));
     takeAppArmorAnnotations(pod, warnings);
   },
 };
@@ -42,21 +43,9 @@ function keepObservedGenerations(pod: KubeObject, old: KubeObject): void {
   }
 }
 
-/** Removes fields of features that kube-apiserver 1.36 has and leaves off, in place. */
-function dropDisabledStatus(pod: KubeObject): void {
-  const status = objectAt(pod, 'status');
-  delete status.nodeAllocatableResourceClaimStatuses;
-  for (const list of ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses']) {
-    for (const container of objectsAt(status, list)) {
-      for (const mount of objectsAt(container, 'volumeMounts')) delete mount.volumeStatus;
-    }
-  }
-}
-
 /** A pod's status: the class stays, and a generation once observed is not forgotten. */
 export const podStatusHooks: StrategyHooks = {
   prepareForUpdate: (pod, old) => {
-    dropDisabledStatus(pod);
     const status = objectAt(pod, 'status');
     if (!status.qosClass) assign(status, 'qosClass', objectAt(old, 'status').qosClass);
     if (isObject(pod.status)) keepObservedGenerations(pod, old);
@@ -87,7 +76,7 @@ function resized(containers: JsonObject[], old: JsonObject[]): JsonObject[] | un
 
 /** `pods/resize`: only resources and resize policies change; validation refuses what cannot be told apart from them. */
 export const resizeHooks: StrategyHooks = {
-  prepareForUpdate: (pod, old) => {
+  prepareForUpdate: (pod, old, { gates }) => {
     const spec = objectAt(pod, 'spec');
     const before = objectAt(old, 'spec');
     const containers = objectsAt(spec, 'containers');
@@ -95,7 +84,7 @@ export const resizeHooks: StrategyHooks = {
     if (containers.length !== objectsAt(before, 'containers').length) return;
     if (initContainers.length !== objectsAt(before, 'initContainers').length) return;
     pod.spec = { ...before, containers: resized(containers, objectsAt(before, 'containers')) ?? containers };
-    assign(pod.spec, 'resources', spec.resources);
+    if (isEnabled(gates, 'InPlacePodLevelResourcesVerticalScaling')) assign(pod.spec, 'resources', spec.resources);
     if (initContainers.length > 0) {
       pod.spec.initContainers = resized(initContainers, objectsAt(before, 'initContainers')) ?? initContainers;
     }
