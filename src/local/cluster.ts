@@ -128,6 +128,7 @@ export async function startCluster(
     await worker.deliver({ type: 'rootKey', rootKey: key }, () => variables.GUNWALE_ROOT_KEY === key);
   };
   const unwatch = watchRootKey(data, useRootKey, say);
+  const administrator = cfBlob([new X509Certificate(keys.admin.cert).raw]);
   const stopped = new AbortController();
   const apply = async (next: Setup, previous: Setup): Promise<void> => {
     if (stopped.signal.aborted) return;
@@ -138,6 +139,8 @@ export async function startCluster(
     wiring.config = config;
     writeConfigs(wiring, runFolder, options.inspect);
     await worker.deliver({ type: 'config', config }, () => !stopped.signal.aborted);
+    // The first request publishes the new CAs.
+    await worker.isReady(administrator);
   };
   const certifyStoredService = async (): Promise<void> => {
     const token = await operatorToken(variables.GUNWALE_ROOT_KEY);
@@ -164,7 +167,6 @@ export async function startCluster(
   };
   supervisor.start();
   try {
-    const administrator = cfBlob([new X509Certificate(keys.admin.cert).raw]);
     await ready(() => worker.isReady(administrator), join(runFolder, 'api.log'), stopping);
     if (!stopping?.aborted)
       await certifyStoredService().catch(({ message }: Error) =>

@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { X509Certificate } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { expect, onTestFinished, test } from 'vitest';
@@ -82,9 +82,13 @@ test('files are reloaded under an open watch, and outlast the process', async ()
   expect(await codes()).toEqual([200, 401]);
   expect(await requestCertificate(admin, 'a')).toBe('CN=corp');
   const watch = await admin.watch('/api/v1/namespaces?fieldSelector=metadata.name=later');
+  const published = await admin.watch(
+    '/api/v1/namespaces/kube-system/configmaps?fieldSelector=metadata.name=extension-apiserver-authentication',
+  );
 
   putPair(join(folder, 'ca'), next);
   await until(() => output().includes('Reloaded'), 'the reload', output);
+  expect((await published.count(2))[1]!.object.data['client-ca-file']).toContain(next.cert);
   expect(await codes()).toEqual([401, 200]);
   expect(await requestCertificate(admin, 'b')).toBe('CN=next');
   await admin.namespace('later');
@@ -99,8 +103,11 @@ test('files are reloaded under an open watch, and outlast the process', async ()
   const cli = (line: string): Promise<string> => outputOf(gunwale([...line.split(' '), '--data=data'], folder));
   await cli(`cluster create a --root-ca-file=${folder}/ca.crt`);
   writeFileSync(join(folder, 'a'), await cli('cluster kubeconfig a'));
-  const published = await kubectlIn(folder, 'a', 'get', 'cm/kube-root-ca.crt', '-ojsonpath={.data.ca\\.crt}');
-  expect(published.trim()).toBe(next.cert.trim());
+  const roots = async (path: string): Promise<string> =>
+    (await kubectlIn(folder, path, 'get', 'cm/kube-root-ca.crt', '-ojsonpath={.data.ca\\.crt}')).trim();
+  expect(await roots('a')).toBe(next.cert.trim());
+  const served = readFileSync(join(folder, 'tls.crt'), 'utf8').trim();
+  await until(async () => (await roots('data/kubeconfig')).includes(served), 'the new kube-root-ca.crt');
   await kubectlIn(folder, 'data/kubeconfig', 'get', 'namespace/later');
   await kubectlIn(folder, 'data/kubeconfig', '--tls-server-name=api.example', 'get', '--raw=/version');
 });

@@ -50,7 +50,6 @@ test.each([
   '--root-ca-file=DIR/a.crt',
   '--requestheader-client-ca-file=DIR/a.crt',
   '--kubelet-certificate-authority=DIR/a.crt',
-  '--kubelet-client-certificate=DIR/a.crt --kubelet-client-key=DIR/a.key',
   '--proxy-client-cert-file=DIR/a.crt --proxy-client-key-file=DIR/a.key',
   '--cluster-signing-cert-file=DIR/a.crt --cluster-signing-key-file=DIR/a.key',
   '--kubelet-client-certificate=DIR/a.crt --kubelet-client-key=DIR/a.key',
