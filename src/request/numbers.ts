@@ -1,14 +1,8 @@
 import { badRequest } from '../status/status.ts';
 
-/** What is wrong with a text that should be an integer of so many bits, in the words of Go's strconv; undefined: nothing. */
-export function integerFault(text: string, bits: 16 | 32 | 64, unsigned = false): string | undefined {
-  const name = unsigned ? 'ParseUint' : 'ParseInt';
-  const fault = (why: string) => `strconv.${name}: parsing ${JSON.stringify(text)}: ${why}`;
-  if (!(unsigned ? /^\d+$/ : /^[+-]?\d+$/).test(text)) return fault('invalid syntax');
-  const limit = 2n ** BigInt(unsigned ? bits : bits - 1);
-  const number = BigInt(text.replace(/^\+/, ''));
-  return number >= limit || (!unsigned && number < -limit) ? fault('value out of range') : undefined;
-}
+import { integerFault } from '../util/go-numbers.ts';
+
+export { integerFault };
 
 /** An integer of a query. Throws 400 where it is none; an empty text is none either. */
 export function queryInteger(text: string, bits: 32 | 64 = 64): number {

@@ -31,3 +31,13 @@ export function floatText(value: number): string {
 /** Go's `%v` of a number. */
 export const numberText = (value: Numeric, isFloat = !isInt64(value)): string =>
   isFloat ? floatText(Number(value)) : String(value);
+
+/** What is wrong with a text that should be an integer of so many bits, in the words of Go's strconv; undefined: nothing. */
+export function integerFault(text: string, bits: 16 | 32 | 64, unsigned = false): string | undefined {
+  const name = unsigned ? 'ParseUint' : 'ParseInt';
+  const fault = (why: string) => `strconv.${name}: parsing ${JSON.stringify(text)}: ${why}`;
+  if (!(unsigned ? /^\d+$/ : /^[+-]?\d+$/).test(text)) return fault('invalid syntax');
+  const limit = 2n ** BigInt(unsigned ? bits : bits - 1);
+  const number = BigInt(text.replace(/^\+/, ''));
+  return number >= limit || (!unsigned && number < -limit) ? fault('value out of range') : undefined;
+}

@@ -3,8 +3,8 @@ import type { JsonObject } from '../api/object.ts';
 import { each, has, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
-import { integerFault } from '../request/numbers.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { integerFault } from '../util/go-numbers.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { nodeSelectorFaults, nodeSelectorTermFaults } from './node-selector.ts';
 
