@@ -177,6 +177,8 @@ function upgrade(
     socket.write(received);
     upstream.write(early);
     socket.on('close', () => upstream.destroy()).pipe(upstream);
+    // Tracking, cancellation and the two pipes need more 'close' listeners than Node allows without a warning.
+    socket.setMaxListeners(20);
     // On an error it destroys both sockets.
     pipeline(upstream, socket, () => undefined);
   });
