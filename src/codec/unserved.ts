@@ -1,10 +1,9 @@
 /** Kinds that upstream can read though no endpoint serves them, by group and version (lists go without saying). */
 const UNSERVED: Readonly<Record<string, string>> = {
   'admission.k8s.io/v1beta1': 'AdmissionReview',
-  'admissionregistration.k8s.io/v1alpha1':
-    'MutatingAdmissionPolicy MutatingAdmissionPolicyBinding ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding',
+  'admissionregistration.k8s.io/v1alpha1': 'ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding',
   'admissionregistration.k8s.io/v1beta1':
-    'MutatingAdmissionPolicy MutatingAdmissionPolicyBinding MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration',
+    'MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration',
   'apiextensions.k8s.io/v1beta1': 'CustomResourceDefinition',
   'apiregistration.k8s.io/v1beta1': 'APIService',
   'apps/v1beta1': 'ControllerRevision Deployment DeploymentRollback Scale StatefulSet',
@@ -14,10 +13,8 @@ const UNSERVED: Readonly<Record<string, string>> = {
   'authorization.k8s.io/v1beta1':
     'LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview',
   'batch/v1beta1': 'CronJob',
-  'certificates.k8s.io/v1alpha1': 'ClusterTrustBundle',
-  'certificates.k8s.io/v1beta1': 'CertificateSigningRequest ClusterTrustBundle PodCertificateRequest',
-  'coordination.k8s.io/v1alpha2': 'LeaseCandidate',
-  'coordination.k8s.io/v1beta1': 'Lease LeaseCandidate',
+  'certificates.k8s.io/v1beta1': 'CertificateSigningRequest PodCertificateRequest',
+  'coordination.k8s.io/v1beta1': 'Lease',
   'discovery.k8s.io/v1beta1': 'EndpointSlice',
   'events.k8s.io/v1beta1': 'Event',
   'extensions/v1beta1': 'DaemonSet Deployment DeploymentRollback Ingress NetworkPolicy ReplicaSet Scale',
@@ -26,19 +23,17 @@ const UNSERVED: Readonly<Record<string, string>> = {
   'flowcontrol.apiserver.k8s.io/v1beta3': 'FlowSchema PriorityLevelConfiguration',
   'imagepolicy.k8s.io/v1alpha1': 'ImageReview',
   'internal.apiserver.k8s.io/v1alpha1': 'StorageVersion',
-  'networking.k8s.io/v1beta1': 'IPAddress Ingress IngressClass ServiceCIDR',
+  'networking.k8s.io/v1beta1': 'Ingress IngressClass',
   'node.k8s.io/v1alpha1': 'RuntimeClass',
   'node.k8s.io/v1beta1': 'RuntimeClass',
   'policy/v1beta1': 'Eviction PodDisruptionBudget',
   'rbac.authorization.k8s.io/v1alpha1': 'ClusterRole ClusterRoleBinding Role RoleBinding',
   'rbac.authorization.k8s.io/v1beta1': 'ClusterRole ClusterRoleBinding Role RoleBinding',
-  'resource.k8s.io/v1alpha3': 'DeviceTaintRule ResourcePoolStatusRequest',
-  'resource.k8s.io/v1beta1': 'DeviceClass ResourceClaim ResourceClaimTemplate ResourceSlice',
-  'resource.k8s.io/v1beta2': 'DeviceClass DeviceTaintRule ResourceClaim ResourceClaimTemplate ResourceSlice',
+  'resource.k8s.io/v1alpha3': 'ResourcePoolStatusRequest',
   'scheduling.k8s.io/v1alpha2': 'PodGroup Workload',
   'scheduling.k8s.io/v1beta1': 'PriorityClass',
   'storage.k8s.io/v1alpha1': 'CSIStorageCapacity VolumeAttachment VolumeAttributesClass',
-  'storage.k8s.io/v1beta1': 'CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment VolumeAttributesClass',
+  'storage.k8s.io/v1beta1': 'CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment',
   'storagemigration.k8s.io/v1beta1': 'StorageVersionMigration',
   v1: 'List PodStatusResult RangeAllocation SerializedReference',
 };

@@ -16,6 +16,8 @@ import { type Commit, clearObjects, writeEntries } from './writer.ts';
 
 const INHERITED: readonly (keyof Config)[] = [
   'serviceClusterIPRange',
+  'runtimeConfig',
+  'featureGates',
   'controlLoops',
   'eventTTLSeconds',
   'compactionIntervalSeconds',
