@@ -19,15 +19,7 @@ import {
   serviceFault,
   withAvailability,
 } from '../../src/resources/api-service-availability.ts';
-import {
-  ApiClient,
-  ApiError,
-  isConflict,
-  type LoopConnection,
-  pathOf,
-  SERVER_AGENT,
-  unlessMissing,
-} from './connection.ts';
+import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, SERVER, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 /** Priorities of groups of custom resources. */
@@ -54,7 +46,7 @@ export class ApiServices {
 
   constructor(connection: LoopConnection) {
     this.#connection = connection;
-    this.#api = new ApiClient(connection, SERVER_AGENT);
+    this.#api = new ApiClient(connection, SERVER);
   }
 
   async handle(item: string): Promise<Outcome> {

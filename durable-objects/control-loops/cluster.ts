@@ -1,6 +1,8 @@
 import { builtinRow } from '../../src/admission/lookup.ts';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
+import { arrange } from '../../src/codec/arrange.ts';
+import { parseTree, stringifyJson } from '../../src/codec/json.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { type Query, visitPage } from '../../src/keyspace/single-page.ts';
 import { pathSegment } from '../../src/meta/names.ts';
@@ -8,7 +10,8 @@ import { enqueue } from '../../src/protocol/controller-work.ts';
 import type { Selector, WorkItem } from '../../src/protocol/keyspace.ts';
 import { hasFinalizer, isDeleting, protectionIsDue } from '../../src/resources/controlled.ts';
 import { collectionPrefix, keyOf } from '../../src/resources/keys.ts';
-import { ApiClient, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import { ApiClient, type Caller, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import type { Outcome } from './outcome.ts';
 import { type Pause, pageByPage } from './task.ts';
 
 const ENQUEUE_BATCH = 500;
@@ -27,15 +30,18 @@ export interface Filter extends Pick<Query, 'selector' | 'term'> {
 export const pathTo = (resource: Resource, { metadata }: KubeObject, subresource = ''): string =>
   pathOf(resource, metadata.namespace ?? '', metadata.name, subresource);
 
+/** Handles one item of a queue. No outcome means `done`. */
+export type Handler = (cluster: Cluster, item: string) => Promise<Outcome | undefined> | Promise<void>;
+
 /** A controller's view of the built-in objects: linearizable reads of storage, and writes through the API. */
 export class Cluster {
   readonly connection: LoopConnection;
   readonly api: ApiClient;
   readonly pause: Pause;
 
-  constructor(connection: LoopConnection, pause: Pause, agent?: string) {
+  constructor(connection: LoopConnection, pause: Pause, caller?: Caller) {
     this.connection = connection;
-    this.api = new ApiClient(connection, agent);
+    this.api = new ApiClient(connection, caller);
     this.pause = pause;
   }
 
@@ -80,12 +86,27 @@ export class Cluster {
     });
   }
 
+  /** Reads no values. */
+  async names(resource: Resource, { namespace = '', ...rest }: Filter): Promise<string[]> {
+    const query = { ...rest, prefix: collectionPrefix(resource, namespace, []), keysOnly: true };
+    const names: string[] = [];
+    await pageByPage(this.pause, (after) =>
+      visitPage(this.connection.keyspace, { ...query, after }, (records) => {
+        for (const { key } of records) names.push(key.slice(key.lastIndexOf('/') + 1));
+      }),
+    );
+    return names;
+  }
+
+  async enqueue(work: WorkItem[]): Promise<void> {
+    if (work.length > 0) await this.connection.keyspace.propose({ conditions: [], operations: [enqueue(work)] });
+  }
+
   /** Adds the work that `workOf` gives for each object to the outbox. */
   async enqueueFor(resource: Resource, filter: Filter, workOf: (object: KubeObject) => WorkItem[]): Promise<void> {
     const batch = new Map<string, WorkItem>();
     const flush = async (): Promise<void> => {
-      if (batch.size > 0)
-        await this.connection.keyspace.propose({ conditions: [], operations: [enqueue([...batch.values()])] });
+      await this.enqueue([...batch.values()]);
       batch.clear();
     };
     await this.each(resource, filter, (object) => {
@@ -105,6 +126,13 @@ export class Cluster {
     const { uid, resourceVersion } = object.metadata;
     const metadata = { uid, resourceVersion, ...patch.metadata };
     await unlessMissing(this.api.mergePatch(pathTo(resource, object, subresource), { ...patch, metadata }));
+  }
+
+  /** Replaces the status, unless it is the same. Fails with a conflict if the object changed since it was read. */
+  async updateStatus(resource: Resource, object: KubeObject, status: JsonObject): Promise<void> {
+    const next = { ...object, status: parseTree(stringifyJson(status)) };
+    if (deepEqual(arrange(next).status, arrange(object).status)) return;
+    await unlessMissing(this.api.update(pathTo(resource, object, 'status'), next));
   }
 
   /** Spares a newer object of the same name. */

@@ -1,6 +1,7 @@
 import type { AggregatedVersion } from '../../src/api/api-service.ts';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import type { Resource } from '../../src/api/resource.ts';
+import { CONTROLLER_HEADER } from '../../src/authn/loopback.ts';
 import { parseTree, stringifyJson } from '../../src/codec/json.ts';
 import type { Config } from '../../src/config/index.ts';
 import type { LoopMetrics } from '../../src/metrics/loop-metrics.ts';
@@ -46,8 +47,16 @@ export class ApiError extends Error {
 }
 
 const USER_AGENT = 'kube-controller-manager/v1.36.3';
-/** The user agent of the loops that kube-apiserver runs itself. */
-export const SERVER_AGENT = 'kube-apiserver/v1.36.3';
+
+export interface Caller {
+  /** The component, by which managed fields name it. */
+  agent?: string;
+  /** Whose permissions apply; by default the server's own. */
+  user?: string;
+}
+
+/** The caller of the loops that kube-apiserver runs itself. */
+export const SERVER: Caller = { agent: 'kube-apiserver/v1.36.3' };
 
 /** The path of an object, or of a collection without a name, with an optional subresource. */
 export function pathOf(
@@ -65,17 +74,16 @@ export function pathOf(
 /** A client of the API in this process; throws {@link ApiError} for every answer but 2xx. */
 export class ApiClient {
   readonly #connection: LoopConnection;
-  readonly #agent: string;
+  readonly #identity: Record<string, string>;
 
-  /** `agent`: the component that the calls are made as, by which managed fields name it. */
-  constructor(connection: LoopConnection, agent = USER_AGENT) {
+  constructor(connection: LoopConnection, { agent = USER_AGENT, user }: Caller = {}) {
     this.#connection = connection;
-    this.#agent = agent;
+    this.#identity = { 'User-Agent': agent, ...(user !== undefined && { [CONTROLLER_HEADER]: user }) };
   }
 
   async #send(method: string, path: string, body?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
     const type = body && { 'Content-Type': 'application/json' };
-    const headers = { Accept: 'application/json', 'User-Agent': this.#agent, ...type, ...more };
+    const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
     const request = new Request(`https://loopback${path}`, {
       method,
       headers,
@@ -103,6 +111,10 @@ export class ApiClient {
   }
   mergePatch(path: string, patch: JsonObject): Promise<void> {
     return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(discardBody);
+  }
+  /** As {@link mergePatch}, and returns the result. */
+  patched(path: string, patch: JsonObject): Promise<KubeObject> {
+    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(parseBody);
   }
   apply(path: string, object: JsonObject): Promise<void> {
     return this.#send('PATCH', path, object, { 'Content-Type': 'application/apply-patch+yaml' }).then(discardBody);

@@ -1,15 +1,17 @@
 /** Which loops handle each kind of outbox row. */
 import { isLoopOn, type LoopName } from '../../src/config/control-loops.ts';
-import { parseControllerWork } from '../../src/protocol/controller-work.ts';
+import { runsWorkloads } from '../../src/config/fields/workloads.ts';
+import type { Config } from '../../src/config/index.ts';
+import { parseControllerWork, WORKLOAD_QUEUES, type WorkloadQueue } from '../../src/protocol/controller-work.ts';
 import type { WorkItem } from '../../src/protocol/keyspace.ts';
 import { repairAddress } from './address-repair.ts';
 import { ApiServices } from './api-services.ts';
 import { signClusterInfo } from './bootstrap-signer.ts';
 import { cleanBootstrapToken } from './bootstrap-tokens.ts';
 import { CertificateRequests } from './certificates.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster, type Handler } from './cluster.ts';
 import { ClusterRoleAggregation } from './cluster-role-aggregation.ts';
-import { isConflict, type LoopConnection, SERVER_AGENT } from './connection.ts';
+import { type Caller, isConflict, type LoopConnection, SERVER } from './connection.ts';
 import { settleDefinition } from './custom-resource-definition.ts';
 import { createEphemeralClaims } from './ephemeral-volumes.ts';
 import { markDangling } from './flow-schemas.ts';
@@ -30,21 +32,21 @@ import { syncServiceCidrs } from './service-cidrs.ts';
 import { protectAttributesClass, protectClaim, protectVolume, updateVolumePhase } from './storage.ts';
 import type { Pause } from './task.ts';
 import type { Row } from './work-queue.ts';
+import { runWorkloadController } from './workloads/index.ts';
 
 type Step = (item: string, connection: LoopConnection, pause: Pause) => Promise<Outcome>;
 /** A loop of the API server itself is never off. */
 type Loop = ({ loop: LoopName; own?: false } | { loop: string; own: true }) & { run: Step };
-type Handler = (cluster: Cluster, item: string) => Promise<Outcome | undefined> | Promise<void>;
 
-function stepOf(handler: Handler, agent?: string): Step {
-  return async (item, connection, pause) => (await handler(new Cluster(connection, pause, agent), item)) ?? 'done';
+function stepOf(handler: Handler, caller?: Caller): Step {
+  return async (item, connection, pause) => (await handler(new Cluster(connection, pause, caller), item)) ?? 'done';
 }
 
 const controller = (loop: LoopName, handler: Handler): Loop => ({ loop, run: stepOf(handler) });
-const serverLoop = (loop: string, handler: Handler): Loop => ({ loop, own: true, run: stepOf(handler, SERVER_AGENT) });
+const serverLoop = (loop: string, handler: Handler): Loop => ({ loop, own: true, run: stepOf(handler, SERVER) });
 
 /** What each kind of work is for: the loops that take it, in order. */
-const steps: Record<Row['loop'], readonly Loop[]> = {
+const steps: Record<Exclude<Row['loop'], WorkloadQueue>, readonly Loop[]> = {
   namespace: [
     { loop: 'namespace', run: (item, connection, pause) => new NamespaceTermination(connection, pause).handle(item) },
     { loop: 'serviceaccount', run: (item, connection) => fillNamespace('serviceaccount', item, connection) },
@@ -94,7 +96,14 @@ const steps: Record<Row['loop'], readonly Loop[]> = {
   ttl: [controller('ttl', annotateNodeTtl)],
 };
 
-export const queueNames: readonly string[] = Object.keys(steps);
+export const queueNames: readonly string[] = [...Object.keys(steps), ...WORKLOAD_QUEUES];
+
+const isWorkload = (queue: Row['loop']): queue is WorkloadQueue => WORKLOAD_QUEUES.some((name) => name === queue);
+
+function enabledSteps(queue: Row['loop'], config: Config): readonly { loop: string; run: Step }[] {
+  if (!isWorkload(queue)) return steps[queue].filter((step) => step.own || isLoopOn(config.controlLoops, step.loop));
+  return runsWorkloads(config) ? [{ loop: queue, run: (...args) => runWorkloadController(queue, ...args) }] : [];
+}
 
 /** None for the rows of Clusters, which have their own scheduler. */
 export function rowOf({ id, loop, item }: WorkItem & { id: number }): Row[] {
@@ -108,7 +117,7 @@ export async function handleRow(
   connection: LoopConnection,
   pause: Pause,
 ): Promise<Outcome> {
-  const enabled = steps[loop].filter((step) => step.own || isLoopOn(connection.config.controlLoops, step.loop));
+  const enabled = enabledSteps(loop, connection.config);
   const wait = at - connection.now().getTime();
   if (wait > 0 && enabled.length > 0) return { again: wait };
   let outcome: Outcome = 'done';

@@ -3,7 +3,7 @@ import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import { ephemeralVolumesOf, isDeleting, owningPod } from '../../src/resources/controlled.ts';
 import { type Cluster, core } from './cluster.ts';
 import { ApiError, pathOf } from './connection.ts';
-import { warn } from './events.ts';
+import { backOff } from './events.ts';
 import type { Outcome } from './outcome.ts';
 
 const claims = core('persistentvolumeclaims');
@@ -17,8 +17,7 @@ export async function createEphemeralClaims(cluster: Cluster, item: string): Pro
     const error = await ensureClaim(cluster, pod, volume);
     if (error === undefined) continue;
     const message = `ephemeral volume ${text(volume.name)}: ${error}`;
-    await warn(cluster, pod, { component: 'ephemeral_volume', reason: 'FailedBinding', message });
-    return 'later';
+    return backOff(cluster, pod, { component: 'ephemeral_volume', reason: 'FailedBinding', message });
   }
   return 'done';
 }

@@ -3,42 +3,69 @@ import { int } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { formatTime } from '../../src/api/time.ts';
 import { type Cluster, core } from './cluster.ts';
-import { ApiError, pathOf } from './connection.ts';
+import { ApiError, isConflict, pathOf } from './connection.ts';
+import type { Again } from './outcome.ts';
 
 const events = core('events');
 /** Leaves room for the suffix in a name of 253 characters. */
 const MAX_PREFIX = 236;
+/** The count to assume where the event could not be stored. */
+const UNCOUNTED = 7;
+const FIRST_BACKOFF_MS = 250;
+const MAX_BACKOFF_MS = 1_000_000;
 
-export interface Warning {
+export interface EventText {
   component: string;
   reason: string;
   message: string;
 }
 
+/** Rejections of pods from one template differ only in the random end of the name. */
+const withoutGeneratedNames = (message: string): string => message.replace(/-[a-z0-9]{5}" (is |already )/, '" $1');
+
+export async function warn(cluster: Cluster, subject: KubeObject, event: EventText): Promise<void> {
+  await record(cluster, subject, 'Warning', event);
+}
+
+export async function inform(cluster: Cluster, subject: KubeObject, event: EventText): Promise<void> {
+  await record(cluster, subject, 'Normal', event);
+}
+
 /**
- * Records a Warning event, or counts it again. Its name follows from its content, since nothing is kept in memory between
- * runs. An event that the API rejects, as in a terminating namespace, is dropped.
+ * Records a failure, and returns when to try again. The delay doubles with the event's count, so it survives hibernation.
+ * Another message starts a new count.
  */
-export async function warn(
+export async function backOff(cluster: Cluster, subject: KubeObject, event: EventText): Promise<Again> {
+  const count = await record(cluster, subject, 'Warning', event);
+  return { again: Math.min(FIRST_BACKOFF_MS * 2 ** (count ?? UNCOUNTED), MAX_BACKOFF_MS) };
+}
+
+/**
+ * Records an event or counts it again, and returns the count. Its name follows from its content, since nothing is kept in
+ * memory between runs. An event that the API rejects, as in a terminating namespace, is dropped.
+ */
+async function record(
   cluster: Cluster,
   subject: KubeObject,
-  { component, reason, message }: Warning,
-): Promise<void> {
+  type: 'Normal' | 'Warning',
+  { component, reason, message }: EventText,
+): Promise<number | undefined> {
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
   const namespace = metadata.namespace || 'default';
   const prefix = /^[a-z0-9.-]+$/.test(name) ? name.slice(0, MAX_PREFIX).replace(/[.-]+$/, '') : 'event';
-  const own = `${prefix}.${createHash('sha256').update(`${uid} ${reason} ${message}`).digest('hex').slice(0, 16)}`;
+  const own = `${prefix}.${createHash('sha256')
+    .update(`${uid} ${reason} ${withoutGeneratedNames(message)}`)
+    .digest('hex')
+    .slice(0, 16)}`;
   const lastTimestamp = formatTime(cluster.connection.now());
-  try {
-    const known = await cluster.get(events, namespace, own);
-    if (known !== undefined) return await cluster.patch(events, known, { count: int(known.count) + 1, lastTimestamp });
-    await cluster.api.create(pathOf(events, namespace), {
+  const create = (): Promise<unknown> =>
+    cluster.api.create(pathOf(events, namespace), {
       apiVersion: 'v1',
       kind: 'Event',
       metadata: { name: own },
       involvedObject: { apiVersion, kind, namespace: metadata.namespace, name, uid, resourceVersion },
-      type: 'Warning',
+      type,
       reason,
       message,
       source: { component },
@@ -47,7 +74,16 @@ export async function warn(
       lastTimestamp,
       count: 1,
     });
+  try {
+    const known = await create().then(
+      () => undefined,
+      (error: unknown) => (isConflict(error) ? cluster.get(events, namespace, own) : Promise.reject(error)),
+    );
+    const count = int(known?.count) + 1;
+    if (known !== undefined) await cluster.patch(events, known, { count, lastTimestamp });
+    return count;
   } catch (error) {
     if (!(error instanceof ApiError) || error.code >= 500) throw error;
+    return undefined;
   }
 }

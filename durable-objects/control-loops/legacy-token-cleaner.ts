@@ -5,7 +5,7 @@ import { INVALID_SINCE_LABEL as INVALID_SINCE, LAST_USED_LABEL as LAST_USED } fr
 import { secretNames } from '../../src/authz/node-relations.ts';
 import { isDeleting, TOKEN_SECRET } from '../../src/resources/controlled.ts';
 import { type Cluster, core } from './cluster.ts';
-import type { Outcome } from './outcome.ts';
+import { againIn, type Outcome } from './outcome.ts';
 import { accountOf, refersTo, secretsOf } from './service-account-tokens.ts';
 
 const secrets = core('secrets');
@@ -22,7 +22,7 @@ export async function cleanLegacyTokens(cluster: Cluster, item: string): Promise
     const secret = await cluster.get(secrets, namespace, name);
     if (secret?.type === TOKEN_SECRET && !isDeleting(secret)) again = Math.min(again, await clean(cluster, secret));
   }
-  return again < Infinity ? { again } : 'done';
+  return againIn(again);
 }
 
 /** Returns the time until the next check. A write of the Secret causes one too. */

@@ -10,3 +10,6 @@ export interface Again {
 export interface Unblocks {
   unblocks: string[];
 }
+
+/** `done` for an infinite time. */
+export const againIn = (milliseconds: number): Outcome => (milliseconds < Infinity ? { again: milliseconds } : 'done');

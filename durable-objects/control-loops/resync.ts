@@ -4,7 +4,7 @@
  */
 import { isSynced, MARKER, markerOperation, parseMarker, type Synced, syncedFor } from '../../src/bootstrap/marker.ts';
 import type { LoopName } from '../../src/config/control-loops.ts';
-import { parseControllerWork } from '../../src/protocol/controller-work.ts';
+import { controllerWork, parseControllerWork } from '../../src/protocol/controller-work.ts';
 import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../../src/resources/controlled.ts';
 import { keyOf } from '../../src/resources/keys.ts';
 import { workOfPut } from '../../src/resources/meta.ts';
@@ -13,6 +13,7 @@ import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';
 import { repairServerObjects } from './server-objects.ts';
 import type { Row } from './work-queue.ts';
+import { catchUpWorkloads } from './workloads/standby.ts';
 
 /** Each loop's queue, and the resources whose objects make work for it. */
 const inputs: Record<LoopName, [queue: Row['loop'], ...resources: string[]]> = {
@@ -76,8 +77,12 @@ export async function resync(cluster: Cluster): Promise<Outcome> {
   const before = parseMarker((await keyspace.get([MARKER], { type: 'linearizable' })).records[0])?.synced;
   const now = syncedFor(config);
   const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');
+  // A restore replaces the nodes without a change of settings.
+  if (now.workloads !== undefined) await cluster.enqueue([controllerWork('simulated-nodes')]);
   if (outcome !== 'done' || isSynced(before, config)) return outcome;
   await catchUp(cluster, loopsBehind(before, now));
+  if (now.workloads !== undefined && (before?.workloads !== now.workloads || before.apis !== now.apis))
+    await catchUpWorkloads(cluster);
   await keyspace.propose({ conditions: [], operations: [markerOperation(now)] });
   return 'done';
 }

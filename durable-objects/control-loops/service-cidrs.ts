@@ -7,7 +7,7 @@ import { isUsable, type Range, rangesOf } from '../../src/registry/services/rang
 import { ALLOCATOR_LABEL, hasFinalizer, isDeleting, SERVICE_CIDR_PROTECTION } from '../../src/resources/controlled.ts';
 import { type Cluster, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
+import { againIn, type Outcome } from './outcome.ts';
 
 export const serviceCidrs = builtinRow('networking.k8s.io/v1', 'servicecidrs');
 export const ipAddresses = builtinRow('networking.k8s.io/v1', 'ipaddresses');
@@ -42,7 +42,7 @@ export async function syncServiceCidrs(cluster: Cluster): Promise<Outcome> {
     else if (left > 0) again = Math.min(again, left);
     else await cluster.setFinalizer(serviceCidrs, cidr, SERVICE_CIDR_PROTECTION, false);
   }
-  return again < Infinity ? { again } : 'done';
+  return againIn(again);
 }
 
 function isInUse(cluster: Cluster, own: readonly Range[], others: readonly Range[]): Promise<boolean> {

@@ -2,12 +2,11 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { StatusError, unauthorized } from '../status/status.ts';
 import { anonymous } from './anonymous.ts';
 import { bearerToken } from './bearer.ts';
+import { loopback } from './loopback.ts';
 import { requestHeader } from './request-header.ts';
 import type { Authenticated, AuthenticationDeps, Authenticator } from './types.ts';
 import { websocketProtocol } from './websocket-protocol.ts';
 import { clientCertificate } from './x509.ts';
-
-const loopback: Authenticator = (_request, deps) => (deps.loopback === undefined ? undefined : { user: deps.loopback });
 
 /** In the order that they are asked: the first that knows the request decides. */
 export const authenticators: readonly Authenticator[] = [

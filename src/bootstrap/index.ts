@@ -1,5 +1,6 @@
 import type { TenantUid } from '../api/identity.ts';
 import type { Config } from '../config/index.ts';
+import { controllerWork, enqueue } from '../protocol/controller-work.ts';
 import type { Condition, Keyspace, Operation, StoredRecord } from '../protocol/keyspace.ts';
 import { portRecord } from '../registry/services/allocation.ts';
 import { MARKER, markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
@@ -57,6 +58,7 @@ export async function bootstrap(
         operations.push(portRecord(config.kubernetesServiceNodePort, 'default', 'kubernetes'));
     }
     operations.push(markerOperation(marker === undefined ? syncedFor(config) : undefined));
+    if (config.simulatedNodes > 0) operations.push(enqueue([controllerWork('simulated-nodes')]));
     const result = await keyspace.propose({ conditions, operations });
     if (result.ok) return;
   }

@@ -1,6 +1,7 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 import { createHash } from 'node:crypto';
 import { isLoopOn, type LoopName, loopNames } from '../config/control-loops.ts';
+import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import { resyncOperation } from '../protocol/controller-work.ts';
@@ -17,6 +18,8 @@ export interface Synced {
   serverCA: string;
   apis: string;
   loops: LoopName[];
+  /** Absent while the workload controllers are off. */
+  workloads?: string;
 }
 
 interface Marker {
@@ -43,6 +46,9 @@ export function syncedFor(config: Config): Synced {
     serverCA: digest(config.serverCA),
     apis: digest(config.runtimeConfig, config.featureGates),
     loops: loopNames.filter((loop) => isLoopOn(config.controlLoops, loop)),
+    ...(runsWorkloads(config) && {
+      workloads: digest(Object.keys(workloadFields).map((name) => config[name as keyof Config])),
+    }),
   };
 }
 

@@ -18,6 +18,7 @@ import { metricFields } from './fields/metrics.ts';
 import { networkFields, nodePortError } from './fields/network.ts';
 import { nonNegative, positive } from './fields/numbers.ts';
 import { requestFields } from './fields/requests.ts';
+import { workloadFields } from './fields/workloads.ts';
 import type { Restrictions } from './restrictions.ts';
 import { issuersOf } from './service-accounts.ts';
 import { parseJsonText, textReadBy } from './text.ts';
@@ -66,6 +67,7 @@ const fields = v.object({
   ...gateFields,
   ...metricFields,
   ...lifecycleFields,
+  ...workloadFields,
   securePort: v.optional(v.number(), 6443),
   /** Flags that the server was started with, for `/flagz`. */
   flags: v.optional(v.record(v.string(), v.string()), {}),

@@ -4,6 +4,35 @@
  */
 import type { Operation, WorkItem } from './keyspace.ts';
 
+/** The queues of `--workload-controllers`. */
+export const WORKLOAD_QUEUES = [
+  'standby',
+  'adoption',
+  'replicaset',
+  'replicationcontroller',
+  'deployment',
+  'disruption',
+  'statefulset',
+  'daemonset',
+  'job',
+  'cronjob',
+  'ttl-after-finished',
+  'endpoints',
+  'endpointslice',
+  'endpointslice-mirroring',
+  'persistentvolume-binder',
+  'scheduler',
+  'node-lifecycle',
+  'taint-eviction',
+  'node-ipam',
+  'simulated-nodes',
+  'simulated-pod',
+  'simulated-volume',
+  'simulated-load-balancer',
+] as const;
+
+export type WorkloadQueue = (typeof WORKLOAD_QUEUES)[number];
+
 export const CONTROLLERS = [
   'server-objects',
   'resync',
@@ -18,6 +47,7 @@ export const CONTROLLERS = [
   'service-cidr',
   'podgc',
   'ttl',
+  ...WORKLOAD_QUEUES,
 ] as const;
 
 export type Controller = (typeof CONTROLLERS)[number];

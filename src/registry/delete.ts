@@ -15,9 +15,9 @@ import {
   type Period,
 } from '../resources/deletion.ts';
 import { keyOf } from '../resources/keys.ts';
-import { workOfDelete } from '../resources/meta.ts';
 import {
   attributesOf,
+  deleteOf,
   kindSubject,
   OPTIMISTIC_LOCK,
   putOf,
@@ -208,7 +208,7 @@ async function attempt(
     const gone = step.type === 'delete' || step.type === 'markAndDelete';
     return { object, gone, marked: step.type === 'mark' || (step.type === 'none' && isNamespace(scope)) };
   }
-  const remove: Operation = { type: 'delete', key, work: workOfDelete(old, ctx.now()) };
+  const remove = deleteOf(scope, key, old);
   const operations: Operation[] = [
     ...(put === undefined ? [] : [put]),
     ...(step.type === 'mark' ? [] : [remove, ...releasesOf(scope, old)]),

@@ -11,11 +11,11 @@ import type { Attributes } from '../context/context.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Operation, StoredRecord } from '../protocol/keyspace.ts';
 import { keyOf } from '../resources/keys.ts';
-import { workOfDelete } from '../resources/meta.ts';
 import {
   type Allocate,
   attributesOf,
   type Companions,
+  deleteOf,
   ensureNamespace,
   kindSubject,
   OPTIMISTIC_LOCK,
@@ -129,7 +129,7 @@ async function attempt(
       scope,
       key,
       record!,
-      [{ type: 'delete', key, work: workOfDelete(old, ctx.now()) }, ...releasesOf(scope, old)],
+      [deleteOf(scope, key, old), ...releasesOf(scope, old)],
       undefined,
     );
     return outcome.ok ? { object, created: false } : again(update, outcome.current);

@@ -9,7 +9,8 @@ import type { WriteOptions } from '../request/options.ts';
 import { badRequest, plainError, type StatusError, type Subject } from '../status/status.ts';
 import { CLUSTERS_PREFIX } from '../tenants/cluster-resource.ts';
 import { customToStorage } from './custom.ts';
-import { clusterWork, recordMeta, ttlOf, workOfPut } from './meta.ts';
+import { clusterWork, recordMeta, ttlOf, workOfDelete, workOfPut } from './meta.ts';
+import { workloadWork } from './workload-triggers/index.ts';
 
 export const OPTIMISTIC_LOCK =
   'the object has been modified; please apply your changes to the latest version and try again';
@@ -108,7 +109,9 @@ function encodeWithinLimit(scope: Scope, object: KubeObject) {
 /** The operation that stores an object in place of `old`, with the work that this makes. */
 export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined) {
   const ttlSeconds = ttlOf(scope.resource, scope.ctx.config?.eventTTLSeconds);
-  const work = workOfPut(key, object, old, scope.ctx.now());
+  const { config, user } = scope.ctx;
+  const now = scope.ctx.now();
+  const work = [...workOfPut(key, object, old, now), ...workloadWork({ object, old, now, writer: user.name }, config)];
   if (scope.ctx.tenant === 'system' && key.startsWith(CLUSTERS_PREFIX)) work.push(...clusterWork(object, old));
   return {
     type: 'put',
@@ -117,6 +120,13 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
     ...(ttlSeconds === undefined ? {} : { ttlSeconds }),
     ...(work.length === 0 ? {} : { work }),
   } satisfies Operation;
+}
+
+/** The operation that removes an object, with the work that this makes. */
+export function deleteOf({ ctx }: Scope, key: string, object: KubeObject): Operation {
+  const now = ctx.now();
+  const change = { object, gone: true, now, writer: ctx.user.name };
+  return { type: 'delete', key, work: [...workOfDelete(object, now), ...workloadWork(change, ctx.config)] };
 }
 
 /** Reads a record so that an answer may rest on it: confirmed by a quorum. */

@@ -1,22 +1,23 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
-import { at, condition, groupOf, list, mapOf, objects, text, texts } from '../api/fields.ts';
-import { deepEqual, type KubeObject } from '../api/object.ts';
+import { at, condition, list, mapOf, objects, text, texts } from '../api/fields.ts';
+import type { KubeObject } from '../api/object.ts';
 import { claimNames, resourceClaimNames } from '../authz/node-relations.ts';
 import { controllerWork as work } from '../protocol/controller-work.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
+import {
+  became,
+  type Change,
+  compact,
+  edited,
+  groupKindOf,
+  inNamespace,
+  isNew,
+  nameOf,
+  type Triggered,
+} from './change.ts';
 import * as is from './controlled.ts';
 
-export interface Change {
-  /** The new state; for a deletion, the last one. */
-  object: KubeObject;
-  /** Undefined for a creation or deletion. */
-  old?: KubeObject | undefined;
-  gone?: boolean;
-  /** The time of a write through the API. Undefined for an object that is copied or looked at again. */
-  now?: Date | undefined;
-}
-
-type Trigger = (change: Change) => (WorkItem | false | undefined)[];
+type Trigger = (change: Change) => Triggered;
 
 /** Leaves time for a client that deletes and creates an object in two steps. */
 const REPAIR_DELAY_MS = 3_000;
@@ -25,15 +26,7 @@ const QUARANTINE_MS = 40_000;
 /** Pods that are deleted within this interval share an item. */
 const POD_BATCH_MS = 5_000;
 
-const nameOf = ({ metadata }: KubeObject): string => metadata.name ?? '';
-const inNamespace = ({ metadata }: KubeObject, name = metadata.name): string => `${metadata.namespace}/${name}`;
 const nonEmpty = (names: Iterable<string>): string[] => [...new Set(names)].filter((name) => name !== '');
-
-const became = ({ object, old, gone }: Change, test: (object: KubeObject) => boolean): boolean =>
-  !gone && test(object) && !(old !== undefined && test(old));
-
-const edited = ({ object, old }: Change, ...path: string[]): boolean =>
-  old !== undefined && !deepEqual(at(object, ...path), at(old, ...path));
 
 const needsProtection = ({ object, gone }: Change, finalizer: string): boolean =>
   !gone && is.protectionIsDue(object, finalizer);
@@ -63,16 +56,15 @@ function terminatingPod(pod: KubeObject): WorkItem | undefined {
 }
 
 const pod: Trigger = (change) => {
-  const { object, old, gone } = change;
-  const isNew = old === undefined && !gone;
+  const { object, gone } = change;
   const volumes = gone || became(change, is.isShutDown) ? nonEmpty(claimNames(object)) : [];
   const devices = gone || became(change, is.isPodDone) ? nonEmpty(resourceClaimNames(object)) : [];
   const claimsDevices = list(at(object, 'spec', 'resourceClaims')).length > 0;
   return [
     became(change, is.isDeleting) && terminatingPod(object),
-    isNew && is.ephemeralVolumesOf(object).length > 0 && work('ephemeral-volume', inNamespace(object)),
+    isNew(change) && is.ephemeralVolumesOf(object).length > 0 && work('ephemeral-volume', inNamespace(object)),
     claimsDevices &&
-      (isNew || edited(change, 'spec', 'nodeName')) &&
+      (isNew(change) || edited(change, 'spec', 'nodeName')) &&
       work('resource-claim', `pod/${inNamespace(object)}`),
     ...volumes.map((name) => work('pvc-protection', inNamespace(object, name))),
     ...devices.map((name) => work('resource-claim', `claim/${inNamespace(object, name)}`)),
@@ -127,7 +119,7 @@ const resourceClaim: Trigger = (change) => {
 const tokenWork = ({ metadata }: KubeObject, account: string, secret = ''): WorkItem =>
   work('serviceaccount-token', `${metadata.namespace}/${account}/${secret}`);
 
-function secret({ object }: Change): ReturnType<Trigger> {
+function secret({ object }: Change): Triggered {
   const { namespace, annotations } = object.metadata;
   return [
     object.type === is.TOKEN_SECRET && tokenWork(object, annotations?.[is.ACCOUNT_NAME] ?? '', nameOf(object)),
@@ -169,7 +161,7 @@ const serviceCidr: Trigger = (change) => {
 };
 
 /** The allocator's own writes do not pass through here. */
-function ipAddress({ object, gone, now }: Change): ReturnType<Trigger> {
+function ipAddress({ object, gone, now }: Change): Triggered {
   if (now === undefined || !is.isAllocatorAddress(object)) return [];
   const { namespace, name } = mapOf(at(object, 'spec', 'parentRef'));
   const subject = `${nameOf(object)}/${text(namespace)}/${text(name)}`;
@@ -222,11 +214,8 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
   ],
 ]);
 
-/** Objects come in the version of the request. */
-export function triggeredWork(change: Change): WorkItem[] {
-  const trigger = triggers.get(`${groupOf(change.object.apiVersion ?? '')}/${change.object.kind}`);
-  return trigger?.(change).filter((item): item is WorkItem => Boolean(item)) ?? [];
-}
+export const triggeredWork = (change: Change): WorkItem[] =>
+  compact(triggers.get(groupKindOf(change.object))?.(change));
 
 export function triggerTerms(object: KubeObject): string[] {
   return object.kind === 'ServiceCIDR' && is.isDeleting(object) ? [is.TERMINATING_CIDR] : [];

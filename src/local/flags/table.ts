@@ -15,6 +15,7 @@ import { requestFlags } from './requests.ts';
 import { storageFlags } from './storage.ts';
 import { tlsFlags } from './tls.ts';
 import { unsupportedFlags } from './unsupported.ts';
+import { workloadFlags } from './workloads.ts';
 
 export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
   'Local server': [processFlags],
@@ -30,6 +31,7 @@ export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
   'APIs and features': gateFlags,
   Services: networkFlags,
   'Storage and control loops': storageFlags,
+  Workloads: workloadFlags,
   Metrics: metricFlags,
 };
 

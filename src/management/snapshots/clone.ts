@@ -4,8 +4,9 @@ import { mapOf } from '../../api/fields.ts';
 import { MARKER as BOOTSTRAP_MARKER, markerOperation, parseMarker, syncedFor } from '../../bootstrap/marker.ts';
 import { decodeStored } from '../../codec/stored.ts';
 import { requestFields } from '../../config/fields/requests.ts';
+import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
-import { resyncOperation } from '../../protocol/controller-work.ts';
+import { controllerWork, enqueue, resyncOperation } from '../../protocol/controller-work.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
@@ -28,6 +29,7 @@ const INHERITED: readonly (keyof Config)[] = [
   ...(Object.keys(requestFields) as (keyof Config)[]),
   'serviceAccountMaxTokenSeconds',
   'serviceAccountExtendTokens',
+  ...(Object.keys(workloadFields) as (keyof Config)[]),
   'admissionPlugins',
   'admission',
   'authorization',
@@ -76,7 +78,11 @@ async function* copy({ deployment, tenant: target }: ManagedCluster, source: Ten
   if (marker === undefined) return {};
   const synced = syncedFor(config);
   const apis = parseMarker(marker)?.synced?.apis ?? '';
-  await commit([markerOperation({ ...synced, apis }), ...(apis === synced.apis ? [] : [resyncOperation()])]);
+  await commit([
+    markerOperation({ ...synced, apis }),
+    ...(apis === synced.apis ? [] : [resyncOperation()]),
+    ...(runsWorkloads(config) ? [enqueue([controllerWork('simulated-nodes')])] : []),
+  ]);
   return {};
 }
 

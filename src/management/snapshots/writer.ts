@@ -18,6 +18,7 @@ import { specOf } from '../../registry/services/fields.ts';
 import { nodePortsOf } from '../../registry/services/node-ports.ts';
 import { TOKEN_SECRET } from '../../resources/controlled.ts';
 import { ttlOf, workOfPut } from '../../resources/meta.ts';
+import { workloadWork } from '../../resources/workload-triggers/index.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { jsonLine } from './format.ts';
 import { isBootstrapToken } from './reader.ts';
@@ -77,7 +78,14 @@ export function operationsOf(entry: Entry, config: Config): Operation[] {
   const ttlSeconds = (resource && ttlOf(resource, config.eventTTLSeconds)) ?? 0;
   const ports = resource?.kind === 'Service' ? nodePortsOf(specOf(object)) : [];
   return [
-    { type: 'put', key, value, meta, ttlSeconds, work: workOfPut(key, object, undefined) },
+    {
+      type: 'put',
+      key,
+      value,
+      meta,
+      ttlSeconds,
+      work: [...workOfPut(key, object, undefined), ...workloadWork({ object }, config)],
+    },
     ...ports.map((port) => putJson(portKey(port), { namespace, name })),
     ...(resource?.kind === 'ResourceQuota' ? [putJson(quotaMark(namespace, name), {})] : []),
   ];

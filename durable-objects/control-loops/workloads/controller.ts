@@ -1,0 +1,20 @@
+import { controllerUser } from '../../../src/authn/loopback.ts';
+import type { WorkloadQueue } from '../../../src/protocol/controller-work.ts';
+import type { LeaderLease } from '../../../src/resources/workload-triggers/leases.ts';
+import type { Handler } from '../cluster.ts';
+import type { Caller } from '../connection.ts';
+
+export interface WorkloadController extends Caller {
+  /** It stands down while a real process holds this lease. */
+  lease?: LeaderLease;
+  run: Handler;
+}
+
+export type Controllers = Readonly<Partial<Record<WorkloadQueue, WorkloadController>>>;
+
+/** A controller of kube-controller-manager, which writes as this service account of kube-system. */
+export const managed = (account: string, run: Handler): WorkloadController => ({
+  user: controllerUser(account),
+  lease: 'kube-controller-manager',
+  run,
+});

@@ -1,0 +1,146 @@
+/** Pods as the controllers of workloads see, create and delete them. */
+import { at, condition, int, mapOf, objects, text } from '../../../src/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../src/api/object.ts';
+import { isDeleting, isTerminal, nodeNameOf, phaseOf } from '../../../src/resources/controlled.ts';
+import { type Cluster, core } from '../cluster.ts';
+import { ApiError, pathOf } from '../connection.ts';
+import { type EventText, inform } from '../events.ts';
+import { controllerReference } from './adoption.ts';
+
+export const pods = core('pods');
+/** Pods created or deleted in one run. Their writes wake the controller for the rest. */
+export const BURST = 500;
+const PARALLEL = 32;
+/** Like client-go's event filter: a large scale-up does not double its writes. */
+const EVENTS_PER_RUN = 10;
+const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost';
+const PHASE_ORDER: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 };
+
+/** A pod without its bulk. The functions here and in `controlled.ts` take it like a whole pod. */
+export function slimPod(pod: KubeObject): KubeObject {
+  const { managedFields: _, annotations, ...metadata } = pod.metadata;
+  const cost = annotations?.[DELETION_COST];
+  const restartCount = Math.max(
+    0,
+    ...objects(at(pod, 'status', 'containerStatuses')).map((one) => int(one.restartCount)),
+  );
+  const ready = readyCondition(pod);
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { ...metadata, ...(cost !== undefined && { annotations: { [DELETION_COST]: cost } }) },
+    spec: { nodeName: nodeNameOf(pod) },
+    status: { phase: phaseOf(pod), conditions: ready ? [ready] : [], containerStatuses: [{ restartCount }] },
+  };
+}
+
+const readyCondition = (pod: KubeObject): JsonObject | undefined => condition(at(pod, 'status', 'conditions'), 'Ready');
+
+export const isActive = (pod: KubeObject): boolean => !isTerminal(pod) && !isDeleting(pod);
+export const isTerminating = (pod: KubeObject): boolean => !isTerminal(pod) && isDeleting(pod);
+export const isReady = (pod: KubeObject): boolean => readyCondition(pod)?.status === 'True';
+
+const readySince = (pod: KubeObject): number => Date.parse(text(readyCondition(pod)?.lastTransitionTime));
+
+/** When a pod counts as available: Infinity while it is not ready. */
+export function availableAt(pod: KubeObject, minReadySeconds: number): number {
+  if (!isReady(pod)) return Infinity;
+  return minReadySeconds === 0 ? 0 : readySince(pod) + minReadySeconds * 1000 || Infinity;
+}
+
+/** The time until the next ready pod becomes available; Infinity if none will. */
+export const untilAvailable = (all: readonly KubeObject[], minReadySeconds: number, now: number): number =>
+  all
+    .map((pod) => availableAt(pod, minReadySeconds) - now)
+    .reduce((least, ms) => (ms > 0 ? Math.min(least, ms) : least), Infinity);
+
+/** Sorts the pods that a scale-down removes first to the front: unscheduled, unready, cheap, crowded, young. */
+export function inDeletionOrder(all: readonly KubeObject[], now: number): KubeObject[] {
+  const perNode = Map.groupBy(all, nodeNameOf);
+  // Ages of the same order of magnitude count as equal.
+  const magnitude = (since: number): number => Math.floor(Math.log2(Math.max(1, now - since || 0) * 1e6));
+  const keyOf = (pod: KubeObject): number[] => [
+    Number(nodeNameOf(pod) !== ''),
+    PHASE_ORDER[phaseOf(pod)] ?? 0,
+    Number(isReady(pod)),
+    Number(pod.metadata.annotations?.[DELETION_COST]) || 0,
+    -perNode.get(nodeNameOf(pod))!.length,
+    isReady(pod) ? magnitude(readySince(pod)) : 0,
+    -int(objects(at(pod, 'status', 'containerStatuses'))[0]?.restartCount),
+    magnitude(Date.parse(pod.metadata.creationTimestamp ?? '')),
+  ];
+  return all
+    .map((pod) => ({ pod, key: keyOf(pod) }))
+    .sort((a, b) => a.key.map((value, i) => value - b.key[i]!).find((difference) => difference !== 0) ?? 0)
+    .map(({ pod }) => pod);
+}
+
+/** A pod from the owner's template, controlled by it. It shares the template's spec. */
+export function podFromTemplate(owner: KubeObject, template = mapOf(at(owner, 'spec', 'template'))): KubeObject {
+  const { labels = {}, annotations, finalizers } = mapOf(template.metadata) as KubeObject['metadata'];
+  const metadata = {
+    generateName: `${owner.metadata.name}-`,
+    labels: { ...labels },
+    ...(annotations && { annotations: { ...annotations } }),
+    ...(finalizers && { finalizers: [...finalizers] }),
+    ownerReferences: [controllerReference(owner)],
+  };
+  return { apiVersion: 'v1', kind: 'Pod', metadata, spec: template.spec };
+}
+
+/** A rejected write. Pass it to `backOff`, after updating the status. */
+export interface Failure extends EventText {
+  /** The API's own message. */
+  cause: string;
+}
+
+/** Writes in batches that double, so that a template that is always rejected costs one request. */
+async function slowStart<T>(
+  items: readonly T[],
+  write: (item: T, index: number) => Promise<unknown>,
+): Promise<ApiError | undefined> {
+  for (let done = 0, size = 1; done < items.length; done += size, size = Math.min(2 * size, PARALLEL)) {
+    const results = await Promise.allSettled(items.slice(done, done + size).map((item, i) => write(item, done + i)));
+    const error: unknown = results.find((result) => result.status === 'rejected')?.reason;
+    if (error instanceof ApiError && error.code !== 429) return error;
+    if (error !== undefined) throw error;
+  }
+  return undefined;
+}
+
+/** Creates up to {@link BURST} pods, and stops at the first rejection. A terminating namespace is no failure. */
+export async function createPods(
+  cluster: Cluster,
+  owner: KubeObject,
+  component: string,
+  wanted: readonly KubeObject[],
+): Promise<Failure | undefined> {
+  const error = await slowStart(wanted.slice(0, BURST), async (pod, i) => {
+    const { metadata } = await cluster.api.create(pathOf(pods, owner.metadata.namespace!), pod);
+    if (i < EVENTS_PER_RUN)
+      await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
+  });
+  if (error === undefined || error.message.includes('because it is being terminated')) return undefined;
+  return { component, reason: 'FailedCreate', message: `Error creating: ${error.message}`, cause: error.message };
+}
+
+/** Deletes up to {@link BURST} pods gracefully, and stops at the first rejection. */
+export async function deletePods(
+  cluster: Cluster,
+  owner: KubeObject,
+  component: string,
+  surplus: readonly KubeObject[],
+): Promise<Failure | undefined> {
+  const error = await slowStart(surplus.slice(0, BURST), async (pod, i) => {
+    await cluster.delete(pods, pod);
+    if (i < EVENTS_PER_RUN)
+      await inform(cluster, owner, {
+        component,
+        reason: 'SuccessfulDelete',
+        message: `Deleted pod: ${pod.metadata.name}`,
+      });
+  });
+  return (
+    error && { component, reason: 'FailedDelete', message: `Error deleting: ${error.message}`, cause: error.message }
+  );
+}

@@ -1,0 +1,17 @@
+import { createHash } from 'node:crypto';
+import { inKeyOrder, type JsonValue } from '../../../src/api/object.ts';
+import { stringifyJson } from '../../../src/codec/json.ts';
+
+/** Without vowels, so that a hash spells no word. */
+const ALPHABET = 'bcdfghjklmnpqrstvwxz2456789';
+
+/**
+ * A short name for a template, in upstream's form. The value differs from upstream's, which hashes Go's debug output. That
+ * is harmless, because both find a template's ReplicaSet or revision by comparing content.
+ */
+export function templateHash(template: JsonValue, collisionCount = 0): string {
+  const digest = createHash('sha256')
+    .update(stringifyJson([inKeyOrder(template), collisionCount]))
+    .digest();
+  return [...String(digest.readUInt32BE())].map((digit) => ALPHABET[digit.charCodeAt(0) % ALPHABET.length]).join('');
+}

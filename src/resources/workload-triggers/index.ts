@@ -1,0 +1,39 @@
+/** Which workload controllers a write wakes. */
+import { runsWorkloads } from '../../config/fields/workloads.ts';
+import type { Config } from '../../config/index.ts';
+import type { WorkItem } from '../../protocol/keyspace.ts';
+import { compact, groupKindOf } from '../change.ts';
+import { batchTriggers } from './batch.ts';
+import { deploymentTriggers } from './deployments.ts';
+import { leaseTriggers } from './leases.ts';
+import { networkTriggers } from './network.ts';
+import { nodeTriggers } from './nodes.ts';
+import { ownerTriggers } from './owners.ts';
+import { schedulerTriggers } from './scheduler.ts';
+import { setTriggers } from './sets.ts';
+import type { WorkloadChange } from './types.ts';
+import { volumeTriggers } from './volumes.ts';
+
+const byKind = Map.groupBy(
+  [
+    ownerTriggers,
+    leaseTriggers,
+    deploymentTriggers,
+    setTriggers,
+    batchTriggers,
+    networkTriggers,
+    volumeTriggers,
+    schedulerTriggers,
+    nodeTriggers,
+  ].flatMap((triggers) => Object.entries(triggers)),
+  ([groupKind]) => groupKind,
+);
+
+export const wakesWorkloads = (groupKind: string): boolean => byKind.has(groupKind);
+
+export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Config | undefined): WorkItem[] {
+  if (config === undefined || !runsWorkloads(config)) return [];
+  const triggers = byKind.get(groupKindOf(change.object)) ?? [];
+  const items = triggers.flatMap(([, trigger]) => compact(trigger({ ...change, config })));
+  return [...new Map(items.map((work) => [work.item, work])).values()];
+}

@@ -1,0 +1,50 @@
+/** Wakes the controller of a workload when the workload, or something that it controls or could adopt, is written. */
+import type { KubeObject } from '../../api/object.ts';
+import { controllerUser } from '../../authn/loopback.ts';
+import { type WorkloadQueue, controllerWork as work } from '../../protocol/controller-work.ts';
+import { edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
+import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
+
+/** The queue of each kind of owner, and the service account of its controller. */
+export const OWNERS: ReadonlyMap<string, { queue: WorkloadQueue; account: string }> = new Map([
+  ['/ReplicationController', { queue: 'replicationcontroller', account: 'replication-controller' }],
+  ['apps/ReplicaSet', { queue: 'replicaset', account: 'replicaset-controller' }],
+  ['apps/Deployment', { queue: 'deployment', account: 'deployment-controller' }],
+  ['apps/StatefulSet', { queue: 'statefulset', account: 'statefulset-controller' }],
+  ['apps/DaemonSet', { queue: 'daemonset', account: 'daemon-set-controller' }],
+  ['batch/Job', { queue: 'job', account: 'job-controller' }],
+  ['batch/CronJob', { queue: 'cronjob', account: 'cronjob-controller' }],
+] as const);
+
+/** A controller's own write does not wake it for that object. */
+function itself({ object, gone, writer }: WorkloadChange): Triggered {
+  const { queue, account } = OWNERS.get(groupKindOf(object))!;
+  return [!gone && writer !== controllerUser(account) && work(queue, inNamespace(object))];
+}
+
+function ownerOf(object: KubeObject | undefined): Triggered[number] {
+  const reference = object && controllerOf(object);
+  const owner = reference && OWNERS.get(groupKindOf(reference));
+  return owner && work(owner.queue, inNamespace(object!, reference!.name));
+}
+
+const owners = ({ object, old }: WorkloadChange): Triggered => [ownerOf(object), ownerOf(old)];
+
+function adoptable(change: WorkloadChange): Triggered {
+  const { object } = change;
+  const changed =
+    isNew(change) || edited(change, 'metadata', 'labels') || edited(change, 'metadata', 'ownerReferences');
+  return [...owners(change), changed && controllerOf(object) === undefined && work('adoption', labelSubject(object))];
+}
+
+export const ownerTriggers: Triggers = {
+  '/Pod': adoptable,
+  '/ReplicationController': itself,
+  'apps/ControllerRevision': adoptable,
+  'apps/ReplicaSet': (change) => [...itself(change), ...adoptable(change)],
+  'apps/Deployment': itself,
+  'apps/StatefulSet': itself,
+  'apps/DaemonSet': itself,
+  'batch/Job': (change) => [...itself(change), ...owners(change)],
+  'batch/CronJob': itself,
+};

@@ -1,0 +1,3 @@
+import type { Triggers } from './types.ts';
+
+export const volumeTriggers: Triggers = {};
