@@ -19,6 +19,7 @@ import { UsageError } from './usage.ts';
 const MAX_MEBIBYTES = 32;
 /** Contents of pipes, which can be read only once. */
 const drained = new Map<string, Buffer>();
+const MAX_FINDINGS = 20;
 const warned = new Set<string>();
 
 /** The text of a file that a flag names; `what` is how the refusal calls it. Throws UsageError where it cannot be read. */
@@ -79,7 +80,9 @@ export function warn(what: string, path: string, finding: string): void {
 export function readTokenFile(path: string | undefined): string {
   if (path === undefined) return '';
   const text = readChecked('token file', path, parseTokenFile);
-  for (const finding of tokenFileWarnings(text)) warn('token file', path, finding);
+  const findings = tokenFileWarnings(text);
+  for (const finding of findings.slice(0, MAX_FINDINGS)) warn('token file', path, finding);
+  if (findings.length > MAX_FINDINGS) warn('token file', path, `and ${findings.length - MAX_FINDINGS} more warnings`);
   return text;
 }
 

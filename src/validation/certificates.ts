@@ -1,3 +1,5 @@
+// The X.509 library needs the metadata API, and needs it first.
+import 'reflect-metadata';
 import { PemConverter, Pkcs10CertificateRequest, X509Certificate } from '@peculiar/x509';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { duplicates, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';

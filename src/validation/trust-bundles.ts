@@ -1,3 +1,5 @@
+// The X.509 library needs the metadata API, and needs it first.
+import 'reflect-metadata';
 import { BasicConstraintsExtension, X509Certificate } from '@peculiar/x509';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { has, missing, part, text, unchanged } from '../meta/checks.ts';

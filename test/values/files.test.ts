@@ -116,3 +116,10 @@ test('a misspelt plugin in an admission configuration draws a warning', () => {
   settings('--admission-control-config-file', file(`${CONFIG}AdmissionConfiguration\nplugins: ${plugins}\n`));
   expect(warn.mock.calls).toEqual([[expect.stringContaining('"Podsecurity" is no admission plugin')]]);
 });
+
+test('a token file draws at most 20 warnings and a count', () => {
+  const warn = vi.spyOn(console, 'warn').mockReturnValue();
+  settings('--token-auth-file', file(Array.from({ length: 30 }, (_, i) => `t${i} ,user,1\n`).join('')));
+  expect(warn).toHaveBeenCalledTimes(21);
+  expect(warn).toHaveBeenLastCalledWith(expect.stringContaining('and 10 more warnings'));
+});

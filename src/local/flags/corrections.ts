@@ -19,10 +19,9 @@ const authorizationMode: Correction = (texts, value) => {
   if (texts.length === 1) return false;
   const modes = value as string[];
   const last = names(texts.at(-1)!.replaceAll('"', ''));
-  const added = modes.filter((mode) => mode !== 'AlwaysDeny' && !last.includes(mode));
-  if (added.length > 0)
+  if (modes.includes('AlwaysAllow') && !last.includes('AlwaysAllow'))
     throw new UsageError(
-      `--authorization-mode is repeated: kube-apiserver would also use ${added.join()}, where Gunwale used to take only the last value. Give it once, as --authorization-mode=${modes.join()} or --authorization-mode=${last.join()}.`,
+      `--authorization-mode is repeated: kube-apiserver would also use AlwaysAllow, where Gunwale used to take only the last value. Give it once, as --authorization-mode=${modes.join()} or --authorization-mode=${last.join()}.`,
     );
   return `it is repeated; the modes are ${modes.join()}`;
 };
