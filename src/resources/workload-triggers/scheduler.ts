@@ -1,3 +1,65 @@
-import type { Triggers } from './types.ts';
+/** Wakes the scheduler for a pod to place, and for whatever can make an unschedulable pod fit. */
+import { at, objects, size, textOr } from '../../api/fields.ts';
+import { deepEqual, type JsonValue, type KubeObject } from '../../api/object.ts';
+import { SCHEDULER_USER } from '../../authn/loopback.ts';
+import { controllerWork } from '../../protocol/controller-work.ts';
+import type { WorkItem } from '../../protocol/keyspace.ts';
+import { became, edited } from '../change.ts';
+import { isDeleting, isTerminal, nodeNameOf } from '../controlled.ts';
+import type { Triggers, WorkloadChange } from './types.ts';
 
-export const schedulerTriggers: Triggers = {};
+export const SCHEDULER_NAME = 'default-scheduler';
+
+/** The only item that places pods, so that decisions are serial. */
+export const schedulerWork = (): WorkItem => controllerWork('scheduler');
+
+const isOurs = (pod: KubeObject): boolean =>
+  textOr(at(pod, 'spec', 'schedulerName'), SCHEDULER_NAME) === SCHEDULER_NAME &&
+  size(at(pod, 'spec', 'schedulingGates')) === 0;
+
+export const awaitsScheduling = (pod: KubeObject): boolean =>
+  nodeNameOf(pod) === '' && isOurs(pod) && !isDeleting(pod) && !isTerminal(pod);
+
+const editedAny = (change: WorkloadChange, paths: readonly string[]): boolean =>
+  paths.some((path) => edited(change, ...path.split('.')));
+
+const containerValues = (pod: KubeObject, part: string, lists: readonly string[]): (JsonValue | undefined)[] =>
+  lists.flatMap((list) => objects(at(pod, part, list)).map(({ resources }) => resources));
+
+/** A resize frees resources once the kubelet reports it. Its first report is no resize. */
+function isResized({ object, old }: WorkloadChange): boolean {
+  const differs = (part: string, ...lists: string[]): boolean => {
+    const now = containerValues(object, part, lists);
+    return containerValues(old!, part, lists).some((before, i) => before && now[i] && !deepEqual(before, now[i]));
+  };
+  return (
+    differs('spec', 'containers', 'initContainers') || differs('status', 'containerStatuses', 'initContainerStatuses')
+  );
+}
+
+function podMatters(change: WorkloadChange): boolean {
+  const { object, old, gone, writer } = change;
+  if (nodeNameOf(object) === '' && !isOurs(object)) return false;
+  if (old === undefined) return !isTerminal(object);
+  if (isTerminal(old) || (writer === SCHEDULER_USER && !gone)) return false;
+  if (isTerminal(object) || became(change, isDeleting) || edited(change, 'metadata', 'labels')) return true;
+  if (nodeNameOf(old) === '') return editedAny(change, ['spec', 'status.nominatedNodeName']);
+  return edited(change, 'spec', 'resources') || isResized(change);
+}
+
+/** Wakes for a creation, a deletion, or another writer's edit of one of these fields. */
+const watching =
+  (...paths: string[]): Triggers[string] =>
+  (change) => [change.writer !== SCHEDULER_USER && (!change.old || editedAny(change, paths)) && schedulerWork()];
+
+export const schedulerTriggers: Triggers = {
+  '/Pod': (change) => [podMatters(change) && schedulerWork()],
+  '/Node': watching(
+    'metadata.labels',
+    'spec.taints',
+    'spec.unschedulable',
+    'status.allocatable',
+    'status.declaredFeatures',
+  ),
+  '/Namespace': (change) => [edited(change, 'metadata', 'labels') && schedulerWork()],
+};

@@ -1,3 +1,39 @@
+/** The scheduler: one run places every pending pod. */
+import { SCHEDULER_USER } from '../../../../src/authn/loopback.ts';
+import type { Cluster } from '../../cluster.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
 import type { Controllers } from '../controller.ts';
+import { readPending, readSnapshot } from './observe.ts';
+import { type Decision, plan } from './plan.ts';
+import { carryOut, needsWrite } from './writes.ts';
 
-export const schedulerControllers: Controllers = {};
+/** Decisions that are written in parallel. Other controllers run between two batches. */
+const BATCH = 64;
+
+async function schedule(cluster: Cluster): Promise<Outcome> {
+  const pending = await readPending(cluster);
+  if (pending.length === 0) return 'done';
+  const errors: unknown[] = [];
+  const batch: Decision[] = [];
+  let again = Infinity;
+  const flush = async (): Promise<void> => {
+    for (const result of await Promise.allSettled(batch.splice(0).map((decision) => carryOut(cluster, decision)))) {
+      if (result.status === 'rejected') errors.push(result.reason);
+      else again = Math.min(again, result.value?.again ?? Infinity);
+    }
+  };
+  for (const decision of plan(await readSnapshot(cluster, pending), pending)) {
+    // A victim may be a pod that this batch binds.
+    if (decision.type === 'preempt' && batch.some(({ type }) => type === 'bind')) await flush();
+    if (!needsWrite(decision) || batch.push(decision) < BATCH) continue;
+    await flush();
+    await cluster.pause();
+  }
+  await flush();
+  if (errors.length > 0) throw errors[0];
+  return againIn(again);
+}
+
+export const schedulerControllers: Controllers = {
+  scheduler: { user: SCHEDULER_USER, agent: 'kube-scheduler/v1.36.3', lease: 'kube-scheduler', run: schedule },
+};

@@ -1,0 +1,96 @@
+/** Decides what becomes of each pending pod, without I/O. */
+import { size } from '../../../../src/api/fields.ts';
+import { describeRejections, filterFor, namedNodes } from './filters.ts';
+import { type Candidate, preempt } from './preemption.ts';
+import { bestNode } from './scores.ts';
+import type { Rejection, Snapshot } from './snapshot.ts';
+import type { Node, PendingPod, Pod, Shape } from './summaries.ts';
+
+export type Decision = { pod: PendingPod } & (
+  | { type: 'bind'; node: string }
+  | { type: 'preempt'; node: string; message: string; victims: Pod[] }
+  | { type: 'wait'; message: string }
+);
+
+const createdAt = ({ object }: PendingPod): number => Date.parse(object.metadata.creationTimestamp ?? '');
+const inQueueOrder = (a: PendingPod, b: PendingPod): number =>
+  b.shape.priority - a.shape.priority || createdAt(a) - createdAt(b);
+
+/** Why no node needs to be looked at. */
+function obstacleOf(snapshot: Snapshot, { shape }: PendingPod): string | undefined {
+  const total = snapshot.nodes.size;
+  if (total === 0) return 'no nodes available to schedule pods';
+  const unsupported = ['resourceClaims', 'schedulingGroup'].find((field) => size(shape.spec[field]) > 0);
+  if (unsupported !== undefined)
+    return `0/${total} nodes are available: the built-in scheduler cannot evaluate spec.${unsupported}; run kube-scheduler to place this pod.`;
+  const reason = namedNodes(shape)?.size === 0 ? 'pod affinity terms conflict' : undefined;
+  return reason && `0/${total} nodes are available: ${reason}. not found`;
+}
+
+function place(snapshot: Snapshot, pod: PendingPod, node: Node): Decision {
+  snapshot.nominate(pod, '');
+  snapshot.add(pod, node);
+  return { type: 'bind', pod, node: node.name };
+}
+
+/** The victims hold their room until they are gone. Pods of lower priority lose their nomination. */
+function displace(snapshot: Snapshot, pod: PendingPod, { node, victims }: Candidate, message: string): Decision {
+  const running = victims.filter(({ terminating }) => !terminating);
+  for (const victim of running) {
+    snapshot.remove(victim, node);
+    snapshot.add({ ...victim, terminating: true, preempted: true }, node);
+  }
+  for (const other of node.nominees) if (other.shape.priority < pod.shape.priority) snapshot.nominate(other, '');
+  snapshot.nominate(pod, node.name);
+  return { type: 'preempt', pod, node: node.name, message, victims: running };
+}
+
+function decide(snapshot: Snapshot, pod: PendingPod): Decision {
+  const obstacle = obstacleOf(snapshot, pod);
+  if (obstacle !== undefined) {
+    snapshot.nominate(pod, '');
+    return { type: 'wait', pod, message: obstacle };
+  }
+  const filter = filterFor(snapshot, pod);
+  const nominated = snapshot.nodes.get(pod.nominated);
+  if (nominated !== undefined && filter(nominated) === undefined) return place(snapshot, pod, nominated);
+  const fitting: Node[] = [];
+  const rejections = new Map<Node, Rejection>();
+  for (const node of snapshot.nodes.values()) {
+    const rejection = filter(node);
+    if (rejection === undefined) fitting.push(node);
+    else rejections.set(node, rejection);
+  }
+  if (fitting.length > 0) return place(snapshot, pod, bestNode(snapshot, pod.shape, fitting));
+  const message = describeRejections([...rejections.values()]);
+  const found = preempt(snapshot, pod, rejections);
+  if ('victims' in found) return displace(snapshot, pod, found, message);
+  if (!found.keepsNomination) snapshot.nominate(pod, '');
+  return { type: 'wait', pod, message: `${message} no new claims to deallocate, preemption: ${found.message}` };
+}
+
+/** One decision for each pod. A pod waits only once no other can be placed, since that one may be what it needs. */
+export function* plan(snapshot: Snapshot, pending: readonly PendingPod[]): Generator<Decision> {
+  let queue = pending.toSorted(inQueueOrder);
+  while (queue.length > 0) {
+    const waiting: Decision[] = [];
+    /** Replicas fail alike while the snapshot stays the same. */
+    const failed = new Map<Shape, Decision>();
+    let isStale = false;
+    for (const pod of queue) {
+      const before = pod.nominated;
+      const decision = (before === '' && failed.get(pod.shape)) || decide(snapshot, pod);
+      if (decision.type !== 'wait' || pod.nominated !== before) {
+        failed.clear();
+        isStale ||= waiting.length > 0;
+      }
+      if (decision.type !== 'wait') yield decision;
+      else {
+        waiting.push({ ...decision, pod });
+        if (before === '') failed.set(pod.shape, decision);
+      }
+    }
+    if (!isStale) return yield* waiting;
+    queue = waiting.map(({ pod }) => pod);
+  }
+}
