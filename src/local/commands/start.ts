@@ -6,6 +6,7 @@ import { parseOptions } from '../options.ts';
 
 /** The terminal, npm and the launcher each pass on the same Ctrl-C. */
 const SAME_SIGNAL_MS = 1_000;
+const NODES_HINT = 'Pods stay Pending without nodes. To roll them out on simulated ones, add --simulated-nodes 3.';
 
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */
 export async function start(args: string[]): Promise<number> {
@@ -21,6 +22,7 @@ export async function start(args: string[]): Promise<number> {
       `Ready after ${((performance.now() - startedAt) / 1000).toFixed(2)} s on ${cluster.url}. Ctrl-C ends it.\n\n` +
         `${firstCommands(cluster.kubeconfig)}\n`,
     );
+    if (!options.values['simulated-nodes']) say(NODES_HINT);
     await once(stopping, 'abort');
     await cluster.drain(force);
   }
