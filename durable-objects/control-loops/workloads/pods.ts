@@ -12,7 +12,7 @@ export const pods = core('pods');
 export const BURST = 500;
 const PARALLEL = 32;
 /** Like client-go's event filter: a large scale-up does not double its writes. */
-const EVENTS_PER_RUN = 10;
+export const EVENTS_PER_RUN = 10;
 const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost';
 const PHASE_ORDER: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 };
 
@@ -95,7 +95,7 @@ export interface Failure extends EventText {
 }
 
 /** Writes in batches that double, so that a template that is always rejected costs one request. */
-async function slowStart<T>(
+export async function slowStart<T>(
   items: readonly T[],
   write: (item: T, index: number) => Promise<unknown>,
 ): Promise<ApiError | undefined> {

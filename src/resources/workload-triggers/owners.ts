@@ -37,10 +37,20 @@ function adoptable(change: WorkloadChange): Triggered {
   return [...owners(change), changed && controllerOf(object) === undefined && work('adoption', labelSubject(object))];
 }
 
+/** As upstream, an owner does not react to a new revision: a conformance test expects a duplicate to stay. */
+function revision(change: WorkloadChange): Triggered {
+  const { object, old, gone } = change;
+  const changed =
+    edited(change, 'revision') ||
+    edited(change, 'metadata', 'ownerReferences') ||
+    Object.keys(old?.metadata.labels ?? {}).some((key) => edited(change, 'metadata', 'labels', key));
+  return gone || changed || controllerOf(object) === undefined ? adoptable(change) : [];
+}
+
 export const ownerTriggers: Triggers = {
   '/Pod': adoptable,
   '/ReplicationController': itself,
-  'apps/ControllerRevision': adoptable,
+  'apps/ControllerRevision': revision,
   'apps/ReplicaSet': (change) => [...itself(change), ...adoptable(change)],
   'apps/Deployment': itself,
   'apps/StatefulSet': itself,

@@ -1,3 +1,8 @@
-import type { Controllers } from '../controller.ts';
+import { type Controllers, managed } from '../controller.ts';
+import { syncDaemonSet } from './daemon-sets.ts';
+import { syncStatefulSet } from './stateful-sets.ts';
 
-export const setControllers: Controllers = {};
+export const setControllers: Controllers = {
+  statefulset: managed('statefulset-controller', syncStatefulSet),
+  daemonset: managed('daemon-set-controller', syncDaemonSet),
+};
