@@ -1,3 +1,6 @@
-import type { Controllers } from '../controller.ts';
+import { type Controllers, managed } from '../controller.ts';
+import { syncDeployment } from './deployment.ts';
 
-export const deploymentControllers: Controllers = {};
+export const deploymentControllers: Controllers = {
+  deployment: managed('deployment-controller', syncDeployment),
+};

@@ -1,0 +1,169 @@
+/** Reads a Deployment and its ReplicaSets, and carries out the plan. */
+import { isEnabled } from '../../../../src/api/features.ts';
+import { at, int, mapOf } from '../../../../src/api/fields.ts';
+import type { KubeObject } from '../../../../src/api/object.ts';
+import { isServed } from '../../../../src/config/served-apis.ts';
+import { controllerWork } from '../../../../src/protocol/controller-work.ts';
+import { inNamespace } from '../../../../src/resources/change.ts';
+import { isTerminal } from '../../../../src/resources/controlled.ts';
+import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
+import { type Cluster, pathTo } from '../../cluster.ts';
+import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
+import { backOff, inform, warn } from '../../events.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import { apps, claim } from '../adoption.ts';
+import { pods } from '../pods.ts';
+import { awaitsOldPods, type Plan, plan } from './plan.ts';
+import { classify, collisionsOf, REVISION, type SetSummary, summarize } from './revisions.ts';
+import { type Rollback, requestedRollback, rolledBack } from './rollback.ts';
+import { withProgress } from './status.ts';
+
+const deployments = apps('deployments');
+const replicaSets = apps('replicasets');
+const component = 'deployment-controller';
+/** More collisions than this are no accident. */
+const PROMPT_COLLISIONS = 3;
+const MAX_COLLISION_DELAY_MS = 3_600_000;
+
+/** An error that repeating the request at once would not cure. */
+const isRejection = (error: unknown): error is ApiError =>
+  error instanceof ApiError && ![404, 409, 429].includes(error.code);
+
+async function hasLivePods(cluster: Cluster, namespace: string, sets: readonly SetSummary[]): Promise<boolean> {
+  for (const { uid } of sets) {
+    const isLive = (pod: KubeObject): boolean => controllerOf(pod)?.uid === uid && !isTerminal(pod);
+    if (await cluster.some(pods, { namespace, term: `owner:${uid}` }, isLive)) return true;
+  }
+  return false;
+}
+
+async function reportScaling(
+  cluster: Cluster,
+  owner: KubeObject,
+  name: string,
+  from: number,
+  to: number,
+): Promise<void> {
+  if (from === to) return;
+  const message = `Scaled ${to > from ? 'up' : 'down'} replica set ${name} from ${from} to ${to}`;
+  await inform(cluster, owner, { component, reason: 'ScalingReplicaSet', message });
+}
+
+/** Counts a collision, which changes the hash. A webhook that edits templates causes one for each new set, hence the delay. */
+async function avoidCollision(cluster: Cluster, deployment: KubeObject, name: string): Promise<Outcome> {
+  const taken = await cluster.get(replicaSets, deployment.metadata.namespace!, name);
+  if (taken === undefined) return { again: 0 };
+  const { created, hasTemplate } = summarize(deployment, taken);
+  const owner = controllerOf(taken);
+  const collisions = collisionsOf(deployment);
+  if (owner?.uid === deployment.metadata.uid) {
+    if (hasTemplate) return 'later';
+    const wait = created + Math.min(1000 * 2 ** collisions, MAX_COLLISION_DELAY_MS) - cluster.now;
+    if (collisions >= PROMPT_COLLISIONS && wait > 0) return { again: wait };
+  }
+  await cluster.updateStatus(deployments, deployment, { ...mapOf(deployment.status), collisionCount: collisions + 1 });
+  return { again: 0 };
+}
+
+/** Returns an outcome if the set was not created. */
+async function createSet(cluster: Cluster, deployment: KubeObject, set: KubeObject): Promise<Outcome | undefined> {
+  const name = set.metadata.name!;
+  try {
+    await cluster.api.create(pathOf(replicaSets, deployment.metadata.namespace!), set);
+  } catch (error) {
+    if (isConflict(error)) return avoidCollision(cluster, deployment, name);
+    if (!isRejection(error)) throw error;
+    if (error.message.includes('because it is being terminated')) return 'done';
+    const text = {
+      reason: 'ReplicaSetCreateError',
+      message: `Failed to create new replica set "${name}": ${error.message}`,
+    };
+    const now = cluster.connection.now();
+    const status = withProgress(deployment, mapOf(deployment.status), { status: 'False', ...text }, now);
+    await cluster.updateStatus(deployments, deployment, status);
+    return backOff(cluster, deployment, { component, ...text });
+  }
+  await reportScaling(cluster, deployment, name, 0, int(at(set, 'spec', 'replicas')));
+  return undefined;
+}
+
+async function updateSets(cluster: Cluster, deployment: KubeObject, updates: Plan['updates']): Promise<void> {
+  const versions = new Map<string, string | undefined>();
+  for (const { from, to } of updates) {
+    const { name, uid, annotations, replicas, minReadySeconds } = to;
+    const { metadata } = await cluster.api.patched(pathOf(replicaSets, deployment.metadata.namespace!, name), {
+      metadata: { uid, resourceVersion: versions.get(name) ?? from.resourceVersion, annotations },
+      spec: { replicas, minReadySeconds },
+    });
+    versions.set(name, metadata.resourceVersion);
+    await reportScaling(cluster, deployment, name, from.replicas, replicas);
+  }
+}
+
+/** The revision is written with the status, since any other write of an annotation would raise the generation. */
+async function report(cluster: Cluster, deployment: KubeObject, { status, revision }: Plan): Promise<void> {
+  const { annotations } = deployment.metadata;
+  if (revision === undefined || revision === annotations?.[REVISION])
+    return cluster.updateStatus(deployments, deployment, status);
+  const metadata = { ...deployment.metadata, annotations: { ...annotations, [REVISION]: revision } };
+  await cluster.api.update(pathTo(deployments, deployment, 'status'), { ...deployment, metadata, status });
+}
+
+async function carryOut(cluster: Cluster, deployment: KubeObject, next: Plan): Promise<Outcome> {
+  const { namespace = '' } = deployment.metadata;
+  const failed = next.create && (await createSet(cluster, deployment, next.create));
+  if (failed !== undefined) return failed;
+  await updateSets(cluster, deployment, next.updates);
+  await report(cluster, deployment, next);
+  for (const { name, uid } of next.deletes) await cluster.delete(replicaSets, { metadata: { namespace, name, uid } });
+  return againIn(Math.max(0, next.due - cluster.now));
+}
+
+async function rollBack(cluster: Cluster, deployment: KubeObject, { target, ...text }: Rollback): Promise<Outcome> {
+  const set = target && (await cluster.api.get(pathOf(replicaSets, deployment.metadata.namespace!, target.name)));
+  await cluster.api.update(pathTo(deployments, deployment), rolledBack(deployment, set));
+  await (set ? inform : warn)(cluster, deployment, { component, ...text });
+  return { again: 0 };
+}
+
+async function sync(cluster: Cluster, deployment: KubeObject): Promise<Outcome> {
+  const owned = await claim(cluster, deployment, {
+    resource: replicaSets,
+    summarize: (set) => summarize(deployment, set),
+  });
+  const rollback = requestedRollback(deployment, owned);
+  if (rollback !== undefined) return rollBack(cluster, deployment, rollback);
+  const sets = classify(owned);
+  const hasOldPods =
+    awaitsOldPods(deployment, sets) && (await hasLivePods(cluster, deployment.metadata.namespace!, sets.old));
+  const countsTerminating = isEnabled(
+    cluster.connection.config.featureGates,
+    'DeploymentReplicaSetTerminatingReplicas',
+  );
+  const now = cluster.connection.now();
+  return carryOut(cluster, deployment, plan({ deployment, sets, hasOldPods, countsTerminating, now }));
+}
+
+async function wakeOwner(cluster: Cluster, namespace: string, name: string): Promise<void> {
+  const set = await cluster.get(replicaSets, namespace, name);
+  const owner = set && controllerOf(set);
+  if (owner?.kind === 'Deployment')
+    await cluster.enqueue([controllerWork('deployment', inNamespace(set!, owner.name))]);
+}
+
+/** Items are `NAMESPACE/NAME`, or `NAMESPACE//REPLICASET` for the owner of that set. */
+export async function syncDeployment(cluster: Cluster, item: string): Promise<Outcome | undefined> {
+  const [namespace = '', name = '', set = ''] = item.split('/');
+  if (!['deployments', 'replicasets'].every((one) => isServed(cluster.connection.config, 'apps/v1', one)))
+    return 'done';
+  if (name === '') await wakeOwner(cluster, namespace, set);
+  const deployment = await cluster.get(deployments, namespace, name);
+  if (deployment === undefined) return 'done';
+  try {
+    // The deletion of the Deployment or a set is work of its own.
+    return await unlessMissing(sync(cluster, deployment));
+  } catch (error) {
+    if (!isRejection(error)) throw error;
+    return backOff(cluster, deployment, { component, reason: 'FailedSync', message: error.message });
+  }
+}
