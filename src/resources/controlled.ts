@@ -48,6 +48,16 @@ export const isOutOfService = (node: KubeObject): boolean =>
   objects(at(node, 'spec', 'taints')).some(({ key }) => key === 'node.kubernetes.io/out-of-service') &&
   condition(at(node, 'status', 'conditions'), 'Ready')?.status !== 'True';
 
+export const taintsOf = (node: KubeObject): JsonObject[] => objects(at(node, 'spec', 'taints'));
+export const noExecuteTaints = (node: KubeObject): JsonObject[] =>
+  taintsOf(node).filter(({ effect }) => effect === 'NoExecute');
+/** The index term of a node with a NoExecute taint. */
+export const noExecuteTerm = (node: string): string => `noexecute:${node}`;
+
+/** The status of a node's or pod's Ready condition; empty without one. */
+export const readinessOf = (object: KubeObject): string =>
+  text(condition(at(object, 'status', 'conditions'), 'Ready')?.status);
+
 /** The VolumeAttributesClasses that a volume or claim refers to. */
 export const attributesClassesOf = (object: KubeObject): string[] =>
   [

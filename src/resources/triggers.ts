@@ -218,5 +218,7 @@ export const triggeredWork = (change: Change): WorkItem[] =>
   compact(triggers.get(groupKindOf(change.object))?.(change));
 
 export function triggerTerms(object: KubeObject): string[] {
+  if (groupKindOf(object) === '/Node' && is.noExecuteTaints(object).length > 0)
+    return [is.noExecuteTerm(nameOf(object))];
   return object.kind === 'ServiceCIDR' && is.isDeleting(object) ? [is.TERMINATING_CIDR] : [];
 }

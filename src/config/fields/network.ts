@@ -56,7 +56,7 @@ export const includesPort = ({ first, last }: PortRange, port: number): boolean 
 
 export const hostPort = (host: string, port: number): string => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 
-const normalizedBy = (normalize: (text: string) => string) =>
+export const normalizedBy = (normalize: (text: string) => string) =>
   v.pipe(
     v.string(),
     v.rawTransform(({ dataset, addIssue, NEVER }) => {

@@ -1,6 +1,53 @@
+import { DEFAULT_SERVICE_RANGE } from '../../config/fields/network.ts';
+import { maskSizeError, normalizeClusterCidr, podRanges } from '../../config/fields/pod-ranges.ts';
 import { MAX_SIMULATED_NODES } from '../../config/fields/workloads.ts';
-import { type FlagGroup, setting } from './group.ts';
-import { bool, integer } from './values.ts';
+import { UsageError } from '../usage.ts';
+import { type FlagGroup, flagGroup, setting, toggle } from './group.ts';
+import { bool, converted, integer, positiveDuration } from './values.ts';
+
+const podRangeFlags = flagGroup(
+  {
+    'cluster-cidr': {
+      type: { placeholder: 'CIDR[,CIDR]', read: normalizeClusterCidr },
+      help: 'ranges of pod CIDRs; by default 10.244.0.0/16, fd00:10:244::/56 or both, like the IP families of Services',
+    },
+    'node-cidr-mask-size': {
+      type: integer(1, 128),
+      help: "prefix length of a node's pod CIDR in a single-stack cluster",
+    },
+    'node-cidr-mask-size-ipv4': {
+      type: integer(1, 32),
+      default: '24',
+      help: "prefix length of a node's IPv4 pod CIDR",
+    },
+    'node-cidr-mask-size-ipv6': {
+      type: integer(1, 128),
+      default: '64',
+      help: "prefix length of a node's IPv6 pod CIDR",
+    },
+  },
+  (values, parsed) => {
+    const serviceClusterIPRange = String(parsed.values['service-cluster-ip-range'] ?? DEFAULT_SERVICE_RANGE);
+    const settings = {
+      clusterCIDR: values['cluster-cidr'] ?? '',
+      nodeCIDRMaskSizeIPv4: values['node-cidr-mask-size-ipv4'],
+      nodeCIDRMaskSizeIPv6: values['node-cidr-mask-size-ipv6'],
+    };
+    const size = values['node-cidr-mask-size'];
+    if (size !== undefined) {
+      const [only, second] = podRanges({ ...settings, serviceClusterIPRange });
+      if (second !== undefined || Object.keys(parsed.given).some((name) => name.startsWith('node-cidr-mask-size-')))
+        throw new UsageError(
+          '--node-cidr-mask-size cannot be used with two IP families or with its -ipv4 and -ipv6 forms.',
+        );
+      if (only!.family === 4 && size > 32) throw new UsageError('--node-cidr-mask-size must be at most 32 for IPv4.');
+      settings[`nodeCIDRMaskSizeIPv${only!.family}`] = size;
+    }
+    const error = maskSizeError({ ...settings, serviceClusterIPRange });
+    if (error !== undefined) throw new UsageError(`--cluster-cidr: ${error}.`);
+    return settings;
+  },
+);
 
 export const workloadFlags: readonly FlagGroup[] = [
   setting('workload-controllers', 'workloadControllers', {
@@ -13,4 +60,16 @@ export const workloadFlags: readonly FlagGroup[] = [
     default: '0',
     help: 'nodes whose pods become Ready without running; implies --workload-controllers',
   }),
+  setting('skip-simulated-webhooks', 'skipSimulatedWebhooks', {
+    type: bool,
+    default: 'false',
+    help: 'skip, with a warning, admission webhooks that only simulated pods serve',
+  }),
+  setting('node-monitor-grace-period', 'nodeMonitorGracePeriodSeconds', {
+    type: converted(positiveDuration, (ms) => Math.ceil(ms / 1000)),
+    default: '50s',
+    help: 'with --workload-controllers: how long a node may be silent before it becomes Unknown',
+  }),
+  toggle('allocate-node-cidrs', 'allocateNodeCIDRs', 'with --workload-controllers: give each node a pod CIDR'),
+  podRangeFlags,
 ];

@@ -1,0 +1,60 @@
+/** Keeps exactly the nodes that `--simulated-nodes` asks for. */
+import { builtinRow } from '../../../../src/admission/lookup.ts';
+import { condition } from '../../../../src/api/fields.ts';
+import type { KubeObject } from '../../../../src/api/object.ts';
+import { isSimulated, simulatedIndex } from '../../../../src/api/simulation.ts';
+import { familiesOf } from '../../../../src/config/fields/pod-ranges.ts';
+import { controllerWork } from '../../../../src/protocol/controller-work.ts';
+import { nameOf } from '../../../../src/resources/change.ts';
+import { isDeleting } from '../../../../src/resources/controlled.ts';
+import { heldUntil } from '../../../../src/resources/workload-triggers/leases.ts';
+import type { Cluster } from '../../cluster.ts';
+import { pathOf } from '../../connection.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import { collectPods } from '../../pod-collector.ts';
+import { healthyConditions, simulatedNode } from './node-template.ts';
+import { attempt, conditionsOf, inBatches, nodes, stamp, timeOf } from './objects.ts';
+
+const leases = builtinRow('coordination.k8s.io/v1', 'leases');
+const COMPONENT = 'simulated-kubelet';
+/** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
+const HEARTBEAT_MS = 15_000;
+
+async function reportStatus(cluster: Cluster, node: KubeObject, isMonitored: boolean): Promise<void> {
+  const before = conditionsOf(node);
+  const ready = condition(before, 'Ready');
+  const { now } = cluster;
+  // A status that a user has set stays, so that failures can be simulated.
+  if (ready?.reason === 'NodeStatusUnknown')
+    await cluster.patch(nodes, node, { status: { conditions: healthyConditions(before, now) } }, 'status');
+  else if (isMonitored && now - timeOf(ready?.lastHeartbeatTime) >= HEARTBEAT_MS) {
+    const conditions = before.map((one) => ({ ...one, lastHeartbeatTime: stamp(now) }));
+    await cluster.patch(nodes, node, { status: { conditions } }, 'status');
+  }
+}
+
+export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
+  const { config } = cluster.connection;
+  const isMonitored = heldUntil(await cluster.get(leases, 'kube-system', 'kube-controller-manager')) > cluster.now;
+  const missing = new Set(Array(config.simulatedNodes).keys());
+  const removed: string[] = [];
+  let due = isMonitored && config.simulatedNodes > 0 ? cluster.now + HEARTBEAT_MS : Infinity;
+  await cluster.each(nodes, {}, async (node) => {
+    const index = simulatedIndex(nameOf(node));
+    if (index === undefined) return;
+    const isWanted = missing.delete(index);
+    if (!isSimulated(node) || isDeleting(node)) return;
+    if (!isWanted) removed.push(nameOf(node));
+    const write = (): Promise<void> =>
+      isWanted ? reportStatus(cluster, node, isMonitored) : cluster.delete(nodes, node);
+    due = Math.min(due, await attempt(cluster, node, COMPONENT, write));
+  });
+  // These nodes will not come back, so their pods need not wait for the pod collector.
+  for (const name of removed) await collectPods(cluster, `orphaned/${name}`);
+  const retry = await inBatches([...missing], (index) => {
+    const node = simulatedNode(index, familiesOf(config), cluster.now);
+    return attempt(cluster, node, COMPONENT, () => cluster.api.create(pathOf(nodes, ''), node));
+  });
+  if (missing.size > 0 || !isMonitored) await cluster.enqueue([controllerWork('simulated-volume')]);
+  return againIn(Math.min(due, retry) - cluster.now);
+}
