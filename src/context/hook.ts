@@ -2,7 +2,7 @@ import type { ClientConfig } from '../api/client-config.ts';
 import type { JsonObject } from '../api/object.ts';
 import { stringifyJson } from '../codec/json.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';
-import { answerTo, HookError, UNREACHABLE_CODE } from '../outbound/hook.ts';
+import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outbound/hook.ts';
 import { resolveService, ServiceError } from '../outbound/service.ts';
 import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
 import type { RequestContext } from './context.ts';
@@ -56,9 +56,9 @@ async function requestTo(
 ): Promise<OutboundRequest> {
   const { service } = client;
   const name = service && `${service.name}.${service.namespace}.svc`;
-  const base = service ? `https://${name}:${service.port}${rooted(service.path)}` : client.url;
+  const base = service ? `https://${name}:${service.port}/${service.path}` : client.url;
   const request: OutboundRequest = {
-    url: `${base}?timeout=${timeoutSeconds}s`,
+    url: `${withCleanPath(base)}?timeout=${timeoutSeconds}s`,
     method: 'POST',
     headers: {
       'content-type': 'application/json',
@@ -80,8 +80,6 @@ async function requestTo(
     throw new HookError(new OutboundError(request, error.message).message, UNREACHABLE_CODE);
   }
 }
-
-const rooted = (path: string) => (path === '' || path.startsWith('/') ? path : `/${path}`);
 
 /** The body of an answer, which has as long as its head had. */
 async function bodyWithin(request: OutboundRequest, response: Response, timeout: number): Promise<string> {

@@ -13,6 +13,18 @@ export class HookError extends Error {
 /** Go prints only so much of a body in an error. */
 const MAX_SHOWN = 2048;
 
+/** client-go cleans the path of a hook's URL, as Go's path.Join does. envtest relies on it: its paths start with `//`. */
+export function withCleanPath(url: string): string {
+  return url.replace(/^(\w+:\/\/[^/]*)(.*)$/s, (_, origin: string, path: string) => {
+    const segments: string[] = [];
+    for (const segment of path.split('/')) {
+      if (segment === '..') segments.pop();
+      else if (segment !== '' && segment !== '.') segments.push(segment);
+    }
+    return `${origin}/${segments.join('/')}`;
+  });
+}
+
 /** What a peer answers to a review, decoded but unverified. Throws {@link HookError} in client-go's words. */
 export function answerTo(review: JsonObject, response: Response, body: string): JsonObject {
   if (response.status < 200 || response.status > 206) throw refusal(response, body);
