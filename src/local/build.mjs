@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { withLock } from './build-lock.mjs';
 import { writeDescriptions } from './descriptions.mjs';
 import { jsonModule, writeTables } from './tables.mjs';
 
@@ -68,16 +69,18 @@ export async function build(root, say, outputs = products.map(({ output }) => ou
   mkdirSync(cache, { recursive: true });
   writeTables(root);
   const lockfile = fingerprint(root, ['package-lock.json', 'src/local/build.mjs', 'src/local/descriptions.mjs']);
-  const stale = products.filter(
-    (product) => outputs.includes(product.output) && !fresh(root, cache, product, lockfile),
-  );
-  if (stale.length > 0) {
+  const findStale = () =>
+    products.filter((product) => outputs.includes(product.output) && !fresh(root, cache, product, lockfile));
+  if (findStale().length === 0) return;
+  await withLock(root, 'bundle', say, async () => {
+    const stale = findStale();
+    if (stale.length === 0) return;
     say(`Building ${stale.map(({ output }) => output).join(', ')} …`);
     writeDescriptions(root);
     const esbuild = await import('esbuild');
     for (const product of stale) await bundle(esbuild, root, cache, product, lockfile);
     await esbuild.stop();
-  }
+  });
 }
 
 async function bundle(esbuild, root, cache, { output, entry, options }, lockfile) {
@@ -97,7 +100,8 @@ async function bundle(esbuild, root, cache, { output, entry, options }, lockfile
   }
   const inputs = Object.keys(result.metafile.inputs).filter((path) => !path.startsWith('node_modules/'));
   renameSync(outfile, final);
-  writeFileSync(`${final}.inputs`, JSON.stringify({ inputs, lockfile, fingerprint: fingerprint(root, inputs) }));
+  writeFileSync(outfile, JSON.stringify({ inputs, lockfile, fingerprint: fingerprint(root, inputs) }));
+  renameSync(outfile, `${final}.inputs`);
 }
 
 function fresh(root, cache, { output }, lockfile) {

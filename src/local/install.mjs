@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { withLock } from './build-lock.mjs';
 
 const ENDING = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 /** Overrides what an outer `npm install --global` or `npm pack --dry-run` passes down in the environment. */
@@ -12,6 +13,12 @@ const IN_PROJECT = ['--global=false', '--dry-run=false', '--include=dev'];
  */
 export async function install(root, say) {
   if (isInstalled(root)) return;
+  await withLock(root, 'install', say, async () => {
+    if (!isInstalled(root)) await runNpm(root, say);
+  });
+}
+
+async function runNpm(root, say) {
   say('Installing dependencies (npm ci) …');
   // Its warnings are about versions of Node.js that nothing here runs in.
   const npm = spawn('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error', `--prefix=${root}`, ...IN_PROJECT], {
