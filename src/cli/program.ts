@@ -9,6 +9,7 @@ import { managementCommands } from './commands.ts';
 import { declareDeployFlags } from './deploy/flags.ts';
 import { clusterName } from './management.ts';
 import { outputOption } from './output.ts';
+import { declareEnvtest, declareRun } from './preview-commands.ts';
 import { withTargetFlags } from './target.ts';
 
 type Run = (args: string[]) => Promise<number>;
@@ -53,6 +54,8 @@ function addLocalCommands(program: Command): void {
   const egress: Run = async (args) => (await import('../local/commands/egress.ts')).egress(args);
   const login: Run = async (args) => (await import('./deploy/wrangler.ts')).login(args);
   add('start', serverCommand('start', start), 'run a cluster on this machine', usage());
+  declareRun(program, (flags, run) => serverCommand('start', run)(flags));
+  declareEnvtest(program);
   add('dev', serverCommand('dev', dev), 'run a cluster under wrangler dev', DEV_USAGE);
   add('egress', egress, 'call webhooks and kubelets on behalf of a deployment', EGRESS_USAGE);
   add(
@@ -61,6 +64,9 @@ function addLocalCommands(program: Command): void {
     'log in to Cloudflare with the bundled wrangler',
     'usage: gunwale login [flags of wrangler login]',
   );
+  const apiserver: Run = async (args) => (await import('../local/envtest/apiserver.ts')).apiserver(args);
+  add('envtest-kube-apiserver', serverCommand('start', apiserver));
+  add('envtest-etcd', async (args) => (await import('../local/envtest/etcd.ts')).etcd(args));
   add('script', async (args) => (await import('../local/commands/script.ts')).script(args));
   add('configure-wrangler-dev', async () =>
     (await import('../local/commands/configure-wrangler-dev.ts')).configureWranglerDev(),

@@ -47,6 +47,8 @@ const READY_POLL_MS = 10;
 export interface LocalCluster {
   kubeconfig: string;
   url: string;
+  /** Reads an API object as the operator; undefined if it does not exist. */
+  get(path: string): Promise<unknown>;
   /** Lets requests finish and ends watches. Waits no longer once `force` is aborted. */
   drain(force: AbortSignal): Promise<void>;
   /** Ends the front and every process. */
@@ -142,9 +144,9 @@ export async function startCluster(
     // The first request publishes the new CAs.
     await worker.isReady(administrator);
   };
+  const get: LocalCluster['get'] = async (path) => worker.get(path, await operatorToken(variables.GUNWALE_ROOT_KEY));
   const certifyStoredService = async (): Promise<void> => {
-    const token = await operatorToken(variables.GUNWALE_ROOT_KEY);
-    const addresses = await serviceAddresses(options, (path) => worker.get(path, token), say);
+    const addresses = await serviceAddresses(options, get, say);
     await prepareKeys(options, addresses);
     await files.reload({ apply, say });
     warnOfMissingNames(options, files.value, addresses[0]!);
@@ -177,7 +179,13 @@ export async function startCluster(
     throw error;
   }
   void files.watch({ apply, say }, stopped.signal);
-  return { kubeconfig: kubeconfigFile, url, stop, drain: (force) => drain(front, worker, options, { force, say }) };
+  return {
+    kubeconfig: kubeconfigFile,
+    url,
+    get,
+    stop,
+    drain: (force) => drain(front, worker, options, { force, say }),
+  };
 }
 
 function prepareFolders(runFolder: string, disks: string[]): string {

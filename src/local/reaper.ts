@@ -1,7 +1,9 @@
 import { spawn } from 'node:child_process';
 
 // Reads lines of process ids from the launcher. When the launcher is gone, the ids of the last line are killed.
-const SCRIPT = 'while read -r line; do last=$line; done; [ -z "$last" ] || kill -9 $last 2>/dev/null';
+// The pause lets the processes that write to the folder die first.
+const SCRIPT = `while read -r line; do last=$line; done; [ -z "$last" ] || kill -9 $last 2>/dev/null
+  [ ! -d "$1" ] || { sleep 1; rm -rf "$1"; }`;
 
 /** Makes sure that no child outlives the launcher, not even one killed with SIGKILL. */
 export interface Reaper {
@@ -11,9 +13,12 @@ export interface Reaper {
   end(): void;
 }
 
-/** Starts a shell in a session of its own that holds one end of a pipe to this process. */
-export function startReaper(): Reaper {
-  const shell = spawn('/bin/sh', ['-c', SCRIPT], { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
+/** Starts a shell in a session of its own that holds one end of a pipe to this process. It also removes `folder`. */
+export function startReaper(folder = ''): Reaper {
+  const shell = spawn('/bin/sh', ['-c', SCRIPT, 'reaper', folder], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
   shell.on('error', () => {});
   shell.stdin.on('error', () => {});
   shell.unref();

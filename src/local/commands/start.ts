@@ -3,9 +3,8 @@ import { setFlagsFromString } from 'node:v8';
 import { startCluster } from '../cluster.ts';
 import { firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
+import { SAME_SIGNAL_MS } from '../signals.ts';
 
-/** The terminal, npm and the launcher each pass on the same Ctrl-C. */
-const SAME_SIGNAL_MS = 1_000;
 const NODES_HINT = 'Pods stay Pending without nodes. To roll them out on simulated ones, add --simulated-nodes 3.';
 
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */

@@ -1,11 +1,11 @@
 // Runs a command with KUBECONFIG set to a new rig and kubectl on PATH, then prints what Cloudflare would have billed.
 // usage: with-rig.ts [FLAG OF npm run edge]... -- COMMAND...
 import { randomUUID } from 'node:crypto';
-import { delimiter, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { writePrivately } from '../../../src/local/files.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig.ts';
 import { CHECKOUT, execute } from '../../runner/execute.ts';
-import { findKubectl } from '../../runner/kubectl.ts';
+import { kubectlEnvironment } from '../../runner/kubectl.ts';
 import { CACHE } from '../bundle.ts';
 import { parseRigFlags } from '../flags.ts';
 import { Monitor } from '../monitor.ts';
@@ -18,8 +18,7 @@ const separator = process.argv.indexOf('--');
 const [program, ...args] = process.argv.slice(separator + 1);
 if (separator < 0 || program === undefined) throw new Error('usage: with-rig.ts [FLAG]... -- COMMAND...');
 
-const KUBECTL = findKubectl(join(CHECKOUT, 'node_modules'), CACHE);
-const PATH = KUBECTL === 'kubectl' ? process.env.PATH : `${dirname(KUBECTL)}${delimiter}${process.env.PATH}`;
+const kubectl = kubectlEnvironment(join(CHECKOUT, 'node_modules'), CACHE);
 const flags = parseRigFlags(process.argv.slice(2, separator));
 // The transcripts were recorded as the user "admin", whom some responses name.
 const token = randomUUID();
@@ -35,7 +34,7 @@ try {
   const ADMIN_KUBECONFIG = join(rig.data, 'admin.kubeconfig');
   writePrivately(ADMIN_KUBECONFIG, kubeconfig(rig.url, rig.ca, { token }));
   const monitor = new Monitor(rig);
-  const env = { KUBECONFIG: rig.kubeconfig, KUBECACHEDIR: join(rig.data, 'cache'), ADMIN_KUBECONFIG, KUBECTL, PATH };
+  const env = { KUBECONFIG: rig.kubeconfig, KUBECACHEDIR: join(rig.data, 'cache'), ADMIN_KUBECONFIG, ...kubectl };
   const { error } = await execute([program, ...args], { env });
   const report = await monitor.stop();
   console.error(`usage: ${JSON.stringify(report)}`);

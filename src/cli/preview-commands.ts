@@ -1,0 +1,53 @@
+/** `gunwale run` and `gunwale envtest`. */
+import type { Command } from 'commander';
+import { UsageError } from '../local/usage.ts';
+
+const RUN_USAGE = `usage: gunwale run [flags of start] -- COMMAND [ARGUMENT...]
+
+Starts a cluster on a free port, runs COMMAND with KUBECONFIG set, removes the cluster, and exits with COMMAND's code.
+
+  gunwale run --simulated-nodes 3 -- helm install web ./chart --wait
+
+gunwale start --help lists the flags.
+`;
+
+const ENVTEST_HELP = `
+controller-runtime's envtest then starts Gunwale in place of both binaries:
+
+  eval "$(gunwale envtest bin/gunwale)"    # sets TEST_ASSET_ETCD and TEST_ASSET_KUBE_APISERVER
+  go test ./...
+
+With GUNWALE_ENVTEST_GC=true, dependents are garbage collected and deleted namespaces disappear.`;
+
+/** `withFlags` handles the flags of start that need no cluster, and otherwise calls `run`. */
+export function declareRun(
+  program: Command,
+  withFlags: (flags: string[], run: () => Promise<number>) => Promise<number>,
+): void {
+  const command = program
+    .command('run')
+    .description('run a command against a throwaway cluster')
+    .helpOption(false)
+    .configureHelp({ formatHelp: () => RUN_USAGE })
+    .allowUnknownOption()
+    .allowExcessArguments();
+  command.action(async () => {
+    // The parent's arguments still hold the separator.
+    const args = program.args.slice(1);
+    const separator = args.includes('--') ? args.indexOf('--') : args.length;
+    const [flags, words] = [args.slice(0, separator), args.slice(separator + 1)];
+    if (flags.includes('--help') || flags.includes('-h')) command.help();
+    if (!words[0]) throw new UsageError('Give a command after --, as in: gunwale run -- kubectl get namespaces');
+    process.exitCode = await withFlags(flags, async () => (await import('../local/commands/run.ts')).run(flags, words));
+  });
+}
+
+export function declareEnvtest(program: Command): void {
+  program
+    .command('envtest <dir>')
+    .description('write etcd and kube-apiserver launchers for envtest')
+    .addHelpText('after', ENVTEST_HELP)
+    .action(async (dir: string) => {
+      process.stdout.write((await import('../local/envtest/launchers.ts')).writeLaunchers(dir));
+    });
+}

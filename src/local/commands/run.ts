@@ -1,0 +1,50 @@
+import { join } from 'node:path';
+import { startCluster } from '../cluster.ts';
+import { parseFlags } from '../flags/parse.ts';
+import { OPERATOR_KUBECONFIG } from '../kubeconfig.ts';
+import { untilNodesReady } from '../node-readiness.ts';
+import { type Options, parseOptions } from '../options.ts';
+import { onStopSignal } from '../signals.ts';
+import { dataFlags, withTemporaryFolder } from '../throwaway.ts';
+import { exitCodeOf, UserCommand } from '../user-command.ts';
+
+const say = (line: string): void => void process.stderr.write(`${line}\n`);
+
+/** `gunwale run`: a cluster for one command. Returns the command's exit code. */
+export function run(flags: string[], command: readonly string[]): Promise<number> {
+  const parsed = parseFlags(flags);
+  const [stopping, force] = [new AbortController(), new AbortController()];
+  let running: UserCommand | undefined;
+  onStopSignal((signal) => {
+    if (stopping.signal.aborted) force.abort();
+    if (running) running.signal(signal);
+    else stopping.abort(signal);
+  });
+
+  return withTemporaryFolder(async (folder) => {
+    const options = parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]);
+    const cluster = await startCluster(options, say, stopping.signal);
+    try {
+      await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);
+      if (stopping.signal.aborted) return exitCodeOf(stopping.signal.reason);
+      running = new UserCommand(command, environmentOf(options, cluster.kubeconfig, folder), say);
+      const exitCode = await running.exitCode;
+      stopping.abort();
+      await cluster.drain(force.signal);
+      return exitCode;
+    } finally {
+      await cluster.stop();
+      running?.close();
+    }
+  });
+}
+
+function environmentOf({ data }: Options, kubeconfig: string, folder: string): NodeJS.ProcessEnv {
+  return {
+    ...process.env,
+    KUBECONFIG: kubeconfig,
+    GUNWALE_KUBECONFIG: join(data, OPERATOR_KUBECONFIG),
+    // kubectl and helm would leave a discovery cache for each port in the home folder.
+    KUBECACHEDIR: join(folder, 'cache'),
+  };
+}

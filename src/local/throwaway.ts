@@ -1,0 +1,25 @@
+/** Clusters that are not kept. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import type { ParsedFlags } from './flags/group.ts';
+import { startReaper } from './reaper.ts';
+
+/** The folder is removed afterwards, even if this process is killed. */
+export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
+  const folder = mkdtempSync(resolve(tmpdir(), 'gunwale-'));
+  const reaper = startReaper(folder);
+  try {
+    return await use(folder);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+    reaper.end();
+  }
+}
+
+/** Flags that put the data below `folder`, unless the user chose a place. One replica starts sooner and needs less memory. */
+export function dataFlags({ given }: ParsedFlags, folder: string): string[] {
+  if ('data' in given) return [];
+  const hasLayout = 'replicas' in given || 'processes' in given;
+  return [`--data=${join(folder, 'gunwale')}`, ...(hasLayout ? [] : ['--replicas=1'])];
+}
