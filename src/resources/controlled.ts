@@ -16,6 +16,9 @@ export const ALLOCATOR_LABEL = { key: 'ipaddress.kubernetes.io/managed-by', valu
 /** The index term of a ServiceCIDR that waits for addresses to be released. */
 export const TERMINATING_CIDR = 'servicecidr:terminating';
 
+/** The index term that tells that a namespace has PodDisruptionBudgets. */
+export const budgetTerm = ({ metadata }: KubeObject): string => `budget:${metadata.namespace}`;
+
 export const isDeleting = ({ metadata }: KubeObject): boolean => metadata.deletionTimestamp !== undefined;
 
 export const hasFinalizer = ({ metadata }: KubeObject, name: string): boolean =>

@@ -220,5 +220,6 @@ export const triggeredWork = (change: Change): WorkItem[] =>
 export function triggerTerms(object: KubeObject): string[] {
   if (groupKindOf(object) === '/Node' && is.noExecuteTaints(object).length > 0)
     return [is.noExecuteTerm(nameOf(object))];
+  if (groupKindOf(object) === 'policy/PodDisruptionBudget') return [is.budgetTerm(object)];
   return object.kind === 'ServiceCIDR' && is.isDeleting(object) ? [is.TERMINATING_CIDR] : [];
 }

@@ -15,7 +15,7 @@ beforeEach(async () => {
 });
 
 const withImage = (image: string, more: JsonObject = {}) =>
-  template(undefined, { containers: [{ name: 'c', image }], ...more });
+  template(undefined, { containers: [{ name: 'c', image }], schedulerName: 'none', ...more });
 
 async function create(spec: JsonObject, name = 'web') {
   await cluster.api.create(`${APPS}/deployments`, {

@@ -1,9 +1,13 @@
 /** Wakes the Deployment and disruption controllers, beyond what `owners.ts` does. */
 import { isEnabled } from '../../api/features.ts';
+import { at, condition, text } from '../../api/fields.ts';
+import type { KubeObject } from '../../api/object.ts';
+import { controllerUser } from '../../authn/loopback.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
-import { became, inNamespace, type Triggered } from '../change.ts';
-import { isDeleting, isTerminal } from '../controlled.ts';
-import { controllerOf, type Triggers, type WorkloadChange } from './types.ts';
+import type { WorkItem } from '../../protocol/keyspace.ts';
+import { became, edited, inNamespace, type Triggered } from '../change.ts';
+import { budgetTerm, isDeleting, isTerminal } from '../controlled.ts';
+import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
 /** A Recreate rollout waits for the end of its old pods. Only a count of terminating pods shows that in their ReplicaSet. */
 function podEnded(change: WorkloadChange): Triggered {
@@ -15,6 +19,41 @@ function podEnded(change: WorkloadChange): Triggered {
   return [ended && work('deployment', inNamespace(object, `/${owner.name}`))];
 }
 
+export const budgetWork = (budget: KubeObject): WorkItem => work('disruption', `budget/${inNamespace(budget)}`);
+
+const isReady = (pod: KubeObject): boolean => condition(at(pod, 'status', 'conditions'), 'Ready')?.status === 'True';
+
+/** Makes no row in a namespace without budgets. */
+function podCounted(change: WorkloadChange): Triggered {
+  const { object, old } = change;
+  const changed =
+    old === undefined ||
+    isReady(object) !== isReady(old) ||
+    became(change, isDeleting) ||
+    edited(change, 'metadata', 'labels') ||
+    edited(change, 'metadata', 'ownerReferences');
+  if (!changed) return [];
+  return [object, old].map(
+    (pod) => pod && { ...work('disruption', `labels/${labelSubject(pod)}`), ifTerm: budgetTerm(pod) },
+  );
+}
+
+/** Since when a pod that lives on is marked for a disruption; Infinity if it is not. The kubelet's own mark never goes stale. */
+export function disruptionTargetSince(pod: KubeObject | undefined): number {
+  const target = condition(at(pod, 'status', 'conditions'), 'DisruptionTarget');
+  if (pod === undefined || target?.status !== 'True' || target.reason === 'TerminationByKubelet') return Infinity;
+  return isDeleting(pod) || isTerminal(pod) ? Infinity : Date.parse(text(target.lastTransitionTime)) || 0;
+}
+
+/** The end of a mark is work too: it cancels the wait, so that the cluster can hibernate. */
+function podMarked({ object, old, gone }: WorkloadChange): Triggered {
+  const [before, after] = (gone ? [object, undefined] : [old, object]).map(disruptionTargetSince);
+  return [before !== after && work('disruption', `pod/${inNamespace(object)}`)];
+}
+
 export const deploymentTriggers: Triggers = {
-  '/Pod': podEnded,
+  '/Pod': (change) => [...podEnded(change), ...podCounted(change), ...podMarked(change)],
+  'policy/PodDisruptionBudget': ({ object, writer }) => [
+    writer !== controllerUser('disruption-controller') && budgetWork(object),
+  ],
 };

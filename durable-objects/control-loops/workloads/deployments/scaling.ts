@@ -1,6 +1,7 @@
 /** How many replicas each ReplicaSet of a Deployment gets next. */
 import { at, int } from '../../../../src/api/fields.ts';
-import type { JsonValue, KubeObject } from '../../../../src/api/object.ts';
+import type { KubeObject } from '../../../../src/api/object.ts';
+import { scaledValue } from '../sets/budget.ts';
 import {
   type Annotations,
   allOf,
@@ -25,19 +26,15 @@ export interface Resize {
   replicas: number;
 }
 
-/** A count, or a percentage of the total. */
-export const scaled = (value: JsonValue | undefined, total: number, round: (exact: number) => number): number =>
-  typeof value === 'string' ? round((Number.parseInt(value, 10) * total) / 100) : int(value);
-
 export function limitsOf(deployment: KubeObject): Limits {
   const desired = int(at(deployment, 'spec', 'replicas'));
   const strategy = at(deployment, 'spec', 'strategy');
   if (at(strategy, 'type') === 'Recreate')
     return { isRolling: false, desired, maxReplicas: desired, minAvailable: desired };
-  const surge = scaled(at(strategy, 'rollingUpdate', 'maxSurge'), desired, Math.ceil);
+  const surge = Math.ceil(scaledValue(at(strategy, 'rollingUpdate', 'maxSurge'), desired));
   // Rounding may leave both at 0, which would allow no step.
   const unavailable =
-    scaled(at(strategy, 'rollingUpdate', 'maxUnavailable'), desired, Math.floor) || Number(surge === 0);
+    Math.floor(scaledValue(at(strategy, 'rollingUpdate', 'maxUnavailable'), desired)) || Number(surge === 0);
   return { isRolling: true, desired, maxReplicas: desired + surge, minAvailable: Math.max(0, desired - unavailable) };
 }
 
