@@ -1,3 +1,24 @@
+import { parseDuration } from '../cel/library/time.ts';
+
+export interface CronField {
+  values: ReadonlySet<number>;
+  /** Written as `*` or `?`, which matters for how the two day fields combine. */
+  star: boolean;
+}
+
+export interface Calendar {
+  minute: CronField;
+  hour: CronField;
+  day: CronField;
+  month: CronField;
+  weekday: CronField;
+  /** From a `TZ=` prefix. */
+  zone?: string | undefined;
+}
+
+/** `every` is in milliseconds. */
+export type Schedule = Calendar | { every: number };
+
 interface Bounds {
   min: number;
   max: number;
@@ -14,10 +35,17 @@ const FIELDS: readonly Bounds[] = [
   { min: 0, max: 6, names: ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'] },
 ];
 
-const MACROS = ['@yearly', '@annually', '@monthly', '@weekly', '@daily', '@midnight', '@hourly'];
+const MACROS: ReadonlyMap<string, string> = new Map([
+  ['@yearly', '0 0 1 1 *'],
+  ['@annually', '0 0 1 1 *'],
+  ['@monthly', '0 0 1 * *'],
+  ['@weekly', '0 0 * * 0'],
+  ['@daily', '0 0 * * *'],
+  ['@midnight', '0 0 * * *'],
+  ['@hourly', '0 * * * *'],
+]);
 const EVERY = '@every ';
 const UNITS = ['ns', 'us', 'µs', 'μs', 'ms', 's', 'm', 'h'];
-const DURATION = /^[-+]?(0|((\d+\.?\d*|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h))+)$/;
 
 /** A schedule that does not parse; the message is upstream's. */
 class ScheduleError extends Error {}
@@ -38,7 +66,7 @@ function numberOrName(text: string, { min, names }: Bounds): number {
 }
 
 /** Throws {@link ScheduleError} where an expression is not `number`, `*` or `low-high`, each with an optional `/step`. */
-function checkRange(expression: string, bounds: Bounds): void {
+function parseRange(expression: string, bounds: Bounds): { values: number[]; star: boolean } {
   const { min, max } = bounds;
   const [range = '', stepText, ...moreSteps] = expression.split('/');
   const [low = '', high, ...moreHighs] = range.split('-');
@@ -57,13 +85,24 @@ function checkRange(expression: string, bounds: Bounds): void {
   ];
   const fault = faults.find(([found]) => found);
   if (fault !== undefined) throw new ScheduleError(`${fault[1]}: ${expression}`);
+  const values = Array.from({ length: Math.floor((end - start) / step) + 1 }, (_, i) => start + i * step);
+  return { values, star: star && step === 1 };
 }
 
-function checkMacro(schedule: string): void {
-  if (MACROS.includes(schedule)) return;
+function parseField(field: string, bounds: Bounds): CronField {
+  const ranges = field
+    .split(',')
+    .filter((range) => range !== '')
+    .map((range) => parseRange(range, bounds));
+  return { values: new Set(ranges.flatMap(({ values }) => values)), star: ranges.some(({ star }) => star) };
+}
+
+/** Whole seconds, and at least one. */
+function parseInterval(schedule: string): number {
   if (!schedule.startsWith(EVERY)) throw new ScheduleError(`unrecognized descriptor: ${schedule}`);
   const duration = schedule.slice(EVERY.length);
-  if (DURATION.test(duration)) return;
+  const nanoseconds = parseDuration(duration);
+  if (nanoseconds !== undefined) return Math.max(1, Number(nanoseconds / 1_000_000_000n)) * 1000;
   const quoted = JSON.stringify(duration);
   const [, rest = ''] = /^[-+]?\d+\.?\d*(\D*)/.exec(duration) ?? [];
   const fault = (why: string) => new ScheduleError(`failed to parse duration ${schedule}: time: ${why}`);
@@ -72,37 +111,35 @@ function checkMacro(schedule: string): void {
   throw fault(`invalid duration ${quoted}`);
 }
 
-function check(schedule: string): void {
+/** Throws for a schedule that {@link scheduleError} rejects. */
+export function parseSchedule(schedule: string): Schedule {
   let rest = schedule;
-  const zone = /^(?:CRON_)?TZ=/.exec(schedule);
-  if (zone !== null) {
+  let zone: string | undefined;
+  const prefix = /^(?:CRON_)?TZ=/.exec(schedule);
+  if (prefix !== null) {
     const end = schedule.indexOf(' ');
     if (end < 0) {
       throw new ScheduleError('invalid schedule format: runtime error: slice bounds out of range [:-1]');
     }
-    const name = schedule.slice(zone[0].length, end);
-    if (name !== 'Local' && name !== '' && !isTimeZone(name)) {
-      throw new ScheduleError(`provided bad location ${name}: unknown time zone ${name}`);
-    }
+    const name = schedule.slice(prefix[0].length, end);
+    zone = name === 'Local' || name === '' ? 'UTC' : name;
+    if (!isTimeZone(zone)) throw new ScheduleError(`provided bad location ${name}: unknown time zone ${name}`);
     rest = schedule.slice(end).trim();
   }
-  if (rest.startsWith('@')) {
-    checkMacro(rest);
-    return;
-  }
+  rest = MACROS.get(rest) ?? rest;
+  if (rest.startsWith('@')) return { every: parseInterval(rest) };
   const fields = rest.split(/\s+/).filter((field) => field !== '');
   if (fields.length !== FIELDS.length) {
     throw new ScheduleError(`expected exactly 5 fields, found ${fields.length}: [${fields.join(' ')}]`);
   }
-  for (const [i, field] of fields.entries()) {
-    for (const range of field.split(',')) if (range !== '') checkRange(range, FIELDS[i]!);
-  }
+  const field = (i: number): CronField => parseField(fields[i]!, FIELDS[i]!);
+  return { minute: field(0), hour: field(1), day: field(2), month: field(3), weekday: field(4), zone };
 }
 
 /** What is wrong with a schedule in standard cron notation (robfig/cron's five fields and macros), if anything is. */
 export function scheduleError(schedule: string): string | undefined {
   try {
-    check(schedule);
+    parseSchedule(schedule);
     return undefined;
   } catch (error) {
     if (error instanceof ScheduleError) return error.message;

@@ -51,6 +51,8 @@ export interface Claim<T> {
   summarize: (object: KubeObject) => T;
   /** A condition besides the selector. */
   accepts?: (object: KubeObject) => boolean;
+  /** Added by the write that adopts, and removed by the one that releases. */
+  finalizer?: string;
 }
 
 async function setOwners(
@@ -58,10 +60,11 @@ async function setOwners(
   resource: Resource,
   object: KubeObject,
   ownerReferences: OwnerReference[],
+  more: JsonObject,
 ): Promise<KubeObject | undefined> {
   const { uid, resourceVersion } = object.metadata;
   return unlessMissing(
-    cluster.api.patched(pathTo(resource, object), { metadata: { uid, resourceVersion, ownerReferences } }),
+    cluster.api.patched(pathTo(resource, object), { metadata: { uid, resourceVersion, ownerReferences, ...more } }),
   );
 }
 
@@ -69,7 +72,7 @@ async function setOwners(
 export async function claim<T>(
   cluster: Cluster,
   owner: KubeObject,
-  { resource, summarize, accepts = () => true }: Claim<T>,
+  { resource, summarize, accepts = () => true, finalizer }: Claim<T>,
 ): Promise<T[]> {
   const { namespace = '', uid } = owner.metadata;
   const selector = selectorOf(owner);
@@ -77,13 +80,19 @@ export async function claim<T>(
     matchesLabelSelector(selector, object.metadata.labels ?? {}) && accepts(object);
   const others = (object: KubeObject): OwnerReference[] =>
     (object.metadata.ownerReferences ?? []).filter((reference) => reference.uid !== uid);
+  const finalizersOf = ({ metadata }: KubeObject, adopted: boolean): JsonObject => {
+    if (finalizer === undefined) return {};
+    const rest = (metadata.finalizers ?? []).filter((name) => name !== finalizer);
+    return { finalizers: adopted ? [...rest, finalizer] : rest };
+  };
   const owned = new Map<string, T>();
   // Parsed strings may be slices of the whole text, which a copy does not keep alive.
   const keep = (object: KubeObject): unknown => owned.set(object.metadata.name!, structuredClone(summarize(object)));
   await cluster.each(resource, { namespace, term: `owner:${uid}` }, async (object) => {
     if (controllerOf(object)?.uid !== uid) return;
     if (matches(object)) keep(object);
-    else if (!isDeleting(owner)) await setOwners(cluster, resource, object, others(object));
+    else if (!isDeleting(owner))
+      await setOwners(cluster, resource, object, others(object), finalizersOf(object, false));
   });
   const labels = requirementsOf(selector) ?? [];
   const selected = isDeleting(owner)
@@ -93,7 +102,8 @@ export async function claim<T>(
   await cluster.each(resource, { namespace, selector: { labels, fields: [] } }, async (orphan) => {
     if (controllerOf(orphan) !== undefined || isDeleting(orphan) || !matches(orphan)) return;
     await requireLive(cluster, owner);
-    const adopted = await setOwners(cluster, resource, orphan, [...others(orphan), controllerReference(owner)]);
+    const references = [...others(orphan), controllerReference(owner)];
+    const adopted = await setOwners(cluster, resource, orphan, references, finalizersOf(orphan, true));
     if (adopted !== undefined) keep(adopted);
   });
   return [...owned.values()];

@@ -1,3 +1,55 @@
-import type { Triggers } from './types.ts';
+/** The work of the batch controllers, besides what `owners.ts` gives them. */
+import { at, int, objects, present, text } from '../../api/fields.ts';
+import type { JsonObject, KubeObject } from '../../api/object.ts';
+import { controllerUser } from '../../authn/loopback.ts';
+import { controllerWork as work } from '../../protocol/controller-work.ts';
+import { edited, inNamespace, isNew, type Triggered } from '../change.ts';
+import { hasFinalizer, isDeleting } from '../controlled.ts';
+import { controllerOf, type Triggers, type WorkloadChange } from './types.ts';
 
-export const batchTriggers: Triggers = {};
+export const JOB_TRACKING = 'batch.kubernetes.io/job-tracking';
+export const TTL_ACCOUNT = 'ttl-after-finished-controller';
+
+/** The condition that ended a Job. */
+export const finalConditionOf = (job: KubeObject): JsonObject | undefined =>
+  objects(at(job, 'status', 'conditions')).find(
+    ({ type, status }) => (type === 'Complete' || type === 'Failed') && status === 'True',
+  );
+
+/** When a finished Job is to be deleted; Infinity for any other. */
+export function expiryOf(job: KubeObject | undefined): number {
+  const ttl = at(job, 'spec', 'ttlSecondsAfterFinished');
+  if (job === undefined || !present(ttl) || isDeleting(job)) return Infinity;
+  const finished = Date.parse(text(finalConditionOf(job)?.lastTransitionTime));
+  return Number.isNaN(finished) ? Infinity : finished + int(ttl) * 1000;
+}
+
+/** `NAMESPACE/NAME/pod`: a pod whose tracking finalizer perhaps no Job will remove. */
+function strayPod(change: WorkloadChange): Triggered {
+  const { object: pod } = change;
+  if (!hasFinalizer(pod, JOB_TRACKING) || (controllerOf(pod) !== undefined && !isDeleting(pod))) return [];
+  const fields = ['deletionTimestamp', 'ownerReferences', 'labels', 'finalizers'];
+  const changed = isNew(change) || fields.some((field) => edited(change, 'metadata', field));
+  return [changed && work('job', `${inNamespace(pod)}/pod`)];
+}
+
+/** `NAMESPACE/UID/gone`: the pods of a deleted Job. The Job's own item ends a wait for its deadline. */
+function deletedJob({ object: job, gone }: WorkloadChange): Triggered {
+  if (!gone || finalConditionOf(job) !== undefined) return [];
+  return [
+    work('job', `${inNamespace(job, job.metadata.uid)}/gone`),
+    present(at(job, 'spec', 'activeDeadlineSeconds')) && work('job', inNamespace(job)),
+  ];
+}
+
+function expiry({ object, old, gone, writer }: WorkloadChange): Triggered {
+  const changed = expiryOf(object) !== expiryOf(gone ? undefined : old);
+  return [changed && writer !== controllerUser(TTL_ACCOUNT) && work('ttl-after-finished', inNamespace(object))];
+}
+
+export const batchTriggers: Triggers = {
+  '/Pod': strayPod,
+  'batch/Job': (change) => [...deletedJob(change), ...expiry(change)],
+  // Ends the wait for its next run.
+  'batch/CronJob': ({ object, gone }) => [gone && work('cronjob', inNamespace(object))],
+};

@@ -1,3 +1,20 @@
-import type { Controllers } from '../controller.ts';
+import { isServed } from '../../../../src/config/served-apis.ts';
+import { TTL_ACCOUNT } from '../../../../src/resources/workload-triggers/batch.ts';
+import type { Handler } from '../../cluster.ts';
+import { type Controllers, managed } from '../controller.ts';
+import { syncCronJob } from './cron-jobs.ts';
+import { syncJob } from './jobs.ts';
+import { expireJob } from './ttl.ts';
 
-export const batchControllers: Controllers = {};
+const ifServed =
+  (resources: readonly string[], handler: Handler): Handler =>
+  (cluster, item) =>
+    resources.every((resource) => isServed(cluster.connection.config, 'batch/v1', resource))
+      ? handler(cluster, item)
+      : Promise.resolve();
+
+export const batchControllers: Controllers = {
+  job: managed('job-controller', ifServed(['jobs'], syncJob)),
+  cronjob: managed('cronjob-controller', ifServed(['jobs', 'cronjobs'], syncCronJob)),
+  'ttl-after-finished': managed(TTL_ACCOUNT, ifServed(['jobs'], expireJob)),
+};

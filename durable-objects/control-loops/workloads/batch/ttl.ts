@@ -1,0 +1,29 @@
+/** Deletes a Job `ttlSecondsAfterFinished` after it finished. */
+import type { KubeObject } from '../../../../src/api/object.ts';
+import { isServed } from '../../../../src/config/served-apis.ts';
+import { expiryOf } from '../../../../src/resources/workload-triggers/batch.ts';
+import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
+import type { Cluster } from '../../cluster.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import { isUnrecorded, runOf } from './cron-history.ts';
+import { cronJobs, jobs } from './resources.ts';
+
+/** A CronJob would start a deleted Job again if its status does not show that run. */
+async function awaitsCronJob(cluster: Cluster, job: KubeObject): Promise<boolean> {
+  const owner = controllerOf(job);
+  if (owner?.kind !== cronJobs.kind || !isServed(cluster.connection.config, 'batch/v1', 'cronjobs')) return false;
+  const cronJob = await cluster.get(cronJobs, job.metadata.namespace!, owner.name);
+  return cronJob !== undefined && isUnrecorded(cronJob, runOf(cronJob, job), cluster.now);
+}
+
+export async function expireJob(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = item.split('/');
+  const job = await cluster.get(jobs, namespace, name);
+  if (job === undefined) return 'done';
+  const remaining = expiryOf(job) - cluster.now;
+  if (remaining > 0) return againIn(remaining);
+  if (await awaitsCronJob(cluster, job)) return 'later';
+  const { uid, resourceVersion } = job.metadata;
+  await cluster.delete(jobs, job, { propagationPolicy: 'Foreground', preconditions: { uid, resourceVersion } });
+  return 'done';
+}
