@@ -18,6 +18,8 @@ export interface EventText {
   component: string;
   reason: string;
   message: string;
+  /** For a component that upstream reports through events.k8s.io. */
+  action?: string;
 }
 
 /** Rejections of pods from one template differ only in the random end of the name. */
@@ -48,7 +50,7 @@ async function record(
   cluster: Cluster,
   subject: KubeObject,
   type: 'Normal' | 'Warning',
-  { component, reason, message }: EventText,
+  { component, reason, message, action }: EventText,
 ): Promise<number | undefined> {
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
@@ -59,6 +61,7 @@ async function record(
     .digest('hex')
     .slice(0, 16)}`;
   const lastTimestamp = formatTime(cluster.connection.now());
+  const eventTime = cluster.connection.now().toISOString().replace('Z', '000Z');
   const create = (): Promise<unknown> =>
     cluster.api.create(pathOf(events, namespace), {
       apiVersion: 'v1',
@@ -70,6 +73,7 @@ async function record(
       message,
       source: { component },
       reportingComponent: component,
+      ...(action && { action, eventTime, reportingInstance: component }),
       firstTimestamp: lastTimestamp,
       lastTimestamp,
       count: 1,

@@ -4,11 +4,13 @@ import { deepEqual, type JsonValue, type KubeObject } from '../../api/object.ts'
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
-import { became, edited } from '../change.ts';
+import { became, edited, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf } from '../controlled.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 
 export const SCHEDULER_NAME = 'default-scheduler';
+export const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
+const REPROVISION_MS = 10_000;
 
 /** The only item that places pods, so that decisions are serial. */
 export const schedulerWork = (): WorkItem => controllerWork('scheduler');
@@ -52,6 +54,21 @@ const watching =
   (...paths: string[]): Triggers[string] =>
   (change) => [change.writer !== SCHEDULER_USER && (!change.old || editedAny(change, paths)) && schedulerWork()];
 
+function claimWork(change: WorkloadChange): Triggered {
+  const { object, now } = change;
+  // A provisioner that fails removes the annotation. Selecting again at once would make a tight loop.
+  const isRefused =
+    edited(change, 'metadata', 'annotations', SELECTED_NODE) && !object.metadata.annotations?.[SELECTED_NODE];
+  if (isRefused && now) return [controllerWork('scheduler', 'delayed', now.getTime() + REPROVISION_MS)];
+  return watching(
+    'spec',
+    'metadata.annotations',
+    'metadata.deletionTimestamp',
+    'metadata.ownerReferences',
+    'status.phase',
+  )(change);
+}
+
 export const schedulerTriggers: Triggers = {
   '/Pod': (change) => [podMatters(change) && schedulerWork()],
   '/Node': watching(
@@ -61,5 +78,12 @@ export const schedulerTriggers: Triggers = {
     'status.allocatable',
     'status.declaredFeatures',
   ),
+  '/PersistentVolumeClaim': claimWork,
+  '/PersistentVolume': watching('spec', 'metadata.labels', 'status.phase'),
+  'storage.k8s.io/StorageClass': watching('allowedTopologies'),
+  'storage.k8s.io/CSINode': watching('spec'),
+  'storage.k8s.io/CSIDriver': watching('spec.storageCapacity'),
+  'storage.k8s.io/CSIStorageCapacity': watching('capacity', 'maximumVolumeSize'),
+  'storage.k8s.io/VolumeAttachment': ({ gone }) => [gone && schedulerWork()],
   '/Namespace': (change) => [edited(change, 'metadata', 'labels') && schedulerWork()],
 };

@@ -6,6 +6,7 @@ import { podAffinityFilter } from './pod-affinity.ts';
 import { type Filter, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import { spreadFilter } from './spreading.ts';
 import { type Node, type PendingPod, REQUIRED, type Shape } from './summaries.ts';
+import { volumeFilter } from './volume-filters.ts';
 
 const CORDON = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' };
 const ANY_ADDRESS = '0.0.0.0';
@@ -61,6 +62,7 @@ const checkFeatures = ({ features }: Shape, node: Node): Rejection | undefined =
 
 function plainFilter(snapshot: Snapshot, { shape }: PendingPod): Filter {
   const named = namedNodes(shape);
+  const volumes = volumeFilter(snapshot, shape);
   const spread = spreadFilter(snapshot, shape);
   const affinity = podAffinityFilter(snapshot, shape);
   return (node) => {
@@ -69,6 +71,7 @@ function plainFilter(snapshot: Snapshot, { shape }: PendingPod): Filter {
       checkNode(shape, node) ??
       checkPorts(shape, node) ??
       checkResources(shape, node) ??
+      volumes(node) ??
       spread(node) ??
       affinity(node) ??
       checkFeatures(shape, node)

@@ -1,5 +1,6 @@
 /** The scheduler: one run places every pending pod. */
 import { SCHEDULER_USER } from '../../../../src/authn/loopback.ts';
+import { schedulerWork } from '../../../../src/resources/workload-triggers/scheduler.ts';
 import type { Cluster } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import type { Controllers } from '../controller.ts';
@@ -23,8 +24,8 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
     }
   };
   for (const decision of plan(await readSnapshot(cluster, pending), pending)) {
-    // A victim may be a pod that this batch binds.
-    if (decision.type === 'preempt' && batch.some(({ type }) => type === 'bind')) await flush();
+    // A victim may be a pod that this batch places.
+    if (decision.type === 'preempt' && batch.some(({ type }) => type !== 'wait')) await flush();
     if (!needsWrite(decision) || batch.push(decision) < BATCH) continue;
     await flush();
     await cluster.pause();
@@ -34,6 +35,10 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
   return againIn(again);
 }
 
+/** A delayed item only adds the one that places pods. */
+const run = (cluster: Cluster, item: string): Promise<Outcome> =>
+  item === '' ? schedule(cluster) : cluster.enqueue([schedulerWork()]).then(() => 'done');
+
 export const schedulerControllers: Controllers = {
-  scheduler: { user: SCHEDULER_USER, agent: 'kube-scheduler/v1.36.3', lease: 'kube-scheduler', run: schedule },
+  scheduler: { user: SCHEDULER_USER, agent: 'kube-scheduler/v1.36.3', lease: 'kube-scheduler', run },
 };

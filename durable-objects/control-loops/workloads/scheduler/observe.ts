@@ -8,6 +8,7 @@ import { awaitsScheduling } from '../../../../src/resources/workload-triggers/sc
 import { type Cluster, core, fieldIs } from '../../cluster.ts';
 import { pods } from '../pods.ts';
 import { Snapshot } from './snapshot.ts';
+import { readStorage } from './storage.ts';
 import { type PendingPod, type Shape, summarizeNode, summarizePending, summarizePod } from './summaries.ts';
 
 const SPREAD_OWNERS = new Map([
@@ -74,5 +75,6 @@ export async function readSnapshot(cluster: Cluster, pending: readonly PendingPo
     );
   }
   if (snapshot.nodes.size > 1) await readSiblings(cluster, snapshot, shapes);
+  await readStorage(cluster, snapshot.storage, shapes);
   return snapshot;
 }

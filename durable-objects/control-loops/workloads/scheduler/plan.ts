@@ -5,32 +5,40 @@ import { type Candidate, preempt } from './preemption.ts';
 import { bestNode } from './scores.ts';
 import type { Rejection, Snapshot } from './snapshot.ts';
 import type { Node, PendingPod, Pod, Shape } from './summaries.ts';
+import { type Assignment, claimObstacle, type Reservation, reserve, volumeAssigner } from './volume-binding.ts';
 
 export type Decision = { pod: PendingPod } & (
   | { type: 'bind'; node: string }
+  | { type: 'await-volumes'; reservations: Reservation[] }
   | { type: 'preempt'; node: string; message: string; victims: Pod[] }
   | { type: 'wait'; message: string }
 );
 
 const createdAt = ({ object }: PendingPod): number => Date.parse(object.metadata.creationTimestamp ?? '');
+/** A pod that waits for its volumes is placed already, so the others must see it first. */
+const awaitsVolumes = ({ nominated, shape }: PendingPod): number => Number(nominated !== '' && shape.claims.length > 0);
 const inQueueOrder = (a: PendingPod, b: PendingPod): number =>
-  b.shape.priority - a.shape.priority || createdAt(a) - createdAt(b);
+  awaitsVolumes(b) - awaitsVolumes(a) || b.shape.priority - a.shape.priority || createdAt(a) - createdAt(b);
 
 /** Why no node needs to be looked at. */
-function obstacleOf(snapshot: Snapshot, { shape }: PendingPod): string | undefined {
+function obstacleOf(snapshot: Snapshot, pod: PendingPod): string | undefined {
+  const { shape } = pod;
   const total = snapshot.nodes.size;
   if (total === 0) return 'no nodes available to schedule pods';
   const unsupported = ['resourceClaims', 'schedulingGroup'].find((field) => size(shape.spec[field]) > 0);
   if (unsupported !== undefined)
     return `0/${total} nodes are available: the built-in scheduler cannot evaluate spec.${unsupported}; run kube-scheduler to place this pod.`;
-  const reason = namedNodes(shape)?.size === 0 ? 'pod affinity terms conflict' : undefined;
+  const reason = namedNodes(shape)?.size === 0 ? 'pod affinity terms conflict' : claimObstacle(snapshot.storage, pod);
   return reason && `0/${total} nodes are available: ${reason}. not found`;
 }
 
 function place(snapshot: Snapshot, pod: PendingPod, node: Node): Decision {
   snapshot.nominate(pod, '');
   snapshot.add(pod, node);
-  return { type: 'bind', pod, node: node.name };
+  const assignments = volumeAssigner(snapshot.storage, pod.shape)(node) as Assignment[];
+  if (assignments.length === 0) return { type: 'bind', pod, node: node.name };
+  const reservations = assignments.flatMap((one) => reserve(snapshot.storage, one, node));
+  return { type: 'await-volumes', pod: { ...pod, nominated: node.name }, reservations };
 }
 
 /** The victims hold their room until they are gone. Pods of lower priority lose their nomination. */

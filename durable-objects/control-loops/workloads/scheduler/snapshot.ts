@@ -27,6 +27,17 @@ function addAmounts(total: Amounts, amounts: Amounts, sign: number): void {
   for (const [name, amount] of amounts) increase(total, name, sign * amount);
 }
 
+export interface Storage {
+  /** By `NAMESPACE/NAME`. */
+  claims: Map<string, KubeObject>;
+  volumes: Map<string, KubeObject>;
+  classes: Map<string, KubeObject>;
+  /** By class, where its driver publishes capacities. */
+  capacities: Map<string, JsonObject[]>;
+  /** By node: how many volumes each driver can attach, and the names of the attached ones. */
+  limits: Map<string, { counts: Map<string, number>; attached: string[] }>;
+}
+
 /** Bounds the memory of cached counts, and the cost of each placement. */
 const MAX_COUNTERS = 64;
 
@@ -34,6 +45,13 @@ export class Snapshot {
   readonly nodes = new Map<string, Node>();
   readonly namespaceLabels = new Map<string, Labels>();
   readonly budgets: KubeObject[] = [];
+  readonly storage: Storage = {
+    claims: new Map(),
+    volumes: new Map(),
+    classes: new Map(),
+    capacities: new Map(),
+    limits: new Map(),
+  };
   /** For pods without spread constraints: the selector of their Services and controller. */
   readonly siblings = new Map<Shape, JsonObject>();
   /** The affinity terms of placed pods, and where those pods are. */

@@ -2,19 +2,22 @@
 import { at, condition, objects, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { setPodCondition } from '../../../../src/registry/subresources/binding.ts';
-import { SCHEDULER_NAME as component } from '../../../../src/resources/workload-triggers/scheduler.ts';
-import { type Cluster, pathTo } from '../../cluster.ts';
+import { nodeNameOf } from '../../../../src/resources/controlled.ts';
+import { SCHEDULER_NAME as component, schedulerWork } from '../../../../src/resources/workload-triggers/scheduler.ts';
+import { type Cluster, core, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, unlessMissing } from '../../connection.ts';
-import { backOff, inform, warn } from '../../events.ts';
+import { backOff, type EventText, inform, warn } from '../../events.ts';
 import type { Again } from '../../outcome.ts';
 import { pods } from '../pods.ts';
 import type { Decision } from './plan.ts';
 import { type PendingPod, type Pod, PREEMPTION_REASON } from './summaries.ts';
+import type { Reservation } from './volume-binding.ts';
 
 const MAX_EVENT_MESSAGE = 1024;
 
-const failedScheduling = (message: string) => ({
+const failedScheduling = (message: string): EventText => ({
   component,
+  action: 'Scheduling',
   reason: 'FailedScheduling',
   message: message.length > MAX_EVENT_MESSAGE ? `${message.slice(0, MAX_EVENT_MESSAGE - 4)} ...` : message,
 });
@@ -33,8 +36,11 @@ function isReported({ object }: PendingPod, message: string): boolean {
 const isNominationStored = ({ object, nominated }: PendingPod): boolean =>
   nominated === text(at(object, 'status', 'nominatedNodeName'));
 
-export const needsWrite = (decision: Decision): boolean =>
-  decision.type !== 'wait' || !isReported(decision.pod, decision.message) || !isNominationStored(decision.pod);
+export function needsWrite(decision: Decision): boolean {
+  const { pod } = decision;
+  if (decision.type === 'wait') return !isReported(pod, decision.message) || !isNominationStored(pod);
+  return decision.type !== 'await-volumes' || decision.reservations.length > 0 || !isNominationStored(pod);
+}
 
 async function setUnscheduled(cluster: Cluster, pod: PendingPod, reason: string, message: string): Promise<void> {
   const { object, nominated } = pod;
@@ -49,12 +55,17 @@ async function bind(cluster: Cluster, { object }: PendingPod, node: string): Pro
   const binding = { apiVersion: 'v1', kind: 'Binding', metadata: { name, namespace, uid }, target };
   if ((await unlessMissing(cluster.api.create(pathTo(pods, object, 'binding'), binding))) === undefined) return;
   const message = `Successfully assigned ${namespace}/${name} to ${node}`;
-  await inform(cluster, object, { component, reason: 'Scheduled', message });
+  await inform(cluster, object, { component, action: 'Binding', reason: 'Scheduled', message });
 }
 
 async function evict(cluster: Cluster, victim: Pod, preemptor: Pod, node: string): Promise<void> {
   const pod = await cluster.get(pods, victim.shape.namespace, victim.name);
   if (pod?.metadata.uid !== victim.uid) return;
+  if (nodeNameOf(pod) === '') {
+    // It only waits for its volumes, and need not be deleted to give way.
+    await cluster.patch(pods, pod, { status: { nominatedNodeName: null } }, 'status');
+    return cluster.enqueue([schedulerWork()]);
+  }
   const conditions = conditionsWith(cluster, pod, {
     type: 'DisruptionTarget',
     status: 'True',
@@ -64,12 +75,20 @@ async function evict(cluster: Cluster, victim: Pod, preemptor: Pod, node: string
   await cluster.patch(pods, pod, { status: { conditions } }, 'status');
   await cluster.delete(pods, pod);
   const message = `Preempted by pod ${preemptor.uid} on node ${node}`;
-  await inform(cluster, pod, { component, reason: 'Preempted', message });
+  await inform(cluster, pod, { component, action: 'Preempting', reason: 'Preempted', message });
+}
+
+/** The write that binds the claims wakes the scheduler again. */
+async function awaitVolumes(cluster: Cluster, pod: PendingPod, reservations: readonly Reservation[]): Promise<void> {
+  if (!isNominationStored(pod))
+    await cluster.patch(pods, pod.object, { status: { nominatedNodeName: pod.nominated } }, 'status');
+  for (const { resource, object, patch } of reservations) await cluster.patch(core(resource), object, patch);
 }
 
 async function write(cluster: Cluster, decision: Decision): Promise<void> {
   const { pod } = decision;
   if (decision.type === 'bind') return bind(cluster, pod, decision.node);
+  if (decision.type === 'await-volumes') return awaitVolumes(cluster, pod, decision.reservations);
   if (!isReported(pod, decision.message)) await warn(cluster, pod.object, failedScheduling(decision.message));
   // The nomination comes first, so that a restart does not find other victims elsewhere.
   await setUnscheduled(cluster, pod, 'Unschedulable', decision.message);
