@@ -4,13 +4,14 @@ import {
   AUTOMANAGED_LABEL,
   aggregatedVersion,
   isAutomanaged,
+  SIMULATED_ENDPOINTS,
 } from '../../src/api/api-service.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { builtins, type Resource } from '../../src/api/resource.ts';
 import { decodeStored } from '../../src/codec/stored.ts';
 import { recordsOf } from '../../src/keyspace/pages.ts';
 import { OutboundError } from '../../src/outbound/index.ts';
-import { endpointSlicesOf, ServiceError } from '../../src/outbound/service.ts';
+import { endpointSlicesOf, ServiceError, SimulatedServiceError } from '../../src/outbound/service.ts';
 import {
   type Finding,
   failedDiscovery,
@@ -107,8 +108,11 @@ export class ApiServices {
     const version = object && aggregatedVersion(object);
     if (object === undefined || version === undefined) return 'done';
     const fault = await this.#serviceFault(version);
-    if (fault !== undefined) {
-      await this.#setStatus(object, fault);
+    // Deleting the Service's own namespace removes the Service first, and must still finish.
+    if (version.simulated && fault !== undefined) return 'done';
+    const verdict = (await this.#simulation(version)) ?? fault;
+    if (verdict !== undefined) {
+      await this.#setStatus(object, verdict);
       return 'done';
     }
     const finding = await this.#discover(version);
@@ -134,6 +138,17 @@ export class ApiServices {
     const { records } = await keyspace.get([`${SERVICES}${namespace}/${name}`], consistency);
     const own = await endpointSlicesOf(keyspace, service, consistency);
     return serviceFault(service, records[0] && decodeStored(records[0]), own);
+  }
+
+  async #simulation(version: AggregatedVersion): Promise<Finding | undefined> {
+    try {
+      await peerOf(version, this.#connection.keyspace, this.#connection.config);
+    } catch (error) {
+      if (error instanceof SimulatedServiceError)
+        return { status: 'False', reason: SIMULATED_ENDPOINTS, message: error.message };
+      if (!(error instanceof ServiceError)) throw error;
+    }
+    return undefined;
   }
 
   async #discover(version: AggregatedVersion): Promise<Finding> {

@@ -22,7 +22,8 @@ export async function discoverAggregated(
   report: ContentReport,
 ): Promise<AggregatedResource[]> {
   const found = new Map<string, AggregatedResource>();
-  for (const { group, version, groupVersion } of versions.toSorted((a, b) => b.versionPriority - a.versionPriority)) {
+  const real = versions.filter(({ simulated }) => !simulated);
+  for (const { group, version, groupVersion } of real.toSorted((a, b) => b.versionPriority - a.versionPriority)) {
     const discovery = await api.get(`/apis/${groupVersion}`).catch(() => undefined);
     if (discovery === undefined) report.undiscovered.push(groupVersion);
     for (const entry of objects(discovery?.resources)) {

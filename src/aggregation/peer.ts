@@ -45,9 +45,10 @@ export interface Peer {
 export async function peerOf(
   { service, authority, insecure }: AggregatedVersion,
   keyspace: Pick<Keyspace, 'get' | 'list'>,
-  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting'>,
+  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting'> & Partial<Pick<Config, 'simulatedNodes'>>,
 ): Promise<Peer> {
-  const { host, port } = await resolveService(keyspace, service, config.serviceRoutes, config.aggregatorRouting);
+  const { serviceRoutes, aggregatorRouting, simulatedNodes } = config;
+  const { host, port } = await resolveService(keyspace, service, serviceRoutes, aggregatorRouting, simulatedNodes);
   const identity = config.proxyClient;
   return {
     origin: `https://${authorityOf(host, String(port))}`,

@@ -24,7 +24,12 @@ export interface AggregatedVersion {
   insecure: boolean;
   /** Whether the last check of the server has passed. */
   available: boolean;
+  /** Its server is a simulated pod, so it has never stored anything. */
+  simulated?: true;
 }
+
+/** The reason of an APIService that is unavailable because only simulated pods serve it. */
+export const SIMULATED_ENDPOINTS = 'SimulatedEndpoints';
 
 const DEFAULT_PORT = 443;
 const AUTOMANAGED = 'kube-aggregator.kubernetes.io/automanaged';
@@ -45,6 +50,7 @@ export function aggregatedVersion(object: KubeObject): AggregatedVersion | undef
   const spec = mapOf(object.spec);
   const service = mapOf(spec.service);
   const [group, version] = [text(spec.group), text(spec.version)];
+  const availability = condition(mapOf(object.status).conditions, 'Available');
   return {
     name: object.metadata.name ?? '',
     group,
@@ -55,7 +61,8 @@ export function aggregatedVersion(object: KubeObject): AggregatedVersion | undef
     service: { namespace: text(service.namespace), name: text(service.name), port: int(service.port) || DEFAULT_PORT },
     authority: text(spec.caBundle) === '' ? '' : atob(text(spec.caBundle)),
     insecure: spec.insecureSkipTLSVerify === true,
-    available: condition(mapOf(object.status).conditions, 'Available')?.status === 'True',
+    available: availability?.status === 'True',
+    ...(availability?.reason === SIMULATED_ENDPOINTS && { simulated: true }),
   };
 }
 

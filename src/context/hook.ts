@@ -1,11 +1,19 @@
 import type { ClientConfig } from '../api/client-config.ts';
 import type { JsonObject } from '../api/object.ts';
+import { isSimulatedAddress } from '../api/simulation.ts';
 import { stringifyJson } from '../codec/json.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';
 import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outbound/hook.ts';
-import { resolveService, ServiceError } from '../outbound/service.ts';
+import { resolveService, ServiceError, SimulatedServiceError } from '../outbound/service.ts';
 import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
 import type { RequestContext } from './context.ts';
+
+/** The hook is served by a simulated pod, and was not called. */
+export class SimulatedHookError extends HookError {
+  constructor(message: string) {
+    super(message, UNREACHABLE_CODE);
+  }
+}
 
 /**
  * Posts a review to a hook and gives what it answered, decoded but unverified. Throws {@link HookError} in client-go's
@@ -69,13 +77,20 @@ async function requestTo(
     authority: client.caBundle,
     signal: ctx.request.signal,
   };
-  if (service === undefined) return request;
+  const { serviceRoutes, aggregatorRouting, simulatedNodes } = ctx.config ?? {};
+  if (service === undefined) {
+    const host = URL.canParse(base) ? new URL(base).hostname : '';
+    if (isSimulatedAddress(host, simulatedNodes))
+      throw new SimulatedHookError(`${host} is a simulated address, at which no container runs`);
+    return request;
+  }
   try {
     return {
       ...request,
-      dial: await resolveService(ctx.keyspace, service, ctx.config?.serviceRoutes, ctx.config?.aggregatorRouting),
+      dial: await resolveService(ctx.keyspace, service, serviceRoutes, aggregatorRouting, simulatedNodes),
     };
   } catch (error) {
+    if (error instanceof SimulatedServiceError) throw new SimulatedHookError(error.message);
     if (!(error instanceof ServiceError)) throw error;
     throw new HookError(new OutboundError(request, error.message).message, UNREACHABLE_CODE);
   }

@@ -1,7 +1,9 @@
-import { int, mapOf, objects, text, texts } from '../api/fields.ts';
+import { int, mapOf, objects, size, text, texts } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import { isSimulatedAddress, SIMULATED_LABEL } from '../api/simulation.ts';
 import { decodeStored } from '../codec/stored.ts';
 import { recordsOf } from '../keyspace/pages.ts';
+import { isEmpty } from '../keyspace/single-page.ts';
 import type { Consistency, Keyspace, Selector } from '../protocol/keyspace.ts';
 
 /** Where a Service is reached. */
@@ -13,6 +15,14 @@ export interface ServiceAddress {
 /** A Service cannot be reached; the message is upstream's. */
 export class ServiceError extends Error {}
 
+/** Only simulated pods are, or could be, behind a Service. */
+export class SimulatedServiceError extends ServiceError {
+  constructor({ namespace, name }: { namespace: string; name: string }) {
+    super(`service ${namespace}/${name} leads only to simulated pods, in which no container runs`);
+  }
+}
+
+const NODES = '/registry/minions/';
 const SERVICES = '/registry/services/specs/';
 const SLICES = '/registry/endpointslices/';
 const SERVICE_LABEL = 'kubernetes.io/service-name';
@@ -21,12 +31,14 @@ const SERVICE_LABEL = 'kubernetes.io/service-name';
  * Where to connect to for a port of a Service: a ready endpoint, as nobody translates cluster addresses on the way from
  * here; where none is ready, the cluster address; an external name as it is (k8s.io/apiserver, pkg/util/proxy). Throws
  * {@link ServiceError}. `routes`: fixed addresses by `namespace/name` or `namespace/name:port`, which go before.
+ * No simulated address is returned. `simulatedNodes` is the setting of that name.
  */
 export async function resolveService(
   keyspace: Pick<Keyspace, 'get' | 'list'>,
   service: { namespace: string; name: string; port: number },
   routes: Readonly<Record<string, string>> = {},
   toEndpoints = true,
+  simulatedNodes = 0,
 ): Promise<ServiceAddress> {
   const { namespace, name, port } = service;
   const route = routes[`${namespace}/${name}:${port}`] ?? routes[`${namespace}/${name}`];
@@ -34,11 +46,24 @@ export async function resolveService(
   const { records } = await keyspace.get([`${SERVICES}${namespace}/${name}`], { type: 'leader' });
   if (records[0] === undefined) throw new ServiceError(`service ${JSON.stringify(name)} not found`);
   const spec = mapOf(decodeStored(records[0]).spec);
-  if (spec.type === 'ExternalName') return { host: text(spec.externalName), port };
+  const isReal = (host: string): boolean => !isSimulatedAddress(host, simulatedNodes);
+  if (spec.type === 'ExternalName') {
+    if (!isReal(text(spec.externalName))) throw new SimulatedServiceError(service);
+    return { host: text(spec.externalName), port };
+  }
   if (spec.clusterIP === 'None') throw new ServiceError('cannot route to service with ClusterIP "None"');
   const found = objects(spec.ports).find((one) => int(one.port) === port);
   if (found === undefined) throw new ServiceError(`no service port ${port} found for service ${JSON.stringify(name)}`);
-  const endpoints = toEndpoints ? await readyEndpoints(keyspace, namespace, name, text(found.name)) : [];
+  const slices = toEndpoints || simulatedNodes > 0 ? await endpointSlicesOf(keyspace, service, { type: 'leader' }) : [];
+  const hosts = slices.flatMap(({ endpoints }) => objects(endpoints).flatMap((one) => texts(one.addresses)));
+  // A chart registers its webhook before the pods exist.
+  const isSimulated =
+    hosts.length > 0
+      ? !hosts.some(isReal)
+      : simulatedNodes > 0 && size(spec.selector) > 0 && !(await hasRealNode(keyspace));
+  if (isSimulated) throw new SimulatedServiceError(service);
+  const ready = toEndpoints ? slices.flatMap((slice) => addresses(slice, text(found.name))) : [];
+  const endpoints = ready.filter(({ host }) => isReal(host));
   const chosen = endpoints[Math.floor(Math.random() * endpoints.length)];
   return chosen ?? { host: text(spec.clusterIP), port };
 }
@@ -48,14 +73,9 @@ function splitRoute(route: string, port: number): ServiceAddress {
   return { host, port: given === undefined ? port : Number(given) };
 }
 
-async function readyEndpoints(
-  keyspace: Pick<Keyspace, 'list'>,
-  namespace: string,
-  name: string,
-  portName: string,
-): Promise<ServiceAddress[]> {
-  const slices = await endpointSlicesOf(keyspace, { namespace, name }, { type: 'leader' });
-  return slices.flatMap((slice) => addresses(slice, portName));
+async function hasRealNode(keyspace: Pick<Keyspace, 'list'>): Promise<boolean> {
+  const selector: Selector = { labels: [{ op: 'notIn', key: SIMULATED_LABEL, values: ['true'] }], fields: [] };
+  return !(await isEmpty(keyspace, { prefix: NODES, selector }));
 }
 
 /** The EndpointSlices of one Service. */

@@ -1,9 +1,10 @@
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { int, objectAt, objectsAt, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
+import { isSimulated, isSimulatedAddress } from '../api/simulation.ts';
 import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../config/fields/keys.ts';
 import type { RequestContext } from '../context/context.ts';
-import { notFound, plainError } from '../status/status.ts';
+import { badRequest, notFound, plainError, type StatusError } from '../status/status.ts';
 import type { Location } from './backend.ts';
 import { authorityOf } from './target.ts';
 
@@ -24,10 +25,14 @@ const shown = (node: KubeObject) =>
     .map(({ type, address }) => `{${text(type)} ${text(address)}}`)
     .join(' ');
 
-/** The kubelet of a node. Throws 404 for a node that is not there, 500 for one without an address. */
+export const noContainerRuns = (what: string): StatusError =>
+  badRequest(`${what} is simulated (--simulated-nodes): no container runs there`);
+
+/** The kubelet of a node. Throws 404 for a node that is not there, 400 for a simulated one, 500 for one without an address. */
 export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kubelet> {
   const node = await lookUp(ctx, nodes, '', name);
   if (node === undefined) throw notFound({ group: '', name: ctx.info.resource }, name);
+  if (isSimulated(node)) throw noContainerRuns(`node ${name}`);
   const status = objectAt(node, 'status');
   const addresses = objectsAt(status, 'addresses');
   const settings = ctx.config?.kubelet;
@@ -35,6 +40,7 @@ export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kube
   const best = types.flatMap((type) => addresses.filter((address) => address.type === type))[0];
   if (best === undefined) throw plainError(`no preferred addresses found; known addresses: [${shown(node)}]`);
   const host = text(best.address);
+  if (isSimulatedAddress(host, ctx.config?.simulatedNodes)) throw noContainerRuns(`node ${name}`);
   const reported = int(objectAt(objectAt(status, 'daemonEndpoints'), 'kubeletEndpoint').Port);
   const port = String(reported > 0 ? reported : (settings?.port ?? KUBELET_PORT));
   const authority = settings?.authority ?? '';

@@ -2,12 +2,13 @@ import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { int, objectAt, objectsAt, text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { isSimulatedAddress } from '../api/simulation.ts';
 import type { RequestContext } from '../context/context.ts';
 import { writtenPath } from '../request/url.ts';
 import { badRequest, notFound, serviceUnavailable } from '../status/status.ts';
 import { type Location, passOn } from './backend.ts';
 import { admitConnect } from './connect.ts';
-import { kubeletOf } from './kubelet.ts';
+import { kubeletOf, noContainerRuns } from './kubelet.ts';
 import { podOf } from './pod.ts';
 import { authorityOf, isAddress, isGlobalUnicast, parseTarget, type Target } from './target.ts';
 
@@ -37,6 +38,7 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   const first = containers.flatMap((container) => objectsAt(container, 'ports'))[0];
   const status = objectAt(pod, 'status');
   const address = text(objectsAt(status, 'podIPs')[0]?.ip) || text(status.podIP);
+  if (isSimulatedAddress(address, ctx.config?.simulatedNodes)) throw noContainerRuns(`pod ${target.name}`);
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
   const port = target.port === '' && first !== undefined ? String(int(first.containerPort)) : target.port;
   return { origin: originOf(target, address, port) };
@@ -75,14 +77,17 @@ async function serviceLocation(ctx: RequestContext, target: Target, id: string):
   const subsets = objectsAt(found, 'subsets');
   const none = (name: string) => serviceUnavailable(`no endpoints available for service ${JSON.stringify(name)}`);
   if (subsets.length === 0) throw none(target.name);
+  let isSimulated = false;
   for (const subset of shuffled(subsets)) {
     const port = objectsAt(subset, 'ports').find(({ name }) => text(name) === wanted);
     if (port === undefined) continue;
     for (const address of shuffled(objectsAt(subset, 'addresses'))) {
-      if (await isPods(ctx, address)) return { origin: originOf(target, text(address.ip), String(int(port.port))) };
+      if (isSimulatedAddress(text(address.ip), ctx.config?.simulatedNodes)) isSimulated = true;
+      else if (await isPods(ctx, address))
+        return { origin: originOf(target, text(address.ip), String(int(port.port))) };
     }
   }
-  throw none(id);
+  throw isSimulated ? noContainerRuns(`every pod of service ${target.name}`) : none(id);
 }
 
 const kinds = {

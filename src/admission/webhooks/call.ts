@@ -2,7 +2,7 @@ import type { Resource } from '../../api/resource.ts';
 import { CONDITIONS_BUDGET, Evaluator, withDecisions } from '../../cel/expressions.ts';
 import type { Decisions } from '../../cel/library/authorizer.ts';
 import type { Attributes } from '../../context/context.ts';
-import { callHook } from '../../context/hook.ts';
+import { callHook, SimulatedHookError } from '../../context/hook.ts';
 import { credentialsFor } from '../../outbound/credentials.ts';
 import { HookError } from '../../outbound/hook.ts';
 import { badRequest, internalError, StatusError } from '../../status/status.ts';
@@ -84,12 +84,24 @@ export async function ask(
     attributes.ctx.warnings.push(...answer.warnings);
     return answer;
   } catch (error) {
+    if (error instanceof SimulatedHookError) return skipSimulated(webhook, attributes, error);
     if (error instanceof HookError)
       throw new CallFailure(webhook, `failed to call webhook: ${error.message}`, error.code);
     if (error instanceof InvalidReview)
       throw new CallFailure(webhook, `received invalid webhook response: ${error.message}`, 503);
     throw error;
   }
+}
+
+/** Admits the request unchanged if the cluster has opted in. Throws {@link CallFailure} otherwise. */
+function skipSimulated(webhook: Webhook, { ctx }: Attributes, { message, code }: SimulatedHookError): Answer {
+  if (!ctx.config?.skipSimulatedWebhooks) {
+    const remedy = 'to skip such webhooks, use --skip-simulated-webhooks (the cluster setting skipSimulatedWebhooks)';
+    throw new CallFailure(webhook, `${message}; ${remedy}`, code);
+  }
+  const warning = `skipped webhook ${JSON.stringify(webhook.name)}: ${message}`;
+  if (!ctx.warnings.includes(warning)) ctx.warnings.push(warning);
+  return { allowed: true, patch: '', patchType: '', result: undefined, annotations: {}, warnings: [] };
 }
 
 /** The refusal of a request by a webhook that answered. */

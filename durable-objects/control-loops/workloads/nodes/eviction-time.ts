@@ -8,13 +8,15 @@ import { conditionsOf, timeOf, writtenAt } from './objects.ts';
 /** No alarm can be set this far ahead. */
 const NEVER = Date.UTC(2200, 0);
 
+/** Stands in for `timeAdded`, which `kubectl taint` does not set. */
+export const taintsEditedAt = (node: KubeObject): number | undefined => writtenAt(node, 'f:spec', 'f:taints');
+
 /** Infinity for a pod that may stay, or is leaving already. */
 export function evictionTime(pod: KubeObject, node: KubeObject, taints: readonly JsonObject[]): number {
   if (isDeleting(pod)) return Infinity;
   const scheduled = condition(conditionsOf(pod), 'PodScheduled');
   const arrivedAt = timeOf(scheduled?.lastTransitionTime) || timeOf(pod.metadata.creationTimestamp);
-  // `kubectl taint` sets no time.
-  const editedAt = writtenAt(node, 'f:spec', 'f:taints') ?? timeOf(node.metadata.creationTimestamp);
+  const editedAt = taintsEditedAt(node) ?? 0;
   const times = taints.map((taint) => {
     const toleration = objects(at(pod, 'spec', 'tolerations')).find((one) => tolerates(one, taint));
     if (toleration === undefined) return 0;

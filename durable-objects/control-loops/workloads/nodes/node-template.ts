@@ -10,6 +10,12 @@ import { stamp, withCondition } from './objects.ts';
 
 const ZONES = ['a', 'b', 'c'];
 const RESOURCES = { cpu: '32', memory: '256Gi', 'ephemeral-storage': '1Ti', pods: '250' };
+/** Pods that need one of these are scheduled or resized only on nodes that declare it. */
+const FEATURES = [
+  'InPlacePodLevelResourcesVerticalScaling',
+  'InPlacePodVerticalScalingInitContainers',
+  'RestartAllContainersOnContainerExits',
+];
 const HEALTHY = [
   ['MemoryPressure', 'False', 'KubeletHasSufficientMemory', 'kubelet has sufficient memory available'],
   ['DiskPressure', 'False', 'KubeletHasNoDiskPressure', 'kubelet has no disk pressure'],
@@ -52,6 +58,7 @@ export function simulatedNode(index: number, families: readonly (4 | 6)[], now: 
       allocatable: RESOURCES,
       conditions: healthyConditions([], now),
       addresses: nodeAddresses(index, families),
+      declaredFeatures: FEATURES,
       nodeInfo: {
         operatingSystem: 'linux',
         architecture: 'amd64',

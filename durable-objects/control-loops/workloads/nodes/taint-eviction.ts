@@ -1,13 +1,13 @@
 /** Deletes the pods that do not, or no longer, tolerate the NoExecute taints of their node. */
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { inNamespace } from '../../../../src/resources/change.ts';
-import { noExecuteTaints } from '../../../../src/resources/controlled.ts';
+import { noExecuteTaints, taintsOf } from '../../../../src/resources/controlled.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { pods } from '../pods.ts';
-import { evictionTime } from './eviction-time.ts';
-import { attempt, conditionsOf, nodes, withCondition } from './objects.ts';
+import { evictionTime, taintsEditedAt } from './eviction-time.ts';
+import { attempt, conditionsOf, nodes, stamp, withCondition } from './objects.ts';
 
 const component = 'taint-eviction-controller';
 const DISRUPTION = {
@@ -19,6 +19,8 @@ const DISRUPTION = {
 
 const announce = (cluster: Cluster, pod: KubeObject, what: string): Promise<void> =>
   inform(cluster, pod, { component, reason: 'TaintManagerEviction', message: `${what} Pod ${inNamespace(pod)}` });
+
+const isUndated = ({ effect, timeAdded }: JsonObject): boolean => effect === 'NoExecute' && !timeAdded;
 
 async function evict(cluster: Cluster, pod: KubeObject): Promise<void> {
   const target = { ...DISRUPTION, observedGeneration: pod.metadata.generation };
@@ -35,6 +37,16 @@ export async function evictFromTaintedNode(cluster: Cluster, item: string): Prom
   if (node === undefined) return 'done';
   const taints = lifted === undefined ? noExecuteTaints(node) : (JSON.parse(lifted) as JsonObject[]);
   if (taints.length === 0) return 'done';
+  if (lifted === undefined && taintsEditedAt(node) === undefined && taints.some(isUndated)) {
+    const dated = taintsOf(node).map((taint) =>
+      isUndated(taint) ? { ...taint, timeAdded: stamp(cluster.now) } : taint,
+    );
+    // This write wakes the item again.
+    const retry = await attempt(cluster, node, component, () =>
+      cluster.patch(nodes, node, { spec: { taints: dated } }),
+    );
+    return againIn(retry - cluster.now);
+  }
   let due = Infinity;
   await cluster.each(pods, { term: `node:${name}` }, async (pod) => {
     const time = evictionTime(pod, node, taints);
