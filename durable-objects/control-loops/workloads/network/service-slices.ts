@@ -1,0 +1,86 @@
+/** Decides the EndpointSlices of a Service that selects pods. */
+import { at, objects, text } from '../../../../src/api/fields.ts';
+import type { KubeObject } from '../../../../src/api/object.ts';
+import { familyOf } from '../../../../src/registry/services/ranges.ts';
+import { inNamespace } from '../../../../src/resources/change.ts';
+import { SLICE_ACCOUNT } from '../../../../src/resources/workload-triggers/network.ts';
+import { hasAutoTopology, hintByCapacity, hintNearby, type ZoneCapacity } from './hints.ts';
+import { familiesOf, inheritedLabels, type Member, publishesUnready, triggerTime, withTriggerTime } from './members.ts';
+import { type Group, groupKey, type Notice, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
+
+const MAX_PER_SLICE = 100;
+
+export interface Observed {
+  service: KubeObject;
+  members: readonly Member[];
+  slices: readonly KubeObject[];
+  /** The zone of each of the members' nodes that exists; empty if it has none. */
+  zones: ReadonlyMap<string, string>;
+  /** Only for `topology-mode: Auto`. */
+  capacity: ZoneCapacity;
+}
+
+/** The groups of one address family, and what became of its automatic hints. */
+function familyGroups(
+  { service, members, slices, zones, capacity }: Observed,
+  addressType: string,
+): [Group[], Notice[]] {
+  const listed = members.flatMap(({ addresses: all, ports, serving, terminating, hostname, nodeName, targetRef }) => {
+    const addresses = all.filter((address) => familyOf(address) === addressType);
+    const conditions = { ready: publishesUnready(service) || (serving && !terminating), serving, terminating };
+    const zone = zones.get(nodeName ?? '') || undefined;
+    const endpoint = { addresses, conditions, hostname, nodeName, zone, targetRef };
+    return addresses.length > 0 ? [{ addressType, ports, endpoint }] : [];
+  });
+  const ready = listed.map(({ endpoint }) => endpoint).filter(({ conditions }) => conditions.ready);
+  const notices: Notice[] = [];
+  if (hasAutoTopology(service)) {
+    const obstacle = hintByCapacity(ready, capacity);
+    const wasHinted = slices.some(
+      (slice) => slice.addressType === addressType && objects(slice.endpoints).some(({ hints }) => hints),
+    );
+    const message = `${obstacle ?? 'Topology Aware Hints has been enabled'}, addressType: ${addressType}`;
+    if (obstacle) notices.push({ type: 'Warning', reason: 'TopologyAwareHintsDisabled', message });
+    else if (!wasHinted) notices.push({ type: 'Normal', reason: 'TopologyAwareHintsEnabled', message });
+  } else hintNearby(service, ready);
+  const groups = [...Map.groupBy(listed, groupKey).values()].map((same) => ({
+    addressType,
+    ports: same[0]!.ports,
+    endpoints: same.map(({ endpoint }) => endpoint),
+  }));
+  return [groups.length > 0 ? groups : [{ addressType, ports: [], endpoints: [] }], notices];
+}
+
+export function planServiceSlices(observed: Observed): SlicePlan {
+  const { service, slices, zones } = observed;
+  const isListed = ({ nodeName = '' }: Member): boolean => zones.has(nodeName) || publishesUnready(service);
+  const members = observed.members.filter(isListed);
+  const families = familiesOf(service).map((family) => familyGroups({ ...observed, members }, family));
+  const shown = slices
+    .flatMap(({ endpoints }) => objects(endpoints))
+    .map(
+      (endpoint) => [text(at(endpoint, 'targetRef', 'uid')), at(endpoint, 'conditions', 'serving') === true] as const,
+    );
+  const time = triggerTime(service, members, slices.length > 0 ? new Map(shown) : undefined);
+  const writes = planSlices(slices, {
+    owner: service,
+    groups: families.flatMap(([groups]) => groups),
+    maxPerSlice: MAX_PER_SLICE,
+    labels: { ...inheritedLabels(service), ...sliceLabels(service.metadata.name!, SLICE_ACCOUNT) },
+    annotations: (slice) => withTriggerTime(slice, time),
+    enforcesAnnotations: false,
+  });
+  const notices = writes.put.length > 0 ? families.flatMap(([, own]) => own) : [];
+  const skipped = observed.members.find((member) => !isListed(member));
+  if (skipped !== undefined) {
+    const [name, { targetRef, nodeName = '' }] = [inNamespace(service), skipped];
+    const cause = `skipping Pod ${targetRef.name} for Service ${name}: Node ${nodeName} Not Found`;
+    notices.push({ type: 'Warning', ...sliceFailure(service, cause) });
+  }
+  return { ...writes, notices };
+}
+
+export const sliceFailure = (service: KubeObject, cause: string): Omit<Notice, 'type'> => ({
+  reason: 'FailedToUpdateEndpointSlices',
+  message: `Error updating Endpoint Slices for Service ${inNamespace(service)}: ${cause}`,
+});

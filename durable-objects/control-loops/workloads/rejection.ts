@@ -1,0 +1,25 @@
+import type { KubeObject } from '../../../src/api/object.ts';
+import type { Cluster } from '../cluster.ts';
+import { ApiError } from '../connection.ts';
+import { backOff, type EventText } from '../events.ts';
+import type { Outcome } from '../outcome.ts';
+
+/** Statuses of a lost race or a busy server, which the queue retries soon. */
+const TRANSIENT: readonly number[] = [404, 409, 429];
+
+/** Runs writes. If the API rejects one, as a quota or webhook may for good, it records an event and backs off. */
+export async function unlessRejected(
+  cluster: Cluster,
+  subject: KubeObject,
+  describe: (cause: string) => EventText,
+  write: () => Promise<unknown>,
+): Promise<Outcome> {
+  try {
+    await write();
+    return 'done';
+  } catch (error) {
+    if (!(error instanceof ApiError) || TRANSIENT.includes(error.code)) throw error;
+    if (error.message.includes('because it is being terminated')) return 'done';
+    return backOff(cluster, subject, describe(error.message));
+  }
+}
