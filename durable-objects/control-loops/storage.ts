@@ -2,6 +2,7 @@
 import { builtinRow } from '../../src/admission/lookup.ts';
 import { at, mapOf, objects, text } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
+import { runsWorkloads } from '../../src/config/fields/workloads.ts';
 import {
   attributesClassesOf,
   claimUidOf,
@@ -48,8 +49,9 @@ export async function protectAttributesClass(cluster: Cluster, name: string): Pr
   await cluster.protect(attributesClasses, await cluster.get(attributesClasses, '', name), VAC_PROTECTION, isInUse);
 }
 
-/** Marks a volume without a claim Available, and one whose claim is gone Released. It binds nothing. */
+/** Marks a volume without a claim Available, and one whose claim is gone Released. The binder does this where it runs. */
 export async function updateVolumePhase(cluster: Cluster, name: string): Promise<void> {
+  if (runsWorkloads(cluster.connection.config)) return;
   const volume = await cluster.get(volumes, '', name);
   const phase = volume && (await nextPhase(cluster, volume));
   if (volume !== undefined && phase !== undefined && phase !== phaseOf(volume))
@@ -57,10 +59,14 @@ export async function updateVolumePhase(cluster: Cluster, name: string): Promise
 }
 
 async function nextPhase(cluster: Cluster, volume: KubeObject): Promise<string | undefined> {
-  const uid = claimUidOf(volume);
-  if (uid === '') return phaseOf(volume) === 'Bound' ? undefined : 'Available';
+  if (claimUidOf(volume) === '') return phaseOf(volume) === 'Bound' ? undefined : 'Available';
   if (phaseOf(volume) === 'Failed') return undefined;
-  const reference = mapOf(at(volume, 'spec', 'claimRef'));
-  const claim = await cluster.get(claims, text(reference.namespace), text(reference.name));
-  return claim?.metadata.uid === uid ? undefined : 'Released';
+  return (await claimOf(cluster, volume)) === undefined ? 'Released' : undefined;
+}
+
+/** The claim that a volume refers to by uid. A newer one of the same name does not count. */
+export async function claimOf(cluster: Cluster, volume: KubeObject): Promise<KubeObject | undefined> {
+  const { namespace, name, uid } = mapOf(at(volume, 'spec', 'claimRef'));
+  const claim = uid ? await cluster.get(claims, text(namespace), text(name)) : undefined;
+  return claim?.metadata.uid === uid ? claim : undefined;
 }

@@ -1,7 +1,6 @@
-import { objectAt } from '../api/fields.ts';
+import { objectAt, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
-import type { Resource } from '../api/resource.ts';
-import type { Attributes, Plugin } from '../context/context.ts';
+import type { Plugin } from '../context/context.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
 
 const storageClasses = builtinRow('storage.k8s.io/v1', 'storageclasses');
@@ -10,8 +9,7 @@ const INGRESS_ANNOTATION = 'kubernetes.io/ingress.class';
 const CLAIM_ANNOTATION = 'volume.beta.kubernetes.io/storage-class';
 
 /** Classes with one of the marks, the newest first, then by name. */
-async function marked({ ctx }: Attributes, classes: Resource, marks: readonly string[]): Promise<KubeObject[]> {
-  const found = await lookUpAll(ctx, classes);
+function marked(found: readonly KubeObject[], marks: readonly string[]): KubeObject[] {
   const created = (c: KubeObject) => c.metadata.creationTimestamp ?? '';
   return found
     .filter((c) => marks.some((mark) => c.metadata.annotations?.[mark] === 'true'))
@@ -26,6 +24,18 @@ async function marked({ ctx }: Attributes, classes: Resource, marks: readonly st
     );
 }
 
+export const DEFAULT_STORAGE_CLASS = 'storageclass.kubernetes.io/is-default-class';
+
+/** The name of the default among these storage classes. */
+export const defaultStorageClassOf = (classes: readonly KubeObject[]): string | undefined =>
+  marked(classes, [DEFAULT_STORAGE_CLASS, 'storageclass.beta.kubernetes.io/is-default-class'])[0]?.metadata.name;
+
+/** Of a claim or volume. Undefined if it names none, which is not the same as the empty name. */
+export function storageClassOf(object: KubeObject): string | undefined {
+  const name = object.metadata.annotations?.[CLAIM_ANNOTATION] ?? objectAt(object, 'spec').storageClassName;
+  return name === undefined ? undefined : text(name);
+}
+
 /** Gives claims that name no storage class the default one. */
 export const defaultStorageClass: Plugin = {
   name: 'DefaultStorageClass',
@@ -34,9 +44,8 @@ export const defaultStorageClass: Plugin = {
   admit: async (attributes) => {
     const claim = attributes.object!;
     const spec = objectAt(claim, 'spec');
-    if (spec.storageClassName !== undefined || claim.metadata.annotations?.[CLAIM_ANNOTATION] !== undefined) return;
-    const marks = ['storageclass.kubernetes.io/is-default-class', 'storageclass.beta.kubernetes.io/is-default-class'];
-    const name = (await marked(attributes, storageClasses, marks))[0]?.metadata.name;
+    if (storageClassOf(claim) !== undefined) return;
+    const name = defaultStorageClassOf(await lookUpAll(attributes.ctx, storageClasses));
     if (name !== undefined) claim.spec = { ...spec, storageClassName: name };
   },
 };
@@ -50,8 +59,8 @@ export const defaultIngressClass: Plugin = {
     const ingress = attributes.object!;
     const spec = objectAt(ingress, 'spec');
     if (spec.ingressClassName !== undefined || ingress.metadata.annotations?.[INGRESS_ANNOTATION] !== undefined) return;
-    const found = await marked(attributes, ingressClasses, ['ingressclass.kubernetes.io/is-default-class']);
-    const name = found[0]?.metadata.name;
+    const found = await lookUpAll(attributes.ctx, ingressClasses);
+    const name = marked(found, ['ingressclass.kubernetes.io/is-default-class'])[0]?.metadata.name;
     if (name !== undefined) ingress.spec = { ...spec, ingressClassName: name };
   },
 };

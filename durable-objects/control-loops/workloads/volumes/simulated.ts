@@ -1,0 +1,94 @@
+/** The provisioner of `--simulated-nodes`: a default StorageClass, and volumes without storage behind them. */
+import {
+  DEFAULT_STORAGE_CLASS,
+  defaultStorageClassOf,
+  storageClassOf,
+} from '../../../../src/admission/default-classes.ts';
+import { mapOf } from '../../../../src/api/fields.ts';
+import type { KubeObject } from '../../../../src/api/object.ts';
+import { SIMULATED_LABEL } from '../../../../src/api/simulation.ts';
+import { isServed } from '../../../../src/config/served-apis.ts';
+import { nameOf } from '../../../../src/resources/change.ts';
+import {
+  annotation,
+  awaitsProvisioner,
+  isSpentSimulatedVolume,
+  PROVISIONED_BY,
+  SELECTED_NODE,
+  SIMULATED_PROVISIONER,
+} from '../../../../src/resources/workload-triggers/volumes.ts';
+import type { Cluster } from '../../cluster.ts';
+import { pathOf } from '../../connection.ts';
+import { type EventText, inform } from '../../events.ts';
+import type { Outcome } from '../../outcome.ts';
+import { unlessRejected } from '../rejection.ts';
+import { claimReference } from './binding.ts';
+import { delaysBinding, requestOf } from './matching.ts';
+import { claims, readClasses, storageClasses, volumes } from './store.ts';
+
+const CLASS_NAME = 'standard';
+const LABELS = { [SIMULATED_LABEL]: 'true' };
+
+const event = (reason: string, message: string): EventText => ({ component: SIMULATED_PROVISIONER, reason, message });
+
+/** Creates the class unless the cluster has a default, and deletes it when nothing provisions for it any more. */
+export async function syncDefaultClass(cluster: Cluster): Promise<void> {
+  const { config } = cluster.connection;
+  if (!isServed(config, storageClasses.groupVersion, storageClasses.resource)) return;
+  const current = await cluster.get(storageClasses, '', CLASS_NAME);
+  if (config.simulatedNodes === 0) {
+    if (current?.provisioner === SIMULATED_PROVISIONER) await cluster.delete(storageClasses, current);
+  } else if (current === undefined && defaultStorageClassOf(await readClasses(cluster)) === undefined)
+    await cluster.api.create(pathOf(storageClasses, ''), {
+      apiVersion: storageClasses.groupVersion,
+      kind: storageClasses.kind,
+      metadata: { name: CLASS_NAME, labels: LABELS, annotations: { [DEFAULT_STORAGE_CLASS]: 'true' } },
+      provisioner: SIMULATED_PROVISIONER,
+      volumeBindingMode: 'WaitForFirstConsumer',
+    });
+}
+
+/** Its name follows from the claim's uid, so a claim never gets two. Any node can use it. */
+function volumeFor(claim: KubeObject, storageClass: KubeObject): KubeObject {
+  const name = `pvc-${claim.metadata.uid}`;
+  const { accessModes, volumeMode, volumeAttributesClassName } = mapOf(claim.spec);
+  return {
+    apiVersion: 'v1',
+    kind: volumes.kind,
+    metadata: { name, labels: LABELS, annotations: { [PROVISIONED_BY]: SIMULATED_PROVISIONER } },
+    spec: {
+      accessModes,
+      volumeMode,
+      volumeAttributesClassName: volumeAttributesClassName || undefined,
+      capacity: { storage: requestOf(claim) },
+      claimRef: claimReference(claim),
+      csi: { driver: 'simulated.gunwale.dev', volumeHandle: name },
+      storageClassName: nameOf(storageClass),
+      persistentVolumeReclaimPolicy: storageClass.reclaimPolicy,
+      mountOptions: storageClass.mountOptions,
+    },
+  };
+}
+
+export async function provisionVolume(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = item.split('/');
+  const claim = await cluster.get(claims, namespace, name);
+  if (cluster.connection.config.simulatedNodes === 0 || claim === undefined || !awaitsProvisioner(claim)) return 'done';
+  const storageClass = await cluster.get(storageClasses, '', storageClassOf(claim) ?? '');
+  if (storageClass === undefined || (delaysBinding(storageClass) && !annotation(claim, SELECTED_NODE))) return 'done';
+  const volume = volumeFor(claim, storageClass);
+  if ((await cluster.get(volumes, '', nameOf(volume))) !== undefined) return 'done';
+  const describe = (cause: string): EventText =>
+    event('ProvisioningFailed', `failed to provision volume with StorageClass "${nameOf(storageClass)}": ${cause}`);
+  return unlessRejected(cluster, claim, describe, async () => {
+    await cluster.api.create(pathOf(volumes, ''), volume);
+    await inform(cluster, claim, event('ProvisioningSucceeded', `Successfully provisioned volume ${nameOf(volume)}`));
+  });
+}
+
+export async function deleteSpentVolume(cluster: Cluster, name: string): Promise<Outcome> {
+  const volume = await cluster.get(volumes, '', name);
+  if (volume === undefined || !isSpentSimulatedVolume(volume)) return 'done';
+  const describe = (cause: string): EventText => event('VolumeFailedDelete', cause);
+  return unlessRejected(cluster, volume, describe, () => cluster.delete(volumes, volume));
+}

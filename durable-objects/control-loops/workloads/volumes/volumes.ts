@@ -1,0 +1,74 @@
+/** Keeps a volume's phase, offers a free volume to waiting claims, and reclaims a released one. */
+import type { KubeObject } from '../../../../src/api/object.ts';
+import { inNamespace, nameOf } from '../../../../src/resources/change.ts';
+import { claimUidOf, isDeleting, phaseOf } from '../../../../src/resources/controlled.ts';
+import {
+  annotation,
+  binderWork,
+  PROVISIONED_BY,
+  volumeNameOf,
+} from '../../../../src/resources/workload-triggers/volumes.ts';
+import type { Cluster } from '../../cluster.ts';
+import { type EventText, warn } from '../../events.ts';
+import type { Outcome } from '../../outcome.ts';
+import { claimOf } from '../../storage.ts';
+import { unlessRejected } from '../rejection.ts';
+import { reclaimOf, reclaimPolicyOf, unreserved, withMigration } from './binding.ts';
+import { canHave, differInMode } from './matching.ts';
+import { claims, component, save, setPhase, volumes } from './store.ts';
+
+async function offer(cluster: Cluster, unused: KubeObject): Promise<void> {
+  const volume = await setPhase(cluster, unused, 'Available');
+  await cluster.enqueueFor(claims, {}, (claim) => {
+    const named = volumeNameOf(claim);
+    const waits = named === '' ? canHave(claim, volume, false) : named === nameOf(volume);
+    return waits ? [binderWork('claim', inNamespace(claim))] : [];
+  });
+}
+
+async function release(cluster: Cluster, unclaimed: KubeObject): Promise<void> {
+  const volume = phaseOf(unclaimed) === 'Failed' ? unclaimed : await setPhase(cluster, unclaimed, 'Released');
+  const reclaim = reclaimOf(volume);
+  if (reclaim === 'delete' && !isDeleting(volume)) await cluster.delete(volumes, volume);
+  if (typeof reclaim === 'string' || phaseOf(volume) === 'Failed') return;
+  await setPhase(cluster, volume, 'Failed', reclaim.message);
+  await warn(cluster, volume, { component, ...reclaim });
+}
+
+async function reportMode(cluster: Cluster, volume: KubeObject, claim: KubeObject): Promise<void> {
+  const report = (subject: KubeObject, pair: string): Promise<void> =>
+    warn(cluster, subject, {
+      component,
+      reason: 'VolumeMismatch',
+      message: `Cannot bind PersistentVolume ${pair} due to incompatible volumeMode.`,
+    });
+  await report(volume, `to requested PersistentVolumeClaim "${nameOf(claim)}"`);
+  await report(claim, `"${nameOf(volume)}" to requested PersistentVolumeClaim`);
+}
+
+async function settle(cluster: Cluster, volume: KubeObject): Promise<unknown> {
+  if (claimUidOf(volume) === '') return offer(cluster, volume);
+  const claim = await claimOf(cluster, volume);
+  if (claim === undefined) return release(cluster, volume);
+  const named = volumeNameOf(claim);
+  if (named === '' && differInMode(volume, claim)) return reportMode(cluster, volume, claim);
+  if (named === nameOf(volume) && phaseOf(claim) === 'Bound') return setPhase(cluster, volume, 'Bound');
+  if (named === '' || named === nameOf(volume)) return cluster.enqueue([binderWork('claim', inNamespace(claim))]);
+  // The claim got another volume.
+  const isDisposable = annotation(volume, PROVISIONED_BY) !== undefined && reclaimPolicyOf(volume) === 'Delete';
+  return isDisposable ? release(cluster, volume) : save(cluster, volume, unreserved(volume));
+}
+
+export async function syncVolume(cluster: Cluster, name: string): Promise<Outcome> {
+  const volume = await cluster.get(volumes, '', name);
+  if (volume === undefined) return 'done';
+  const describe = (message: string): EventText => ({ component, reason: 'FailedBinding', message });
+  return unlessRejected(cluster, volume, describe, async () =>
+    settle(cluster, await save(cluster, volume, withMigration(volume))),
+  );
+}
+
+export const wakeReservedVolumes = (cluster: Cluster, claimUid: string): Promise<void> =>
+  cluster.enqueueFor(volumes, {}, (volume) =>
+    claimUidOf(volume) === claimUid ? [binderWork('volume', nameOf(volume))] : [],
+  );
