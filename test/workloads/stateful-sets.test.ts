@@ -50,7 +50,8 @@ const claimOwners = async () =>
   (await items(cluster, CLAIMS)).map(({ metadata }) => metadata.ownerReferences?.[0].name);
 
 test('pods start in order with their identity and claims, and a settled set writes nothing', async () => {
-  await createSet(2, { ordinals: { start: 5 }, volumeClaimTemplates, minReadySeconds: 10 });
+  const unscheduled = template(undefined, { schedulerName: 'none' });
+  await createSet(2, { template: unscheduled, ordinals: { start: 5 }, volumeClaimTemplates, minReadySeconds: 10 });
   await ready(5);
   expect(await cluster.names(PODS)).toEqual(['web-5']);
   cluster.evict();
@@ -202,4 +203,34 @@ test('a revision whose name is taken counts a collision', async () => {
   await createSet(0);
   expect((await status()).collisionCount).toBe(1);
   expect(await cluster.names(REVISIONS)).toHaveLength(2);
+});
+
+test('a revision has the name and bytes that kube-controller-manager 1.36.3 gives it', async () => {
+  const metadata = { labels: { app: 'web' }, annotations: { note: 'a<b & é' } };
+  await createSet(0, { template: { ...template(), metadata } });
+  const response = await cluster.connection.api(new Request(`https://loopback${REVISIONS}/web-7c9b77c774`));
+  expect(await response.text()).toContain(
+    '"data":{"spec":{"template":{"$patch":"replace","metadata":{"annotations":{"note":"a\\u003cb \\u0026 é"},' +
+      '"labels":{"app":"web"}},"spec":{"containers":[{"image":"i","imagePullPolicy":"Always","name":"c",' +
+      '"resources":{},"terminationMessagePath":"/dev/termination-log","terminationMessagePolicy":"File"}],' +
+      '"dnsPolicy":"ClusterFirst","restartPolicy":"Always","schedulerName":"default-scheduler",' +
+      '"securityContext":{},"terminationGracePeriodSeconds":30}}}},"revision":1}',
+  );
+});
+
+test('a claim with another controller is left to it', async () => {
+  const { metadata } = await createPod(cluster, 'keeper');
+  const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name: 'keeper', uid: metadata.uid, controller: true }];
+  const claim = { kind: 'PersistentVolumeClaim', metadata: { name: 'data-web-0', ownerReferences }, spec: claimSpec };
+  await cluster.api.create(CLAIMS, claim);
+  await createSet(1, { volumeClaimTemplates, persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Delete' } });
+  expect((await cluster.find(`${CLAIMS}/data-web-0`)).metadata.ownerReferences).toEqual(ownerReferences);
+  expect((await cluster.events()).join()).toContain('ConflictingController: PersistentVolumeClaim data-web-0');
+});
+
+test('nothing happens while ControllerRevisions are disabled', async () => {
+  cluster = await workloadCluster({ runtimeConfig: { 'apps/v1/controllerrevisions': false } });
+  await createSet(1);
+  await cluster.idle();
+  expect(await cluster.names(PODS)).toEqual([]);
 });
