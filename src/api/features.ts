@@ -1,5 +1,6 @@
 /** The feature gates of kube-apiserver 1.36.3. */
-import table from '#tables/features';
+// Not `#tables/features`: scripts in plain Node.js reach this through the flags, and need the attribute.
+import table from './tables/features.json' with { type: 'json' };
 
 export type Gate = keyof typeof table;
 
