@@ -1,4 +1,4 @@
-// usage: run.ts [client-node] [client-go] [operator] [python]   (default: all)
+// usage: run.ts [client-node] [client-go] [operator] [controller-runtime] [python]   (default: all)
 import { finish } from '../runner/result.ts';
 import { runSuites, select } from '../runner/suite.ts';
 import { clientSuites } from './suites.ts';

@@ -1,12 +1,13 @@
 import { join } from 'node:path';
-import { CHECKOUT } from '../runner/execute.ts';
-import { program, python } from '../runner/requirements.ts';
+import { CHECKOUT, type Command } from '../runner/execute.ts';
+import { networkNamespace, program, python } from '../runner/requirements.ts';
 import { type Result, requireTests, result } from '../runner/result.ts';
 import { node, type Suite, withCluster } from '../runner/suite.ts';
 
 const here = import.meta.dirname;
 const VENV = join(CHECKOUT, 'node_modules/.cache/python-client');
 const PYTHON = join(VENV, 'bin/python');
+const ENVTEST_SUITES = ['client', 'cache', 'envtest'].map((name) => `sigs.k8s.io/controller-runtime/pkg/${name}`);
 
 /** Reads the output of `go test -v`, subtests included. */
 export function parseGoTests(stdout: string): Result {
@@ -15,13 +16,22 @@ export function parseGoTests(stdout: string): Result {
   return requireTests(result({ passed: names('PASS').length, failures: names('FAIL'), skipped: names('SKIP') }));
 }
 
-function goSuite(name: string, folder: string): Suite {
+/** Ginkgo runs all its specs as one Go test, so they are counted in its place. */
+function parseGinkgo(stdout: string): Result {
+  const counts = [...stdout.matchAll(/ -- (\d+) Passed \|/g)].map((match) => Number(match[1]));
+  return { ...parseGoTests(stdout), passed: counts.reduce((sum, count) => sum + count, 0) };
+}
+
+const goTest = (...args: string[]): Command => ['go', 'test', '-count=1', '-vet=off', '-timeout=12m', '-v', ...args];
+const withEnvtest = (command: Command): Command => node('test/clients/with-envtest.ts', ...command);
+
+function goSuite(name: string, folder: string, command: Command): Suite {
   return {
     name,
     cwd: join(here, folder),
     requires: [program('go')],
     prepare: [['go', 'mod', 'download']],
-    command: withCluster([], ['go', 'test', '-count=1', '-vet=off', '-timeout=12m', '-v', './...']),
+    command,
     parse: parseGoTests,
     isolate: true,
   };
@@ -30,8 +40,15 @@ function goSuite(name: string, folder: string): Suite {
 /** Kubernetes' client libraries and a controller-runtime operator, each against a new cluster. */
 export const clientSuites: readonly Suite[] = [
   { name: 'client-node', command: withCluster([], node('test/clients/node/main.ts')), isolate: true },
-  goSuite('client-go', 'go'),
-  goSuite('operator', 'operator'),
+  goSuite('client-go', 'go', withCluster([], goTest('./...'))),
+  goSuite('operator', 'operator', withCluster([], withEnvtest(goTest('./...')))),
+  {
+    ...goSuite('controller-runtime', 'operator', withEnvtest(goTest('-p=1', ...ENVTEST_SUITES, '-ginkgo.no-color'))),
+    requires: [program('go'), networkNamespace],
+    // `go mod download` leaves out what only the tests of a dependency import.
+    prepare: [['go', 'list', '-test', '-deps', '-f={{""}}', ...ENVTEST_SUITES]],
+    parse: parseGinkgo,
+  },
   {
     name: 'python',
     requires: [python],

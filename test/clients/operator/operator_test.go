@@ -37,15 +37,19 @@ type rig struct {
 	binary    string
 }
 
-func newRig(t *testing.T) *rig {
+func newScheme(t *testing.T) *runtime.Scheme {
 	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, api.AddToScheme, apiextensionsv1.AddToScheme} {
 		must(t, add(scheme))
 	}
+	return scheme
+}
+
+func newRig(t *testing.T) *rig {
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	must(t, err)
 	config.QPS = -1
-	c, err := client.New(config, client.Options{Scheme: scheme})
+	c, err := client.New(config, client.Options{Scheme: newScheme(t)})
 	must(t, err)
 	r := &rig{T: t, Client: c, namespace: fmt.Sprintf("operator-%08x", rand.Uint32()), binary: filepath.Join(t.TempDir(), "operator")}
 	build := exec.Command("go", "build", "-o", r.binary, ".")
