@@ -12,7 +12,7 @@ import { freePort } from './heap.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
 const CACHE = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
-const BINARIES = resolve(process.env.SUITES_BIN || join(CACHE, 'gunwale-suites'));
+export const BINARIES = resolve(process.env.SUITES_BIN || join(CACHE, 'gunwale-suites'));
 
 export const referenceBinaries: Requirement = {
   name: `kube-apiserver and etcd in SUITES_BIN (${BINARIES})`,
@@ -24,10 +24,12 @@ const flags = (values: Record<string, string | number>): string[] =>
   Object.entries(values).map(([name, value]) => `--${name}=${value}`);
 
 /** Returns the members' client URLs. */
-async function startEtcd(processes: Processes): Promise<string[]> {
+async function startEtcd(processes: Processes, count: number): Promise<string[]> {
   const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`;
   const members = await Promise.all(
-    ['a', 'b', 'c'].map(async (name) => ({ name, clientUrl: await freeUrl(), peerUrl: await freeUrl() })),
+    ['a', 'b', 'c']
+      .slice(0, count)
+      .map(async (name) => ({ name, clientUrl: await freeUrl(), peerUrl: await freeUrl() })),
   );
   for (const { name, clientUrl, peerUrl } of members)
     processes.start(
@@ -48,6 +50,7 @@ async function startEtcd(processes: Processes): Promise<string[]> {
 export async function startReference(
   folder: string,
   credential: 'certificate' | 'token' = 'certificate',
+  etcdMembers: 1 | 3 = 3,
 ): Promise<Server & { startMs: number }> {
   if (!referenceBinaries.met()) throw new Error(`The reference needs ${referenceBinaries.name}.`);
   const { ca, admin } = await clusterKeys(join(folder, 'pki'), ['127.0.0.1']);
@@ -59,7 +62,7 @@ export async function startReference(
   processes.start(
     join(BINARIES, 'kube-apiserver'),
     flags({
-      'etcd-servers': (await startEtcd(processes)).join(),
+      'etcd-servers': (await startEtcd(processes, etcdMembers)).join(),
       'bind-address': '127.0.0.1',
       'advertise-address': '127.0.0.1',
       'endpoint-reconciler-type': 'none',
