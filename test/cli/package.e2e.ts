@@ -9,6 +9,7 @@ import { parseOptions } from '../../src/local/options.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { copyCheckout, kubectlIn, PATH } from './checkout.ts';
 import { launch, outputOf, type Running } from './run.ts';
+import { INSTALL_STEP, jobOf, runJob } from './workflows.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const checkout = join(folder, 'checkout');
@@ -42,7 +43,15 @@ test('the package has its license and bundles, and no tests or data', () => {
 
 test('installed globally from the tarball, it starts and bundles', async () => {
   const prefix = temporaryFolder();
-  await npm(prefix, 'install', '--global', `--prefix=${prefix}`, join(checkout, packed.filename));
+  const config = { npm_config_prefix: prefix, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
+  await runJob(
+    jobOf('chart', ({ name }) => name === INSTALL_STEP),
+    {
+      folder: prefix,
+      env: { ...process.env, PATH, ...config },
+      expressions: { 'vars.GUNWALE_SOURCE': join(checkout, packed.filename) },
+    },
+  );
   await exercise(prefix, 'bin/gunwale');
 });
 
@@ -71,5 +80,8 @@ async function exercise(installation: string, bin: string): Promise<void> {
   expect(await kubectlIn(work, '.gunwale/kubeconfig', 'explain', 'configmap')).toContain('configuration data');
   expect(await outputOf(gunwale('doctor', '--timeout=1m'))).toMatch(/^ok +client certificates/m);
   expect((await cluster.stop()).code).toBe(0);
+
+  await outputOf(gunwale('envtest', 'assets'));
+  expect(await outputOf(gunwale('run', '--', 'assets/kube-apiserver', '--version'))).toContain('Kubernetes v1.36');
   expect(lastChange(installation)).toBe(installedAt);
 }

@@ -59,6 +59,11 @@ test.each([
   await expectNoTrace(folder);
 });
 
+test('the simulated nodes are Ready when the command starts', async () => {
+  const script = 'kubectl wait --for=condition=Ready nodes --all --timeout=0 -o name --kubeconfig "$KUBECONFIG"';
+  expect((await outputOf(run('--simulated-nodes=20', '--', 'sh', '-c', script))).match(/^node/gm)).toHaveLength(20);
+});
+
 test('a port that is taken fails the start', async () => {
   const server = createServer();
   onTestFinished(() => void server.close());

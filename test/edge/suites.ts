@@ -2,7 +2,7 @@
 import type { Command } from '../runner/execute.ts';
 import { material, networkNamespace, type Requirement } from '../runner/requirements.ts';
 import { node, type Suite, vitest } from '../runner/suite.ts';
-import { helmSource } from './acceptance/helm.ts';
+import { helmSource, ROLLOUT } from './acceptance/helm.ts';
 
 const SHORT_RTT = ['--rtt', '20'];
 const FULL_RTT = ['--rtt', '100'];
@@ -26,6 +26,7 @@ export function edgeShort(): Suite[] {
       requires: [networkNamespace],
     },
     { ...clients('edge-clients', SHORT_RTT), alongside: 'edge-transcripts' },
+    { ...clients('edge-rollout', [...SHORT_RTT, '--simulated-nodes=3'], ROLLOUT), alongside: 'previews' },
     transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS),
   ];
 }
@@ -34,6 +35,7 @@ export function edgeFull(): Suite[] {
   return [
     { name: 'edge-mutations', command: node('test/robustness/mutations.ts', '--rig'), isolate: true },
     clients('edge-clients-far', FULL_RTT),
+    clients('edge-rollout-far', [...FULL_RTT, '--simulated-nodes=3'], ROLLOUT),
     transcripts('edge-transcripts-all', FULL_RTT, []),
     onRig('edge-manifests', FULL_RTT, node('test/suites/manifests.ts'), material('manifests')),
     { ...edgeTests(['lists.edge']), name: 'edge-lists-large', env: { LIST_SECRETS: '1000' } },
@@ -42,8 +44,8 @@ export function edgeFull(): Suite[] {
   ];
 }
 
-function clients(name: string, flags: string[]): Suite {
-  const suite = onRig(name, flags, vitest('--config', 'test/edge/acceptance/vitest.config.ts'), helmSource);
+function clients(name: string, flags: string[], filter = `--exclude=${ROLLOUT}`): Suite {
+  const suite = onRig(name, flags, vitest('--config', 'test/edge/acceptance/vitest.config.ts', filter), helmSource);
   return { ...suite, prepare: [node('test/edge/acceptance/install-helm.ts')] };
 }
 

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { referenceBinaries } from '../bench/reference.ts';
+import { previewSuites } from '../cli/suites.ts';
 import { clientSuites } from '../clients/suites.ts';
 import { edgeFull, edgeShort } from '../edge/suites.ts';
 import { upstreamSuite } from '../suites/suites.ts';
@@ -52,6 +53,7 @@ export function ciTier(): Suite[] {
     dialing(endToEnd('e2e', excluding(QUICK_E2E))),
     suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts')),
     ...edgeShort(),
+    ...previewSuites,
     suite('wrangler-dev', vitest('--config', 'test/cli/vitest.config.ts', 'wrangler-dev.e2e')),
     // Not isolated: it installs from the npm registry.
     { name: 'package', command: vitest('--config', 'test/cli/vitest.config.ts', 'package.e2e') },
@@ -77,7 +79,7 @@ export function ciTier(): Suite[] {
 /** What `npm run test:full` adds to the other two tiers. */
 export function fullTier(): Suite[] {
   return withTimeout(120, [
-    ...select(clientSuites, ['operator']),
+    ...select(clientSuites, ['operator', 'controller-runtime']),
     ...edgeFull(),
     suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
     suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
