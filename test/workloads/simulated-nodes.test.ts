@@ -1,10 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { JsonObject } from '../../src/api/object.ts';
-import { PODS } from '../control-loops/objects.ts';
+import { NODES, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { items, lookAgain, template, workloadCluster } from './support.ts';
-
-const NODES = '/api/v1/nodes';
 
 let cluster: Cluster;
 beforeEach(async () => {
@@ -80,7 +78,7 @@ test('a pod becomes Ready with its init containers and sidecars, and is not writ
 
 test('addresses are unique in both families, and host network pods share those of the node', async () => {
   cluster = await workloadCluster({ simulatedNodes: 2, serviceClusterIPRange: 'fd00::/112,10.0.0.0/24' });
-  await run('z');
+  await run('z', { restartPolicy: 'Never' });
   for (const name of ['a', 'b', 'c'])
     await cluster.api.create(PODS, { metadata: { name }, spec: template({}, { nodeName: 'simulated-1' }).spec });
   await run('host', { hostNetwork: true });
@@ -147,6 +145,39 @@ test('deletions finish, and an interrupted task has failed', async () => {
   expect(await cluster.names(PODS)).toEqual(['task']);
   expect((await statusOf('task')).phase).toBe('Failed');
   await cluster.idle(60_000);
+});
+
+test('a node that a user reports as Unknown loses its pods, and others recover with it', async () => {
+  const report = async (status: string) => {
+    await cluster.api.mergePatch(`${NODES}/simulated-1/status`, {
+      status: { conditions: [{ type: 'Ready', status }] },
+    });
+    await cluster.settle();
+  };
+  await run('web');
+  await run('agent', { tolerations: [{ operator: 'Exists' }] });
+  await report('Unknown');
+  await cluster.idle(400_000);
+  expect([await cluster.names(PODS), readyOf(await statusOf('agent'))?.status]).toEqual([['agent'], 'False']);
+  await report('True');
+  await cluster.idle();
+  expect(readyOf(await statusOf('agent'))?.status).toBe('True');
+});
+
+test('a pod whose status is rejected backs off, and holds up no other', async () => {
+  const admission = '/apis/admissionregistration.k8s.io/v1';
+  const resourceRules = [{ apiGroups: [''], apiVersions: ['v1'], resources: ['pods/status'], operations: ['UPDATE'] }];
+  await cluster.api.create(`${admission}/validatingadmissionpolicies`, {
+    metadata: { name: 'p' },
+    spec: { matchConstraints: { resourceRules }, validations: [{ expression: "object.metadata.name != 'a'" }] },
+  });
+  await cluster.api.create(`${admission}/validatingadmissionpolicybindings`, {
+    metadata: { name: 'p' },
+    spec: { policyName: 'p', validationActions: ['Deny'] },
+  });
+  expect([(await run('a')).phase, (await run('b')).phase]).toEqual(['Pending', 'Running']);
+  await cluster.pass(60_000);
+  expect(await items(cluster, '/api/v1/namespaces/default/events')).toMatchObject([{ reason: 'FailedSync', count: 7 }]);
 });
 
 test('beside a real kube-controller-manager pods still run, and nodes send heartbeats until it leaves', async () => {

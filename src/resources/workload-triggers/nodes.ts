@@ -88,9 +88,10 @@ function pod(change: WorkloadChange): Triggered {
     simulatedIndex(node) !== undefined &&
     (!isTerminal(object) || isDeleting(object)) &&
     (arrived || edited(change, 'spec') || differs(change, kubeletInputs) || became(change, isMarkedUnready));
-  const mayBeEvicted = arrived || edited(change, 'spec', 'tolerations');
+  const isLeaving = gone ? !isDeleting(object) : became(change, isDeleting);
+  const timerChanged = arrived || isLeaving || edited(change, 'spec', 'tolerations');
   return [
-    (mayBeEvicted || (gone && !isDeleting(object))) && { ...work('taint-eviction', node), ifTerm: noExecuteTerm(node) },
+    timerChanged && { ...work('taint-eviction', node), ifTerm: noExecuteTerm(node) },
     needsKubelet && work('simulated-pod', node),
   ];
 }

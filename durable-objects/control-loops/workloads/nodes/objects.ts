@@ -8,6 +8,8 @@ import { backOff } from '../../events.ts';
 
 export const nodes = core('nodes');
 
+export const KUBELET = 'simulated-kubelet';
+
 export const conditionsOf = (object: KubeObject): JsonObject[] => objects(at(object, 'status', 'conditions'));
 
 /** 0 for an absent time. */
@@ -42,8 +44,9 @@ export async function attempt(
     await write();
     return Infinity;
   } catch (error) {
-    if (isConflict(error)) return cluster.now;
     if (!(error instanceof ApiError) || error.code === 429) throw error;
+    // Admission may deny with any code, and would do so again.
+    if (isConflict(error) && !error.message.includes(' denied ')) return cluster.now;
     const { again } = await backOff(cluster, subject, { component, reason: 'FailedSync', message: error.message });
     return cluster.now + again;
   }

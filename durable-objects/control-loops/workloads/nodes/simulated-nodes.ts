@@ -13,10 +13,9 @@ import { pathOf } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { collectPods } from '../../pod-collector.ts';
 import { healthyConditions, simulatedNode } from './node-template.ts';
-import { attempt, conditionsOf, inBatches, nodes, stamp, timeOf } from './objects.ts';
+import { attempt, conditionsOf, inBatches, KUBELET, nodes, stamp, timeOf } from './objects.ts';
 
 const leases = builtinRow('coordination.k8s.io/v1', 'leases');
-const COMPONENT = 'simulated-kubelet';
 /** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
 const HEARTBEAT_MS = 15_000;
 
@@ -47,13 +46,13 @@ export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
     if (!isWanted) removed.push(nameOf(node));
     const write = (): Promise<void> =>
       isWanted ? reportStatus(cluster, node, isMonitored) : cluster.delete(nodes, node);
-    due = Math.min(due, await attempt(cluster, node, COMPONENT, write));
+    due = Math.min(due, await attempt(cluster, node, KUBELET, write));
   });
   // These nodes will not come back, so their pods need not wait for the pod collector.
   for (const name of removed) await collectPods(cluster, `orphaned/${name}`);
   const retry = await inBatches([...missing], (index) => {
     const node = simulatedNode(index, familiesOf(config), cluster.now);
-    return attempt(cluster, node, COMPONENT, () => cluster.api.create(pathOf(nodes, ''), node));
+    return attempt(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
   });
   if (missing.size > 0 || !isMonitored) await cluster.enqueue([controllerWork('simulated-volume')]);
   return againIn(Math.min(due, retry) - cluster.now);

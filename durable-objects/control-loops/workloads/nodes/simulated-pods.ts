@@ -13,11 +13,11 @@ import { isDeleting, isShutDown, isTerminal, readinessOf } from '../../../../src
 import type { Cluster } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { pods } from '../pods.ts';
-import { attempt, inBatches, nodes } from './objects.ts';
+import { attempt, inBatches, KUBELET, nodes } from './objects.ts';
 import { type Addresses, simulatedStatus } from './pod-status.ts';
 
-const COMPONENT = 'simulated-kubelet';
-const [FIRST_HOST, LAST_HOST] = [2, 254];
+/** 2 to 254. */
+const HOSTS = Array.from({ length: 253 }, (_, i) => i + 2);
 const OUT_OF_PODS = { phase: 'Failed', reason: 'OutOfpods', message: 'Pod was rejected: the node has no free address' };
 
 const addressesOf = (pod: KubeObject): string[] => objects(at(pod, 'status', 'podIPs')).map(({ ip }) => text(ip));
@@ -27,7 +27,8 @@ class AddressPool {
   readonly #node: number;
   readonly #families: readonly (4 | 6)[];
   readonly #taken = new Set<string>();
-  #next = FIRST_HOST;
+  readonly #released = new Set<string>();
+  #free: number[] | undefined;
 
   constructor(node: number, families: readonly (4 | 6)[]) {
     this.#node = node;
@@ -35,21 +36,31 @@ class AddressPool {
   }
 
   note(pod: KubeObject): void {
-    if (!isTerminal(pod)) for (const address of addressesOf(pod)) this.#taken.add(address);
+    for (const address of addressesOf(pod)) (isTerminal(pod) ? this.#released : this.#taken).add(address);
   }
 
-  /** Undefined if none is left. */
+  /** Undefined if none is left. All pods must be noted before the first new address is given. */
   assign(pod: KubeObject): Addresses | undefined {
     const host = this.#families.map((family) => simulatedNodeAddress(family, this.#node));
     if (addressesOf(pod).length > 0 || isDeleting(pod)) return { host, pod: addressesOf(pod) };
     if (at(pod, 'spec', 'hostNetwork') === true) return { host, pod: host };
-    for (; this.#next <= LAST_HOST; this.#next++) {
-      const own = this.#families.map((family) => simulatedPodAddress(family, this.#node, this.#next));
-      if (own.some((address) => this.#taken.has(address))) continue;
-      this.#next++;
-      return { host, pod: own };
-    }
-    return undefined;
+    this.#free ??= this.#freeHosts();
+    const number = this.#free.shift();
+    return number === undefined ? undefined : { host, pod: this.#addresses(number) };
+  }
+
+  #addresses(host: number): string[] {
+    return this.#families.map((family) => simulatedPodAddress(family, this.#node, host));
+  }
+
+  /** The addresses that finished pods still show come last. */
+  #freeHosts(): number[] {
+    const isIn = (set: ReadonlySet<string>, host: number): boolean => this.#addresses(host).some((one) => set.has(one));
+    const free = HOSTS.filter((host) => !isIn(this.#taken, host));
+    return [
+      ...free.filter((host) => !isIn(this.#released, host)),
+      ...free.filter((host) => isIn(this.#released, host)),
+    ];
   }
 }
 
@@ -63,7 +74,7 @@ async function syncPod(cluster: Cluster, pod: KubeObject, pool: AddressPool): Pr
       : { status: { ...(pod.status as JsonObject), ...OUT_OF_PODS }, due: Infinity };
   }
   const { status, due } = next;
-  const retry = await attempt(cluster, pod, COMPONENT, async () => {
+  const retry = await attempt(cluster, pod, KUBELET, async () => {
     // Spares most pods of a node the costlier comparison of `updateStatus`.
     if (status !== undefined && !deepEqual(parseTree(stringifyJson(status)), pod.status))
       await cluster.updateStatus(pods, pod, status);
