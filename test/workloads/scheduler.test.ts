@@ -9,7 +9,6 @@ const STORAGE = '/apis/storage.k8s.io/v1';
 const VOLUMES = '/api/v1/persistentvolumes';
 const CLAIMS = `${NS}/persistentvolumeclaims`;
 const SELECTED = 'volume.kubernetes.io/selected-node';
-const BOUND = { annotations: { 'pv.kubernetes.io/bind-completed': 'yes' } };
 const HIGH = { priorityClassName: 'system-cluster-critical' };
 
 let cluster: Cluster;
@@ -22,10 +21,10 @@ const onNode = (name: string) => ({ nodeSelector: { [HOST]: name } });
 const mounting = (claimName: string) => ({ volumes: [{ name: 'v', persistentVolumeClaim: { claimName } }] });
 const SIZE = { storage: '1Gi' };
 
-const createClaim = (name: string, spec: JsonObject, metadata: object = {}): Promise<KubeObject> =>
+const createClaim = (name: string, spec: JsonObject): Promise<KubeObject> =>
   cluster.api.create(CLAIMS, {
     kind: 'PersistentVolumeClaim',
-    metadata: { name, ...metadata },
+    metadata: { name },
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: SIZE }, ...spec },
   });
 
@@ -38,8 +37,9 @@ const createVolume = (name: string, spec: JsonObject = {}, labels = {}) =>
 
 async function createBoundClaim(name: string, spec: JsonObject = {}, labels = {}) {
   const { accessModes = ['ReadWriteOnce'] } = spec;
-  await createVolume(name, { ...spec, claimRef: { namespace: 'default', name } }, labels);
-  await createClaim(name, { volumeName: name, accessModes }, BOUND);
+  await createVolume(name, spec, labels);
+  await createClaim(name, { volumeName: name, accessModes });
+  await cluster.settle();
 }
 
 const createClass = (name: string, provisioner: string) =>
@@ -208,13 +208,9 @@ test('the first consumer reserves the smallest volume that its node reaches', as
   );
   await createVolume('large', { storageClassName: 'local', capacity: { storage: '9Gi' }, ...localTo('b') });
   await createVolume('small', { storageClassName: 'local', ...localTo('b') });
-  for (const name of ['small', 'large'])
-    await cluster.api.mergePatch(`${VOLUMES}/${name}/status`, { status: { phase: 'Available' } });
-  await cluster.settle();
+  expect(await fateOf(cluster, 'p')).toBe('b');
   const reserved = (await items(cluster, VOLUMES)).filter(({ spec }) => spec.claimRef);
   expect(reserved).toMatchObject([{ metadata: { name: 'small' }, spec: { claimRef: { uid: metadata.uid } } }]);
-  await cluster.api.mergePatch(`${CLAIMS}/data`, { metadata: BOUND, spec: { volumeName: 'small' } });
-  expect(await fateOf(cluster, 'p')).toBe('b');
 });
 
 test('a pod keeps its room while a volume is provisioned, and a refusal is retried later', async () => {
@@ -235,7 +231,6 @@ test('a pod keeps its room while a volume is provisioned, and a refusal is retri
   expect(await schedule(cluster, 'high', { ...HIGH, ...cpu('3') })).toBe('a');
   expect(await fateOf(cluster, 'p')).toContain('1 Insufficient cpu');
   await createVolume('made', { storageClassName: 'dynamic', claimRef: { namespace: 'default', name: 'data' } });
-  await cluster.api.mergePatch(`${CLAIMS}/data`, { metadata: BOUND, spec: { volumeName: 'made' } });
   await cluster.api.delete(`${PODS}/another`, NOW);
   await cluster.api.delete(`${PODS}/high`, NOW);
   expect(await fateOf(cluster, 'p')).toBe('a');

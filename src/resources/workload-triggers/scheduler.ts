@@ -7,9 +7,9 @@ import type { WorkItem } from '../../protocol/keyspace.ts';
 import { became, edited, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf } from '../controlled.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
+import { SELECTED_NODE } from './volumes.ts';
 
 export const SCHEDULER_NAME = 'default-scheduler';
-export const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
 const REPROVISION_MS = 10_000;
 
 /** The only item that places pods, so that decisions are serial. */

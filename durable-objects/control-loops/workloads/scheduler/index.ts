@@ -1,4 +1,4 @@
-/** The scheduler: one run places every pending pod. */
+/** The scheduler: plans the pending pods in memory, and writes the decisions in batches. */
 import { SCHEDULER_USER } from '../../../../src/authn/loopback.ts';
 import { schedulerWork } from '../../../../src/resources/workload-triggers/scheduler.ts';
 import type { Cluster } from '../../cluster.ts';
@@ -10,6 +10,13 @@ import { carryOut, needsWrite } from './writes.ts';
 
 /** Decisions that are written in parallel. Other controllers run between two batches. */
 const BATCH = 64;
+/** After this many batches the cluster is read again, to see cordoned nodes and more urgent pods. */
+const BATCHES_PER_RUN = 16;
+
+async function startOver(cluster: Cluster): Promise<Outcome> {
+  await cluster.enqueue([schedulerWork()]);
+  return 'done';
+}
 
 async function schedule(cluster: Cluster): Promise<Outcome> {
   const pending = await readPending(cluster);
@@ -17,6 +24,7 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
   const errors: unknown[] = [];
   const batch: Decision[] = [];
   let again = Infinity;
+  let batches = 0;
   const flush = async (): Promise<void> => {
     for (const result of await Promise.allSettled(batch.splice(0).map((decision) => carryOut(cluster, decision)))) {
       if (result.status === 'rejected') errors.push(result.reason);
@@ -28,6 +36,8 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
     if (decision.type === 'preempt' && batch.some(({ type }) => type !== 'wait')) await flush();
     if (!needsWrite(decision) || batch.push(decision) < BATCH) continue;
     await flush();
+    // Starting over after a failure would repeat it at once.
+    if (++batches >= BATCHES_PER_RUN && errors.length === 0 && again === Infinity) return startOver(cluster);
     await cluster.pause();
   }
   await flush();
@@ -37,7 +47,7 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
 
 /** A delayed item only adds the one that places pods. */
 const run = (cluster: Cluster, item: string): Promise<Outcome> =>
-  item === '' ? schedule(cluster) : cluster.enqueue([schedulerWork()]).then(() => 'done');
+  item === '' ? schedule(cluster) : startOver(cluster);
 
 export const schedulerControllers: Controllers = {
   scheduler: { user: SCHEDULER_USER, agent: 'kube-scheduler/v1.36.3', lease: 'kube-scheduler', run },

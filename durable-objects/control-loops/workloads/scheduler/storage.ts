@@ -1,8 +1,9 @@
 /** Reads the claims, volumes and classes that pending pods depend on. */
 import { builtinRow } from '../../../../src/admission/lookup.ts';
-import { at, int, mapOf, objects, text } from '../../../../src/api/fields.ts';
+import { at, int, objects, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { inNamespace, nameOf } from '../../../../src/resources/change.ts';
+import { claimKeyOf, volumeNameOf } from '../../../../src/resources/workload-triggers/volumes.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import type { Storage } from './snapshot.ts';
 import type { Shape } from './summaries.ts';
@@ -49,11 +50,11 @@ export async function readStorage(cluster: Cluster, storage: Storage, shapes: re
   await cluster.each(core('persistentvolumeclaims'), {}, (claim) => {
     if (keepsAll || wanted.has(inNamespace(claim))) storage.claims.set(inNamespace(claim), slim(claim));
   });
-  const named = new Set([...storage.claims.values()].map((claim) => text(at(claim, 'spec', 'volumeName'))));
+  const named = new Set([...storage.claims.values()].map(volumeNameOf));
   if (named.has('')) await readClasses(cluster, storage);
   await cluster.each(core('persistentvolumes'), {}, (volume) => {
-    const { namespace, name } = mapOf(at(volume, 'spec', 'claimRef'));
-    const isCandidate = named.has('') && (name === undefined || wanted.has(`${namespace}/${name}`));
+    const claim = claimKeyOf(volume);
+    const isCandidate = named.has('') && (claim === undefined || wanted.has(claim));
     if (keepsAll || isCandidate || named.has(nameOf(volume))) storage.volumes.set(nameOf(volume), slim(volume));
   });
 }

@@ -1,23 +1,22 @@
 /** Chooses volumes for claims that wait for their first consumer, and checks that bound ones reach a node. */
-import { at, mapOf, objects, quantity, text, textOr, texts } from '../../../../src/api/fields.ts';
+
+import { storageClassOf } from '../../../../src/admission/default-classes.ts';
+import { at, mapOf, objects, quantity, text, texts } from '../../../../src/api/fields.ts';
 import { matchesLabelSelector } from '../../../../src/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { compareQuantities } from '../../../../src/api/quantity.ts';
-import { nameOf } from '../../../../src/resources/change.ts';
+import { inNamespace, nameOf } from '../../../../src/resources/change.ts';
 import { isDeleting, owningPod, phaseOf } from '../../../../src/resources/controlled.ts';
-import { SELECTED_NODE } from '../../../../src/resources/workload-triggers/scheduler.ts';
+import { SELECTED_NODE, volumeNameOf } from '../../../../src/resources/workload-triggers/volumes.ts';
 import { matchesNodeSelector } from '../placement.ts';
+import { BOUND_BY_CONTROLLER, claimReference, wasBound } from '../volumes/binding.ts';
+import { canHave, capacityOf, delaysBinding, isReservedFor, requestOf } from '../volumes/matching.ts';
 import { type Rejection, type Storage, unresolvable } from './snapshot.ts';
 import type { Node, Pod, Shape } from './summaries.ts';
 
 const NO_VOLUME = "node(s) didn't find available persistent volumes to bind";
 
-export const classOf = ({ metadata, spec }: KubeObject): string =>
-  metadata.annotations?.['volume.beta.kubernetes.io/storage-class'] ?? text(at(spec, 'storageClassName'));
-
-const volumeNameOf = (claim: KubeObject): string => text(at(claim, 'spec', 'volumeName'));
-const requestOf = (claim: KubeObject): string => quantity(at(claim, 'spec', 'resources', 'requests', 'storage'));
-const capacityOf = (volume: KubeObject): string => quantity(at(volume, 'spec', 'capacity', 'storage'));
+export const classOf = (object: KubeObject): string => storageClassOf(object) ?? '';
 
 export const volumeOf = (storage: Storage, claim: KubeObject): KubeObject | undefined =>
   storage.volumes.get(volumeNameOf(claim));
@@ -27,11 +26,10 @@ export const claimsOf = (storage: Storage, { namespace, claims }: Shape): KubeOb
   ...new Set(claims.flatMap(({ name }) => storage.claims.get(`${namespace}/${name}`) ?? [])),
 ];
 
-const isBound = (claim: KubeObject): boolean =>
-  volumeNameOf(claim) !== '' && claim.metadata.annotations?.['pv.kubernetes.io/bind-completed'] !== undefined;
+const isBound = (claim: KubeObject): boolean => volumeNameOf(claim) !== '' && wasBound(claim);
 
 const isDelayed = (storage: Storage, claim: KubeObject): boolean =>
-  volumeNameOf(claim) === '' && storage.classes.get(classOf(claim))?.volumeBindingMode === 'WaitForFirstConsumer';
+  volumeNameOf(claim) === '' && delaysBinding(storage.classes.get(classOf(claim)));
 
 /** Why the pod's claims rule out every node. */
 export function claimObstacle(storage: Storage, { name: podName, uid, shape }: Pod): string | undefined {
@@ -58,33 +56,11 @@ export function claimObstacle(storage: Storage, { name: podName, uid, shape }: P
 const reaches = (volume: KubeObject, node: Node): boolean =>
   matchesNodeSelector(at(volume, 'spec', 'nodeAffinity', 'required'), node.object);
 
-function isReservedFor(volume: KubeObject, { metadata }: KubeObject): boolean {
-  const { namespace, name, uid = metadata.uid } = mapOf(at(volume, 'spec', 'claimRef'));
-  return namespace === metadata.namespace && name === metadata.name && uid === metadata.uid;
-}
-
 /** The volumes that could serve a claim, the smallest first. One that is reserved for it is the only choice. */
 function candidatesFor(storage: Storage, claim: KubeObject): KubeObject[] {
-  const wanted = mapOf(claim.spec);
-  const suitable = [...storage.volumes.values()].filter(
-    (volume) =>
-      classOf(volume) === classOf(claim) &&
-      !isDeleting(volume) &&
-      compareQuantities(capacityOf(volume), requestOf(claim)) >= 0 &&
-      textOr(at(volume, 'spec', 'volumeMode'), 'Filesystem') === textOr(wanted.volumeMode, 'Filesystem') &&
-      text(at(volume, 'spec', 'volumeAttributesClassName')) === text(wanted.volumeAttributesClassName),
-  );
+  const suitable = [...storage.volumes.values()].filter((volume) => canHave(claim, volume, false));
   const reserved = suitable.find((volume) => isReservedFor(volume, claim));
-  if (reserved !== undefined) return [reserved];
-  return suitable
-    .filter(
-      (volume) =>
-        at(volume, 'spec', 'claimRef') === undefined &&
-        phaseOf(volume) === 'Available' &&
-        matchesLabelSelector(wanted.selector ?? {}, volume.metadata.labels ?? {}) &&
-        texts(wanted.accessModes).every((mode) => texts(at(volume, 'spec', 'accessModes')).includes(mode)),
-    )
-    .sort((a, b) => compareQuantities(capacityOf(a), capacityOf(b)));
+  return reserved ? [reserved] : suitable.sort((a, b) => compareQuantities(capacityOf(a), capacityOf(b)));
 }
 
 function whyNotProvisioned(storage: Storage, claim: KubeObject, { labels }: Node): string | undefined {
@@ -143,19 +119,19 @@ export interface Reservation {
 
 /** Records an assignment in `storage`, and returns the write that tells the volume binder, unless it was made before. */
 export function reserve(storage: Storage, { claim, volume }: Assignment, node: Node): Reservation[] {
-  const { namespace, name, uid, resourceVersion, annotations } = claim.metadata;
+  const { annotations } = claim.metadata;
   if (volume === undefined) {
     if (annotations?.[SELECTED_NODE] !== undefined) return [];
     const metadata = { annotations: { [SELECTED_NODE]: node.name } };
-    storage.claims.set(`${namespace}/${name}`, {
+    storage.claims.set(inNamespace(claim), {
       ...claim,
       metadata: { ...claim.metadata, annotations: { ...annotations, ...metadata.annotations } },
     });
     return [{ resource: 'persistentvolumeclaims', object: claim, patch: { metadata } }];
   }
   if (isReservedFor(volume, claim)) return [];
-  const claimRef = { apiVersion: 'v1', kind: 'PersistentVolumeClaim', namespace, name, uid, resourceVersion };
+  const claimRef = claimReference(claim);
   storage.volumes.set(nameOf(volume), { ...volume, spec: { ...mapOf(volume.spec), claimRef } });
-  const metadata = { annotations: { 'pv.kubernetes.io/bound-by-controller': 'yes' } };
+  const metadata = { annotations: { [BOUND_BY_CONTROLLER]: 'yes' } };
   return [{ resource: 'persistentvolumes', object: volume, patch: { metadata, spec: { claimRef } } }];
 }

@@ -38,8 +38,9 @@ const isNominationStored = ({ object, nominated }: PendingPod): boolean =>
 
 export function needsWrite(decision: Decision): boolean {
   const { pod } = decision;
-  if (decision.type === 'wait') return !isReported(pod, decision.message) || !isNominationStored(pod);
-  return decision.type !== 'await-volumes' || decision.reservations.length > 0 || !isNominationStored(pod);
+  if (decision.type === 'bind' || !isNominationStored(pod)) return true;
+  if (decision.type === 'await-volumes') return decision.reservations.length > 0;
+  return !isReported(pod, decision.message) || (decision.type === 'preempt' && decision.victims.length > 0);
 }
 
 async function setUnscheduled(cluster: Cluster, pod: PendingPod, reason: string, message: string): Promise<void> {

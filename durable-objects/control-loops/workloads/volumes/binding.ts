@@ -12,7 +12,7 @@ import {
 } from '../../../../src/resources/workload-triggers/volumes.ts';
 
 const BIND_COMPLETED = 'pv.kubernetes.io/bind-completed';
-const BOUND_BY_CONTROLLER = 'pv.kubernetes.io/bound-by-controller';
+export const BOUND_BY_CONTROLLER = 'pv.kubernetes.io/bound-by-controller';
 const MIGRATED_TO = 'pv.kubernetes.io/migrated-to';
 const PRE_RESIZE_CAPACITY = 'volume.alpha.kubernetes.io/pre-resize-capacity';
 
