@@ -1,7 +1,7 @@
 import type { ClientConfig } from '../api/client-config.ts';
 import type { JsonObject } from '../api/object.ts';
-import { isSimulatedAddress } from '../api/simulation.ts';
 import { stringifyJson } from '../codec/json.ts';
+import { isSimulatedAddress } from '../meta/simulation.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';
 import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outbound/hook.ts';
 import { resolveService, ServiceError, SimulatedServiceError } from '../outbound/service.ts';

@@ -1,9 +1,9 @@
 import { int, mapOf, objects, size, text, texts } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
-import { isSimulatedAddress, SIMULATED_LABEL } from '../api/simulation.ts';
 import { decodeStored } from '../codec/stored.ts';
 import { recordsOf } from '../keyspace/pages.ts';
 import { isEmpty } from '../keyspace/single-page.ts';
+import { isSimulatedAddress, SIMULATED_LABEL } from '../meta/simulation.ts';
 import type { Consistency, Keyspace, Selector } from '../protocol/keyspace.ts';
 
 /** Where a Service is reached. */

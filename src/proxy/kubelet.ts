@@ -1,9 +1,9 @@
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { int, objectAt, objectsAt, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
-import { isSimulated, isSimulatedAddress } from '../api/simulation.ts';
 import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../config/fields/keys.ts';
 import type { RequestContext } from '../context/context.ts';
+import { isSimulated, isSimulatedAddress } from '../meta/simulation.ts';
 import { badRequest, notFound, plainError, type StatusError } from '../status/status.ts';
 import type { Location } from './backend.ts';
 import { authorityOf } from './target.ts';

@@ -6,7 +6,7 @@ import { planServiceSlices } from '../../durable-objects/control-loops/workloads
 import { nextEndpoints } from '../../durable-objects/control-loops/workloads/network/subsets.ts';
 import { objects } from '../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
-import { SIMULATED_LABEL } from '../../src/api/simulation.ts';
+import { SIMULATED_LABEL } from '../../src/meta/simulation.ts';
 import { createPod, createService, NODES, NOW, NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { items, lookAgain, revisionOf, setReady, workloadCluster } from './support.ts';

@@ -1,7 +1,7 @@
 /** Wakes the controllers of nodes. Heartbeats wake none: the monitor looks when a grace period would end. */
 import { at, condition, objects, text } from '../../api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../api/object.ts';
-import { isSimulated, SIMULATE, SIMULATE_DURATION, simulatedIndex } from '../../api/simulation.ts';
+import { isSimulated, SIMULATE, SIMULATE_DURATION, simulatedIndex } from '../../meta/simulation.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf, noExecuteTaints, noExecuteTerm, readinessOf } from '../controlled.ts';

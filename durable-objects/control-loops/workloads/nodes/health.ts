@@ -1,7 +1,7 @@
 /** Decides which nodes are silent, and which get or lose a NoExecute taint. */
 import { at, condition, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
-import { isSimulated } from '../../../../src/api/simulation.ts';
+import { isSimulated } from '../../../../src/meta/simulation.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { readinessOf, taintsOf } from '../../../../src/resources/controlled.ts';
 import { NOT_READY, UNREACHABLE } from '../../../../src/resources/node-conditions.ts';

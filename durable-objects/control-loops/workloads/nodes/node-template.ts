@@ -5,7 +5,7 @@ import {
   simulatedName,
   simulatedNodeAddress,
   simulatedPodRange,
-} from '../../../../src/api/simulation.ts';
+} from '../../../../src/meta/simulation.ts';
 import { stamp, withCondition } from './objects.ts';
 
 const ZONES = ['a', 'b', 'c'];

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { at, condition, int, mapOf, objects, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
-import { SIMULATE, SIMULATE_DURATION } from '../../../../src/api/simulation.ts';
+import { SIMULATE, SIMULATE_DURATION } from '../../../../src/meta/simulation.ts';
 import { parseDuration } from '../../../../src/request/numbers.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
 import { conditionsOf, stamp, timeOf, withCondition } from './objects.ts';

@@ -2,8 +2,8 @@
 import { builtinRow } from '../../../../src/admission/lookup.ts';
 import { condition } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
-import { isSimulated, simulatedIndex } from '../../../../src/api/simulation.ts';
 import { familiesOf } from '../../../../src/config/fields/pod-ranges.ts';
+import { isSimulated, simulatedIndex } from '../../../../src/meta/simulation.ts';
 import { controllerWork } from '../../../../src/protocol/controller-work.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';

@@ -1,14 +1,14 @@
 /** The kubelet of a simulated node. The item is the node, so that one run at a time hands out its addresses. */
 import { at, objects, text } from '../../../../src/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../../src/api/object.ts';
+import { parseTree, stringifyJson } from '../../../../src/codec/json.ts';
+import { familiesOf } from '../../../../src/config/fields/pod-ranges.ts';
 import {
   isSimulated,
   simulatedIndex,
   simulatedNodeAddress,
   simulatedPodAddress,
-} from '../../../../src/api/simulation.ts';
-import { parseTree, stringifyJson } from '../../../../src/codec/json.ts';
-import { familiesOf } from '../../../../src/config/fields/pod-ranges.ts';
+} from '../../../../src/meta/simulation.ts';
 import { isDeleting, isShutDown, isTerminal, readinessOf } from '../../../../src/resources/controlled.ts';
 import type { Cluster } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';

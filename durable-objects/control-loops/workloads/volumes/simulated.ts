@@ -6,8 +6,8 @@ import {
 } from '../../../../src/admission/default-classes.ts';
 import { mapOf } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
-import { SIMULATED_LABEL } from '../../../../src/api/simulation.ts';
 import { isServed } from '../../../../src/config/served-apis.ts';
+import { SIMULATED_LABEL } from '../../../../src/meta/simulation.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import {
   annotation,

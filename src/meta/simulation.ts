@@ -1,6 +1,7 @@
 /** The names and addresses of `--simulated-nodes`. */
-import { addressText, type Cidr, parseCidr, parseLeniently } from '../meta/cidr.ts';
-import type { KubeObject } from './object.ts';
+
+import type { KubeObject } from '../api/object.ts';
+import { addressText, type Cidr, parseCidr, parseLeniently } from './cidr.ts';
 
 export const SIMULATED_LABEL = 'gunwale.dev/simulated';
 /** Pod annotations. */
