@@ -20,6 +20,8 @@ export interface EventText {
   message: string;
   /** For a component that upstream reports through events.k8s.io. */
   action?: string;
+  /** It describes a state, so finding that state again is not counted and writes nothing. */
+  once?: boolean;
 }
 
 /** Rejections of pods from one template differ only in the random end of the name. */
@@ -50,7 +52,7 @@ async function record(
   cluster: Cluster,
   subject: KubeObject,
   type: 'Normal' | 'Warning',
-  { component, reason, message, action }: EventText,
+  { component, reason, message, action, once }: EventText,
 ): Promise<number | undefined> {
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
@@ -84,7 +86,7 @@ async function record(
       (error: unknown) => (isConflict(error) ? cluster.get(events, namespace, own) : Promise.reject(error)),
     );
     const count = int(known?.count) + 1;
-    if (known !== undefined) await cluster.patch(events, known, { count, lastTimestamp });
+    if (known !== undefined && !once) await cluster.patch(events, known, { count, lastTimestamp });
     return count;
   } catch (error) {
     if (!(error instanceof ApiError) || error.code >= 500) throw error;

@@ -79,6 +79,8 @@ test('a claim waits without an alarm until a volume matches its selector', async
   expect(await cluster.events()).toEqual([
     'FailedBinding: no persistent volumes available for this claim and no storage class is set',
   ]);
+  await lookAgain(cluster);
+  expect(await items(cluster, `${NS}/events`)).toMatchObject([{ count: 1 }]);
   await cluster.api.mergePatch(`${VOLUMES}/v`, { metadata: { labels: { disk: 'ssd' } } });
   expect(await states(CLAIMS)).toEqual(['c Bound v']);
 });

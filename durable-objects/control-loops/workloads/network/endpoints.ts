@@ -93,7 +93,7 @@ function applyPlan(cluster: Cluster, owner: KubeObject, component: string, plan:
       if (slice.metadata.name) await cluster.api.update(pathTo(endpointSlices, slice), slice);
     for (const slice of plan.remove) await cluster.delete(endpointSlices, slice);
     for (const { type, ...event } of plan.notices)
-      await (type === 'Warning' ? warn : inform)(cluster, owner, { component, ...event });
+      await (type === 'Warning' ? warn : inform)(cluster, owner, { component, ...event, once: true });
   });
 }
 

@@ -30,7 +30,7 @@ import {
 import { canHave, compareVolumes, delaysBinding, isReservedFor, mismatchOf } from './matching.ts';
 import { claims, component, readClasses, save, setPhase, storageClasses, volumes } from './store.ts';
 
-const event = (reason: string, message: string): EventText => ({ component, reason, message });
+const event = (reason: string, message: string): EventText => ({ component, reason, message, once: true });
 
 /** The volume is written first, with its resourceVersion, so only one claim gets it. */
 async function bind(cluster: Cluster, claim: KubeObject, volume: KubeObject): Promise<void> {
@@ -120,7 +120,7 @@ export async function syncClaim(cluster: Cluster, item: string): Promise<Outcome
   const claim = await cluster.get(claims, namespace, name);
   if (claim === undefined) return 'done';
   const unbound = volumeNameOf(claim) === '' ? bindAny : bindNamed;
-  const describe = (cause: string): EventText => event('FailedBinding', cause);
+  const describe = (cause: string): EventText => ({ component, reason: 'FailedBinding', message: cause });
   return unlessRejected(cluster, claim, describe, () => (wasBound(claim) ? keepBound : unbound)(cluster, claim));
 }
 

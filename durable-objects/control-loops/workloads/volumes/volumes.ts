@@ -39,6 +39,7 @@ async function reportMode(cluster: Cluster, volume: KubeObject, claim: KubeObjec
   const report = (subject: KubeObject, pair: string): Promise<void> =>
     warn(cluster, subject, {
       component,
+      once: true,
       reason: 'VolumeMismatch',
       message: `Cannot bind PersistentVolume ${pair} due to incompatible volumeMode.`,
     });
