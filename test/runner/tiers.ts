@@ -4,7 +4,7 @@ import { referenceBinaries } from '../bench/reference.ts';
 import { previewSuites } from '../cli/suites.ts';
 import { clientSuites } from '../clients/suites.ts';
 import { edgeFull, edgeShort } from '../edge/suites.ts';
-import { upstreamSuite } from '../suites/suites.ts';
+import { upstreamSuite, workloadComparison } from '../suites/suites.ts';
 import { checks } from './check.ts';
 import { CHECKOUT, type Command } from './execute.ts';
 import { networkNamespace, program } from './requirements.ts';
@@ -83,6 +83,7 @@ export function fullTier(): Suite[] {
     ...edgeFull(),
     suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
     suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
+    dialing(workloadComparison()),
     dialing(upstreamSuite('kubectl', 'all')),
     dialing(upstreamSuite('e2e')),
     {

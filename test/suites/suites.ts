@@ -24,3 +24,15 @@ export function upstreamSuite(name: string, choice = ''): Suite {
   const requires = [material('suites'), ...['go', 'curl', 'jq', 'openssl', 'script'].map(program)];
   return { name: `upstream-${name}`, command, isolate: true, prepare, requires };
 }
+
+/** Gunwale's workload controllers against the real ones. */
+export function workloadComparison(): Suite {
+  const programs = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler', 'fakenodes'];
+  return {
+    name: 'workloads',
+    command: node('test/workloads/compare.ts'),
+    isolate: true,
+    prepare: [['bash', materialPath('suites/build.sh'), ...programs]],
+    requires: [material('suites'), program('go')],
+  };
+}
