@@ -190,6 +190,25 @@ test('an old template gets its set back under a new revision, and history is lim
   await cluster.idle();
 });
 
+test('revisions have 64 bits', async () => {
+  await create({ replicas: 0 });
+  const annotations = { [`${KEY}revision`]: '3546343826724305832' };
+  await cluster.api.mergePatch(`${SETS}/${(await sets()).a.metadata.name}`, { metadata: { annotations } });
+  await setImage('b');
+  expect((await cluster.find(WEB)).metadata.annotations).toEqual({ [`${KEY}revision`]: '3546343826724305833' });
+});
+
+test('another spelling of a quantity is no new template, unlike that of a string', async () => {
+  const sized = (memory: string, value: string) =>
+    withImage('a', { containers: [{ name: 'c', image: 'a', resources: { limits: { memory } }, args: [value] }] });
+  await create({ replicas: 0, template: sized('1Gi', '1Gi') });
+  await patch({ template: sized('1073741824', '1Gi') });
+  expect(await cluster.names(SETS)).toHaveLength(1);
+  await patch({ template: sized('1Gi', '1073741824') });
+  await patch({ template: sized('1G', '1Gi') });
+  expect(await cluster.names(SETS)).toHaveLength(3);
+});
+
 test('the deprecated annotation rolls back', async () => {
   await create({ replicas: 0 });
   await setImage('b');

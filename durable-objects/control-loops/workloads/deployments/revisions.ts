@@ -1,6 +1,7 @@
 /** The ReplicaSets of a Deployment: which one has its template, and the annotations that number them. */
 import { at, int, mapOf } from '../../../../src/api/fields.ts';
-import { deepEqual, type JsonObject, type KubeObject } from '../../../../src/api/object.ts';
+import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../../src/api/object.ts';
+import { compareQuantities } from '../../../../src/api/quantity.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
 import { compareText } from '../../../../src/util/go-strings.ts';
 import { controllerReference, selectorOf } from '../adoption.ts';
@@ -20,6 +21,8 @@ const NOT_COPIED: ReadonlySet<string> = new Set([
   MAX_REPLICAS,
   ROLLBACK_TO,
 ]);
+const QUANTITY_PATH =
+  / (resources (limits|requests) \S+|spec overhead \S+|emptyDir sizeLimit|resourceFieldRef divisor)$/;
 const MAX_HISTORY_LENGTH = 2000;
 const MAX_NAME_LENGTH = 253;
 
@@ -66,9 +69,19 @@ export function templateWithoutHash(workload: KubeObject): JsonObject {
   return { ...template, metadata: { ...mapOf(template.metadata), labels } };
 }
 
+/** Equality of templates, in which `1Gi` and `1073741824` are the same quantity. */
+function isEquivalent(a: JsonValue | undefined, b: JsonValue | undefined, path = ''): boolean {
+  if (deepEqual(a, b)) return true;
+  if (Array.isArray(a) && Array.isArray(b))
+    return a.length === b.length && a.every((item, i) => isEquivalent(item, b[i], path));
+  if (isObject(a) && isObject(b))
+    return Object.keys({ ...a, ...b }).every((key) => isEquivalent(at(a, key), at(b, key), `${path} ${key}`));
+  return typeof a === 'string' && typeof b === 'string' && QUANTITY_PATH.test(path) && compareQuantities(a, b) === 0;
+}
+
 export function summarize(deployment: KubeObject, set: KubeObject): SetSummary {
   const { name = '', uid = '', resourceVersion = '', creationTimestamp, generation, annotations = {} } = set.metadata;
-  const hasTemplate = deepEqual(templateWithoutHash(deployment), templateWithoutHash(set));
+  const hasTemplate = isEquivalent(templateWithoutHash(deployment), templateWithoutHash(set));
   return {
     name,
     uid,
@@ -88,7 +101,14 @@ export function summarize(deployment: KubeObject, set: KubeObject): SetSummary {
 export const numberIn = (annotations: Annotations | undefined, key: string): number | undefined =>
   /^\d{1,15}$/.test(annotations?.[key] ?? '') ? Number(annotations![key]) : undefined;
 
-export const revisionOf = (set: SetSummary): number => numberIn(set.annotations, REVISION) ?? 0;
+/** As {@link numberIn}. Revisions have 64 bits. */
+export const revisionIn = (annotations: Annotations | undefined, key: string): bigint | undefined =>
+  /^\d{1,19}$/.test(annotations?.[key] ?? '') ? BigInt(annotations![key]!) : undefined;
+
+export const revisionOf = (set: SetSummary): bigint => revisionIn(set.annotations, REVISION) ?? 0n;
+
+export const highestRevision = (sets: readonly SetSummary[]): bigint =>
+  sets.map(revisionOf).sort((a, b) => Number(b - a))[0] ?? 0n;
 
 export const byAge = (a: SetSummary, b: SetSummary): number => a.created - b.created || compareText(a.name, b.name);
 
@@ -117,11 +137,11 @@ export function currentAnnotations(
   before: Annotations,
   old: readonly SetSummary[],
 ): Annotations {
-  const next = old.reduce((highest, set) => Math.max(highest, revisionOf(set)), 0) + 1;
+  const next = highestRevision(old) + 1n;
   const annotations = { ...before, ...copiedAnnotations(deployment) };
   const revision = before[REVISION];
   if (!revision) return { ...annotations, [REVISION]: String(next) };
-  if ((numberIn(before, REVISION) ?? Infinity) >= next) return annotations;
+  if ((revisionIn(before, REVISION) ?? next) >= next) return annotations;
   return { ...annotations, [REVISION]: String(next), [HISTORY]: appendToHistory(before[HISTORY], revision) };
 }
 
@@ -149,7 +169,7 @@ export function newReplicaSet(deployment: KubeObject, replicas: number, annotati
 
 /** The oldest revisions beyond the history limit, as far as they have no pods. */
 export function expiredSets(deployment: KubeObject, old: readonly SetSummary[]): SetSummary[] {
-  const live = old.filter((set) => !set.isDeleting).sort((a, b) => revisionOf(a) - revisionOf(b));
+  const live = old.filter((set) => !set.isDeleting).sort((a, b) => Number(revisionOf(a) - revisionOf(b)));
   return live
     .slice(0, Math.max(0, live.length - int(at(deployment, 'spec', 'revisionHistoryLimit'))))
     .filter((set) => set.replicas === 0 && int(set.status.replicas) === 0 && set.isObserved);

@@ -4,9 +4,10 @@ import type { KubeObject } from '../../../../src/api/object.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
 import {
   copiedAnnotations,
-  numberIn,
+  highestRevision,
   ownAnnotations,
   ROLLBACK_TO,
+  revisionIn,
   revisionOf,
   type SetSummary,
   templateWithoutHash,
@@ -21,14 +22,13 @@ export interface Rollback {
 
 /** The rollback that the Deployment asks for. Revision 0 is the one before the current. */
 export function requestedRollback(deployment: KubeObject, sets: readonly SetSummary[]): Rollback | undefined {
-  const asked = numberIn(deployment.metadata.annotations, ROLLBACK_TO);
+  const asked = revisionIn(deployment.metadata.annotations, ROLLBACK_TO);
   if (asked === undefined || isDeleting(deployment) || at(deployment, 'spec', 'paused') === true) return undefined;
-  const others = sets.filter((set) => !set.hasTemplate);
-  const revision = asked || others.reduce((last, set) => Math.max(last, revisionOf(set)), 0);
+  const revision = asked || highestRevision(sets.filter((set) => !set.hasTemplate));
   const target = sets.find((set) => revisionOf(set) === revision);
   const { name } = deployment.metadata;
-  if (revision === 0 || target === undefined) {
-    const message = revision === 0 ? 'Unable to find last revision.' : 'Unable to find the revision to rollback to.';
+  if (revision === 0n || target === undefined) {
+    const message = revision === 0n ? 'Unable to find last revision.' : 'Unable to find the revision to rollback to.';
     return { reason: 'DeploymentRollbackRevisionNotFound', message };
   }
   if (target.hasTemplate) {
