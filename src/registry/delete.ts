@@ -1,4 +1,5 @@
 import { admit, validate } from '../admission/chain.ts';
+import { builtinRow } from '../admission/lookup.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
@@ -140,10 +141,30 @@ export async function deleteObject(
       if (current?.modRevision === record?.modRevision) throw error;
       return { retry: current };
     });
-    if (!('retry' in outcome)) return outcome;
+    if (!('retry' in outcome)) {
+      if (outcome.gone) await deleteEndpointsOf(scope);
+      return outcome;
+    }
     record = outcome.retry;
     confirmed = true;
   }
+}
+
+/** Once a Service is gone, so that a new one of that name does not start with its endpoints. */
+export async function deleteEndpointsOf(scope: Scope): Promise<void> {
+  if (scope.resource.group !== '' || scope.resource.resource !== 'services' || scope.options.dryRun) return;
+  const options = { dryRun: false };
+  const endpoints: Scope = {
+    ...scope,
+    resource: builtinRow('v1', 'endpoints'),
+    subresource: '',
+    deletion: 'own',
+    options,
+  };
+  // The Service's deletion has succeeded, and must be reported so.
+  await unlessGone(deleteObject(endpoints, options)).catch(({ message }: Error) =>
+    console.error(`Endpoints ${scope.namespace}/${scope.name} were not deleted: ${message}`),
+  );
 }
 
 /** Deletes listed objects, of which some may be gone by now. `confirmed`: the list was linearizable. */

@@ -36,6 +36,7 @@ import { releasesOf } from './allocation.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 import { AllocationLost, commitNew, prepareNew } from './create.ts';
+import { deleteEndpointsOf } from './delete.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
 import { warningsAbout } from './warnings/index.ts';
@@ -132,7 +133,9 @@ async function attempt(
       [deleteOf(scope, key, old), ...releasesOf(scope, old)],
       undefined,
     );
-    return outcome.ok ? { object, created: false } : again(update, outcome.current);
+    if (!outcome.ok) return again(update, outcome.current);
+    await deleteEndpointsOf(scope);
+    return { object, created: false };
   }
   const put = putOf(scope, key, object, old);
   const own = update.internal || update.raw;
