@@ -27,8 +27,9 @@ export async function untilNodesReady(
       throw new UsageError(`Only ${ready} of ${count} simulated nodes became Ready. Check the admission flags.`);
     // The list gets longer with the count.
     await sleep(POLL_MS + ready);
-    const { items } = (await cluster.get('/api/v1/nodes')) as { items: Node[] };
-    const found = items.filter(isReady).length;
+    // It fails while workerd restarts.
+    const list = (await cluster.get('/api/v1/nodes').catch(() => undefined)) as { items?: Node[] } | undefined;
+    const found = list?.items?.filter(isReady).length ?? 0;
     if (found > ready) [ready, deadline] = [found, performance.now() + STALL_MS];
   }
 }

@@ -44,7 +44,9 @@ export class Processes {
     const output = openSync(log, 'w');
     const child = spawn(program, args, { cwd: this.#folder, stdio: ['ignore', output, output] });
     closeSync(output);
-    process.once('exit', () => child.kill('SIGKILL'));
+    const kill = (): boolean => child.kill('SIGKILL');
+    process.once('exit', kill);
+    child.once('close', () => process.off('exit', kill));
     this.#started.push({ child, log, closed: new Promise((resolve) => child.once('close', resolve)) });
   }
 

@@ -78,8 +78,8 @@ test('a folder given with --data is kept', async () => {
   expect(JSON.parse(readFileSync(join(data, 'cluster.json'), 'utf8')).replicas).toBe(3);
 });
 
-test('runs side by side in a new checkout build once and get a cluster each', async () => {
-  const checkout = temporaryFolder();
+test('in a new checkout with quotes in its path, runs side by side build once, and launchers work', async () => {
+  const checkout = join(temporaryFolder(), `it's a "checkout"`);
   copyCheckout(checkout);
   expect(existsSync(join(checkout, 'build'))).toBe(false);
   // Each waits until both clusters are up.
@@ -91,4 +91,7 @@ test('runs side by side in a new checkout build once and get a cluster each', as
   expect(await Promise.all(runs.map(outputOf))).toEqual(Array(2).fill('namespace/same created\n'));
   const outcomes = await Promise.all(runs.map(({ ended }) => ended));
   expect(outcomes.filter(({ stderr }) => stderr.includes('Building'))).toHaveLength(1);
+
+  await outputOf(launch([process.execPath, 'src/cli/gunwale.mjs', 'envtest', 'assets'], checkout));
+  expect(await outputOf(launch(['assets/kube-apiserver', '--version'], checkout))).toContain('Kubernetes v1.36');
 });
