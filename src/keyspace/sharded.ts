@@ -207,7 +207,7 @@ export class ShardedKeyspace implements Keyspace {
   async #workIn(item: WorkItem, shard: number): Promise<WorkItem> {
     const { ifTerm: term, ...always } = item;
     if (term === undefined) return item;
-    if (shard === HOME) return item.loop === 'garbage-collector' ? always : item;
+    if (shard === HOME) return term.startsWith('owner:') ? always : item;
     return (await isEmpty(this.#main, { prefix: '/registry/', term })) ? item : always;
   }
 
