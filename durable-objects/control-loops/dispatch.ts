@@ -45,6 +45,11 @@ function stepOf(handler: Handler, caller?: Caller): Step {
 const controller = (loop: LoopName, handler: Handler): Loop => ({ loop, run: stepOf(handler) });
 const serverLoop = (loop: string, handler: Handler): Loop => ({ loop, own: true, run: stepOf(handler, SERVER) });
 
+const recountQuotas: Loop = {
+  loop: 'resourcequota',
+  run: (item, connection, pause) => new QuotaRecount(connection, pause).handle(item),
+};
+
 /** What each kind of work is for: the loops that take it, in order. */
 const steps: Record<Exclude<Row['loop'], WorkloadQueue>, readonly Loop[]> = {
   namespace: [
@@ -64,9 +69,8 @@ const steps: Record<Exclude<Row['loop'], WorkloadQueue>, readonly Loop[]> = {
   'clusterrole-aggregation': [
     { loop: 'clusterrole-aggregation', run: (_item, connection) => new ClusterRoleAggregation(connection).handle() },
   ],
-  resourcequota: [
-    { loop: 'resourcequota', run: (item, connection, pause) => new QuotaRecount(connection, pause).handle(item) },
-  ],
+  resourcequota: [recountQuotas],
+  'resourcequota-status': [recountQuotas],
   customresourcedefinition: [{ loop: 'customresourcedefinition', own: true, run: settleDefinition }],
   'validatingadmissionpolicy-status': [{ loop: 'validatingadmissionpolicy-status', run: checkPolicyTypes }],
   certificatesigningrequest: [

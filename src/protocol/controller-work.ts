@@ -47,6 +47,7 @@ export const CONTROLLERS = [
   'service-cidr',
   'podgc',
   'ttl',
+  'resourcequota-status',
   ...WORKLOAD_QUEUES,
 ] as const;
 

@@ -1,6 +1,6 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
 import { at, condition, list, mapOf, objects, text, texts } from '../api/fields.ts';
-import type { KubeObject } from '../api/object.ts';
+import { deepEqual, type KubeObject } from '../api/object.ts';
 import { claimNames, resourceClaimNames } from '../authz/node-relations.ts';
 import { controllerWork as work } from '../protocol/controller-work.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
@@ -21,6 +21,7 @@ type Trigger = (change: Change) => Triggered;
 
 /** Leaves time for a client that deletes and creates an object in two steps. */
 const REPAIR_DELAY_MS = 3_000;
+const QUOTA_RESET_MS = 30_000;
 /** How long a node may be missing before its pods are collected. */
 const QUARANTINE_MS = 40_000;
 /** Pods that are deleted within this interval share an item. */
@@ -174,6 +175,14 @@ const flowControl: Trigger = (change) => {
   return [isDefault && (gone || edited(change, 'spec') || edited(change, 'metadata', 'annotations')) && repair(change)];
 };
 
+/** Upstream resets an edited status at its next resync, and clients count on reading their edit first. */
+const resourceQuota: Trigger = (change) => {
+  const { object, now } = change;
+  const isOff =
+    edited(change, 'status', 'hard') && !deepEqual(at(object, 'status', 'hard'), at(object, 'spec', 'hard'));
+  return [isOff && now && work('resourcequota-status', object.metadata.namespace, now.getTime() + QUOTA_RESET_MS)];
+};
+
 const endpoints: Trigger = (change) => [repairIfNamed(change, 'default/kubernetes')];
 
 const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
@@ -184,6 +193,7 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
   ['/Secret', secret],
   ['/ConfigMap', configMap],
   ['/Service', service],
+  ['/ResourceQuota', resourceQuota],
   ['/Endpoints', endpoints],
   ['/Namespace', (change) => [change.gone && nameOf(change.object) === 'kube-node-lease' && repair(change)]],
   [

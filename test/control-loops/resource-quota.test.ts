@@ -74,3 +74,16 @@ describe('the recount of quotas', () => {
     expect(await statusOf('q')).not.toHaveProperty('hard');
   });
 });
+
+it('limits that are edited in the status return to those of the spec', async () => {
+  const cluster = await Cluster.make();
+  const path = '/api/v1/namespaces/default/resourcequotas';
+  const hard = async () => (await cluster.find(`${path}/q`)).status.hard;
+  await cluster.api.create(path, { kind: 'ResourceQuota', metadata: { name: 'q' }, spec: { hard: { cpu: '1' } } });
+  await cluster.idle();
+  await cluster.api.mergePatch(`${path}/q/status`, { status: { hard: { cpu: '2' } } });
+  await cluster.settle();
+  expect(await hard()).toEqual({ cpu: '2' });
+  await cluster.idle(30_000);
+  expect(await hard()).toEqual({ cpu: '1' });
+});

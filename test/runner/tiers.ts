@@ -86,6 +86,7 @@ export function fullTier(): Suite[] {
     dialing(workloadComparison()),
     dialing(upstreamSuite('kubectl', 'all')),
     dialing(upstreamSuite('e2e')),
+    dialing(upstreamSuite('e2e-builtin')),
     {
       name: 'bench',
       command: node('test/bench/compare.ts', '--seconds', '3'),
