@@ -68,12 +68,21 @@ export class GarbageCollector {
       const known = { uid: subject, clusterScoped, waits: false };
       await this.#ownership.eachPage(subject, (page) => this.#collect(page.filter(isConcerned), known));
     }
+    if (what === 'check-owner') await this.#checkOwner(subject);
     if (what === 'check-owners') await this.#checkOwners(subject);
     if (what !== 'finalize') return 'done';
     const [owner] = await this.#ownership.read([subject]);
     if (!owner?.deleting) return 'done';
     if (owner.finalizers.includes(ORPHAN)) return this.#orphan(owner);
     return deletesDependents(owner) ? this.#awaitDependents(owner) : 'done';
+  }
+
+  /** One read for all the dependents that a controller has just created, unless their owner is going. */
+  async #checkOwner(subject: string): Promise<void> {
+    const { namespace, ref } = JSON.parse(subject) as { namespace: string; ref: OwnerReference };
+    const [owner] = await this.#ownership.read(this.#ownership.ownerKeys({ namespace, owners: [ref] }));
+    if (owner?.uid === ref.uid && !deletesDependents(owner)) return;
+    await this.#ownership.eachPage(ref.uid, (page) => this.#collect(page));
   }
 
   async #checkOwners(key: string): Promise<void> {
@@ -99,7 +108,7 @@ export class GarbageCollector {
     );
   }
 
-  async #collect(objects: readonly Summary[], known: KnownOwner): Promise<void> {
+  async #collect(objects: readonly Summary[], known?: KnownOwner): Promise<void> {
     await this.#release(
       await this.#ownership.withOwners(
         objects.filter(({ deleting }) => !deleting),

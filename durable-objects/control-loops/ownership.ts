@@ -111,7 +111,7 @@ export class Ownership {
     });
   }
 
-  ownerKeys(object: Summary): string[] {
+  ownerKeys(object: Pick<Summary, 'namespace' | 'owners'>): string[] {
     return object.owners.flatMap((ref) => this.#keyOf(object, ref) ?? []);
   }
 
@@ -136,7 +136,7 @@ export class Ownership {
   }
 
   /** Undefined for a kind or name that no object can have. */
-  #keyOf({ namespace }: Summary, ref: OwnerReference): string | undefined {
+  #keyOf({ namespace }: Pick<Summary, 'namespace'>, ref: OwnerReference): string | undefined {
     const resource = this.#resources.ofKind(ref.apiVersion, ref.kind);
     try {
       return resource && keyOf(resource, resource.namespaced ? namespace : '', ref.name);

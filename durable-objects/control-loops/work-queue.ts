@@ -5,6 +5,9 @@ import type { Task } from './task.ts';
 
 /** New outbox rows read at a time, at least. */
 const BATCH = 200;
+/** While many rows repeat an item, more are read at a time, because each read runs the repeated items again. */
+const MAX_BATCH = 4_000;
+const MAX_BATCH_BYTES = 1 << 20;
 const FIRST_DELAY_MS = 500;
 const MAX_DELAY_MS = 5_000;
 const MANY_TRIES = 100;
@@ -44,11 +47,12 @@ const keyOf = ({ loop, at = 0, item }: Omit<Row, 'id'>): string => `${loop} ${at
 /** Decides when each item of the outbox runs. */
 export class WorkQueue {
   readonly #entries = new Map<string, Entry>();
+  #batch = BATCH;
 
   /** How many rows to read. Waiting rows come first, so the batch grows with them to keep the total linear. */
   get window(): number {
     const waiting = [...this.#entries.values()].filter(({ lastRun }) => lastRun !== undefined).length;
-    return Math.max(this.#entries.size, waiting + Math.max(BATCH, waiting >> 2));
+    return Math.max(this.#entries.size, waiting + Math.max(this.#batch, waiting >> 2));
   }
 
   /** Infinity without entries. */
@@ -71,6 +75,9 @@ export class WorkQueue {
         runAgain(entry, now);
       }
     }
+    const longest = rows.reduce((most, { item }) => Math.max(most, item.length), 1);
+    const fitting = Math.min(MAX_BATCH, Math.floor(MAX_BATCH_BYTES / longest));
+    this.#batch = duplicates.length > BATCH / 4 ? Math.max(BATCH, fitting) : BATCH;
     return duplicates;
   }
 

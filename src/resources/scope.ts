@@ -3,6 +3,7 @@ import { groupOf } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { encodeStored } from '../codec/stored.ts';
+import { runsWorkloads } from '../config/fields/workloads.ts';
 import type { Attributes, RequestContext } from '../context/context.ts';
 import type { Condition, Operation, StoredRecord } from '../protocol/keyspace.ts';
 import type { WriteOptions } from '../request/options.ts';
@@ -11,6 +12,7 @@ import { CLUSTERS_PREFIX } from '../tenants/cluster-resource.ts';
 import { customToStorage } from './custom.ts';
 import { clusterWork, recordMeta, ttlOf, workOfDelete, workOfPut } from './meta.ts';
 import { workloadWork } from './workload-triggers/index.ts';
+import { withSharedOwnerCheck } from './workload-triggers/owners.ts';
 
 export const OPTIMISTIC_LOCK =
   'the object has been modified; please apply your changes to the latest version and try again';
@@ -111,7 +113,9 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
   const ttlSeconds = ttlOf(scope.resource, scope.ctx.config?.eventTTLSeconds);
   const { config, user } = scope.ctx;
   const now = scope.ctx.now();
-  const work = [...workOfPut(key, object, old, now), ...workloadWork({ object, old, now, writer: user.name }, config)];
+  const own = workOfPut(key, object, old, now);
+  const shared = runsWorkloads(config) ? withSharedOwnerCheck(own, object, user.name) : own;
+  const work = [...shared, ...workloadWork({ object, old, now, writer: user.name }, config)];
   if (scope.ctx.tenant === 'system' && key.startsWith(CLUSTERS_PREFIX)) work.push(...clusterWork(object, old));
   return {
     type: 'put',

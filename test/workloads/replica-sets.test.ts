@@ -1,4 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
+import { ApiClient } from '../../durable-objects/control-loops/connection.ts';
+import { podFromTemplate } from '../../durable-objects/control-loops/workloads/pods.ts';
+import { controllerUser } from '../../src/authn/loopback.ts';
 import { createPod, NS, PODS } from '../control-loops/objects.ts';
 import { Cluster } from '../control-loops/support.ts';
 import { APPS, items, lookAgain, revisionOf, setReady, template, workloadCluster } from './support.ts';
@@ -96,6 +99,18 @@ test('an orphaning deletion leaves the pods without an owner', async () => {
   await cluster.api.delete(SET, { propagationPolicy: 'Orphan' });
   await cluster.idle(5_000);
   expect((await items(cluster, PODS)).map(({ metadata }) => metadata.ownerReferences)).toEqual([undefined, undefined]);
+});
+
+test('pods that arrive after their ReplicaSet is gone share one check, and are collected', async () => {
+  await createSet(0);
+  const pod = podFromTemplate(await cluster.find(SET));
+  await cluster.api.delete(SET, {});
+  await cluster.idle();
+  const controller = new ApiClient(cluster.connection, { user: controllerUser('replicaset-controller') });
+  for (let i = 0; i < 3; i++) await controller.create(PODS, pod);
+  expect(new Set((await cluster.work()).filter((item) => item.includes('check-owner'))).size).toBe(1);
+  await cluster.idle();
+  expect(await cluster.names(PODS)).toEqual([]);
 });
 
 test('quota applies, the failure shows, and the retries back off across hibernation', async () => {

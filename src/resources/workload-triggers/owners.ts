@@ -2,6 +2,7 @@
 import type { KubeObject } from '../../api/object.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { type WorkloadQueue, controllerWork as work } from '../../protocol/controller-work.ts';
+import type { WorkItem } from '../../protocol/keyspace.ts';
 import { edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
 import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
@@ -45,6 +46,18 @@ function revision(change: WorkloadChange): Triggered {
     edited(change, 'metadata', 'ownerReferences') ||
     Object.keys(old?.metadata.labels ?? {}).some((key) => edited(change, 'metadata', 'labels', key));
   return gone || changed || controllerOf(object) === undefined ? adoptable(change) : [];
+}
+
+const WRITERS: ReadonlySet<string | undefined> = new Set(
+  [...OWNERS.values()].map(({ account }) => controllerUser(account)),
+);
+
+/** Replaces the garbage collector's check of a new dependent with one of its owner, which its siblings share. */
+export function withSharedOwnerCheck(items: WorkItem[], object: KubeObject, writer: string): WorkItem[] {
+  const { namespace = '', ownerReferences: [ref, ...others] = [] } = object.metadata;
+  if (!WRITERS.has(writer) || ref === undefined || others.length > 0) return items;
+  const item = `check-owner:${JSON.stringify({ namespace, ref })}`;
+  return items.map((one) => (one.item.startsWith('check-owners:') ? { ...one, item } : one));
 }
 
 export const ownerTriggers: Triggers = {

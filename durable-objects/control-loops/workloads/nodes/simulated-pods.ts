@@ -28,7 +28,7 @@ class AddressPool {
   readonly #families: readonly (4 | 6)[];
   readonly #taken = new Set<string>();
   readonly #released = new Set<string>();
-  #free: number[] | undefined;
+  readonly #free = this.#freeHosts();
 
   constructor(node: number, families: readonly (4 | 6)[]) {
     this.#node = node;
@@ -44,8 +44,7 @@ class AddressPool {
     const host = this.#families.map((family) => simulatedNodeAddress(family, this.#node));
     if (addressesOf(pod).length > 0 || isDeleting(pod)) return { host, pod: addressesOf(pod) };
     if (at(pod, 'spec', 'hostNetwork') === true) return { host, pod: host };
-    this.#free ??= this.#freeHosts();
-    const number = this.#free.shift();
+    const number = this.#free.next().value;
     return number === undefined ? undefined : { host, pod: this.#addresses(number) };
   }
 
@@ -54,13 +53,15 @@ class AddressPool {
   }
 
   /** The addresses that finished pods still show come last. */
-  #freeHosts(): number[] {
-    const isIn = (set: ReadonlySet<string>, host: number): boolean => this.#addresses(host).some((one) => set.has(one));
-    const free = HOSTS.filter((host) => !isIn(this.#taken, host));
-    return [
-      ...free.filter((host) => !isIn(this.#released, host)),
-      ...free.filter((host) => isIn(this.#released, host)),
-    ];
+  *#freeHosts(): Generator<number, undefined> {
+    const shown: number[] = [];
+    for (const host of HOSTS) {
+      const addresses = this.#addresses(host);
+      if (addresses.some((one) => this.#taken.has(one))) continue;
+      if (addresses.some((one) => this.#released.has(one))) shown.push(host);
+      else yield host;
+    }
+    yield* shown;
   }
 }
 

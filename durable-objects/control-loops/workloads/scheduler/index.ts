@@ -8,8 +8,10 @@ import { readPending, readSnapshot } from './observe.ts';
 import { type Decision, plan } from './plan.ts';
 import { carryOut, needsWrite } from './writes.ts';
 
-/** Decisions that are written in parallel. Other controllers run between two batches. */
+/** Decisions that are written in parallel. */
 const BATCH = 64;
+/** Other controllers run after this many batches. Each of their runs reads all the pods of an owner or node again. */
+const BATCHES_PER_STEP = 8;
 /** After this many batches the cluster is read again, to see cordoned nodes and more urgent pods. */
 const BATCHES_PER_RUN = 16;
 
@@ -38,7 +40,7 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
     await flush();
     // Starting over after a failure would repeat it at once.
     if (++batches >= BATCHES_PER_RUN && errors.length === 0 && again === Infinity) return startOver(cluster);
-    await cluster.pause();
+    if (batches % BATCHES_PER_STEP === 0) await cluster.pause();
   }
   await flush();
   if (errors.length > 0) throw errors[0];
