@@ -26,6 +26,8 @@ export interface ProxyOptions {
 const MAX_HEAD_BYTES = 4 * LIMITS.headerBytes;
 /** If a Worker leaves a longer body unread, workerd may close the connection, so it is not reused. */
 const MAX_DRAINED_BYTES = 32 * 1024;
+/** Node.js would close an idle connection after 6 s, and reset a request that reuses it at that moment. */
+const KEEP_ALIVE_MS = 3_600_000;
 const REMEMBERED_REQUESTS = 100_000;
 
 export class EdgeProxy {
@@ -49,7 +51,7 @@ export class EdgeProxy {
       maxHeaderListPairs: 10_000,
       settings: { maxHeaderListSize: MAX_HEAD_BYTES },
     });
-    Object.assign(this.#server, { maxHeaderSize: MAX_HEAD_BYTES });
+    Object.assign(this.#server, { maxHeaderSize: MAX_HEAD_BYTES, keepAliveTimeout: KEEP_ALIVE_MS });
     this.#server.on('request', (request, response) => void this.#serve(request, response));
     this.#server.on('upgrade', (request, socket, head) => void this.#upgrade(request, socket, head));
     this.#server.on('connection', (socket: Socket) => {
