@@ -1,10 +1,11 @@
 /** Restores what kube-apiserver owns, after a deletion, an edit or a start. */
 import { builtinRow } from '../../src/admission/lookup.ts';
+import { AUTOMANAGED } from '../../src/api/api-service.ts';
 import { at, mapOf, texts } from '../../src/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../src/api/object.ts';
 import { kubernetesService } from '../../src/bootstrap/objects.ts';
 import { reconcileObjects } from '../../src/bootstrap/reconcile.ts';
-import { AUTOMANAGED, type Cause } from '../../src/bootstrap/revise.ts';
+import type { Cause } from '../../src/bootstrap/revise.ts';
 import { bootstrapTable } from '../../src/config/bootstrap-table.ts';
 import { serviceRanges } from '../../src/config/fields/network.ts';
 import { isDeleting } from '../../src/resources/controlled.ts';

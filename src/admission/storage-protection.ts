@@ -1,10 +1,11 @@
 import type { Plugin } from '../context/context.ts';
+import { PV_PROTECTION, PVC_PROTECTION, VAC_PROTECTION } from '../resources/controlled.ts';
 
 /** Finalizers that keep storage from going while it is used; a controller takes them off again. */
 const finalizers: Readonly<Record<string, string>> = {
-  persistentvolumes: 'kubernetes.io/pv-protection',
-  persistentvolumeclaims: 'kubernetes.io/pvc-protection',
-  volumeattributesclasses: 'kubernetes.io/vac-protection',
+  persistentvolumes: PV_PROTECTION,
+  persistentvolumeclaims: PVC_PROTECTION,
+  volumeattributesclasses: VAC_PROTECTION,
 };
 
 /** Protects volumes, claims and volume attributes classes from their moment of creation. */

@@ -32,7 +32,7 @@ export interface AggregatedVersion {
 export const SIMULATED_ENDPOINTS = 'SimulatedEndpoints';
 
 const DEFAULT_PORT = 443;
-const AUTOMANAGED = 'kube-aggregator.kubernetes.io/automanaged';
+export const AUTOMANAGED = 'kube-aggregator.kubernetes.io/automanaged';
 const ALWAYS = 'true';
 
 /** The label of an APIService that exists for as long as its group version has custom resources. */

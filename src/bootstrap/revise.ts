@@ -1,4 +1,5 @@
 /** How an existing object of the server is brought back to what the server wants. Users' additions stay. */
+import { AUTOMANAGED } from '../api/api-service.ts';
 import { at, condition, list, mapOf, text, texts } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { policyRules } from '../policy/rbac-index.ts';
@@ -12,7 +13,6 @@ export type Cause = 'edit' | 'start' | 'settings';
 /** Returns an equal object if nothing is to change. */
 type Revision = (current: KubeObject, wanted: KubeObject, cause: Cause) => KubeObject;
 
-export const AUTOMANAGED = 'kube-aggregator.kubernetes.io/automanaged';
 const MANDATORY: readonly (string | undefined)[] = ['exempt', 'catch-all'];
 
 const union = (own: JsonValue[], wanted: JsonValue[]): JsonValue[] => [

@@ -48,8 +48,7 @@ export const owningPod = ({ metadata }: KubeObject): OwnerReference | undefined 
   );
 
 export const isOutOfService = (node: KubeObject): boolean =>
-  objects(at(node, 'spec', 'taints')).some(({ key }) => key === 'node.kubernetes.io/out-of-service') &&
-  condition(at(node, 'status', 'conditions'), 'Ready')?.status !== 'True';
+  taintsOf(node).some(({ key }) => key === 'node.kubernetes.io/out-of-service') && !isReady(node);
 
 export const taintsOf = (node: KubeObject): JsonObject[] => objects(at(node, 'spec', 'taints'));
 export const noExecuteTaints = (node: KubeObject): JsonObject[] =>
@@ -60,6 +59,7 @@ export const noExecuteTerm = (node: string): string => `noexecute:${node}`;
 /** The status of a node's or pod's Ready condition; empty without one. */
 export const readinessOf = (object: KubeObject): string =>
   text(condition(at(object, 'status', 'conditions'), 'Ready')?.status);
+export const isReady = (object: KubeObject): boolean => readinessOf(object) === 'True';
 
 /** The VolumeAttributesClasses that a volume or claim refers to. */
 export const attributesClassesOf = (object: KubeObject): string[] =>

@@ -7,6 +7,7 @@ import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
 import type { RecordMeta, ValueTag, WorkItem } from '../protocol/keyspace.ts';
 import { isBuiltIn } from '../tenants/cluster-resource.ts';
 import { apiServiceTerms, apiServiceWork } from './api-service-work.ts';
+import { BOOTSTRAP_TOKEN_SECRET, isTerminal } from './controlled.ts';
 import { triggeredWork, triggerTerms } from './triggers.ts';
 
 /** Seconds that an event lives after its last write. */
@@ -163,12 +164,11 @@ function needsTypeCheck({ apiVersion, kind, metadata, status }: KubeObject): boo
 
 /** The parts of objects that quotas count by, for kinds that may count for less than before. */
 const countedBy: Readonly<Record<string, (object: KubeObject) => unknown>> = {
-  Pod: (pod) => [TERMINAL.has(text(at(pod, ['status', 'phase']))), pod.metadata.generation],
+  Pod: (pod) => [isTerminal(pod), pod.metadata.generation],
   Service: ({ spec }) => [at(spec, ['type']), at(spec, ['ports'])],
   PersistentVolumeClaim: (claim) => [at(claim, ['spec', 'resources']), at(claim, ['status', 'allocatedResources'])],
   ResourceQuota: ({ spec }) => spec,
 };
-const TERMINAL: ReadonlySet<string> = new Set(['Succeeded', 'Failed']);
 
 /** Whether quotas of the namespace have to be counted again: one is new, or something may count for less. */
 function needsCount(object: KubeObject, old: KubeObject | undefined): boolean {
@@ -227,7 +227,7 @@ function credentialWork({ kind, apiVersion, type, metadata }: KubeObject): WorkI
   const { namespace, name = '' } = metadata;
   if (kind === 'CertificateSigningRequest' && apiVersion === 'certificates.k8s.io/v1')
     return [{ loop: 'certificatesigningrequest', item: name }];
-  const isToken = kind === 'Secret' && type === 'bootstrap.kubernetes.io/token' && namespace === 'kube-system';
+  const isToken = kind === 'Secret' && type === BOOTSTRAP_TOKEN_SECRET && namespace === 'kube-system';
   return isToken ? [{ loop: 'bootstraptoken', item: name }] : [];
 }
 

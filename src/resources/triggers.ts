@@ -1,5 +1,5 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
-import { at, condition, list, mapOf, objects, text, texts } from '../api/fields.ts';
+import { at, list, mapOf, objects, text, texts } from '../api/fields.ts';
 import { deepEqual, type KubeObject } from '../api/object.ts';
 import { claimNames, resourceClaimNames } from '../authz/node-relations.ts';
 import { controllerWork as work } from '../protocol/controller-work.ts';
@@ -153,7 +153,7 @@ const service: Trigger = (change) => {
 
 const serviceCidr: Trigger = (change) => {
   const { object, gone } = change;
-  const isReady = condition(at(object, 'status', 'conditions'), 'Ready')?.status === 'True';
+  const isReady = is.isReady(object);
   const isSettled = isReady && !is.isDeleting(object) && is.hasFinalizer(object, is.SERVICE_CIDR_PROTECTION);
   return [
     !gone && (!isSettled || edited(change, 'spec')) && work('service-cidr'),

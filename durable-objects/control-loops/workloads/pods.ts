@@ -1,11 +1,12 @@
 /** Pods as the controllers of workloads see, create and delete them. */
 import { at, condition, int, mapOf, objects, text } from '../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../src/api/object.ts';
-import { isDeleting, isTerminal, nodeNameOf, phaseOf } from '../../../src/resources/controlled.ts';
+import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../src/resources/controlled.ts';
 import { type Cluster, core } from '../cluster.ts';
 import { ApiError, pathOf } from '../connection.ts';
 import { type EventText, inform } from '../events.ts';
 import { controllerReference } from './adoption.ts';
+import { isNamespaceTerminating } from './rejection.ts';
 
 export const pods = core('pods');
 /** Pods created or deleted in one run. Their writes wake the controller for the rest. */
@@ -38,7 +39,6 @@ const readyCondition = (pod: KubeObject): JsonObject | undefined => condition(at
 
 export const isActive = (pod: KubeObject): boolean => !isTerminal(pod) && !isDeleting(pod);
 export const isTerminating = (pod: KubeObject): boolean => !isTerminal(pod) && isDeleting(pod);
-export const isReady = (pod: KubeObject): boolean => readyCondition(pod)?.status === 'True';
 
 const readySince = (pod: KubeObject): number => Date.parse(text(readyCondition(pod)?.lastTransitionTime));
 
@@ -120,7 +120,7 @@ export async function createPods(
     if (i < EVENTS_PER_RUN)
       await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
   });
-  if (error === undefined || error.message.includes('because it is being terminated')) return undefined;
+  if (error === undefined || isNamespaceTerminating(error)) return undefined;
   return { component, reason: 'FailedCreate', message: `Error creating: ${error.message}`, cause: error.message };
 }
 

@@ -7,6 +7,13 @@ import type { Outcome } from '../outcome.ts';
 /** Statuses of a lost race or a busy server, which the queue retries soon. */
 const TRANSIENT: readonly number[] = [404, 409, 429];
 
+/** An error that repeating the request at once would not cure. */
+export const isRejection = (error: unknown): error is ApiError =>
+  error instanceof ApiError && !TRANSIENT.includes(error.code);
+
+export const isNamespaceTerminating = ({ message }: Error): boolean =>
+  message.includes('because it is being terminated');
+
 /** Runs writes. If the API rejects one, as a quota or webhook may for good, it records an event and backs off. */
 export async function unlessRejected(
   cluster: Cluster,
@@ -18,8 +25,8 @@ export async function unlessRejected(
     await write();
     return 'done';
   } catch (error) {
-    if (!(error instanceof ApiError) || TRANSIENT.includes(error.code)) throw error;
-    if (error.message.includes('because it is being terminated')) return 'done';
+    if (!isRejection(error)) throw error;
+    if (isNamespaceTerminating(error)) return 'done';
     return backOff(cluster, subject, describe(error.message));
   }
 }

@@ -6,7 +6,7 @@ import { matchesLabelSelector } from '../../../src/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../src/api/object.ts';
 import type { Resource } from '../../../src/api/resource.ts';
 import { formatTime } from '../../../src/api/time.ts';
-import { isDeleting } from '../../../src/resources/controlled.ts';
+import { isDeleting, isReady } from '../../../src/resources/controlled.ts';
 import { type Cluster, core, type Handler } from '../cluster.ts';
 import { backOff } from '../events.ts';
 import { againIn } from '../outcome.ts';
@@ -19,7 +19,6 @@ import {
   type Failure,
   inDeletionOrder,
   isActive,
-  isReady,
   isTerminating,
   podFromTemplate,
   pods,

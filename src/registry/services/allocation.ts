@@ -5,6 +5,7 @@ import { encodeStored } from '../../codec/stored.ts';
 import { normalizeAddress } from '../../config/fields/network.ts';
 import { recordsOf } from '../../keyspace/pages.ts';
 import type { Condition, Operation } from '../../protocol/keyspace.ts';
+import { ALLOCATOR_LABEL } from '../../resources/controlled.ts';
 import { keyOf } from '../../resources/keys.ts';
 import { recordMeta } from '../../resources/meta.ts';
 import { readConfirmed, type Scope } from '../../resources/scope.ts';
@@ -105,7 +106,7 @@ export class Allocation {
 function addressObject(address: string, parent: { namespace: string; name: string }, time: string): KubeObject {
   const labels = {
     'ipaddress.kubernetes.io/ip-family': familyOf(address),
-    'ipaddress.kubernetes.io/managed-by': 'ipallocator.k8s.io',
+    [ALLOCATOR_LABEL.key]: ALLOCATOR_LABEL.value,
   };
   const fieldsV1 = {
     'f:metadata': {

@@ -6,7 +6,7 @@ import { controllerUser } from '../../authn/loopback.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { became, edited, inNamespace, type Triggered } from '../change.ts';
-import { budgetTerm, isDeleting, isTerminal } from '../controlled.ts';
+import { budgetTerm, isDeleting, isReady, isTerminal } from '../controlled.ts';
 import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
 /** A Recreate rollout waits for the end of its old pods. Only a count of terminating pods shows that in their ReplicaSet. */
@@ -20,8 +20,6 @@ function podEnded(change: WorkloadChange): Triggered {
 }
 
 export const budgetWork = (budget: KubeObject): WorkItem => work('disruption', `budget/${inNamespace(budget)}`);
-
-const isReady = (pod: KubeObject): boolean => condition(at(pod, 'status', 'conditions'), 'Ready')?.status === 'True';
 
 /** Makes no row in a namespace without budgets. */
 function podCounted(change: WorkloadChange): Triggered {

@@ -1,11 +1,11 @@
 /** Wakes the controllers of Endpoints, EndpointSlices and simulated load balancers. */
-import { at, condition, list, size, text } from '../../api/fields.ts';
+import { at, list, size, text } from '../../api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
-import { isDeleting, isTerminal, nodeNameOf } from '../controlled.ts';
+import { isDeleting, isReady, isTerminal, nodeNameOf } from '../controlled.ts';
 import { labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
 export const SERVICE_NAME = 'kubernetes.io/service-name';
@@ -35,9 +35,6 @@ export const canBeEndpoint = (pod: KubeObject): boolean =>
   !isTerminal(pod) && list(at(pod, 'status', 'podIPs')).length > 0;
 
 export const zoneOf = ({ metadata }: KubeObject): string => metadata.labels?.['topology.kubernetes.io/zone'] ?? '';
-
-const isReady = (object: KubeObject): boolean =>
-  condition(at(object, 'status', 'conditions'), 'Ready')?.status === 'True';
 
 /** What a node adds to the capacity of its zone, for `topology-mode: Auto`. Undefined for one that does not count. */
 export function zoneCapacityOf(node: KubeObject): { zone: string; cpu: string } | undefined {

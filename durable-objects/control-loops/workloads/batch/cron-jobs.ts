@@ -6,6 +6,7 @@ import type { Cluster } from '../../cluster.ts';
 import { ApiError, pathOf } from '../../connection.ts';
 import { backOff, type EventText, inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
+import { isNamespaceTerminating } from '../rejection.ts';
 import {
   beyondHistoryLimits,
   type History,
@@ -84,7 +85,7 @@ async function start(
   }
   const created = await cluster.api.create(pathOf(jobs, cronJob.metadata.namespace!), job).catch(rejection);
   if (created instanceof ApiError) {
-    const isFinal = created.reason === 'AlreadyExists' || created.message.includes('because it is being terminated');
+    const isFinal = created.reason === 'AlreadyExists' || isNamespaceTerminating(created);
     const failure = { component, reason: 'FailedCreate', message: `Error creating job: ${created.message}` };
     return { history: { ...history, active }, failure: isFinal ? undefined : failure };
   }

@@ -1,9 +1,9 @@
 /** The pods of a Job: what its controller keeps of one, and how it makes one. */
 import { at, condition, int, mapOf, objects, present, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
-import { hasFinalizer, isDeleting, phaseOf } from '../../../../src/resources/controlled.ts';
+import { hasFinalizer, isDeleting, isReady, phaseOf } from '../../../../src/resources/controlled.ts';
 import { JOB_TRACKING } from '../../../../src/resources/workload-triggers/batch.ts';
-import { isActive, isReady, isTerminating, podFromTemplate, slimPod } from '../pods.ts';
+import { isActive, isTerminating, podFromTemplate, slimPod } from '../pods.ts';
 import { type FailureMatch, matchFailurePolicy } from './job-policies.ts';
 
 const INDEX = 'batch.kubernetes.io/job-completion-index';

@@ -2,9 +2,8 @@
 import { at, condition, int, mapOf, objects, present, text, texts } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../../src/api/object.ts';
 import { formatTime } from '../../../../src/api/time.ts';
-import { isDeleting } from '../../../../src/resources/controlled.ts';
+import { isDeleting, isReady } from '../../../../src/resources/controlled.ts';
 import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
-import { isReady } from '../pods.ts';
 import { scaledValue } from '../sets/budget.ts';
 
 const ALLOWED = 'DisruptionAllowed';

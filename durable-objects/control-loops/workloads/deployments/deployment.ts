@@ -8,11 +8,12 @@ import { inNamespace } from '../../../../src/resources/change.ts';
 import { isTerminal } from '../../../../src/resources/controlled.ts';
 import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
-import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
+import { isConflict, pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { apps, claim } from '../adoption.ts';
 import { pods } from '../pods.ts';
+import { isNamespaceTerminating, isRejection } from '../rejection.ts';
 import { awaitsOldPods, type Plan, plan } from './plan.ts';
 import { classify, collisionsOf, REVISION, type SetSummary, summarize } from './revisions.ts';
 import { type Rollback, requestedRollback, rolledBack } from './rollback.ts';
@@ -24,10 +25,6 @@ const component = 'deployment-controller';
 /** More collisions than this are no accident. */
 const PROMPT_COLLISIONS = 3;
 const MAX_COLLISION_DELAY_MS = 3_600_000;
-
-/** An error that repeating the request at once would not cure. */
-const isRejection = (error: unknown): error is ApiError =>
-  error instanceof ApiError && ![404, 409, 429].includes(error.code);
 
 async function hasLivePods(cluster: Cluster, namespace: string, sets: readonly SetSummary[]): Promise<boolean> {
   for (const { uid } of sets) {
@@ -73,7 +70,7 @@ async function createSet(cluster: Cluster, deployment: KubeObject, set: KubeObje
   } catch (error) {
     if (isConflict(error)) return avoidCollision(cluster, deployment, name);
     if (!isRejection(error)) throw error;
-    if (error.message.includes('because it is being terminated')) return 'done';
+    if (isNamespaceTerminating(error)) return 'done';
     const text = {
       reason: 'ReplicaSetCreateError',
       message: `Failed to create new replica set "${name}": ${error.message}`,

@@ -2,9 +2,9 @@
 import { at, int } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
-import { isDeleting, isTerminal, nodeNameOf, phaseOf } from '../../../../src/resources/controlled.ts';
+import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../../src/resources/controlled.ts';
 import { compareText } from '../../../../src/util/go-strings.ts';
-import { availableAt, isActive, isReady } from '../pods.ts';
+import { availableAt, isActive } from '../pods.ts';
 import { scaledValue } from './budget.ts';
 import { type Fit, isUpdated } from './daemon-pods.ts';
 import { revisionLabelOf } from './revisions.ts';

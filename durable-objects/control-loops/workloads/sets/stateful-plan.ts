@@ -1,8 +1,8 @@
 /** What a StatefulSet needs next, and its status. */
 import { at, int, present } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../../src/api/object.ts';
-import { isDeleting, isTerminal, phaseOf } from '../../../../src/resources/controlled.ts';
-import { availableAt, BURST, isReady } from '../pods.ts';
+import { isDeleting, isReady, isTerminal, phaseOf } from '../../../../src/resources/controlled.ts';
+import { availableAt, BURST } from '../pods.ts';
 import { scaledValue } from './budget.ts';
 import { revisionLabelOf } from './revisions.ts';
 import {
