@@ -6,6 +6,7 @@ import { visitPage } from '../keyspace/single-page.ts';
 import { CompactedError, type ListRequest, type Revision, type StoredRecord } from '../protocol/keyspace.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { expired, StatusError } from '../status/status.ts';
+import { withCustomFields } from './custom-fields.ts';
 import { deleteRecords } from './delete.ts';
 import { deleteCursorOf, respondWithCursor } from './delete-cursor.ts';
 import { warnOfOrphans } from './deletes.ts';
@@ -18,7 +19,8 @@ const NOT_LISTED =
 type Remove = (records: readonly StoredRecord[]) => Promise<void>;
 
 /** DELETE of a collection. Responds with the list of what was there, as it was. */
-export async function serveDeleteCollection(ctx: RequestContext, resource: Resource): Promise<Response> {
+export async function serveDeleteCollection(context: RequestContext, resource: Resource): Promise<Response> {
+  const ctx = withCustomFields(context, resource);
   // Rejects an invalid response format before anything is deleted.
   presenterOf(ctx, resource, formOf(ctx, resource, true));
   const selection = parseListOptions(ctx.url.searchParams, resource);

@@ -16,6 +16,7 @@ import { type ListOptions, listConsistency, parseListOptions } from '../request/
 import type { Negotiated } from '../request/negotiate.ts';
 import { collectionPrefix, selectorOf } from '../resources/keys.ts';
 import { badRequest, expired } from '../status/status.ts';
+import { withCustomFields } from './custom-fields.ts';
 import { ListBody } from './list-body.ts';
 import { type ListEncoding, listEncoding } from './list-encoding.ts';
 import { ListSurvey, metadataOf } from './list-survey.ts';
@@ -55,7 +56,7 @@ export function listError(error: unknown, { prefix, after }: ListRequest, tenant
 
 /** GET of a collection. */
 export async function serveList(ctx: RequestContext, resource: Resource): Promise<Response> {
-  const responder = new ListResponder(ctx, resource);
+  const responder = new ListResponder(withCustomFields(ctx, resource), resource);
   return responder.list(listRequestOf(ctx, resource, parseListOptions(ctx.url.searchParams, resource)));
 }
 

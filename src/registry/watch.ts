@@ -14,6 +14,7 @@ import { badRequest } from '../status/status.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import { type WatchLease, watchQuota } from '../util/watch-quota.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
+import { withCustomFields } from './custom-fields.ts';
 import { definitionChange } from './definition-watch.ts';
 import { WatchEncoder } from './watch-encoder.ts';
 import { WatchPump } from './watch-pump.ts';
@@ -59,7 +60,7 @@ export async function serveWatch(ctx: RequestContext, resource: Resource, forceW
   );
   const request = watchRequest(ctx, resource, options, forceWatch);
   const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
-  const { stream, lease } = await openWithinQuota(ctx, request, idleBytes(ctx, resource));
+  const { stream, lease } = await openWithinQuota(withCustomFields(ctx, resource), request, idleBytes(ctx, resource));
   const pump = new WatchPump({
     stream,
     encoder,

@@ -57,7 +57,10 @@ interface Extractor {
   siblings: readonly Sibling[];
 }
 
-const META_FIELDS: ReadonlySet<string> = new Set(['metadata.name', 'metadata.namespace']);
+export const META_FIELDS: ReadonlySet<string> = new Set(['metadata.name', 'metadata.namespace']);
+
+/** The value at a dotted path, as field selectors compare it. */
+export const fieldValue = (object: KubeObject, field: string): string => text(at(object, field.split('.')));
 
 function pathsOf(resource: Resource): [string, readonly string[]][] {
   return resource.fields.filter((f) => !META_FIELDS.has(f)).map((f) => [f, f.split('.')]);
