@@ -5,6 +5,7 @@ import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../config/fields/keys.ts';
 import type { RequestContext } from '../context/context.ts';
 import { isSimulated, isSimulatedAddress } from '../meta/simulation.ts';
 import { badRequest, notFound, plainError, type StatusError } from '../status/status.ts';
+import { kubeletIdentityOf } from '../tenants/kubelet-identity.ts';
 import type { Location } from './backend.ts';
 import { authorityOf } from './target.ts';
 
@@ -44,9 +45,10 @@ export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kube
   const reported = int(objectAt(objectAt(status, 'daemonEndpoints'), 'kubeletEndpoint').Port);
   const port = String(reported > 0 ? reported : (settings?.port ?? KUBELET_PORT));
   const authority = settings?.authority ?? '';
+  const identity = ctx.config && (await kubeletIdentityOf(ctx.config));
   const peer = {
     ...(authority === '' ? { insecure: true } : { authority }),
-    ...(settings?.identity && { identity: settings.identity }),
+    ...(identity && { identity }),
   };
   return { host, port, origin: `https://${authorityOf(host, port)}`, peer };
 }

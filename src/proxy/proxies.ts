@@ -19,8 +19,11 @@ const pods = builtinRow('v1', 'pods');
 /** Where a target is, without the path. */
 type Found = Pick<Location, 'origin' | 'peer'>;
 
-const originOf = ({ scheme }: Target, host: string, port: string) =>
-  `${scheme === '' ? 'http' : scheme}://${authorityOf(host, port)}`;
+/** As upstream, any certificate is accepted: the backend is called by its address, which no certificate names. */
+const foundAt = ({ scheme }: Target, host: string, port: string): Found => ({
+  origin: `${scheme === '' ? 'http' : scheme}://${authorityOf(host, port)}`,
+  ...(scheme === 'https' && { peer: { insecure: true } }),
+});
 
 /** Whether a host is one of this machine, or not to be called for another reason. */
 const isForbidden = (host: string) => (isAddress(host) ? !isGlobalUnicast(host) : /^(.+\.)?localhost\.?$/i.test(host));
@@ -29,7 +32,7 @@ async function nodeLocation(ctx: RequestContext, target: Target): Promise<Found>
   const kubelet = await kubeletOf(ctx, target.name);
   if (isForbidden(kubelet.host)) throw badRequest('address not allowed');
   if (target.port === '' || target.port === kubelet.port) return kubelet;
-  return { origin: originOf(target, kubelet.host, target.port) };
+  return foundAt(target, kubelet.host, target.port);
 }
 
 async function podLocation(ctx: RequestContext, target: Target): Promise<Found> {
@@ -41,7 +44,7 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   if (isSimulatedAddress(address, ctx.config?.simulatedNodes)) throw noContainerRuns(`pod ${target.name}`);
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
   const port = target.port === '' && first !== undefined ? String(int(first.containerPort)) : target.port;
-  return { origin: originOf(target, address, port) };
+  return foundAt(target, address, port);
 }
 
 /** The name of the port of a service that a target asks for. Throws 404 and 503. */
@@ -83,8 +86,7 @@ async function serviceLocation(ctx: RequestContext, target: Target, id: string):
     if (port === undefined) continue;
     for (const address of shuffled(objectsAt(subset, 'addresses'))) {
       if (isSimulatedAddress(text(address.ip), ctx.config?.simulatedNodes)) isSimulated = true;
-      else if (await isPods(ctx, address))
-        return { origin: originOf(target, text(address.ip), String(int(port.port))) };
+      else if (await isPods(ctx, address)) return foundAt(target, text(address.ip), String(int(port.port)));
     }
   }
   throw isSimulated ? noContainerRuns(`every pod of service ${target.name}`) : none(id);

@@ -56,6 +56,16 @@ describe('requests passed on', () => {
     expect(sent.map((request) => request.url)).toEqual([url]);
   });
 
+  test.each([
+    `${ns}/pods/https:p:443/proxy/`,
+    `${ns}/services/https:s:web/proxy/`,
+    '/api/v1/nodes/https:n:30443/proxy/',
+  ])('%s accepts any certificate and presents none', async (path) => {
+    const { call, sent } = await cluster(ok);
+    await call('GET', path);
+    expect([sent[0]?.insecure, sent[0]?.identity]).toEqual([true, undefined]);
+  });
+
   test('a node is reached through its kubelet', async () => {
     const { call, sent } = await cluster(ok);
     await call('GET', '/api/v1/nodes/n/proxy/metrics');

@@ -90,7 +90,10 @@ export const serviceAccountFlags: readonly FlagGroup[] = [
 const kubeletFlags = flagGroup(
   {
     'kubelet-certificate-authority': { type: file, help: "CAs of kubelets' certificates; by default any is accepted" },
-    'kubelet-client-certificate': { type: file, help: 'certificate to present to kubelets' },
+    'kubelet-client-certificate': {
+      type: file,
+      help: 'certificate to present to kubelets; by default the signing CA issues one',
+    },
     'kubelet-client-key': { type: file, help: 'its key' },
     'kubelet-preferred-address-types': {
       type: list(string('TYPE')),

@@ -3,6 +3,7 @@ import type { UserInfo } from '../../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { fieldRequirements } from '../../authz/attributes.ts';
 import { authorize } from '../../authz/index.ts';
+import { kubeletClientVerdict } from '../../authz/kubelet-client.ts';
 import { selectorFaults } from '../../authz/review-selectors.ts';
 import { rulesOf } from '../../authz/rules.ts';
 import type { Config } from '../../config/index.ts';
@@ -178,7 +179,8 @@ async function accessReview(ctx: RequestContext, body: KubeObject, review: Acces
   if (faults.length > 0) throw invalid({ group: GROUP, name: '' }, '', faults);
   const { attributes, notes } = reviewAttributes(spec, review.named ? subjectOf(spec) : ctx.user);
   const policy = await currentPolicy(ctx);
-  const { decision, reason, error } = await authorize(attributes, policy.data());
+  const forKubelet = review.named ? kubeletClientVerdict(attributes) : undefined;
+  const { decision, reason, error } = forKubelet ?? (await authorize(attributes, policy.data()));
   const troubles = error === undefined ? notes : [error, ...notes];
   return {
     ...body,
