@@ -51,10 +51,12 @@ export async function startReference(
   folder: string,
   credential: 'certificate' | 'token' = 'certificate',
   etcdMembers: 1 | 3 = 3,
+  fixedPort?: number,
+  moreFlags: readonly string[] = [],
 ): Promise<Server & { startMs: number }> {
   if (!referenceBinaries.met()) throw new Error(`The reference needs ${referenceBinaries.name}.`);
   const { ca, admin } = await clusterKeys(join(folder, 'pki'), ['127.0.0.1']);
-  const [port, token, file] = [await freePort(), randomUUID(), join(folder, 'kubeconfig')];
+  const [port, token, file] = [fixedPort ?? (await freePort()), randomUUID(), join(folder, 'kubeconfig')];
   writePrivately(join(folder, 'tokens.csv'), `${token},admin,admin,system:masters\n`);
   writePrivately(file, kubeconfig(`https://127.0.0.1:${port}`, ca.cert, credential === 'token' ? { token } : admin));
   const started = performance.now();
@@ -77,7 +79,7 @@ export async function startReference(
       'service-account-key-file': 'pki/server.crt',
       'service-account-signing-key-file': 'pki/server.key',
       'service-cluster-ip-range': '10.96.0.0/16',
-    }),
+    }).concat(moreFlags),
   );
   const api = new Api(file);
   await processes.waitFor(() => api.get('/readyz', bearer(token)));

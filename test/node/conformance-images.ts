@@ -1,0 +1,107 @@
+/** Stand-ins for the images that conformance tests run, from Kubernetes' Go module and Debian. */
+import { chmodSync, copyFileSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { BINARIES } from '../bench/reference.ts';
+import { materialPath } from '../runner/requirements.ts';
+import { type Image, type Layer, packImages } from './image-archive.ts';
+import { busybox } from './images.ts';
+import { CACHE, cached, libraryFolder, unpackDebian } from './programs.ts';
+import { run } from './run.ts';
+
+const REGISTRY = 'registry.k8s.io/e2e-test-images';
+const TOOLS = join(CACHE, 'image-tools');
+const BUILT = join(CACHE, 'image-programs');
+const NGINX = `user root;
+error_log stderr;
+pid /tmp/nginx.pid;
+events {}
+http {
+  access_log /dev/stdout;
+  server { listen 80; root /usr/share/nginx/html; }
+}
+`;
+
+export const kubernetesSource = async (): Promise<string> =>
+  (await run(['go', 'list', '-m', '-f', '{{.Dir}}', 'k8s.io/kubernetes'], { cwd: materialPath('suites') })).trim();
+
+/** Builds with a copy of the suites' go.mod, to which Go may add. */
+async function buildPrograms(folder: string): Promise<void> {
+  for (const file of ['go.mod', 'go.sum']) copyFileSync(materialPath(`suites/${file}`), join(folder, file));
+  const packages = ['agnhost', 'nonewprivs'].map((name) => `k8s.io/kubernetes/test/images/${name}`);
+  await run(['go', 'build', '-mod=mod', '-ldflags=-s -w', '-o', '.', ...packages, 'k8s.io/sample-apiserver'], {
+    cwd: folder,
+  });
+}
+
+function images(sources: string): Image[] {
+  const tools =
+    (paths: Record<string, string>): Layer =>
+    async (files) => {
+      for (const [path, source] of Object.entries(paths)) await files.program(path, source, libraryFolder(TOOLS));
+    };
+  const network = tools({
+    '/usr/bin/curl': join(TOOLS, 'usr/bin/curl'),
+    '/usr/bin/dig': join(TOOLS, 'usr/bin/dig'),
+    '/usr/bin/getent': '/usr/bin/getent',
+    '/usr/bin/nc': join(TOOLS, 'bin/nc.openbsd'),
+    '/usr/bin/nslookup': join(TOOLS, 'usr/bin/nslookup'),
+  });
+  const agnhost: Layer = async (files) => {
+    await files.program('/agnhost', join(BUILT, 'agnhost'));
+    files.link('/agnhost-2', 'agnhost');
+    for (const file of ['localhost.crt', 'localhost.key']) files.copy(file, join(sources, 'agnhost/porter', file));
+    mkdirSync(files.place('/uploads'));
+    files.write('/etc/nsswitch.conf', 'hosts: files dns\n');
+    files.write('/etc/passwd', 'root:x:0:0::/:/bin/sh\nuser-defined-in-image:x:1000:1000::/:/bin/sh\n');
+    files.write('/etc/group', 'root:x:0:\ngroup-defined-in-image:x:50000:user-defined-in-image\n');
+  };
+  const nginx: Layer = async (files) => {
+    await tools({ '/usr/sbin/nginx': join(TOOLS, 'usr/sbin/nginx') })(files);
+    files.write('/etc/nginx/nginx.conf', NGINX);
+    files.write('/usr/share/nginx/html/index.html', 'Welcome to nginx!\n');
+    mkdirSync(files.place('/var/lib/nginx'));
+  };
+  const nonewprivs: Layer = async (files) => {
+    await files.program('/usr/local/bin/nnp', join(BUILT, 'nonewprivs'));
+    chmodSync(join(files.root, 'usr/local/bin/nnp'), 0o6755);
+  };
+  const server = { layers: [busybox, network, agnhost], entrypoint: ['/agnhost'] };
+  const pet = (name: string): Image => ({
+    ...server,
+    names: [`${REGISTRY}/${name}:1.8`],
+    layers: [...server.layers, (files) => files.copy('/data.json', join(sources, name, 'html/data.json'))],
+    command: ['test-webserver'],
+  });
+  return [
+    { ...server, names: [`${REGISTRY}/agnhost:2.63.0`, `${REGISTRY}/agnhost:2.55`], command: ['pause'] },
+    pet('kitten'),
+    pet('nautilus'),
+    { names: [`${REGISTRY}/glibc-dns-testing:2.0.0`], layers: server.layers, command: ['bash'] },
+    {
+      names: [`${REGISTRY}/nginx:1.15-4`, `${REGISTRY}/nginx:1.27-0`],
+      layers: [busybox, network, nginx],
+      command: ['nginx', '-g', 'daemon off;'],
+    },
+    { names: [`${REGISTRY}/nonewprivs:1.4`], layers: [busybox, nonewprivs], command: ['nnp'] },
+    {
+      names: [`${REGISTRY}/sample-apiserver:1.29.2`],
+      layers: [busybox, tools({ '/sample-apiserver': join(BUILT, 'sample-apiserver') })],
+      entrypoint: ['/sample-apiserver'],
+    },
+    {
+      names: ['registry.k8s.io/etcd:3.6.8-0'],
+      layers: [busybox, tools({ '/usr/local/bin/etcd': join(BINARIES, 'etcd') })],
+    },
+  ];
+}
+
+/** Returns the archive. Needs the network unless it is in the cache. */
+export async function conformanceImages(): Promise<string> {
+  const folder = join(CACHE, 'conformance-images');
+  await cached(folder, async (into) => {
+    await cached(TOOLS, (tools) => unpackDebian(tools, ['bind9-dnsutils', 'curl', 'netcat-openbsd', 'nginx']));
+    await cached(BUILT, buildPrograms);
+    await packImages(join(into, 'images.tar'), images(join(await kubernetesSource(), 'test/images')));
+  });
+  return join(folder, 'images.tar');
+}

@@ -1,0 +1,96 @@
+/** The two ways in which a machine becomes a node. */
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { CHECKOUT, type Command } from '../runner/execute.ts';
+import type { Daemon, Machine } from './machine.ts';
+import { SERVER_ADDRESS, SERVER_URL } from './network.ts';
+import { eventually, run } from './run.ts';
+import type { ControlPlane } from './servers.ts';
+
+export type Kubectl = (args: string[], input?: string) => Promise<string>;
+
+const GUNWALE: Command = [process.execPath, join(CHECKOUT, 'src/cli/gunwale.mjs')];
+const AGENT_STATE = '/var/lib/gunwale';
+const KUBELET_CONFIGURATION = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
+
+/** What a kubelet needs to run in namespaces, on cgroup v1 and without a registry. */
+const overrides = (): object => ({
+  ...KUBELET_CONFIGURATION,
+  cgroupDriver: 'cgroupfs',
+  failCgroupV1: false,
+  failSwapOn: false,
+  protectKernelDefaults: true,
+  oomScoreAdj: 0,
+  maxOpenFiles: Number(/^Max open files +\d+ +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))![1]),
+  volumePluginDir: '/var/lib/kubelet/volume-plugins',
+  resolvConf: '/etc/resolv.conf',
+  imageGCHighThresholdPercent: 100,
+  evictionHard: { 'memory.available': '100Mi' },
+  syncFrequency: '10s',
+});
+
+/** Writes /etc/kubernetes/kubelet.conf.d, for the kubelet's `--config-dir`. */
+export function writeKubeletOverrides(machine: Machine): Promise<void> {
+  return machine.write('/etc/kubernetes/kubelet.conf.d/50-test-node.conf', JSON.stringify(overrides()));
+}
+
+function startKubelet(machine: Machine, kubelet: string, flags: string[]): void {
+  const common = ['--config-dir=/etc/kubernetes/kubelet.conf.d', `--node-ip=${machine.address}`, '--v=2'];
+  machine.start('kubelet', [kubelet, ...common, ...flags]);
+}
+
+/** Returns a bootstrap token whose holders get client certificates without further approval. */
+export async function allowBootstrap(kubectl: Kubectl): Promise<string> {
+  const [id, secret] = [3, 8].map((bytes) => randomBytes(bytes).toString('hex'));
+  const token = {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { namespace: 'kube-system', name: `bootstrap-token-${id}` },
+    type: 'bootstrap.kubernetes.io/token',
+    stringData: { 'token-id': id, 'token-secret': secret, 'usage-bootstrap-authentication': 'true' },
+  };
+  const roles = ['system:node-bootstrapper', 'system:certificates.k8s.io:certificatesigningrequests:nodeclient'];
+  const bindings = roles.map((name) => ({
+    apiVersion: 'rbac.authorization.k8s.io/v1',
+    kind: 'ClusterRoleBinding',
+    metadata: { generateName: 'test-node-' },
+    roleRef: { kind: 'ClusterRole', name },
+    subjects: [{ kind: 'Group', name: 'system:bootstrappers' }],
+  }));
+  await kubectl(['create', '-f', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items: [token, ...bindings] }));
+  return `${id}.${secret}`;
+}
+
+export async function joinByBootstrap(machine: Machine, kubelet: string, ca: string, token: string): Promise<void> {
+  const configuration = {
+    ...KUBELET_CONFIGURATION,
+    authentication: { x509: { clientCAFile: '/etc/kubernetes/ca.crt' } },
+    clusterDomain: 'cluster.local',
+    clusterDNS: ['10.0.0.10'],
+  };
+  await machine.write('/etc/kubernetes/ca.crt', ca);
+  await machine.write('/etc/kubernetes/kubelet.yaml', JSON.stringify(configuration));
+  await machine.write('/etc/kubernetes/bootstrap.kubeconfig', kubeconfig(SERVER_URL, ca, { token }));
+  startKubelet(machine, kubelet, [
+    '--config=/etc/kubernetes/kubelet.yaml',
+    '--bootstrap-kubeconfig=/etc/kubernetes/bootstrap.kubeconfig',
+    '--kubeconfig=/etc/kubernetes/kubelet.kubeconfig',
+  ]);
+}
+
+/** Runs the command that `gunwale node token` prints. Returns the agent. */
+export async function joinByAgent(machine: Machine, kubelet: string, { data }: ControlPlane): Promise<Daemon> {
+  const env = { KUBECONFIG: join(data, 'operator.kubeconfig') };
+  const printed = await run([...GUNWALE, 'node', 'token', 'default', '--service-traffic'], { env });
+  const line = /^gunwale (agent .*)/m.exec(printed)![1]!;
+  const args = line.replace(/(?<=https:\/\/)(127\.0\.0\.1|localhost)/, SERVER_ADDRESS).split(' ');
+  const agent = machine.start('agent', [...GUNWALE, ...args]);
+  await eventually(`the agent of ${machine.name}`, () => /^Ready/m.test(agent.output()));
+  startKubelet(machine, kubelet, [
+    `--config=${AGENT_STATE}/kubelet.yaml`,
+    `--kubeconfig=${AGENT_STATE}/kubelet.kubeconfig`,
+  ]);
+  return agent;
+}

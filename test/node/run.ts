@@ -1,0 +1,36 @@
+import { execFile } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from '../runner/execute.ts';
+
+export interface RunOptions {
+  input?: string;
+  cwd?: string;
+  /** Added to the environment of this process. */
+  env?: NodeJS.ProcessEnv;
+}
+
+/** Resolves with the command's stdout. Rejects with its stderr. */
+export function run([program, ...args]: Command, { input, cwd, env }: RunOptions = {}): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const options = { cwd, env: { ...process.env, ...env }, maxBuffer: 64 * 2 ** 20 };
+    const child = execFile(program, args, options, (error, stdout) => (error ? reject(error) : resolve(stdout)));
+    // The exit code reports a program that ends without reading its input.
+    child.stdin!.on('error', () => {}).end(input);
+  });
+}
+
+const WAIT_MS = 240_000;
+
+/** Repeats `attempt` until it resolves with anything but `false`. */
+export async function eventually<T>(what: string, attempt: () => Promise<T | false> | T | false): Promise<T> {
+  let cause: unknown;
+  for (const deadline = Date.now() + WAIT_MS; Date.now() < deadline; await sleep(500)) {
+    try {
+      const value = await attempt();
+      if (value !== false) return value;
+    } catch (error) {
+      cause = error;
+    }
+  }
+  throw new Error(`Timed out waiting for ${what}.`, { cause });
+}

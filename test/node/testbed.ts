@@ -1,0 +1,98 @@
+/** A control plane with real nodes, all in namespaces on this machine. */
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { CHECKOUT } from '../runner/execute.ts';
+import { findKubectl } from '../runner/kubectl.ts';
+import { installAddons } from './addons.ts';
+import { baseImages } from './images.ts';
+import { allowBootstrap, joinByAgent, joinByBootstrap, type Kubectl, writeKubeletOverrides } from './join.ts';
+import { type Daemon, Machine } from './machine.ts';
+import { blockInbound, connect, createNetwork, routeToPods, SERVER_URL } from './network.ts';
+import { KUBELETS, type KubeletVersion } from './programs.ts';
+import { eventually, run } from './run.ts';
+import { type ControlPlane, SERVERS, startRealControllers } from './servers.ts';
+
+export interface TestbedOptions {
+  server: keyof typeof SERVERS;
+  /** Default: `agent` for the edge rig, else `bootstrap`. With `none` the machines run only containerd. */
+  join?: 'agent' | 'bootstrap' | 'none';
+  /** Runs kube-controller-manager and kube-scheduler in place of Gunwale's controllers. */
+  realControllers?: boolean;
+  /** Default: 1. */
+  nodes?: number;
+  /** Default: 1.34. */
+  kubelet?: KubeletVersion;
+  /** More flags for the server. */
+  flags?: readonly string[];
+  /** More image archives. */
+  images?: readonly string[];
+  /** A new folder that keeps the logs. Default: a temporary one. */
+  out?: string;
+}
+
+export interface Testbed extends AsyncDisposable {
+  folder: string;
+  server: ControlPlane;
+  machines: Machine[];
+  agents: Daemon[];
+  kubectl: Kubectl;
+}
+
+export const kubectlProgram = (): string =>
+  findKubectl(join(CHECKOUT, 'node_modules'), join(CHECKOUT, 'node_modules/.cache/gunwale'));
+
+/** Needs `fetchPrograms` and a new network namespace. Resolves when the nodes and DNS are ready. */
+export async function startTestbed(options: TestbedOptions): Promise<Testbed> {
+  await using resources = new AsyncDisposableStack();
+  const { server: kind, nodes = 1, kubelet = '1.34', flags = [], images = [] } = options;
+  const { join: method = kind === 'edge' ? 'agent' : 'bootstrap', realControllers = kind === 'reference' } = options;
+  const folder = options.out ?? mkdtempSync(join(tmpdir(), 'gunwale-testbed-'));
+  mkdirSync(folder, { recursive: true });
+  if (readdirSync(folder).length > 0) throw new Error(`${folder} is not empty.`);
+  if (options.out === undefined) resources.defer(() => rmSync(folder, { recursive: true }));
+  resources.use(await createNetwork());
+
+  const controllerFlags =
+    kind === 'reference' ? [] : [realControllers ? '--control-loops=none' : '--workload-controllers'];
+  const server = await SERVERS[kind](folder, [...controllerFlags, ...flags], resources);
+  if (realControllers)
+    resources.adopt(await startRealControllers(server, join(folder, 'controllers')), (started) => started.stop());
+  const common = [kubectlProgram(), `--kubeconfig=${server.kubeconfig}`, `--cache-dir=${folder}/cache`] as const;
+  const kubectl: Kubectl = (args, input) => run([...common, ...args], { input });
+
+  const archives = [await baseImages(), ...images];
+  const machines = Array.from({ length: nodes }, (_, index) => new Machine(folder, index + 1));
+  for (const machine of machines) {
+    resources.defer(machine.stop);
+    await machine.boot();
+    await connect(machine, machines);
+    await writeKubeletOverrides(machine);
+  }
+  await Promise.all(machines.map((machine) => machine.startContainerd(archives)));
+
+  const agents: Daemon[] = [];
+  const program = join(KUBELETS[kubelet], 'kubelet');
+  if (method === 'agent') await Promise.all(machines.map(blockInbound));
+  else await routeToPods(machines);
+  if (method !== 'none') {
+    const ca = await eventually('kube-root-ca.crt', () =>
+      kubectl(['get', 'configmap', 'kube-root-ca.crt', '-o', 'jsonpath={.data.ca\\.crt}']),
+    );
+    for (const machine of machines) {
+      if (method === 'agent') agents.push(await joinByAgent(machine, program, server));
+      else await joinByBootstrap(machine, program, ca, await allowBootstrap(kubectl));
+    }
+    const names = machines.map(({ name }) => `node/${name}`);
+    await eventually('Ready nodes', () => kubectl(['wait', '--for=condition=Ready', '--timeout=10s', ...names]));
+    await installAddons(
+      kubectl,
+      machines,
+      KUBELETS[kubelet],
+      method === 'agent' ? 'https://240.0.0.1:6443' : SERVER_URL,
+      ca,
+    );
+  }
+  const kept = resources.move();
+  return { folder, server, machines, agents, kubectl, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+}
