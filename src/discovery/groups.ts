@@ -11,7 +11,7 @@ const customVerbOrder: Verb[] = ['delete', 'deletecollection', 'get', 'list', 'p
 export const verbsOf = (row: Resource): string[] =>
   row.custom === undefined ? [...row.verbs] : customVerbOrder.filter((verb) => row.verbs.has(verb));
 
-/** `/api`. `host` is the address that the client has used. */
+/** `/api`. */
 export const apiVersions = (host: string): JsonObject => ({
   kind: 'APIVersions',
   versions: ['v1'],

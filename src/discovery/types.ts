@@ -17,7 +17,7 @@ export interface DiscoveryRequest {
   headers: ClientHeaders;
   cf?: Request['cf'];
   query: URLSearchParams;
-  /** Address that the client has used, `host:port`. */
+  /** The server's address for clients, `host:port`. */
   host: string;
   /** Told of documents that are answered, for the audit and the metrics. */
   answered?: (body: Uint8Array, contentType: string) => void;

@@ -3,6 +3,7 @@ import { serveAggregated } from '../aggregation/serve.ts';
 import { ANONYMOUS } from '../api/identity.ts';
 import { serveIssuer } from '../authn/issuer.ts';
 import { externalAddress } from '../config/fields/keys.ts';
+import { advertisedAddress } from '../config/fields/network.ts';
 import { isServed, servedApis } from '../config/served-apis.ts';
 import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery, unknownPath } from '../discovery/routes.ts';
@@ -87,7 +88,7 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       signal,
       cf: request.cf,
       query: url.searchParams,
-      host: externalAddress(deps.config) ?? url.host,
+      host: externalAddress(deps.config) ?? advertisedAddress(deps.config) ?? url.host,
       ...(ctx.answered && { answered: ctx.answered }),
     },
     {

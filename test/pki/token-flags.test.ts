@@ -149,6 +149,15 @@ test.each([
   expect((await cluster.admin(DISCOVERY)).body.jwks_uri).toBe(`https://${address}${prefix}${JWKS}`);
 });
 
+test('/api names the advertised address in the cluster that it leads to', async () => {
+  const addressIn = async (name: string): Promise<string> => {
+    const cluster = await FlaggedCluster.create('--advertise-address=192.0.2.1', name);
+    return (await cluster.admin('/api')).body.serverAddressByClientCIDRs[0].serverAddress;
+  };
+  expect(await addressIn('default')).toBe('192.0.2.1:6443');
+  expect(await addressIn('team')).not.toContain('192.0.2.1');
+});
+
 test.each([
   ['--service-account-issuer=', 'must not be empty'],
   ['--service-account-issuer=a --service-account-issuer=a', '"a" is already specified'],

@@ -35,6 +35,13 @@ export function kubernetesServiceAddress(ranges: string): string {
   return addressText(primary.family, masked(primary) + 1n);
 }
 
+/** By convention the tenth address of the primary range. Undefined if the range is too small. */
+export function clusterDnsAddress(ranges: string): string | undefined {
+  const primary = parseCidr(serviceRanges(ranges)[0]!)!;
+  const hostBits = (primary.family === 4 ? 32 : 128) - primary.length;
+  return hostBits < 4 ? undefined : addressText(primary.family, masked(primary) + 10n);
+}
+
 export interface PortRange {
   first: number;
   last: number;
@@ -112,3 +119,12 @@ export function advertiseError(
 /** The endpoint of the `kubernetes` Service. The default is the loopback address of the Service's family. */
 export const endpointAddress = ({ advertiseAddress, serviceClusterIPRange }: NetworkSettings): string =>
   advertiseAddress === DEFAULT_ADVERTISE_ADDRESS && isIPv6Primary(serviceClusterIPRange) ? '::1' : advertiseAddress;
+
+/** `host:port`, if an address is advertised. It leads to cluster `default` only. */
+export function advertisedAddress(
+  config: NetworkSettings & { securePort: number; tenant: { name: string } },
+): string | undefined {
+  const { advertiseAddress, securePort, tenant } = config;
+  const isAdvertised = tenant.name === 'default' && advertiseAddress !== DEFAULT_ADVERTISE_ADDRESS;
+  return isAdvertised ? hostPort(advertiseAddress, securePort) : undefined;
+}
