@@ -1,16 +1,18 @@
 /** Stand-ins for the images that conformance tests run, from Kubernetes' Go module and Debian. */
-import { chmodSync, copyFileSync, mkdirSync } from 'node:fs';
+import { chmodSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { BINARIES } from '../bench/reference.ts';
 import { materialPath } from '../runner/requirements.ts';
 import { type Image, type Layer, packImages } from './image-archive.ts';
 import { busybox } from './images.ts';
-import { CACHE, cached, libraryFolder, unpackDebian } from './programs.ts';
+import { cached, cachePath, goBuild, libraryFolder, sources, unpackDebian } from './programs.ts';
 import { run } from './run.ts';
 
 const REGISTRY = 'registry.k8s.io/e2e-test-images';
-const TOOLS = join(CACHE, 'image-tools');
-const BUILT = join(CACHE, 'image-programs');
+const DEBIAN_PACKAGES = ['bind9-dnsutils', 'curl', 'netcat-openbsd', 'nginx'];
+const GO_PACKAGES = ['kubernetes/test/images/agnhost', 'kubernetes/test/images/nonewprivs', 'sample-apiserver'];
+const TOOLS = cachePath('image-tools', ...DEBIAN_PACKAGES);
+const BUILT = cachePath('image-programs', ...GO_PACKAGES);
 const NGINX = `user root;
 error_log stderr;
 pid /tmp/nginx.pid;
@@ -24,16 +26,7 @@ http {
 export const kubernetesSource = async (): Promise<string> =>
   (await run(['go', 'list', '-m', '-f', '{{.Dir}}', 'k8s.io/kubernetes'], { cwd: materialPath('suites') })).trim();
 
-/** Builds with a copy of the suites' go.mod, to which Go may add. */
-async function buildPrograms(folder: string): Promise<void> {
-  for (const file of ['go.mod', 'go.sum']) copyFileSync(materialPath(`suites/${file}`), join(folder, file));
-  const packages = ['agnhost', 'nonewprivs'].map((name) => `k8s.io/kubernetes/test/images/${name}`);
-  await run(['go', 'build', '-mod=mod', '-ldflags=-s -w', '-o', '.', ...packages, 'k8s.io/sample-apiserver'], {
-    cwd: folder,
-  });
-}
-
-function images(sources: string): Image[] {
+function images(upstream: string): Image[] {
   const tools =
     (paths: Record<string, string>): Layer =>
     async (files) => {
@@ -49,7 +42,7 @@ function images(sources: string): Image[] {
   const agnhost: Layer = async (files) => {
     await files.program('/agnhost', join(BUILT, 'agnhost'));
     files.link('/agnhost-2', 'agnhost');
-    for (const file of ['localhost.crt', 'localhost.key']) files.copy(file, join(sources, 'agnhost/porter', file));
+    for (const file of ['localhost.crt', 'localhost.key']) files.copy(file, join(upstream, 'agnhost/porter', file));
     mkdirSync(files.place('/uploads'));
     files.write('/etc/nsswitch.conf', 'hosts: files dns\n');
     files.write('/etc/passwd', 'root:x:0:0::/:/bin/sh\nuser-defined-in-image:x:1000:1000::/:/bin/sh\n');
@@ -69,7 +62,7 @@ function images(sources: string): Image[] {
   const pet = (name: string): Image => ({
     ...server,
     names: [`${REGISTRY}/${name}:1.8`],
-    layers: [...server.layers, (files) => files.copy('/data.json', join(sources, name, 'html/data.json'))],
+    layers: [...server.layers, (files) => files.copy('/data.json', join(upstream, name, 'html/data.json'))],
     command: ['test-webserver'],
   });
   return [
@@ -97,10 +90,15 @@ function images(sources: string): Image[] {
 
 /** Returns the archive. Needs the network unless it is in the cache. */
 export async function conformanceImages(): Promise<string> {
-  const folder = join(CACHE, 'conformance-images');
+  const folder = cachePath('conformance-images', ...sources('conformance-images.ts', 'images.ts', 'image-archive.ts'));
   await cached(folder, async (into) => {
-    await cached(TOOLS, (tools) => unpackDebian(tools, ['bind9-dnsutils', 'curl', 'netcat-openbsd', 'nginx']));
-    await cached(BUILT, buildPrograms);
+    await cached(TOOLS, (tools) => unpackDebian(tools, DEBIAN_PACKAGES));
+    await cached(BUILT, (built) =>
+      goBuild(
+        built,
+        GO_PACKAGES.map((name) => `k8s.io/${name}`),
+      ),
+    );
     await packImages(join(into, 'images.tar'), images(join(await kubernetesSource(), 'test/images')));
   });
   return join(folder, 'images.tar');

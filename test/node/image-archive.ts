@@ -1,6 +1,15 @@
 /** Packs container images without a registry or a builder. */
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { run } from './run.ts';
@@ -26,7 +35,7 @@ export class LayerFiles {
   }
 
   copy(path: string, source: string): void {
-    cpSync(source, this.place(path), { recursive: true, dereference: true });
+    cpSync(realpathSync(source), this.place(path), { recursive: true, verbatimSymlinks: true });
   }
 
   link(path: string, target: string): void {
@@ -36,12 +45,16 @@ export class LayerFiles {
   /** Copies a program with its shared libraries, which `libraryPath` helps to find. */
   async program(path: string, source: string, libraryPath = ''): Promise<void> {
     this.copy(path, source);
+    await this.libraries(source, libraryPath);
+  }
+
+  async libraries(source: string, libraryPath: string): Promise<void> {
     // ldd fails for a static program.
     const needed = await run(['ldd', source], { env: { LD_LIBRARY_PATH: libraryPath } }).catch(() => '');
     if (needed.includes('not found')) throw new Error(`${source} lacks libraries:\n${needed}`);
     for (const [, name, file] of needed.matchAll(/(\S+) => (\S+)/g)) this.copy(`/lib/${name}`, file!);
     const loader = /^\s(\/\S+)/m.exec(needed)?.[1];
-    if (loader !== undefined && existsSync(loader)) this.copy(loader, loader);
+    if (loader !== undefined) this.copy(loader, loader);
   }
 }
 

@@ -1,13 +1,25 @@
 /** The images that every test node has. They stand in for the published ones, which a node cannot pull. */
 import { chmodSync, existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { manifest } from './addons.ts';
 import { type Layer, packImages } from './image-archive.ts';
-import { CACHE, CONDA, cached, DEBIAN } from './programs.ts';
+import {
+  CONDA,
+  cached,
+  cachePath,
+  DEBIAN,
+  ENVIRONMENT,
+  IPTABLES_COMMANDS,
+  KUBELETS,
+  type KubeletVersion,
+  libraryFolder,
+  sources,
+} from './programs.ts';
 import { run } from './run.ts';
 
 export const PAUSE = 'registry.k8s.io/pause:3.10.2';
 export const BUSYBOX = 'registry.k8s.io/e2e-test-images/busybox:1.37.0-1';
-export const COREDNS = 'localhost/coredns:test';
+const imageOf = (addon: 'kube-proxy' | 'coredns'): string => /image: (\S+)/.exec(manifest(addon))![1]!;
 
 export const busybox: Layer = async (files) => {
   const program = ['bin', 'usr/bin'].map((folder) => join(DEBIAN, folder, 'busybox')).find(existsSync)!;
@@ -25,14 +37,26 @@ export const busybox: Layer = async (files) => {
 const pause: Layer = (files) => files.program('/pause', join(DEBIAN, 'usr/bin/catatonit'));
 const coredns: Layer = (files) => files.program('/coredns', join(CONDA, 'bin/coredns'));
 
-/** Returns the archive. */
-export async function baseImages(): Promise<string> {
-  const folder = join(CACHE, 'base-images');
+const iptables: Layer = async (files) => {
+  const { LD_LIBRARY_PATH, XTABLES_LIBDIR } = ENVIRONMENT;
+  await files.program('/sbin/xtables-nft-multi', join(DEBIAN, 'usr/sbin/xtables-nft-multi'), LD_LIBRARY_PATH);
+  for (const name of IPTABLES_COMMANDS) files.link(`/sbin/${name}`, 'xtables-nft-multi');
+  files.copy(join(libraryFolder('/'), 'xtables'), XTABLES_LIBDIR);
+  await files.libraries(join(XTABLES_LIBDIR, 'libxt_statistic.so'), LD_LIBRARY_PATH);
+};
+
+/** Returns the archive. kube-proxy has the kubelet's version, whatever its tag says. */
+export async function baseImages(version: KubeletVersion): Promise<string> {
+  const [proxyName, dnsName] = [imageOf('kube-proxy'), imageOf('coredns')];
+  const proxy: Layer = (files) => files.program('/usr/local/bin/kube-proxy', join(KUBELETS[version], 'kube-proxy'));
+  const recipe = [CONDA, DEBIAN, version, proxyName, dnsName, ...sources('images.ts', 'image-archive.ts')];
+  const folder = cachePath('base-images', ...recipe);
   await cached(folder, (into) =>
     packImages(join(into, 'images.tar'), [
       { names: [PAUSE], layers: [pause], entrypoint: ['/pause', '-P'] },
       { names: [BUSYBOX], layers: [busybox], command: ['sh'] },
-      { names: [COREDNS], layers: [coredns], entrypoint: ['/coredns'] },
+      { names: [dnsName], layers: [coredns], entrypoint: ['/coredns'] },
+      { names: [proxyName], layers: [iptables, proxy] },
     ]),
   );
   return join(folder, 'images.tar');

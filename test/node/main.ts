@@ -8,7 +8,8 @@ import { CHECKOUT } from '../runner/execute.ts';
 import { kubectlEnvironment } from '../runner/kubectl.ts';
 import { isolated } from '../runner/requirements.ts';
 import { isIsolated } from './network.ts';
-import { fetchPrograms, KUBELETS } from './programs.ts';
+import { buildNodePrograms, fetchPrograms, KUBELETS } from './programs.ts';
+import { nodeRequirements } from './requirements.ts';
 import { SERVERS } from './servers.ts';
 import { startTestbed, type TestbedOptions } from './testbed.ts';
 
@@ -36,7 +37,10 @@ async function runAttached([command, ...args]: readonly string[], env: NodeJS.Pr
 }
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
+const unmet = nodeRequirements.filter((requirement) => !requirement.met());
+if (unmet.length > 0) program.error(`Test nodes need ${unmet.map(({ name }) => name).join(' and ')}.`);
 await fetchPrograms();
+if (program.opts().kubelet === '1.36') await buildNodePrograms();
 if (isIsolated()) {
   const { flag, image = [], ...options } = program.opts<TestbedOptions & { flag?: string[]; image?: string[] }>();
   await using testbed = await startTestbed({ ...options, flags: flag, images: image.map((file) => resolve(file)) });

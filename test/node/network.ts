@@ -8,7 +8,6 @@ export const SERVER_ADDRESS = '192.0.2.1';
 export const SERVER_PORT = 6443;
 export const SERVER_URL = `https://${SERVER_ADDRESS}:${SERVER_PORT}`;
 export const SERVICE_RANGE = '10.0.0.0/16';
-export const POD_RANGE = '10.244.0.0/16';
 const BRIDGE = 'nodes';
 
 const ip = (...lines: string[]): Promise<string> =>

@@ -1,16 +1,30 @@
 /** The programs of a test node. They are unpacked into a cache and never installed, so no service starts. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { BINARIES } from '../bench/reference.ts';
+import { materialPath } from '../runner/requirements.ts';
 import { run } from './run.ts';
 
-export const CACHE = join(dirname(BINARIES), 'gunwale-node');
-export const DEBIAN = join(CACHE, 'debian');
-export const CONDA = join(CACHE, 'conda');
+const CACHE = join(dirname(BINARIES), 'gunwale-node');
 
-/** 1.34 comes from conda-forge. 1.36 is built from source, like the reference. */
-export const KUBELETS = { '1.34': join(CONDA, 'bin'), '1.36': BINARIES };
-export type KubeletVersion = keyof typeof KUBELETS;
+/** A place in the cache that changes with `recipe`, so that nothing stale is used. */
+export const cachePath = (name: string, ...recipe: string[]): string =>
+  join(CACHE, `${name}-${createHash('sha256').update(recipe.join('\n')).digest('hex').slice(0, 8)}`);
+
+/** The text of files in this folder, as a recipe. */
+export const sources = (...files: string[]): string[] =>
+  files.map((file) => readFileSync(join(import.meta.dirname, file), 'utf8'));
 
 const DEBIAN_PACKAGES = [
   'containerd',
@@ -21,6 +35,14 @@ const DEBIAN_PACKAGES = [
   'catatonit',
 ];
 const CONDA_PACKAGES = ['kubernetes-node=1.34.3', 'coredns'];
+export const DEBIAN = cachePath('debian', ...DEBIAN_PACKAGES);
+export const CONDA = cachePath('conda', ...CONDA_PACKAGES);
+
+/** 1.34 comes from conda-forge. 1.36 is built from source, like the reference. */
+export const KUBELETS = { '1.34': join(CONDA, 'bin'), '1.36': join(CACHE, 'kubernetes-1.36') };
+export type KubeletVersion = keyof typeof KUBELETS;
+
+export const IPTABLES_COMMANDS = ['iptables', 'ip6tables'].flatMap((base) => [base, `${base}-save`, `${base}-restore`]);
 
 export const libraryFolder = (root: string): string => join(root, 'usr/lib/x86_64-linux-gnu');
 
@@ -47,7 +69,10 @@ export async function cached(target: string, fill: (folder: string) => Promise<u
 
 /** Unpacks Debian packages and the libraries that the machine lacks for them. */
 export async function unpackDebian(folder: string, packages: readonly string[]): Promise<void> {
-  const plan = await run(['apt-get', 'install', '--simulate', '--no-install-recommends', ...packages]);
+  const simulate = (): Promise<string> =>
+    run(['apt-get', 'install', '--simulate', '--no-install-recommends', ...packages]);
+  // A new machine has no package lists.
+  const plan = await simulate().catch(() => run(['apt-get', 'update', '-qq']).then(simulate));
   const libraries = plan.match(/(?<=^Inst )\S*lib\S*/gm) ?? [];
   const names = new Set([...packages, ...libraries]);
   await run(['apt-get', 'download', '-qq', '-o', 'APT::Sandbox::User=root', ...names], { cwd: folder });
@@ -61,12 +86,24 @@ export async function fetchPrograms(): Promise<void> {
   await Promise.all([
     cached(DEBIAN, async (folder) => {
       await unpackDebian(folder, DEBIAN_PACKAGES);
-      for (const name of ['iptables', 'ip6tables'].flatMap((base) => [base, `${base}-save`, `${base}-restore`]))
-        symlinkSync('xtables-nft-multi', join(folder, 'usr/sbin', name));
+      for (const name of IPTABLES_COMMANDS) symlinkSync('xtables-nft-multi', join(folder, 'usr/sbin', name));
     }),
     cached(CONDA, (folder) => {
       rmSync(folder, { recursive: true });
       return run(['micromamba', 'create', '-qy', '--no-deps', '-p', folder, '-c', 'conda-forge', ...CONDA_PACKAGES]);
     }),
   ]);
+}
+
+/** Builds with a copy of the suites' go.mod, to which Go may add. */
+export async function goBuild(folder: string, packages: readonly string[]): Promise<void> {
+  for (const file of ['go.mod', 'go.sum']) copyFileSync(materialPath(`suites/${file}`), join(folder, file));
+  const version = await run(['go', 'list', '-m', '-f', '{{.Version}}', 'k8s.io/kubernetes'], { cwd: folder });
+  const ldflags = `-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=${version.trim()}`;
+  await run(['go', 'build', '-mod=mod', ldflags, '-o', '.', ...packages], { cwd: folder });
+}
+
+export function buildNodePrograms(): Promise<void> {
+  const packages = ['kubelet', 'kube-proxy'].map((name) => `k8s.io/kubernetes/cmd/${name}`);
+  return cached(KUBELETS['1.36'], (folder) => goBuild(folder, packages));
 }

@@ -1,4 +1,5 @@
 /** A control plane with real nodes, all in namespaces on this machine. */
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,8 +40,11 @@ export interface Testbed extends AsyncDisposable {
   kubectl: Kubectl;
 }
 
-export const kubectlProgram = (): string =>
-  findKubectl(join(CHECKOUT, 'node_modules'), join(CHECKOUT, 'node_modules/.cache/gunwale'));
+/** An absolute path. */
+export function kubectlProgram(): string {
+  const found = findKubectl(join(CHECKOUT, 'node_modules'), join(CHECKOUT, 'node_modules/.cache/gunwale'));
+  return execFileSync('sh', ['-c', 'command -v "$1"', 'sh', found], { encoding: 'utf8' }).trim();
+}
 
 /** Needs `fetchPrograms` and a new network namespace. Resolves when the nodes and DNS are ready. */
 export async function startTestbed(options: TestbedOptions): Promise<Testbed> {
@@ -61,7 +65,7 @@ export async function startTestbed(options: TestbedOptions): Promise<Testbed> {
   const common = [kubectlProgram(), `--kubeconfig=${server.kubeconfig}`, `--cache-dir=${folder}/cache`] as const;
   const kubectl: Kubectl = (args, input) => run([...common, ...args], { input });
 
-  const archives = [await baseImages(), ...images];
+  const archives = [await baseImages(kubelet), ...images];
   const machines = Array.from({ length: nodes }, (_, index) => new Machine(folder, index + 1));
   for (const machine of machines) {
     resources.defer(machine.stop);
@@ -85,13 +89,7 @@ export async function startTestbed(options: TestbedOptions): Promise<Testbed> {
     }
     const names = machines.map(({ name }) => `node/${name}`);
     await eventually('Ready nodes', () => kubectl(['wait', '--for=condition=Ready', '--timeout=10s', ...names]));
-    await installAddons(
-      kubectl,
-      machines,
-      KUBELETS[kubelet],
-      method === 'agent' ? 'https://240.0.0.1:6443' : SERVER_URL,
-      ca,
-    );
+    await installAddons(kubectl, method === 'agent' ? undefined : SERVER_URL);
   }
   const kept = resources.move();
   return { folder, server, machines, agents, kubectl, [Symbol.asyncDispose]: () => kept.disposeAsync() };
