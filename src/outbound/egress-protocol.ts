@@ -1,4 +1,5 @@
 import type { EgressPolicy } from './destinations.ts';
+import type { OutboundRequest } from './types.ts';
 
 /**
  * How the Worker tells the egress service (src/local/egress.ts) whom to call: the call itself is the HTTP
@@ -16,6 +17,30 @@ export const GUARDED_KEY_HEADER = 'x-egress-guarded-key';
 /** Value of the refusal header from a service that enforces policies. Older ones send `key`. */
 export const WRONG_KEY = 'wrong-key';
 
+/** On the response to a bridge of type `upgrade` or `log`. With 101 to the first, the peer's header lines in base64. */
+export const BRIDGED_HEADER = 'x-egress-bridged';
+
+/** WebSocket subprotocols: of exec and attach, the prefix of SPDY tunnels, and of logs as text. */
+export const COMMAND_PROTOCOL = 'v5.channel.k8s.io';
+export const TUNNEL_PREFIX = 'SPDY/3.1+';
+export const BASE64_LOG_PROTOCOL = 'base64.binary.k8s.io';
+
+/**
+ * What the Worker's WebSocket is connected to, if not to a WebSocket of the peer. `path` replaces the path and query of the
+ * target's URL. A service too old for bridges passes the WebSocket on to that URL.
+ */
+export type Bridge =
+  /** The bytes of another upgraded protocol. */
+  | { type: 'upgrade'; path: string; method: string; protocol: string }
+  /** The body of a GET. */
+  | { type: 'log'; path: string; subprotocol: string }
+  /** Translated to SPDY. */
+  | { type: 'remote-command' | 'port-forward' };
+
+export interface BridgedRequest extends OutboundRequest {
+  bridge?: Bridge;
+}
+
 /** Value of the target header, as base64 of JSON. */
 export interface EgressTarget {
   url: string;
@@ -27,6 +52,7 @@ export interface EgressTarget {
   identity?: { certificate: string; key: string };
   /** Headers with a line for each value: the runtime's `fetch` would join them. */
   repeated?: Readonly<Record<string, readonly string[]>>;
+  bridge?: Bridge;
 }
 
 /** Writes a target as ASCII. One with a policy is nested, so an older service finds no URL even if a proxy adds the key. */

@@ -1,6 +1,7 @@
 import { withDeadline } from './deadline.ts';
 import type { EgressPolicy } from './destinations.ts';
 import {
+  type BridgedRequest,
   type EgressTarget,
   encodeTarget,
   FAILURE_HEADER,
@@ -10,7 +11,7 @@ import {
   TARGET_HEADER,
   WRONG_KEY,
 } from './egress-protocol.ts';
-import { type Outbound, OutboundError, type OutboundRequest } from './types.ts';
+import { type Outbound, OutboundError } from './types.ts';
 
 const OUTDATED =
   'the egress service is too old to restrict the destinations of this cluster: the operator must update it';
@@ -61,7 +62,8 @@ export const egressOutbound =
 const withoutReserved = (headers: Readonly<Record<string, string>>): Record<string, string> =>
   Object.fromEntries(Object.entries(headers).filter(([name]) => !/^x-egress-(target|key|guarded-key)$/i.test(name)));
 
-function targetOf({ url, authority, insecure, serverName, dial, identity, repeated }: OutboundRequest): EgressTarget {
+function targetOf(request: BridgedRequest): EgressTarget {
+  const { url, authority, insecure, serverName, dial, identity, repeated, bridge } = request;
   return {
     url,
     ...(authority && { authority }),
@@ -70,5 +72,6 @@ function targetOf({ url, authority, insecure, serverName, dial, identity, repeat
     ...(dial && { dial }),
     ...(identity && { identity }),
     ...(repeated && { repeated }),
+    ...(bridge && { bridge }),
   };
 }

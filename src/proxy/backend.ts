@@ -1,8 +1,11 @@
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
+import { BRIDGED_HEADER, type BridgedRequest } from '../outbound/egress-protocol.ts';
 import { type Outbound, OutboundError, type OutboundRequest } from '../outbound/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { WRAPPED_RESPONSE_HEADER } from '../request/wrapped-upgrade.ts';
 import { badRequest, plainError, serviceUnavailable } from '../status/status.ts';
+import { openBridge, switchingProtocols } from './bridge.ts';
 import { answeredHeaders, forwardedHeaders } from './headers.ts';
 import { rewriteLinks } from './links.ts';
 import { revocableOutbound } from './revocable.ts';
@@ -15,11 +18,13 @@ export interface Location {
   path: string;
   /** What of the client's path stands before the backend's. */
   prefix: string;
-  /** How the backend is known, for TLS. */
-  peer?: Pick<OutboundRequest, 'authority' | 'insecure' | 'serverName' | 'identity' | 'dial' | 'repeated'>;
+  /** How the backend is known, for TLS, and how a WebSocket is translated for it. */
+  peer?: Pick<BridgedRequest, 'authority' | 'insecure' | 'serverName' | 'identity' | 'dial' | 'repeated' | 'bridge'>;
 }
 
 const upgradeOf = ({ headers }: ClientRequest) => (headers.get('upgrade') ?? '').toLowerCase();
+
+export const isWebSocket = (request: ClientRequest): boolean => upgradeOf(request) === 'websocket';
 
 /** Whether a client wants another protocol than HTTP. */
 export const isUpgrade = (request: ClientRequest): boolean => upgradeOf(request) !== '';
@@ -90,13 +95,7 @@ export async function upgradeAt(
 ): Promise<Response> {
   const { request } = ctx;
   const outbound = revocableOutbound(ctx);
-  const upgrade = upgradeOf(request);
-  if (upgrade !== 'websocket') {
-    // kubectl tries these after a WebSocket that failed, and shows only this answer: a backend out of reach is the cause.
-    const answer = await outbound({ ...peer, url: new URL('/', url).href, method: 'HEAD', signal: request.signal });
-    await answer.body?.cancel();
-    throw badRequest(`unable to upgrade to ${upgrade}: only WebSockets can be passed on`);
-  }
+  if (!isWebSocket(request)) return otherUpgradeAt(request, outbound, { ...peer, url, headers: passed });
   const protocols = offeredProtocols(request.headers).join(', ');
   const headers = {
     ...passed,
@@ -104,11 +103,26 @@ export async function upgradeAt(
     ...(protocols !== '' && { 'sec-websocket-protocol': protocols }),
   };
   const answer = await outbound({ ...peer, url, method: request.method, headers, signal: request.signal });
-  if (answer.webSocket === null || answer.webSocket === undefined) return answer;
-  const chosen = answer.headers.get('sec-websocket-protocol');
-  return new Response(null, {
-    status: 101,
-    webSocket: answer.webSocket,
-    headers: chosen === null ? {} : { 'Sec-WebSocket-Protocol': chosen },
-  });
+  return answer.webSocket ? switchingProtocols(answer) : answer;
+}
+
+/** As {@link upgradeAt}, for another protocol than WebSocket. Only a wrapped upgrade can be passed on. */
+async function otherUpgradeAt(
+  request: ClientRequest,
+  outbound: Outbound,
+  { headers, ...backend }: Omit<OutboundRequest, 'method'>,
+): Promise<Response> {
+  const { method, signal } = request;
+  if (request.isWrapped) {
+    const bridge = { type: 'upgrade', method, protocol: request.headers.get('upgrade') ?? '' } as const;
+    const answer = await openBridge(outbound, { ...backend, headers, signal }, bridge);
+    if (answer?.webSocket)
+      return switchingProtocols(answer, { [WRAPPED_RESPONSE_HEADER]: answer.headers.get(BRIDGED_HEADER) ?? '' });
+    if (answer !== undefined) return answer;
+  } else {
+    // kubectl tries these after a WebSocket that failed, and shows only this answer: a backend out of reach is the cause.
+    const answer = await outbound({ ...backend, url: new URL('/', backend.url).href, method: 'HEAD', signal });
+    await answer.body?.cancel();
+  }
+  throw badRequest(`unable to upgrade to ${upgradeOf(request)}: only WebSockets can be passed on`);
 }

@@ -1,18 +1,18 @@
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
+import { COMMAND_PROTOCOL } from '../outbound/egress-protocol.ts';
 import { OutboundError } from '../outbound/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { internalError, type StatusError } from '../status/status.ts';
-import { type Location, upgradeAt } from './backend.ts';
+import { isWebSocket, type Location, upgradeAt } from './backend.ts';
 
-/** Subprotocol of exec and attach, and its channel that tells how the command ended. */
-const PROTOCOL = 'v5.channel.k8s.io';
+/** The channel of exec and attach that tells how the command ended. */
 const ERROR_CHANNEL = 3;
 const NORMAL_CLOSURE = 1000;
 
 /** Whether a client opens streams of which one carries errors. */
-export const hasErrorStream = ({ headers }: ClientRequest): boolean =>
-  headers.get('upgrade')?.toLowerCase() === 'websocket' && offeredProtocols(headers).includes(PROTOCOL);
+export const hasErrorStream = (request: ClientRequest): boolean =>
+  isWebSocket(request) && offeredProtocols(request.headers).includes(COMMAND_PROTOCOL);
 
 /**
  * Joins a client's streams with those of a kubelet. Where there are none the client is told why on its error stream, as
@@ -47,5 +47,9 @@ function failedStreams({ status: { kind: _, apiVersion: __, ...status } }: Statu
   server.accept();
   server.send(Uint8Array.of(ERROR_CHANNEL, ...new TextEncoder().encode(JSON.stringify(status))));
   server.close(NORMAL_CLOSURE);
-  return new Response(null, { status: 101, webSocket: client, headers: { 'Sec-WebSocket-Protocol': PROTOCOL } });
+  return new Response(null, {
+    status: 101,
+    webSocket: client,
+    headers: { 'Sec-WebSocket-Protocol': COMMAND_PROTOCOL },
+  });
 }

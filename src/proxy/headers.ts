@@ -1,3 +1,4 @@
+import { BRIDGED_HEADER } from '../outbound/egress-protocol.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
 
 /** Headers of one hop, and those that no backend may see: credentials of the client, what the edge adds. */
@@ -28,7 +29,7 @@ export function forwardedHeaders(headers: ClientHeaders): Record<string, string>
   return out;
 }
 
-const DROPPED = ['connection', 'keep-alive', 'trailer', 'transfer-encoding', 'upgrade'];
+const DROPPED = ['connection', 'keep-alive', 'trailer', 'transfer-encoding', 'upgrade', BRIDGED_HEADER];
 const ENCODING = ['content-encoding', 'content-length'];
 const CORS = ['credentials', 'headers', 'methods', 'origin'].map((part) => `access-control-allow-${part}`);
 

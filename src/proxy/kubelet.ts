@@ -1,5 +1,5 @@
 import { builtinRow, lookUp } from '../admission/lookup.ts';
-import { int, objectAt, objectsAt, text } from '../api/fields.ts';
+import { int, objectAt, objectsAt, text, texts } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../config/fields/keys.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -18,6 +18,8 @@ export interface Kubelet {
   /** Scheme and authority. */
   origin: string;
   peer: NonNullable<Location['peer']>;
+  /** Whether it translates WebSocket streams for its container runtime, which speaks SPDY. */
+  translatesStreams: boolean;
 }
 
 /** A list of addresses as Go prints it. */
@@ -50,5 +52,6 @@ export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kube
     ...(authority === '' ? { insecure: true } : { authority }),
     ...(identity && { identity }),
   };
-  return { host, port, origin: `https://${authorityOf(host, port)}`, peer };
+  const translatesStreams = texts(status.declaredFeatures).includes('ExtendWebSocketsToKubelet');
+  return { host, port, origin: `https://${authorityOf(host, port)}`, peer, translatesStreams };
 }

@@ -1,8 +1,10 @@
 import { int, text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
-import { OutboundError } from '../outbound/index.ts';
+import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';
+import { OutboundError, type OutboundRequest } from '../outbound/index.ts';
 import {
   badRequest,
   causes,
@@ -12,6 +14,8 @@ import {
   type StatusCause,
   serverResponse,
 } from '../status/status.ts';
+import { isWebSocket } from './backend.ts';
+import { openBridge, switchingProtocols } from './bridge.ts';
 import { containerOf, kubeletOfPod, podOf } from './pod.ts';
 import { type Fields, readQuery } from './query.ts';
 import { revocableOutbound } from './revocable.ts';
@@ -67,21 +71,37 @@ export async function serveLog(ctx: RequestContext, resource: Resource): Promise
   const container = containerOf(pod, text((options as JsonObject).container));
   const kubelet = await kubeletOfPod(ctx, pod);
   if (kubelet === undefined) return new Response(null, { status: 204 });
+  if (isWebSocket(ctx.request) && subprotocolOf(ctx) === undefined) return new Response(null, { status: 403 });
   const landed = ctx.longRunning(resource);
   const { insecureSkipTLSVerifyBackend } = options as JsonObject;
-  const answer = await revocableOutbound(ctx)({
+  const answer = await openLog(ctx, {
     ...kubelet.peer,
     ...(insecureSkipTLSVerifyBackend === true && { authority: '', insecure: true }),
     url: `${kubelet.origin}/containerLogs/${namespace}/${name}/${container}${kubeletQuery(options)}`,
-    method: 'GET',
     signal: ctx.request.signal,
   })
     .catch((error: unknown) => {
       throw error instanceof OutboundError ? plainError(error.message) : error;
     })
     .finally(landed);
+  if (answer.webSocket) return switchingProtocols(answer);
   if (answer.status < 200 || answer.status > 206) throw await refusal(answer, name);
   return new Response(answer.body, { headers: { 'Content-Type': 'text/plain' } });
+}
+
+/** Empty if the client offers none; undefined if it offers only others. */
+function subprotocolOf({ request }: RequestContext): string | undefined {
+  const offered = offeredProtocols(request.headers);
+  return offered.length === 0 ? '' : offered.find((one) => one === 'binary.k8s.io' || one === BASE64_LOG_PROTOCOL);
+}
+
+/** The egress service frames a log for a WebSocket: a Worker would buffer all that a slow client has not read. */
+async function openLog(ctx: RequestContext, request: Omit<OutboundRequest, 'method'>): Promise<Response> {
+  const outbound = revocableOutbound(ctx);
+  const subprotocol = isWebSocket(ctx.request) ? subprotocolOf(ctx) : undefined;
+  const framed =
+    subprotocol === undefined ? undefined : await openBridge(outbound, request, { type: 'log', subprotocol });
+  return framed ?? outbound({ ...request, method: 'GET' });
 }
 
 const MAX_REFUSAL = 2048;

@@ -2,11 +2,14 @@ import { isEnabled } from '../api/features.ts';
 import { text } from '../api/fields.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import { attributesOf } from '../authz/attributes.ts';
 import { AuthorizerError, authorize } from '../authz/index.ts';
 import type { RequestContext } from '../context/context.ts';
+import { TUNNEL_PREFIX } from '../outbound/egress-protocol.ts';
+import type { ClientRequest } from '../request/client-request.ts';
 import { badRequest, forbidden } from '../status/status.ts';
-import { isUpgrade, passUpgradeOn } from './backend.ts';
+import { isUpgrade, isWebSocket, type Location, passUpgradeOn } from './backend.ts';
 import { admitConnect } from './connect.ts';
 import { hasErrorStream, passCommandOn } from './error-stream.ts';
 import { containerOf, kubeletOfPod, podOf } from './pod.ts';
@@ -90,7 +93,14 @@ export async function serveStream(
   if (!isUpgrade(ctx.request)) throw badRequest('Upgrade request required');
   const query = new URLSearchParams(call.query(options)).toString();
   const url = `${kubelet.origin}/${call.path}/${namespace}/${podName}${container}${query === '' ? '' : `?${query}`}`;
-  return name !== 'portforward' && hasErrorStream(ctx.request)
-    ? passCommandOn(ctx, url, kubelet.peer)
-    : passUpgradeOn(ctx, url, kubelet.peer);
+  const translated = (type: 'remote-command' | 'port-forward'): Location['peer'] =>
+    kubelet.translatesStreams ? kubelet.peer : { ...kubelet.peer, bridge: { type } };
+  if (name !== 'portforward' && hasErrorStream(ctx.request))
+    return passCommandOn(ctx, url, translated('remote-command'));
+  const isTunnel = name === 'portforward' && offersTunnel(ctx.request);
+  return passUpgradeOn(ctx, url, isTunnel ? translated('port-forward') : kubelet.peer);
 }
+
+const offersTunnel = (request: ClientRequest): boolean =>
+  isWebSocket(request) &&
+  offeredProtocols(request.headers).some((one) => one.startsWith(TUNNEL_PREFIX) && one.endsWith('.k8s.io'));

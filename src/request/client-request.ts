@@ -6,4 +6,6 @@ export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal'
   readonly headers: ClientHeaders;
   /** The body of its answer is read before it goes on, so that the runtime undoes what a backend has compressed. */
   readonly decodesAnswer?: true;
+  /** Its upgrade to another protocol came inside a WebSocket. */
+  readonly isWrapped?: true;
 }

@@ -7,6 +7,7 @@ import { isLasting, requestInfo } from './info.ts';
 import { StreamedResponse } from './streamed-response.ts';
 import { requestUrl } from './url.ts';
 import { warningHeaders } from './warnings.ts';
+import { unwrapped } from './wrapped-upgrade.ts';
 
 /** What later stages record for a request's metrics. */
 export interface Observed {
@@ -62,6 +63,7 @@ export const responseHeaders: Stage<{ config: { explicitIdentity: boolean } }> =
 };
 
 export const info: Stage = () => (c, next) => {
+  c.req.raw = unwrapped(c.req.raw) as Request;
   c.set('info', requestInfo(c.req.raw.method, c.get('path'), c.get('url').searchParams));
   return next();
 };

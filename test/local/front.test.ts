@@ -35,7 +35,7 @@ beforeAll(async () => {
       socket.end('HTTP/1.1 403 Forbidden\r\ncontent-length: 2\r\n\r\nno');
       return;
     }
-    socket.write('HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: echo\r\n\r\n');
+    socket.write('HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\nupgrade: websocket\r\n\r\n');
     socket.pipe(socket);
     socket.on('close', () => lost.push('upgrade'));
   });
@@ -388,7 +388,8 @@ describe('ambiguous requests are refused', () => {
 });
 
 describe('upgrades', () => {
-  const upgrade = (path: string) => `GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: Upgrade\r\nupgrade: echo\r\n\r\n`;
+  const upgrade = (path: string) =>
+    `GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: Upgrade\r\nupgrade: websocket\r\n\r\n`;
 
   test('pass bytes both ways, and end when the client goes', async () => {
     const received = await raw(`${upgrade('/stream')}hello`);

@@ -91,7 +91,6 @@ export function startFront(options: FrontOptions): Promise<Front> {
       return;
     }
     bySocket.set(socket, connection);
-    socket.on('end', () => socket.destroy());
     http1.emit('connection', socket);
   });
   const front: Omit<Front, 'port'> = {

@@ -1,6 +1,15 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http';
+import {
+  type ClientRequest,
+  createServer,
+  type IncomingMessage,
+  type Server,
+  type ServerResponse,
+  STATUS_CODES,
+} from 'node:http';
 import type { Socket } from 'node:net';
-import { type Duplex, pipeline } from 'node:stream';
+import type { Duplex } from 'node:stream';
+import { splice } from '../streams/relay.ts';
+import { needsWrapping, wrapUpgrade } from '../streams/wrap.ts';
 import { ClientResponse } from './client-response.ts';
 import type { Connection } from './connections.ts';
 import type { Limits } from './deadline.ts';
@@ -35,6 +44,7 @@ export function http1Server(pool: UpstreamPool, connectionOf: (socket: Duplex) =
   });
   // It never listens itself: this is when it would begin to look for headers that are late.
   server.emit('listening');
+  server.prependListener('connection', (socket) => socket.on('end', destroyOnEnd));
   server.on('request', (request, response) => {
     const { socket } = request;
     if (socket.writableEnded) return void socket.destroy();
@@ -56,6 +66,11 @@ export function http1Server(pool: UpstreamPool, connectionOf: (socket: Duplex) =
   server.maxHeadersCount = 0;
   server.on('clientError', (error, socket) => answerUnread(error, socket as Socket, limits));
   return server;
+}
+
+/** A client that ends its side cancels its request, unless the connection has been upgraded. */
+function destroyOnEnd(this: Duplex): void {
+  this.destroy();
 }
 
 const REQUEST_LINE = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+ \S+ HTTP\/\d\.\d\r?\n/;
@@ -148,7 +163,7 @@ function faultOf(
   return isHost(head.host) ? undefined : '400 Bad Request: malformed Host header';
 }
 
-/** Passes a protocol upgrade on; what follows 101 goes through unread, both ways. */
+/** Passes a protocol upgrade on; what follows 101 goes through unread, both ways, inside a WebSocket if it is none. */
 function upgrade(
   request: IncomingMessage,
   socket: Duplex,
@@ -168,18 +183,27 @@ function upgrade(
   }
   // Nothing that follows the headers is forwarded before 101.
   head.fields = head.fields.filter(({ name }) => name !== 'content-length');
-  const added = fieldsOf(['connection', 'Upgrade', 'upgrade', request.headers.upgrade ?? '']);
-  if (head.method !== 'GET') added.push({ name: 'content-length', value: '0' });
-  const exchange = pool.open(passedHead(head, [...connection.client, ...added]), true, sink);
-  sink.exchange = exchange;
-  exchange.request.end().on('upgrade', ({ rawHeaders }, upstream, received) => {
-    writeHead({ status: 101, fields: fieldsOf(rawHeaders) });
-    socket.write(received);
-    upstream.write(early);
-    socket.on('close', () => upstream.destroy()).pipe(upstream);
-    // Tracking, cancellation and the two pipes need more 'close' listeners than Node allows without a warning.
-    socket.setMaxListeners(20);
-    // On an error it destroys both sockets.
-    pipeline(upstream, socket, () => undefined);
-  });
+  const open = (method: string, headers: Record<string, string>): ClientRequest => {
+    const added = fieldsOf(Object.entries(headers).flat());
+    const fields = head.fields.filter(({ name }) => !Object.hasOwn(headers, name));
+    const exchange = pool.open(passedHead({ ...head, method, fields }, [...connection.client, ...added]), true, sink);
+    sink.exchange = exchange;
+    return exchange.request.on('upgrade', () => {
+      sink.exchange = undefined;
+      socket.off('end', destroyOnEnd);
+    });
+  };
+  if (needsWrapping(request)) {
+    wrapUpgrade(request, socket, early, (headers) => open('GET', headers));
+    return;
+  }
+  socket.unshift(early);
+  const headers = { connection: 'Upgrade', upgrade: request.headers.upgrade ?? '' };
+  open(head.method, head.method === 'GET' ? headers : { ...headers, 'content-length': '0' })
+    .end()
+    .on('upgrade', ({ rawHeaders }, upstream, received) => {
+      writeHead({ status: 101, fields: fieldsOf(rawHeaders) });
+      upstream.unshift(received);
+      splice(socket, upstream);
+    });
 }
