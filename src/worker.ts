@@ -9,6 +9,7 @@ import type { Bindings } from './protocol/bindings.ts';
 export { LoopsGateway } from '../durable-objects/control-loops/entry.ts';
 export { ReplicaGateway } from '../durable-objects/gateway.ts';
 export { Replica } from '../durable-objects/replica.ts';
+export { Tunnel } from '../durable-objects/tunnel/index.ts';
 
 export const ControlLoops = controlLoopsClass(async (env, id) =>
   (await import('./deployment/index.ts')).connectLoops(env, id),

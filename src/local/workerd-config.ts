@@ -23,6 +23,7 @@ const REPLICA_V8_FLAGS = [
 ];
 const REPLICA_NAMESPACE_KEY = 'gunwale-replica';
 const LOOPS_NAMESPACE_KEY = 'gunwale-control-loops';
+const TUNNEL_NAMESPACE_KEY = 'gunwale-tunnel';
 
 /** What the configurations of all processes of a cluster have in common. */
 export interface ClusterWiring {
@@ -56,6 +57,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     ...(separate ? [binding('GUNWALE_REPLICA_SLOTS', 'text', quote(String(slots)))] : []),
     ...(plan.owns.length > 0 ? [binding('REPLICA', 'durableObjectNamespace', quote('Replica'))] : []),
     ...(plan.api ? [binding('LOOPS', 'durableObjectNamespace', quote('ControlLoops'))] : []),
+    ...(plan.api ? [binding('TUNNEL', 'durableObjectNamespace', quote('Tunnel'))] : []),
     ...(plan.api && wiring.audits ? [binding('AUDIT_LOG', 'service', quote('audit'))] : []),
     ...(plan.api ? [binding('SNAPSHOTS', 'r2Bucket', quote('bucket'))] : []),
     ...(plan.api ? [binding('EGRESS', 'service', quote('egress'))] : []),
@@ -65,7 +67,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
   ];
   const namespaces = [
     ...(plan.owns.length > 0 ? [namespace('Replica', REPLICA_NAMESPACE_KEY)] : []),
-    ...(plan.api ? [namespace('ControlLoops', LOOPS_NAMESPACE_KEY)] : []),
+    ...(plan.api ? [namespace('ControlLoops', LOOPS_NAMESPACE_KEY), namespace('Tunnel', TUNNEL_NAMESPACE_KEY)] : []),
   ];
   const services = [
     `( name = "main", worker = .main )`,

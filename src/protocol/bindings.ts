@@ -29,6 +29,8 @@ export interface Bindings {
   LOOPS?: DurableObjectNamespace;
   /** Sums the metrics of all isolates and queues audit events; absent where there is one isolate. */
   TELEMETRY?: DurableObjectNamespace;
+  /** The server's ends of the agents' tunnels. */
+  TUNNEL?: DurableObjectNamespace;
   /** Under `gunwale start`: the launcher's measurements of the local processes. */
   PROCESS_STATS?: Fetcher;
   /** In a replica process: the service that leads to the API process's control loops. */

@@ -89,19 +89,19 @@ export function deployedPlacement(env: { GUNWALE_PLACEMENT?: string }, tenant: s
   return isManagedTenant(tenant) ? undefined : placementOf(env);
 }
 
-/** The stub of a tenant's object. A new object is created at `location`, or else beside the caller. */
+/** The stub of a tenant's object. A new object is created at `location`; with null, or where the tenant has none, beside the caller. */
 export function tenantObject(
   env: { GUNWALE_PLACEMENT?: string },
   namespace: DurableObjectNamespace,
   tenant: string,
   name: string,
-  location: Location | undefined = deployedPlacement(env, tenant)?.locations[0],
+  location: Location | null | undefined = deployedPlacement(env, tenant)?.locations[0],
 ): DurableObjectStub {
   const jurisdiction = isManagedTenant(tenant)
     ? JURISDICTIONS.find((suffix) => tenant.endsWith(`--${suffix}`))
     : placementOf(env)?.jurisdiction;
   const restricted = jurisdiction === undefined ? namespace : restrict(namespace, jurisdiction);
-  return location === undefined ? restricted.getByName(name) : restricted.getByName(name, { locationHint: location });
+  return location ? restricted.getByName(name, { locationHint: location }) : restricted.getByName(name);
 }
 
 /** Local workerd has no jurisdictions. Any other error must not place an object outside its own. */

@@ -1,0 +1,85 @@
+/** An agent's WebSocket, with the calls that are in progress on it. */
+import { Multiplexer, ProtocolError, type Stream } from '../../src/protocol/multiplexer.ts';
+import { type CallHead, SILENCE_MS } from '../../src/protocol/tunnel.ts';
+
+/** An agent acknowledges a call within a second. */
+const ACK_MS = 5_000;
+const CHECK_MS = 1_000;
+/** Above any head or data frame of an honest agent. */
+const MAX_MESSAGE_BYTES = 256 << 10;
+const POLICY_VIOLATION = 1008;
+const GOING_AWAY = 1001;
+
+export class AgentConnection {
+  readonly socket: WebSocket;
+  readonly connectedAt: number;
+  readonly #lastPing: () => number;
+  readonly #multiplexer: Multiplexer;
+  /** Calls that were sent after the agent's last message. */
+  readonly #unacknowledged = new Map<Stream, number>();
+  #lastMessage = 0;
+  /** When a call last went unacknowledged. */
+  #missedAt = 0;
+  /** Runs only during calls, because a timer prevents hibernation. */
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(socket: WebSocket, connectedAt: number, lastPing: () => number) {
+    this.socket = socket;
+    this.connectedAt = connectedAt;
+    this.#lastPing = lastPing;
+    this.#multiplexer = new Multiplexer((frame) => {
+      if (socket.readyState === WebSocket.OPEN) socket.send(frame);
+    });
+  }
+
+  get calls(): number {
+    return this.#multiplexer.size;
+  }
+
+  /** False once the agent has missed its heartbeats or a call, until it is heard again. */
+  get isAlive(): boolean {
+    return this.#heardAt >= this.#missedAt && Date.now() - this.#heardAt < SILENCE_MS;
+  }
+
+  get #heardAt(): number {
+    return Math.max(this.connectedAt, this.#lastMessage, this.#lastPing());
+  }
+
+  open(head: CallHead): Stream {
+    const stream = this.#multiplexer.open(head);
+    this.#unacknowledged.set(stream, Date.now());
+    this.#timer ??= setTimeout(() => this.#check(), CHECK_MS);
+    return stream;
+  }
+
+  receive(message: string | ArrayBuffer): void {
+    this.#lastMessage = Date.now();
+    this.#unacknowledged.clear();
+    try {
+      if (typeof message === 'string' || message.byteLength > MAX_MESSAGE_BYTES)
+        throw new ProtocolError('unexpected message');
+      this.#multiplexer.receive(new Uint8Array(message));
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      this.close(`its agent broke the protocol: ${error.message}`, POLICY_VIOLATION);
+    }
+  }
+
+  close(reason: string, code = GOING_AWAY): void {
+    this.#multiplexer.close(reason);
+    if (this.socket.readyState !== WebSocket.CLOSED) this.socket.close(code, reason);
+  }
+
+  #check(): void {
+    const now = Date.now();
+    for (const [stream, sentAt] of this.#unacknowledged) {
+      if (now - sentAt < ACK_MS) continue;
+      this.#unacknowledged.delete(stream);
+      if (stream.signal.aborted) continue;
+      this.#missedAt = now;
+      stream.reset('its agent does not respond');
+    }
+    if (now - this.#heardAt >= SILENCE_MS) this.close('its agent does not respond');
+    this.#timer = this.calls > 0 ? setTimeout(() => this.#check(), CHECK_MS) : undefined;
+  }
+}
