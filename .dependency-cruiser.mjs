@@ -6,7 +6,7 @@ const layers = {
   services: ['outbound', 'request', 'config', 'metrics', 'tenants'],
   filters: ['policy', 'audit', 'flowcontrol', 'authz', 'authn'],
   'object handling': ['context', 'resources', 'admission'],
-  handlers: ['proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'management', 'routes'],
+  handlers: ['nodes', 'proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'management', 'routes'],
   entry: ['app', 'server', 'deployment', 'worker'],
   'local programs': ['local', 'cli'],
 };

@@ -10,7 +10,9 @@ import { membersClient, type ShardedTenant, seatClaimer } from './keyspace/clien
 import { Metrics } from './metrics/metrics.ts';
 import { MetricsReporter } from './metrics/reporter.ts';
 import { metricSources } from './metrics/sources.ts';
-import { type Outbound, outboundOf } from './outbound/index.ts';
+import { clusterOutbound } from './nodes/outbound.ts';
+import { Tunnels } from './nodes/tunnel.ts';
+import type { Outbound } from './outbound/index.ts';
 import type { Bindings } from './protocol/bindings.ts';
 import { type TelemetryClient, telemetryClient } from './protocol/telemetry.ts';
 import type { ClientRequest } from './request/client-request.ts';
@@ -58,7 +60,8 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
   const { config, stored, metrics, shards, keep } = options;
   const seats = config.maxRequestsInflight + config.maxMutatingRequestsInflight;
   const claim = seatClaimer(env, shards());
-  const outbound = outboundOf(env, config.egress);
+  const tunnels = new Tunnels(env, config.tenant.uid);
+  const outbound = clusterOutbound(env, config, () => options.keyspace(config.tenant.uid as TenantUid));
   const deps: AppDeps = {
     ...options,
     members: (_: TenantUid, shard: string) => membersClient(env, shards(), shard),
@@ -69,6 +72,7 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
     ),
     now: () => new Date(),
     outbound,
+    tunnels,
     documents: documentCache(),
     sources: metricSources(env, config.tenant.uid, shards().placement),
     auditor: auditorOf(env, options, outbound),

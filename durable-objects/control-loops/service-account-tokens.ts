@@ -1,7 +1,9 @@
 /** Fills the token Secrets of service accounts, and deletes those whose account is gone. */
+
 import { mapOf, objects, text } from '../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import { signLegacyToken } from '../../src/authn/legacy-token.ts';
+import { rootCA } from '../../src/config/agents.ts';
 import { ACCOUNT_NAME, TOKEN_SECRET } from '../../src/resources/controlled.ts';
 import { toBase64 } from '../../src/util/base64.ts';
 import { type Cluster, core, fieldIs } from './cluster.ts';
@@ -59,7 +61,8 @@ async function syncSecret(cluster: Cluster, secret: KubeObject): Promise<void> {
   const { name: serviceAccountName = '', uid: serviceAccountUid = '' } = account.metadata;
   const current = mapOf(secret.data);
   const data: JsonObject = {};
-  if (config.serverCA !== '' && current['ca.crt'] !== encode(config.serverCA)) data['ca.crt'] = encode(config.serverCA);
+  const authorities = encode(rootCA(config));
+  if (authorities !== '' && current['ca.crt'] !== authorities) data['ca.crt'] = authorities;
   if (text(current.namespace) === '') data.namespace = encode(namespace);
   if (text(current.token) === '' && config.serviceAccountKeys.length > 0)
     data.token = encode(

@@ -2,7 +2,7 @@ import type { AggregatedVersion } from '../api/api-service.ts';
 import type { UserInfo } from '../api/identity.ts';
 import type { Config } from '../config/index.ts';
 import type { OutboundRequest } from '../outbound/index.ts';
-import { resolveService } from '../outbound/service.ts';
+import { resolveService, viaOf } from '../outbound/service.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { authorityOf } from '../proxy/target.ts';
 
@@ -38,7 +38,7 @@ export const isIdentityHeader = (name: string): boolean => /^x-remote-(user|uid|
 export interface Peer {
   /** Scheme and authority: `https://10.2.0.7:8443`. */
   origin: string;
-  tls: Pick<OutboundRequest, 'authority' | 'insecure' | 'serverName' | 'identity'>;
+  tls: Pick<OutboundRequest, 'authority' | 'insecure' | 'serverName' | 'identity' | 'via'>;
 }
 
 /** Looks for the server of an APIService. Throws ServiceError where its Service leads nowhere. */
@@ -53,6 +53,7 @@ export async function peerOf(
   return {
     origin: `https://${authorityOf(host, String(port))}`,
     tls: {
+      ...viaOf(service, serviceRoutes),
       serverName: `${service.name}.${service.namespace}.svc`,
       ...(authority !== '' && { authority }),
       ...(insecure && { insecure }),

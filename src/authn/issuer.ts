@@ -1,4 +1,5 @@
 import { isDefaultTenant } from '../api/identity.ts';
+import { agentEndpoint } from '../config/agents.ts';
 import { externalAddress } from '../config/fields/keys.ts';
 import { hostPort } from '../config/fields/network.ts';
 import type { Config } from '../config/index.ts';
@@ -28,8 +29,11 @@ export async function serveKeys(config: Config, request: ClientRequest): Promise
 /** The advertised address leads to `default`, so other clusters use the URL that the client used. */
 function clusterUrl(config: Config, request: ClientRequest): string {
   const { tenant, advertiseAddress, securePort } = config;
+  const { address, port } = config.agents?.serveEndpoint
+    ? agentEndpoint(config)
+    : { address: advertiseAddress, port: securePort };
   const external = externalAddress(config);
-  if (isDefaultTenant(tenant.uid)) return `https://${external ?? hostPort(advertiseAddress, securePort)}`;
+  if (isDefaultTenant(tenant.uid)) return `https://${external ?? hostPort(address, port)}`;
   const { host, pathname } = requestUrl(request.url);
   return `https://${external ?? host}${pathPrefixOf(pathname)}`;
 }

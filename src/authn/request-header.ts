@@ -1,6 +1,7 @@
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
 import { repeatedValues } from '../request/repeated.ts';
 import { unauthorized } from '../status/status.ts';
+import { AGENT_PROXY_GROUP } from '../tenants/nodes.ts';
 import { withAuthenticated } from './anonymous.ts';
 import type { Authenticated, AuthenticationDeps } from './types.ts';
 import { certifiedSubject } from './x509.ts';
@@ -43,6 +44,7 @@ export async function requestHeader(
   if (proxy === undefined || !deps.config.edgeClientCertificates) return undefined;
   const subject = await certifiedSubject(request, proxy, deps.now().getTime());
   if (subject === undefined) return undefined;
+  if (subject.groups.includes(AGENT_PROXY_GROUP)) throw unauthorized();
   if (proxy.allowedNames.length > 0 && !proxy.allowedNames.includes(subject.name)) throw unauthorized();
   const { headers } = request;
   const name = proxy.usernameHeaders.map((h) => headers.get(h) ?? '').find((value) => value !== '');

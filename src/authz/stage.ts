@@ -5,6 +5,7 @@ import { unauthenticatedBudget } from '../keyspace/view.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { Verdict } from '../policy/authorizer.ts';
 import { RequestPolicy } from '../policy/guard.ts';
+import { isAgentPath } from '../protocol/tunnel.ts';
 import { pause, refuse } from '../request/stage.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { attributesOf } from './attributes.ts';
@@ -40,10 +41,15 @@ export const authorization: Filter<{ deployment?: Deployment }> =
     const query = c.get('url').searchParams;
     const told = (verdict: Verdict) => record?.authorized(verdict);
     const [user, info] = [c.get('user'), c.get('info')];
+    const { issued } = c.get('policy');
+    if ((issued?.node ?? issued?.join) !== undefined && isAgentPath(info.path)) {
+      told({ decision: 'allow', reason: "the credential is an agent's" });
+      return next();
+    }
     const work =
       deployment !== undefined && isClusterRequest(info)
         ? authorizeClusterRequest(attributesOf(user, info, query), c.get('policy'), told)
         : authorizeRequest(user, info, query, c.get('policy'), told);
     await timed(record, 'authorization', work.catch(refuse));
-    await next();
+    return next();
   };

@@ -1,5 +1,6 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 import { createHash } from 'node:crypto';
+import { rootCA } from '../config/agents.ts';
 import { isLoopOn, type LoopName, loopNames } from '../config/control-loops.ts';
 import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
@@ -40,10 +41,11 @@ export function syncedFor(config: Config): Synced {
     endpointReconcilerType,
     advertiseAddress,
     securePort,
+    ...(config.agents?.serveEndpoint ? ['agents'] : []),
   ];
   return {
     server: digest(network, authenticationData({ config })),
-    serverCA: digest(config.serverCA),
+    serverCA: digest(rootCA(config)),
     apis: digest(config.runtimeConfig, config.featureGates),
     loops: loopNames.filter((loop) => isLoopOn(config.controlLoops, loop)),
     ...(runsWorkloads(config) && {

@@ -1,4 +1,5 @@
 import type { KubeObject } from '../api/object.ts';
+import { rootCA } from '../config/agents.ts';
 import type { Config } from '../config/index.ts';
 
 const DESCRIPTION =
@@ -19,6 +20,6 @@ export function namespaceContent(
     return { resource: 'serviceaccounts', object: { apiVersion: 'v1', kind: 'ServiceAccount', metadata } };
   }
   const metadata = { name: 'kube-root-ca.crt', namespace, annotations: { 'kubernetes.io/description': DESCRIPTION } };
-  const data = { 'ca.crt': config.serverCA };
+  const data = { 'ca.crt': rootCA(config) };
   return { resource: 'configmaps', object: { apiVersion: 'v1', kind: 'ConfigMap', metadata, data } };
 }

@@ -1,6 +1,7 @@
 import table from '#tables/bootstrap';
 import { mapOf, objects } from '../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject, type ManagedFieldsEntry } from '../api/object.ts';
+import { kubernetesEndpoint } from '../config/agents.ts';
 import { bootstrapTable } from '../config/bootstrap-table.ts';
 import { isLoopOn } from '../config/control-loops.ts';
 import { endpointAddress, hostPort, kubernetesServiceAddress, serviceRanges } from '../config/fields/network.ts';
@@ -136,7 +137,7 @@ export function kubernetesService(config: Config, ranges: string): KubeObject {
   const object = table.services[0] as KubeObject;
   const address = kubernetesServiceAddress(ranges);
   const nodePort = config.kubernetesServiceNodePort;
-  const port = { name: 'https', protocol: 'TCP', port: 443, targetPort: config.securePort };
+  const port = { name: 'https', protocol: 'TCP', port: 443, targetPort: kubernetesEndpoint(config).port };
   const exposure =
     nodePort === 0
       ? { ports: [port] }
@@ -204,8 +205,8 @@ function fromTable(input: BootstrapInput): BootstrapObject[] {
 /** The address of the server as endpoints of the `kubernetes` service. */
 function endpoints({ config }: BootstrapInput): BootstrapObject[] {
   if (config.endpointReconcilerType === 'none') return [];
-  const address = endpointAddress(config);
-  const port = { name: 'https', port: config.securePort, protocol: 'TCP' };
+  const { address, port: number } = kubernetesEndpoint(config);
+  const port = { name: 'https', port: number, protocol: 'TCP' };
   const place = { name: 'kubernetes', namespace: 'default' };
   return [
     {

@@ -17,4 +17,11 @@ export interface Restrictions {
   limits?: Limits;
   /** Absent: every destination is allowed. */
   egress?: EgressPolicy;
+  /** Set from the cluster's first join token on. */
+  agents?: {
+    /** PEM certificates of the CAs that sign agents' serving certificates. */
+    authorities: string[];
+    /** Whether the `kubernetes` Service leads to the agent of each pod's node. */
+    serveEndpoint: boolean;
+  };
 }

@@ -4,7 +4,7 @@ import { stringifyJson } from '../codec/json.ts';
 import { isSimulatedAddress } from '../meta/simulation.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';
 import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outbound/hook.ts';
-import { resolveService, ServiceError, SimulatedServiceError } from '../outbound/service.ts';
+import { resolveService, ServiceError, SimulatedServiceError, viaOf } from '../outbound/service.ts';
 import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
 import type { RequestContext } from './context.ts';
 
@@ -87,6 +87,7 @@ async function requestTo(
   try {
     return {
       ...request,
+      ...viaOf(service, serviceRoutes),
       dial: await resolveService(ctx.keyspace, service, serviceRoutes, aggregatorRouting, simulatedNodes),
     };
   } catch (error) {

@@ -4,6 +4,7 @@ import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts
 import type { TenantUid } from '../api/identity.ts';
 import { webhookBackend } from '../audit/webhook.ts';
 import type { Config } from '../config/index.ts';
+import { clusterOutbound } from '../nodes/outbound.ts';
 import { outboundOf } from '../outbound/index.ts';
 import { currentPolicy, passivePolicy } from '../policy/bundle.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
@@ -72,7 +73,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     },
     aggregated: async () => [...(await currentPolicy(uid, runtime().keyspace())).aggregated.values()],
     now: () => deployment.now(),
-    outbound: (request) => outboundOf(deployment.env, config.egress)(request),
+    outbound: (request) => clusterOutbound(deployment.env, config, () => runtime().keyspace())(request),
     ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),
     sizeReports: { send: reportSize, onRequest: !isManagedTenant(uid) },
   };

@@ -15,8 +15,8 @@ const ATTEMPTS = 20;
 /** Any outbox row makes the leader notify the control loops, which ignored their work while the tenant was not serving. */
 const WAKE_LOOPS: WorkItem[] = [{ loop: 'namespace', item: 'default' }];
 
-const configurationOf = ({ settings, inherited, deployment, keys }: StoredSettings): string =>
-  JSON.stringify([settings, inherited, deployment, keys]);
+const configurationOf = ({ settings, inherited, deployment, keys, nodeAgents }: StoredSettings): string =>
+  JSON.stringify([settings, inherited, deployment, keys, nodeAgents]);
 
 /** A change of settings and the end of a restore are to a tenant what a restart is to kube-apiserver. */
 const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>

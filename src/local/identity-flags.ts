@@ -48,6 +48,9 @@ export function identityOf(flags: IdentityFlags, keys: Pick<ClusterKeys, 'ca' | 
     ...clusterSigningOf(flags, keys.ca),
     ...proxyClientOf(flags, keys.frontProxy),
     frontProxyCA: keys.frontProxyCA.cert,
+    ...(!flags['proxy-client-cert-file'] && {
+      proxyClientIssuer: { certificate: keys.frontProxyCA.cert, key: keys.frontProxyCA.key },
+    }),
   };
 }
 

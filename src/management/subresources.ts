@@ -17,6 +17,7 @@ const subresources: Record<string, () => Promise<Subresource>> = {
   kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
   rotate: async () => (await import('./rotation/subresource.ts')).rotate,
   credentials: async () => (await import('./credentials/subresources.ts')).credentials,
+  nodes: async () => (await import('./nodes/subresource.ts')).nodes,
 };
 
 export const isOperation = (subresource: string): boolean => Object.hasOwn(subresources, subresource);

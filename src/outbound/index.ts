@@ -15,6 +15,8 @@ import { type Outbound, OutboundError } from './types.ts';
 
 export { type Outbound, OutboundError, type OutboundRequest, unreachable } from './types.ts';
 
+export const NO_EGRESS = 'a private authority, endpoint or identity needs the egress service';
+
 /** Which way out a Worker has. */
 export interface Ways {
   EGRESS?: Pick<Fetcher, 'fetch'>;
@@ -57,8 +59,7 @@ const fetchOutbound =
   (request) =>
     withDeadline(request, (signal) => {
       const { url, method, body, authority, serverName, dial, identity, insecure } = request;
-      if (authority || serverName || dial || identity || insecure)
-        throw new OutboundError(request, 'a private authority, endpoint or identity needs the egress service');
+      if (authority || serverName || dial || identity || insecure) throw new OutboundError(request, NO_EGRESS);
       const denial = policy && fetchDenial(policy, destinationOf(new URL(url)), isLocal);
       if (denial) throw new OutboundError(request, denial);
       const headers = new Headers(request.headers);

@@ -41,7 +41,7 @@ export async function resolveService(
   simulatedNodes = 0,
 ): Promise<ServiceAddress> {
   const { namespace, name, port } = service;
-  const route = routes[`${namespace}/${name}:${port}`] ?? routes[`${namespace}/${name}`];
+  const route = fixedRoute(service, routes);
   if (route !== undefined) return splitRoute(route, port);
   const { records } = await keyspace.get([`${SERVICES}${namespace}/${name}`], { type: 'leader' });
   if (records[0] === undefined) throw new ServiceError(`service ${JSON.stringify(name)} not found`);
@@ -67,6 +67,16 @@ export async function resolveService(
   const chosen = endpoints[Math.floor(Math.random() * endpoints.length)];
   return chosen ?? { host: text(spec.clusterIP), port };
 }
+
+type ServicePort = { namespace: string; name: string; port: number };
+type Routes = Readonly<Record<string, string>>;
+
+const fixedRoute = ({ namespace, name, port }: ServicePort, routes: Routes): string | undefined =>
+  routes[`${namespace}/${name}:${port}`] ?? routes[`${namespace}/${name}`];
+
+/** A fixed address is one that the egress service reaches. */
+export const viaOf = (service: ServicePort, routes: Routes = {}): { via?: 'service' } =>
+  fixedRoute(service, routes) === undefined ? { via: 'service' } : {};
 
 function splitRoute(route: string, port: number): ServiceAddress {
   const [, host = route, given] = /^(.*?)(?::(\d+))?$/.exec(route) ?? [];

@@ -26,6 +26,7 @@ import { customResources } from './custom-resources.ts';
 import { sharedRbacEntry } from './default-rbac.ts';
 import { FlowIndex, flowEntry } from './flow-schemas.ts';
 import { CREDENTIALS_PREFIX, type IssuedCredential, parseCredential } from './issued-credentials.ts';
+import { AGENTS_PREFIX, type NodeAgent, parseAgent } from './node-agents.ts';
 import { quotaOfMark } from './quota-marks.ts';
 import { type RbacEntry, RbacIndex, rbacEntry } from './rbac-index.ts';
 import { TenantCache } from './tenant-cache.ts';
@@ -43,6 +44,8 @@ interface Parts {
   readonly quotas: ReadonlyMap<string, readonly string[]>;
   /** By id. */
   readonly credentials: ReadonlyMap<string, IssuedCredential>;
+  /** By node name. */
+  readonly agents: ReadonlyMap<string, NodeAgent>;
   readonly admission: AdmissionPolicies;
   /** Flow schemas and priority levels. */
   readonly flows: FlowIndex;
@@ -58,6 +61,7 @@ interface Shares {
   limitRanges: KubeObject;
   quotas: { namespace: string; name: string };
   credentials: IssuedCredential;
+  agents: NodeAgent;
   admission: KubeObject;
   flows: NonNullable<ReturnType<typeof flowEntry>>;
   settings: StoredRecord;
@@ -79,6 +83,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
       ]),
     ),
   credentials: (issued) => new Map(issued.map((credential) => [credential.id, credential])),
+  agents: (agents) => new Map(agents.map((agent) => [agent.name, agent])),
   admission: admissionPolicies,
   flows: (entries) => new FlowIndex(entries),
   settings: ([record]) => record,
@@ -141,6 +146,7 @@ async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 's
   const quota = quotaOfMark(key);
   if (quota !== undefined) return { part: 'quotas', share: quota };
   if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
+  if (key.startsWith(AGENTS_PREFIX)) return { part: 'agents', share: parseAgent(record) };
   const object = parseTree(decoder.decode(record.value)) as JsonObject;
   if (object.kind === 'CustomResourceDefinition') return { part: 'resources', share: await customResources(object) };
   if (object.kind === 'LimitRange') return { part: 'limitRanges', share: object as KubeObject };
@@ -279,6 +285,7 @@ function build(
     limitRanges: part('limitRanges'),
     quotas: part('quotas'),
     credentials: part('credentials'),
+    agents: part('agents'),
     admission: part('admission'),
     settings: part('settings'),
   };

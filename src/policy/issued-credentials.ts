@@ -6,8 +6,23 @@ export const CREDENTIALS_PREFIX = '/gunwale/settings/credentials/';
 
 export const credentialKey = (id: string): string => CREDENTIALS_PREFIX + id;
 
+/** What a join token lets a node become. */
+export interface JoinGrant {
+  /** Absent: any name that is free. */
+  node?: string | undefined;
+  serviceTraffic: boolean;
+  credentialSeconds: number;
+}
+
+export interface CredentialFields extends CredentialInfo {
+  /** Set on a join token. */
+  join?: JoinGrant;
+  /** Set on the credential of this node's agent. */
+  node?: string;
+}
+
 /** Written once and never updated. */
-export interface StoredCredential extends CredentialInfo {
+export interface StoredCredential extends CredentialFields {
   /** SHA-256 of the tenant uid and the token. */
   hash: string;
 }
@@ -21,3 +36,10 @@ export function parseCredential({ value, modRevision }: StoredRecord): IssuedCre
 }
 
 export const remainingMs = ({ expiresAt }: CredentialInfo, now: Date): number => Date.parse(expiresAt) - now.getTime();
+
+/** The unexpired credentials of a node's agent. */
+export const nodeCredentials = (
+  credentials: ReadonlyMap<string, IssuedCredential>,
+  name: string,
+  now: Date,
+): IssuedCredential[] => [...credentials.values()].filter((one) => one.node === name && remainingMs(one, now) > 0);

@@ -19,7 +19,10 @@ export interface Location {
   /** What of the client's path stands before the backend's. */
   prefix: string;
   /** How the backend is known, for TLS, and how a WebSocket is translated for it. */
-  peer?: Pick<BridgedRequest, 'authority' | 'insecure' | 'serverName' | 'identity' | 'dial' | 'repeated' | 'bridge'>;
+  peer?: Pick<
+    BridgedRequest,
+    'authority' | 'insecure' | 'serverName' | 'identity' | 'dial' | 'repeated' | 'via' | 'bridge'
+  >;
 }
 
 const upgradeOf = ({ headers }: ClientRequest) => (headers.get('upgrade') ?? '').toLowerCase();

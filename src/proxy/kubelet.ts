@@ -48,7 +48,8 @@ export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kube
   const port = String(reported > 0 ? reported : (settings?.port ?? KUBELET_PORT));
   const authority = settings?.authority ?? '';
   const identity = ctx.config && (await kubeletIdentityOf(ctx.config));
-  const peer = {
+  const peer: Kubelet['peer'] = {
+    via: { node: name, port: 'kubelet' },
     ...(authority === '' ? { insecure: true } : { authority }),
     ...(identity && { identity }),
   };

@@ -4,6 +4,7 @@ import type { JsonObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import type { RequestContext } from '../context/context.ts';
 import { isSimulatedAddress } from '../meta/simulation.ts';
+import type { OutboundRequest } from '../outbound/types.ts';
 import { writtenPath } from '../request/url.ts';
 import { badRequest, notFound, serviceUnavailable } from '../status/status.ts';
 import { type Location, passOn } from './backend.ts';
@@ -20,9 +21,9 @@ const pods = builtinRow('v1', 'pods');
 type Found = Pick<Location, 'origin' | 'peer'>;
 
 /** As upstream, any certificate is accepted: the backend is called by its address, which no certificate names. */
-const foundAt = ({ scheme }: Target, host: string, port: string): Found => ({
+const foundAt = ({ scheme }: Target, host: string, port: string, via: OutboundRequest['via']): Found => ({
   origin: `${scheme === '' ? 'http' : scheme}://${authorityOf(host, port)}`,
-  ...(scheme === 'https' && { peer: { insecure: true } }),
+  peer: { ...(via && { via }), ...(scheme === 'https' && { insecure: true }) },
 });
 
 /** Whether a host is one of this machine, or not to be called for another reason. */
@@ -32,7 +33,7 @@ async function nodeLocation(ctx: RequestContext, target: Target): Promise<Found>
   const kubelet = await kubeletOf(ctx, target.name);
   if (isForbidden(kubelet.host)) throw badRequest('address not allowed');
   if (target.port === '' || target.port === kubelet.port) return kubelet;
-  return foundAt(target, kubelet.host, target.port);
+  return foundAt(target, kubelet.host, target.port, { node: target.name, port: 'host' });
 }
 
 async function podLocation(ctx: RequestContext, target: Target): Promise<Found> {
@@ -44,7 +45,8 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   if (isSimulatedAddress(address, ctx.config?.simulatedNodes)) throw noContainerRuns(`pod ${target.name}`);
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
   const port = target.port === '' && first !== undefined ? String(int(first.containerPort)) : target.port;
-  return foundAt(target, address, port);
+  const node = text(objectAt(pod, 'spec').nodeName);
+  return foundAt(target, address, port, node === '' ? undefined : { node, port: 'pod' });
 }
 
 /** The name of the port of a service that a target asks for. Throws 404 and 503. */
@@ -86,7 +88,7 @@ async function serviceLocation(ctx: RequestContext, target: Target, id: string):
     if (port === undefined) continue;
     for (const address of shuffled(objectsAt(subset, 'addresses'))) {
       if (isSimulatedAddress(text(address.ip), ctx.config?.simulatedNodes)) isSimulated = true;
-      else if (await isPods(ctx, address)) return foundAt(target, text(address.ip), String(int(port.port)));
+      else if (await isPods(ctx, address)) return foundAt(target, text(address.ip), String(int(port.port)), 'service');
     }
   }
   throw isSimulated ? noContainerRuns(`every pod of service ${target.name}`) : none(id);

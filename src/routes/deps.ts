@@ -7,6 +7,7 @@ import type { ShardMembers } from '../keyspace/members.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { MetricsReporter } from '../metrics/reporter.ts';
 import type { MetricSources } from '../metrics/sources.ts';
+import type { Tunnels } from '../nodes/tunnel.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 
@@ -26,6 +27,8 @@ export interface AppDeps extends FilterDeps {
   documents?: DocumentCache;
   /** Where the events of many watches go once; absent where no front could take them. */
   fanOut?: FanOut;
+  /** Absent where no agent can connect. */
+  tunnels?: Tunnels;
   /** In `system` only. */
   deployment?: Deployment;
   /** Sees the errors of all requests. */

@@ -13,6 +13,7 @@ import { isMetricsPath } from '../metrics/paths.ts';
 import { unreachable } from '../outbound/index.ts';
 import { passivePolicy } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
+import { isAgentPath } from '../protocol/tunnel.ts';
 import { pathPrefixOf } from '../tenants/resolve.ts';
 import { ExpiringCache } from '../util/cache.ts';
 import type { AppDeps } from './deps.ts';
@@ -63,6 +64,7 @@ async function describerOf({ info, policy, config }: RequestContext, documents: 
 export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Promise<Response> {
   const { request, url, info, policy } = ctx;
   if (policy === undefined) throw new TypeError('a request without a policy cannot be answered');
+  if (isAgentPath(info.path)) return (await import('./agent.ts')).serveAgent(ctx, policy, deps);
   await confirmPolicy(ctx, policy, deps);
   if (isMetricsPath(info.path)) return (await import('./metrics.ts')).serveMetrics(ctx, policy, deps);
   const issued = await serveIssuer(deps.config, request, info.path);

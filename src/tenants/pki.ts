@@ -12,6 +12,7 @@ export interface KeyPair {
 
 export const DAY_MS = 24 * 3600 * 1000;
 export const CA_LIFETIME_MS = 10 * 365 * DAY_MS;
+export const FRONT_PROXY_NAME = 'front-proxy-client';
 const LEAF_LIFETIME_MS = 365 * DAY_MS;
 /** Start of validity lies back this far, for clients whose clock is behind. */
 const CLOCK_SKEW_MS = 5 * 60 * 1000;
@@ -52,15 +53,32 @@ export async function makeLeaf(
   names: string[],
   lifetimeMs = LEAF_LIFETIME_MS,
 ): Promise<KeyPair> {
+  const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
+  const cert = await certify(ca, keys.publicKey, { subject, usage, names, lifetimeMs });
+  return { cert, key: await privatePem(keys.privateKey) };
+}
+
+export interface LeafFields {
+  subject: Record<string, string[]>[];
+  usage: 'serverAuth' | 'clientAuth';
+  names: string[];
+  lifetimeMs: number;
+}
+
+/** A PEM certificate for a key. */
+export async function certify(
+  ca: KeyPair,
+  publicKey: webcrypto.CryptoKey,
+  { subject, usage, names, lifetimeMs }: LeafFields,
+): Promise<string> {
   const x509 = await certificateLibrary();
   const { issuedBy } = await import('../certificates/authority.ts');
   const issued = await issuedBy(new x509.X509Certificate(ca.cert), ca.key);
-  const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
   const alternatives = names.map((value) => ({ type: isIP(value) ? ('ip' as const) : ('dns' as const), value }));
   const cert = await x509.X509CertificateGenerator.create({
     ...issued,
     subject,
-    publicKey: keys.publicKey,
+    publicKey,
     ...validity(lifetimeMs),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
@@ -70,7 +88,7 @@ export async function makeLeaf(
       ...(alternatives.length > 0 ? [new x509.SubjectAlternativeNameExtension(alternatives)] : []),
     ],
   });
-  return { cert: `${cert.toString('pem')}\n`, key: await privatePem(keys.privateKey) };
+  return `${cert.toString('pem')}\n`;
 }
 
 function validity(lifetimeMs: number): { notBefore: Date; notAfter: Date } {
@@ -85,7 +103,7 @@ async function privatePem(key: webcrypto.CryptoKey): Promise<string> {
 
 /** The certificate that the server presents to aggregated API servers. */
 export function makeFrontProxyClient(ca: KeyPair, lifetimeMs?: number): Promise<KeyPair> {
-  return makeLeaf(ca, [{ CN: ['front-proxy-client'] }], 'clientAuth', [], lifetimeMs);
+  return makeLeaf(ca, [{ CN: [FRONT_PROXY_NAME] }], 'clientAuth', [], lifetimeMs);
 }
 
 export interface SigningKey {

@@ -34,6 +34,8 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** In `system`: the origin of the request that created it. */
   origin?: string;
   encryption?: EncryptionSettings;
+  /** Set by the first join token. */
+  nodeAgents?: boolean;
   /** In `system`: root keys that stored snapshots may still need. */
   retiredRootKeys?: string[];
   /** Accepted by `default` only. */
@@ -57,6 +59,7 @@ const RESERVED: Readonly<Record<string, string>> = {
   maxMutatingRequestsInflight: OF_DEPLOYMENT,
   storageQuotaBytes: 'use spec.limits.storage',
   serviceAccountKeys: 'use serviceAccountSigningKey',
+  proxyClientIssuer: 'it is generated',
   frontProxyCA: 'use authentication.requestHeader',
 };
 

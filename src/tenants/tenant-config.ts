@@ -1,4 +1,5 @@
 /** Combines a tenant's stored settings and keys with those of the deployment. */
+import { advertisesLoopback } from '../config/agents.ts';
 import { type Config, parseConfig, SERVICE_ACCOUNT_ISSUER } from '../config/index.ts';
 import { restrict } from './limits.ts';
 import { operatorTokens } from './root-key.ts';
@@ -39,6 +40,9 @@ function storedConfig(ref: TenantRef, stored: StoredSettings, configured: Config
       serviceAccountKeys: keys.serviceAccount,
       frontProxyCA: keys.frontProxyCA.cert + (keys.nextFrontProxy?.ca.cert ?? ''),
       proxyClient: { certificate: keys.frontProxy.cert, key: keys.frontProxy.key },
+      ...(!settings.proxyClient && {
+        proxyClientIssuer: { certificate: keys.frontProxyCA.cert, key: keys.frontProxyCA.key },
+      }),
       ...settings,
       clusterSigning: { certificate: keys.ca.cert, key: keys.ca.key, ...(settings.clusterSigning as object) },
       clientCA: append(settings.clientCA, keys.ca.cert + (keys.retiringCA ?? '')),
@@ -46,6 +50,15 @@ function storedConfig(ref: TenantRef, stored: StoredSettings, configured: Config
       tenant: { uid, name, replicas: members, together: configured?.tenant.together },
     }),
   );
+}
+
+/** An advertised address leads to `default`, unless a cluster names one of its own. */
+function agentsOf({ name }: TenantRef, config: Config, { settings, keys }: StoredSettings): Config['agents'] {
+  const isAdvertised = name === 'default' || settings.advertiseAddress !== undefined;
+  return {
+    authorities: [config.clusterSigning?.certificate, keys.retiringCA].flatMap((pem) => pem ?? []),
+    serveEndpoint: !isAdvertised || advertisesLoopback(config),
+  };
 }
 
 /** Only the tenant of `GUNWALE_CONFIG` may lack `stored`. Throws an Error that names an invalid field. */
@@ -56,5 +69,10 @@ export async function configOf(
 ): Promise<Config> {
   const config = configured?.tenant.uid === ref.uid ? configured : storedConfig(ref, stored!, configured);
   const staticTokens = [config.staticTokens, await operatorLines(ref, rootKey)].filter(Boolean).join('\n');
-  return restrict({ ...config, staticTokens }, stored ?? {}, ref.name === 'default' || ref.name === 'system');
+  const agents = stored?.nodeAgents && { agents: agentsOf(ref, config, stored) };
+  return restrict(
+    { ...config, staticTokens, ...agents },
+    stored ?? {},
+    ref.name === 'default' || ref.name === 'system',
+  );
 }

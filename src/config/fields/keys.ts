@@ -99,4 +99,6 @@ export const keyFields = {
   frontProxyCA: v.optional(v.string(), ''),
   /** PEM certificate and key by which aggregated API servers know this one, and believe it who a request's user is. */
   proxyClient: v.exactOptional(v.object({ certificate: v.string(), key: v.string() })),
+  /** The CA of a generated `proxyClient`. It signs the certificates that agents present in its place. */
+  proxyClientIssuer: v.exactOptional(v.object({ certificate: v.string(), key: v.string() })),
 };

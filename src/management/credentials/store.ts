@@ -1,9 +1,16 @@
 /** Issues, lists and revokes a tenant's credentials. Each write prunes the expired ones, so expiry needs no alarm. */
 import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
+import type { Config } from '../../config/index.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { Tunnels } from '../../nodes/tunnel.ts';
 import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
 import { commitPolicyWrite } from '../../policy/group-commit.ts';
-import { credentialKey, remainingMs, type StoredCredential } from '../../policy/issued-credentials.ts';
+import {
+  type CredentialFields,
+  credentialKey,
+  remainingMs,
+  type StoredCredential,
+} from '../../policy/issued-credentials.ts';
 import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
 import { forbidden } from '../../status/status.ts';
 import type { CredentialInfo, NewCredential, Revocation } from '../../tenants/credentials.ts';
@@ -13,17 +20,28 @@ import type { Tenant } from '../../tenants/tenant.ts';
 /** Every isolate that serves the tenant holds them all. */
 export const MAX_CREDENTIALS = 1_000;
 
-function unexpired({ credentials }: PolicyBundle, now: Date): CredentialInfo[] {
+function unexpired({ credentials }: PolicyBundle, now: Date): CredentialFields[] {
   return [...credentials.values()]
     .filter((credential) => remainingMs(credential, now) > 0)
     .sort((a, b) => a.revision - b.revision)
     .map(({ hash: _hash, revision: _revision, ...info }) => info);
 }
 
-const expired = ({ credentials }: PolicyBundle, now: Date): CredentialInfo[] =>
+export const expired = ({ credentials }: PolicyBundle, now: Date): CredentialInfo[] =>
   [...credentials.values()].filter((credential) => remainingMs(credential, now) <= 0);
 
-const deletion = ({ id }: CredentialInfo): Operation => ({ type: 'delete', key: credentialKey(id) });
+export const deletion = ({ id }: Pick<CredentialInfo, 'id'>): Operation => ({ type: 'delete', key: credentialKey(id) });
+
+/** A token, and the write that makes it valid. */
+export async function newCredential(
+  config: Config,
+  info: Omit<CredentialFields, 'id'>,
+): Promise<{ id: string; token: string; operation: Operation }> {
+  const { id, token } = await generateToken(config);
+  const stored: StoredCredential = { id, ...info, hash: await tokenHash(config.tenant.uid, token) };
+  const value = new TextEncoder().encode(JSON.stringify(stored));
+  return { id, token, operation: { type: 'put', key: credentialKey(id), value, meta: PLAIN_META } };
+}
 
 /** Oldest first. */
 export async function listCredentials(tenant: Tenant, now: Date): Promise<CredentialInfo[]> {
@@ -33,17 +51,14 @@ export async function listCredentials(tenant: Tenant, now: Date): Promise<Creden
 /** Throws 403 if the tenant has {@link MAX_CREDENTIALS}. */
 export async function issueCredential(
   tenant: Tenant,
-  info: Omit<CredentialInfo, 'id'>,
+  info: Omit<CredentialFields, 'id'>,
   now: Date,
 ): Promise<NewCredential> {
   const { uid, name } = tenant.ref;
   const keyspace = tenant.keyspace();
   const [config, current] = await Promise.all([tenant.config(), currentPolicy(uid, keyspace)]);
-  const { id, token } = await generateToken(config);
-  const stored: StoredCredential = { id, ...info, hash: await tokenHash(uid, token) };
-  const value = new TextEncoder().encode(JSON.stringify(stored));
-  const operations = expired(current, now).map(deletion);
-  operations.push({ type: 'put', key: credentialKey(id), value, meta: PLAIN_META });
+  const { id, token, operation } = await newCredential(config, info);
+  const operations = [...expired(current, now).map(deletion), operation];
   const allowedBy = async (bundle: PolicyBundle): Promise<boolean> =>
     bundle.credentials.size - expired(bundle, now).length < MAX_CREDENTIALS;
   const { ok } = await commitPolicyWrite(uid, { batch: { conditions: [], operations }, keyspace, allowedBy });
@@ -51,17 +66,32 @@ export async function issueCredential(
   return { id, ...info, token };
 }
 
-/** Returns once every reachable replica has applied the revocation. */
+/**
+ * Returns once every reachable replica has applied the revocation. A node loses all of its credentials with any one of them,
+ * because each could have been exchanged for the next.
+ */
 export async function revokeCredentials(
   tenant: Tenant,
-  selects: (credential: CredentialInfo) => boolean,
+  selects: (credential: CredentialFields) => boolean,
   now: Date,
+  tunnels: Tunnels,
 ): Promise<Revocation> {
   const keyspace: KeyspaceView = tenant.keyspace();
-  const bundle = await currentPolicy(tenant.ref.uid, keyspace);
-  const items = unexpired(bundle, now).filter(selects);
-  const operations = [...items, ...expired(bundle, now)].map(deletion);
-  if (operations.length > 0)
-    notePolicyRevision(tenant.ref.uid, (await keyspace.propose({ conditions: [], operations })).policyRevision);
+  const { uid } = tenant.ref;
+  let bundle = await currentPolicy(uid, keyspace);
+  let selected = unexpired(bundle, now).filter(selects);
+  const nodes = new Set(selected.flatMap(({ node }) => node ?? []));
+  const items: CredentialFields[] = [];
+  // Another round finds a node's other credentials, and one that it renewed meanwhile.
+  do {
+    items.push(...selected);
+    const operations = [...selected, ...expired(bundle, now)].map(deletion);
+    if (operations.length > 0)
+      notePolicyRevision(uid, (await keyspace.propose({ conditions: [], operations })).policyRevision);
+    if (nodes.size === 0) break;
+    bundle = await currentPolicy(uid, keyspace);
+    selected = unexpired(bundle, now).filter(({ node }) => node !== undefined && nodes.has(node));
+  } while (selected.length > 0);
+  await Promise.all([...bundle.agents.values()].map((agent) => nodes.has(agent.name) && tunnels.disconnect(agent)));
   return { items, unconfirmedReplicas: (await keyspace.awaitReplicas?.()) ?? 0 };
 }

@@ -1,5 +1,6 @@
 /** `clusters/NAME/kubeconfig` issues a credential; `clusters/NAME/credentials` lists and revokes them. */
 import * as v from 'valibot';
+import { Tunnels } from '../../nodes/tunnel.ts';
 import { badRequest } from '../../status/status.ts';
 import type { CredentialInfo } from '../../tenants/credentials.ts';
 import { readJson, respondJson } from '../json.ts';
@@ -10,7 +11,7 @@ const DAY_SECONDS = 24 * 3600;
 const MAX_DAYS = 3650;
 const MAX_IDENTITY_BYTES = 1024;
 const MAX_GROUPS = 32;
-const MAX_ISSUER_LENGTH = 256;
+export const MAX_ISSUER_LENGTH = 256;
 
 /** Names are forwarded in headers, which cannot hold control characters and lose outer spaces. */
 const identityName = v.pipe(
@@ -22,14 +23,18 @@ const identityName = v.pipe(
 
 const lifetime = `must be a whole number of seconds, from 1 second to ${MAX_DAYS} days`;
 
+export const lifetimeSchema = v.pipe(
+  v.number(),
+  v.integer(lifetime),
+  v.minValue(1, lifetime),
+  v.maxValue(MAX_DAYS * DAY_SECONDS, lifetime),
+);
+
 const requestSchema = v.pipe(
   v.strictObject({
     user: v.optional(identityName),
     groups: v.optional(v.pipe(v.array(identityName), v.maxLength(MAX_GROUPS, `at most ${MAX_GROUPS} are allowed`))),
-    expirationSeconds: v.optional(
-      v.pipe(v.number(), v.integer(lifetime), v.minValue(1, lifetime), v.maxValue(MAX_DAYS * DAY_SECONDS, lifetime)),
-      DAY_SECONDS,
-    ),
+    expirationSeconds: v.optional(lifetimeSchema, DAY_SECONDS),
   }),
   v.check(
     ({ user = '', groups = [] }) => new TextEncoder().encode(user + groups.join('')).length <= MAX_IDENTITY_BYTES,
@@ -68,6 +73,8 @@ function selectorOf(query: URLSearchParams): (credential: CredentialInfo) => boo
 
 export const credentials: Subresource = {
   GET: async ({ tenant, deployment }) => respondJson({ items: await listCredentials(tenant, deployment.now()) }),
-  DELETE: async ({ tenant, deployment, url }) =>
-    respondJson(await revokeCredentials(tenant, selectorOf(url.searchParams), deployment.now())),
+  async DELETE({ tenant, deployment, url }) {
+    const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
+    return respondJson(await revokeCredentials(tenant, selectorOf(url.searchParams), deployment.now(), tunnels));
+  },
 };

@@ -3,6 +3,7 @@ import { decodeProtectedHeader } from 'jose';
 import { mapOf, text } from '../../api/fields.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
+import { rootCA } from '../../config/agents.ts';
 import type { Config } from '../../config/index.ts';
 import { visitPage } from '../../keyspace/single-page.ts';
 import { quotaMark } from '../../policy/quota-marks.ts';
@@ -61,7 +62,7 @@ function withoutForeignToken(secret: KubeObject, config: Config): JsonObject | u
 
 function serverFields({ key, object }: Entry, config: Config): JsonObject | undefined {
   if (key.startsWith('/registry/secrets/') && object.type === TOKEN_SECRET) return withoutForeignToken(object, config);
-  if (ROOT_CA.test(key)) return { data: { 'ca.crt': config.serverCA } };
+  if (ROOT_CA.test(key)) return { data: { 'ca.crt': rootCA(config) } };
   const pick = SERVER_FIELDS[key];
   if (pick === undefined) return undefined;
   const all = bootstrapObjects({ config, now: new Date(0), identity: '' }).map((own) => own.object);

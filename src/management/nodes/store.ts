@@ -1,0 +1,128 @@
+/** Joins nodes, renews their credentials and marks them for Service traffic. */
+import type { TenantUid } from '../../api/identity.ts';
+import type { Config } from '../../config/index.ts';
+import type { Tunnels } from '../../nodes/tunnel.ts';
+import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
+import { policyKeepsChanging } from '../../policy/group-commit.ts';
+import { type IssuedCredential, type JoinGrant, nodeCredentials } from '../../policy/issued-credentials.ts';
+import { agentKey, type NodeAgent } from '../../policy/node-agents.ts';
+import { type Keyspace, type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
+import { conflict, forbidden, notFound, tooManyRequests, unauthorized } from '../../status/status.ts';
+import type { NodeCredential } from '../../tenants/nodes.ts';
+import { deletion, expired, newCredential } from '../credentials/store.ts';
+
+export interface NodeStore {
+  config: Config;
+  keyspace: Keyspace;
+  tunnels: Tunnels;
+  now: Date;
+}
+
+const NODES = { group: '', name: 'nodes' };
+const ATTEMPTS = 60;
+/** Each renewal changes the policy of the whole cluster, so a node may not repeat it at will. */
+const RENEWAL_INTERVAL_MS = 60_000;
+
+const nodeKey = (name: string): string => `/registry/minions/${name}`;
+
+const putAgent = (agent: NodeAgent): Operation => ({
+  type: 'put',
+  key: agentKey(agent.name),
+  value: new TextEncoder().encode(JSON.stringify(agent)),
+  meta: PLAIN_META,
+});
+
+/** Commits what `plan` derives from the policy, provided that the policy has not changed since. */
+async function update(
+  { config, keyspace }: NodeStore,
+  plan: (bundle: PolicyBundle) => Operation[] | Promise<Operation[]>,
+): Promise<PolicyBundle> {
+  const tenant = config.tenant.uid as TenantUid;
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const bundle = await currentPolicy(tenant, keyspace);
+    const result = await keyspace.propose({ conditions: [], operations: await plan(bundle) }, bundle.revision);
+    notePolicyRevision(tenant, result.policyRevision);
+    if (result.ok) return bundle;
+  }
+  throw policyKeepsChanging();
+}
+
+async function issue(
+  { config, now }: NodeStore,
+  node: string,
+  lifetimeMs: number,
+  issuedBy: string,
+): Promise<{ credential: NodeCredential; operation: Operation }> {
+  const times = { issuedAt: now.toISOString(), expiresAt: new Date(now.getTime() + lifetimeMs).toISOString() };
+  const info = { user: `system:node:${node}`, groups: ['system:nodes'], ...times, issuedBy, node };
+  const { token, operation } = await newCredential(config, info);
+  return { credential: { token, ...times }, operation };
+}
+
+/** Exchanges a join token for the node's first credential. An earlier agent of that name loses its own. */
+export async function join(
+  store: NodeStore,
+  token: IssuedCredential,
+  grant: JoinGrant,
+  name: string,
+): Promise<NodeCredential> {
+  const { keyspace, now } = store;
+  if (grant.node !== undefined && grant.node !== name)
+    throw forbidden(NODES, name, `the token is for node ${JSON.stringify(grant.node)}: pass that as --node-name`);
+  const { credential, operation } = await issue(store, name, grant.credentialSeconds * 1000, token.issuedBy);
+  const agent = {
+    name,
+    tunnel: crypto.randomUUID(),
+    serviceTraffic: grant.serviceTraffic,
+    joinedAt: now.toISOString(),
+  };
+  const before = await update(store, async (bundle) => {
+    if (!bundle.credentials.has(token.id)) throw unauthorized();
+    const previous = nodeCredentials(bundle.credentials, name, now);
+    const lapsed = [...bundle.agents.keys()].filter((other) => !nodeCredentials(bundle.credentials, other, now).length);
+    const { records } = await keyspace.get([name, ...lapsed].map(nodeKey), { type: 'linearizable' });
+    if (grant.node === undefined && (records[0] !== undefined || previous.length > 0))
+      throw conflict(
+        NODES,
+        name,
+        `the name is taken: choose another with --node-name, or create a token with --node ${name}`,
+      );
+    // A record outlives its credentials while the Node exists, so that calls to the node fail and name the cause.
+    const gone = lapsed.filter((other, i) => other !== name && records[i + 1] === undefined);
+    return [
+      ...[...new Set([token.id, ...[...previous, ...expired(bundle, now)].map(({ id }) => id)])].map((id) =>
+        deletion({ id }),
+      ),
+      ...gone.map((other): Operation => ({ type: 'delete', key: agentKey(other) })),
+      putAgent(agent),
+      operation,
+    ];
+  });
+  const replaced = before.agents.get(name);
+  if (replaced !== undefined) await store.tunnels.disconnect(replaced);
+  return credential;
+}
+
+/** The credential in use stays valid, because the kubelet reads the new one only within a minute. Older ones end. */
+export async function renew(store: NodeStore, current: IssuedCredential, node: string): Promise<NodeCredential> {
+  const { now } = store;
+  const lifetimeMs = Date.parse(current.expiresAt) - Date.parse(current.issuedAt);
+  const { credential, operation } = await issue(store, node, lifetimeMs, current.issuedBy);
+  await update(store, (bundle) => {
+    if (!bundle.credentials.has(current.id)) throw unauthorized();
+    const own = nodeCredentials(bundle.credentials, node, now);
+    const newest = Math.max(...own.map(({ issuedAt }) => Date.parse(issuedAt)));
+    const waitMs = newest + Math.min(RENEWAL_INTERVAL_MS, lifetimeMs / 4) - now.getTime();
+    if (waitMs > 0) throw tooManyRequests('the credential was renewed a moment ago', Math.ceil(waitMs / 1000));
+    return [...[...own.filter(({ id }) => id !== current.id), ...expired(bundle, now)].map(deletion), operation];
+  });
+  return credential;
+}
+
+export async function markForServiceTraffic(store: NodeStore, name: string, serviceTraffic: boolean): Promise<void> {
+  await update(store, ({ agents }) => {
+    const agent = agents.get(name);
+    if (agent === undefined) throw notFound(NODES, name);
+    return [putAgent({ ...agent, serviceTraffic })];
+  });
+}

@@ -1,0 +1,116 @@
+/** `clusters/NAME/nodes`: join tokens, and the nodes that have used one. */
+import * as v from 'valibot';
+import { chosen } from '../../config/admission/order.ts';
+import { advertisesLoopback } from '../../config/agents.ts';
+import { hostPort } from '../../config/fields/network.ts';
+import type { Config } from '../../config/index.ts';
+import { dnsSubdomainErrors } from '../../meta/names.ts';
+import { Tunnels } from '../../nodes/tunnel.ts';
+import { currentPolicy } from '../../policy/bundle.ts';
+import { nodeCredentials } from '../../policy/issued-credentials.ts';
+import { badRequest, notFound } from '../../status/status.ts';
+import type { JoinToken, NodeInfo, NodeList } from '../../tenants/nodes.ts';
+import { issueCredential, revokeCredentials } from '../credentials/store.ts';
+import { lifetimeSchema, MAX_ISSUER_LENGTH } from '../credentials/subresources.ts';
+import { readJson, respondJson } from '../json.ts';
+import type { Subresource, SubresourceRequest } from '../operations.ts';
+import { markForServiceTraffic } from './store.ts';
+
+/** Has no rights of its own. */
+const JOIN_USER = 'gunwale:node-join';
+const HOUR_SECONDS = 3600;
+
+export const nodeName = v.pipe(
+  v.string(),
+  v.check(
+    (name) => dnsSubdomainErrors(name).length === 0,
+    'must be a node name: up to 253 lowercase letters, digits, hyphens and dots',
+  ),
+);
+
+const tokenRequest = v.strictObject({
+  node: v.optional(nodeName),
+  serviceTraffic: v.optional(v.boolean(), false),
+  expirationSeconds: v.optional(lifetimeSchema, HOUR_SECONDS),
+  credentialSeconds: v.optional(lifetimeSchema, 30 * 24 * HOUR_SECONDS),
+});
+
+function warningsOf({ admissionPlugins, authorization }: Config): string[] {
+  const types = authorization.authorizers.map(({ type }) => type);
+  const warnings: string[] = [];
+  if (types.includes('AlwaysAllow')) warnings.push('the cluster allows every request, so each node may do anything');
+  else if (!types.includes('Node')) warnings.push('the Node authorizer is off, so kubelets need other permissions');
+  if (!chosen(admissionPlugins).includes('NodeRestriction'))
+    warnings.push('the NodeRestriction plugin is off, so a node may change other nodes and their pods');
+  return warnings;
+}
+
+async function createToken({ request, tenant, deployment, user }: SubresourceRequest): Promise<JoinToken> {
+  const { expirationSeconds, ...join } = await readJson(request, tokenRequest);
+  if (tenant.ref.name === 'system') throw badRequest('cluster "system" manages the others and takes no nodes');
+  const config = await tenant.config();
+  if (config.clusterSigning === undefined)
+    throw badRequest('the cluster has no CA to sign for agents: set clusterSigning in GUNWALE_CONFIG');
+  if (config.agents === undefined) await tenant.updateSettings((stored) => ({ ...stored, nodeAgents: true }));
+  const now = deployment.now();
+  const info = {
+    user: JOIN_USER,
+    groups: [],
+    issuedAt: now.toISOString(),
+    expiresAt: new Date(now.getTime() + expirationSeconds * 1000).toISOString(),
+    issuedBy: user.name.slice(0, MAX_ISSUER_LENGTH),
+    join,
+  };
+  const issuing = issueCredential(tenant, info, now);
+  // Other policy writes may share its batch, so it must outlast a client that leaves.
+  deployment.keep(issuing.catch(() => undefined));
+  const { id, token, expiresAt } = await issuing;
+  const advertisedUrl = advertisesLoopback(config)
+    ? undefined
+    : `https://${hostPort(config.advertiseAddress, config.securePort)}`;
+  return { id, token, expiresAt, advertisedUrl, warnings: warningsOf(config) };
+}
+
+async function listNodes({ tenant, deployment }: SubresourceRequest): Promise<NodeList> {
+  const { agents, credentials } = await currentPolicy(tenant.ref.uid, tenant.keyspace());
+  const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
+  const items = [...agents.values()].map(async (agent): Promise<NodeInfo> => {
+    const { name, serviceTraffic, joinedAt } = agent;
+    const expiries = nodeCredentials(credentials, name, deployment.now()).map(({ expiresAt }) => expiresAt);
+    const expiresAt = expiries.sort().at(-1);
+    const tunnel = expiresAt === undefined ? { connected: false, calls: 0 } : await tunnels.status(agent);
+    return { name, serviceTraffic, joinedAt, expiresAt, tunnel };
+  });
+  return { items: await Promise.all(items) };
+}
+
+function selectedNode({ searchParams }: URL): string {
+  const [name, ...others] = searchParams.getAll('node');
+  if (!name || others.length > 0) throw badRequest('select one node with node=NAME');
+  return name;
+}
+
+export const nodes: Subresource = {
+  GET: async (request) => respondJson(await listNodes(request)),
+  POST: async (request) => respondJson(await createToken(request), 201),
+  async PUT({ request, url, tenant, deployment }) {
+    const name = selectedNode(url);
+    const { serviceTraffic } = await readJson(request, v.strictObject({ serviceTraffic: v.boolean() }));
+    const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
+    const store = { config: await tenant.config(), keyspace: tenant.keyspace(), tunnels, now: deployment.now() };
+    await markForServiceTraffic(store, name, serviceTraffic);
+    return respondJson({ name, serviceTraffic });
+  },
+  async DELETE({ url, tenant, deployment }) {
+    const name = selectedNode(url);
+    const revocation = await revokeCredentials(
+      tenant,
+      ({ node, join }) => (node ?? join?.node) === name,
+      deployment.now(),
+      new Tunnels(deployment.env, tenant.ref.uid),
+    );
+    if (revocation.items.length > 0 || (await currentPolicy(tenant.ref.uid, tenant.keyspace())).agents.has(name))
+      return respondJson(revocation);
+    throw notFound({ group: '', name: 'nodes' }, name);
+  },
+};

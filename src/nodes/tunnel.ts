@@ -1,0 +1,45 @@
+/** The Worker's client of Tunnel objects. */
+import type { NodeAgent } from '../policy/node-agents.ts';
+import type { Bindings } from '../protocol/bindings.ts';
+import { tenantObject } from '../protocol/placement.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
+import type { TunnelStatus } from '../protocol/tunnel.ts';
+import { within } from '../protocol/within.ts';
+import { serviceUnavailable } from '../status/status.ts';
+
+const TIMEOUT_MS = 5_000;
+
+/** One tenant's tunnels. */
+export class Tunnels {
+  readonly #env: Bindings;
+  readonly #tenant: string;
+
+  constructor(env: Bindings, tenant: string) {
+    this.#env = env;
+    this.#tenant = tenant;
+  }
+
+  /** Throws 503 without the binding. */
+  fetch({ tunnel }: NodeAgent, path: string, init?: RequestInit): Promise<Response> {
+    const { TUNNEL } = this.#env;
+    if (TUNNEL === undefined)
+      throw serviceUnavailable('This Worker has no TUNNEL binding: deploy it with the current wrangler.toml.');
+    // Without a location, the object is created beside its first caller, the agent.
+    const stub = tenantObject(this.#env, TUNNEL, this.#tenant, `${this.#tenant}/tunnel/${tunnel}`, null);
+    return stub.fetch(`http://tunnel/${path}`, init);
+  }
+
+  /** Undefined if the object cannot be reached. */
+  status(agent: NodeAgent): Promise<TunnelStatus | undefined> {
+    return this.#attempt('reading the status of a tunnel', async () => (await this.fetch(agent, 'status')).json());
+  }
+
+  /** Ends the streams in progress. New calls do not depend on it, because the Worker checks the credential for each. */
+  async disconnect(agent: NodeAgent): Promise<void> {
+    await this.#attempt('closing a tunnel', async () => this.fetch(agent, 'disconnect', { method: 'POST' }));
+  }
+
+  #attempt<T>(what: string, call: () => Promise<T>): Promise<T | undefined> {
+    return within(TIMEOUT_MS, call()).catch((error: unknown) => void logPlatformError(what, error));
+  }
+}
