@@ -1,6 +1,6 @@
 /** HTTPS client of the commands. Honors HTTPS_PROXY and NO_PROXY, as kubectl and wrangler do. */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { Agent, type RequestOptions, request } from 'node:https';
+import { Agent, type AgentOptions, type RequestOptions, request } from 'node:https';
 import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
@@ -13,6 +13,10 @@ const REQUEST_MS = 30_000;
 const MAX_IDLE_MS = 3000;
 const STATUS = v.pipe(v.string(), v.parseJson(), v.object({ kind: v.literal('Status'), message: v.string() }));
 export const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
+
+export const isLoopback = (url: string): boolean => LOOPBACK.test(new URL(url).hostname);
+
+export const proxyOptions = (url: string): AgentOptions => (isLoopback(url) ? {} : { proxyEnv: process.env });
 
 export type Target = Pick<Connection, 'server'> & Partial<Connection>;
 
@@ -55,8 +59,7 @@ export class Client {
     if (!target.server.startsWith('https://')) throw new UsageError(`The server ${target.server} is not an https URL.`);
     this.target = target;
     this.#timeoutMs = timeoutMs;
-    const proxy = LOOPBACK.test(new URL(target.server).hostname) ? {} : { proxyEnv: process.env };
-    this.#agent = new Agent({ keepAlive: true, timeout: timeoutMs, ...proxy });
+    this.#agent = new Agent({ keepAlive: true, timeout: timeoutMs, ...proxyOptions(target.server) });
     this.#agent.on('free', (socket) => socket.setTimeout(MAX_IDLE_MS));
   }
 

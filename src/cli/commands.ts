@@ -1,5 +1,6 @@
 /** The management commands. Every start loads these modules, so they `import()` what is heavy. */
 import type { Command } from 'commander';
+import { declareAgent } from './agent/command.ts';
 import { declareCreate } from './cluster/create.ts';
 import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
@@ -9,6 +10,8 @@ import { declareRevoke } from './cluster/revoke.ts';
 import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareUpdate } from './cluster/update.ts';
+import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/commands.ts';
+import { declareNodeToken } from './node/token.ts';
 import { declareRootKeyRotate } from './root-key/command.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
 
@@ -35,6 +38,13 @@ export const managementCommands: Declare[] = [
     declareEncrypt,
     ...clusterCommands,
   ]),
+  group('node', 'join and manage the nodes of a cluster', [
+    declareNodeToken,
+    declareNodeList,
+    declareNodeUpdate,
+    declareNodeRevoke,
+  ]),
+  declareAgent,
   group('root-key', "manage the deployment's root key", [declareRootKeyRotate]),
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
 ];

@@ -14,6 +14,8 @@ export function ignoreClosedPipe(): void {
   });
 }
 
+export const withoutFraction = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
+
 export function printJson(value: unknown): void {
   process.stdout.write(`${JSON.stringify(value, null, 2)}\n`);
 }

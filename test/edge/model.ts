@@ -113,6 +113,7 @@ export interface Commands {
   liveMemory(): number;
   usage(): Usage;
   trace(): TraceEvent[];
+  startsOf(name: string): number;
   restart(object: PlacedObject): Promise<void>;
   /** Calls an operation of a replica, exempt from all rules. */
   call(request: { object: PlacedObject; operation: string; body: number[] }): Promise<number[]>;

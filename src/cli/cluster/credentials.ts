@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { CredentialList } from '../../tenants/credentials.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { outputOption, printJson, printTable, say } from '../output.ts';
+import { outputOption, printJson, printTable, say, withoutFraction } from '../output.ts';
 import type { TargetFlags } from '../target.ts';
 
 export function declareCredentials(parent: Command): void {
@@ -14,8 +14,6 @@ export function declareCredentials(parent: Command): void {
       else printCredentials(list);
     });
 }
-
-const withoutFraction = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
 
 function printCredentials({ items }: CredentialList): void {
   const rows = items.map(({ id, user, groups, issuedAt, expiresAt, issuedBy }) => [

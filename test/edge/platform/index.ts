@@ -144,6 +144,11 @@ export class Platform {
     return [...this.directory.objects];
   }
 
+  /** How often an object was loaded into memory since the last deploy. Asking does not wake it. */
+  async startsOf(name: string): Promise<number> {
+    return (await this.isolates()).send(this.directory.named(name).isolate, 'startsOf', name);
+  }
+
   /** Clears the trace and the usage. */
   async resetCounts(): Promise<void> {
     await (await this.isolates()).broadcast('resetCounts');

@@ -47,6 +47,7 @@ const commands: Commands = {
     if (isolate.trace === undefined) throw new Error('The trace overflowed: call resetCounts() before measuring.');
     return isolate.trace;
   },
+  startsOf: (name) => isolate.starts.get(name) ?? 0,
   // The call fails because the object aborts.
   restart: (object) => hostOf(object).restart().catch(tick),
   async call({ object, operation, body }) {

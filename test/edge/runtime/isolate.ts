@@ -34,6 +34,8 @@ export const isolate = {
   ...bindings.SETTINGS,
   versions: new Map<string, Version>(),
   usage: noUsage(),
+  /** How often each object was constructed, by name. */
+  starts: new Map<string, number>(),
   /** Undefined once it has overflowed. */
   trace: [] as TraceEvent[] | undefined,
 };

@@ -31,6 +31,7 @@ export class ObjectHost extends DurableObject<unknown> implements HostCalls {
     const value = { name: object.name, jurisdiction: object.jurisdiction, toString: () => id.toString() };
     Object.defineProperty(ctx, 'id', { value });
     limitStorage(ctx.storage);
+    isolate.starts.set(object.name, (isolate.starts.get(object.name) ?? 0) + 1);
     const { caller, env } = identityOf(object);
     this.#caller = caller;
     this.#inner = new (exportFor(object, object.className) as ObjectClass)(ctx, env);

@@ -1,0 +1,139 @@
+/** Makes the calls that arrive through the tunnel, by way of an egress service in this process. */
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { Agent, type IncomingMessage, request } from 'node:http';
+import { networkInterfaces, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type Duplex, Readable } from 'node:stream';
+import { type Egress, openEgress } from '../../local/egress.ts';
+import { fieldsOf } from '../../local/front/request-head.ts';
+import { destinationOf } from '../../outbound/destinations.ts';
+import {
+  type EgressTarget,
+  encodeTarget,
+  FAILURE_HEADER,
+  KEY_HEADER,
+  TARGET_HEADER,
+} from '../../outbound/egress-protocol.ts';
+import type { Stream } from '../../protocol/multiplexer.ts';
+import { AGENT_PATH, type CallHead, type ResponseHead } from '../../protocol/tunnel.ts';
+import type { NodeIdentity } from './identity.ts';
+import { credentialHeaders, HANDSHAKE_MS, type Upstream } from './upstream.ts';
+import { handshake, handshakeHeaders, joinWebSockets } from './websockets.ts';
+
+/** Most responses come sooner, which saves a billed message. */
+const ACK_AFTER_MS = 1_000;
+/** The egress service closes a connection that was idle for 5 s. */
+const IDLE_MS = 3_000;
+const PER_HOP =
+  /^(connection|keep-alive|transfer-encoding|upgrade|host|sec-websocket-(key|accept|version|extensions))$/;
+
+type HeaderMap = Record<string, string>;
+
+const isOwnAddress = (host: string): boolean =>
+  Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host));
+
+function headOf({ statusCode, rawHeaders }: IncomingMessage): ResponseHead {
+  const fields = fieldsOf(rawHeaders).filter(({ name }) => !PER_HOP.test(name));
+  return { status: statusCode!, headers: fields.map(({ name, value }) => [name, value]) };
+}
+
+export class Calls {
+  readonly #identity: NodeIdentity;
+  readonly #upstream: Upstream;
+  readonly #folder = mkdtempSync(join(tmpdir(), 'gunwale-agent-'));
+  readonly #socketPath = join(this.#folder, 'egress.sock');
+  readonly #key = randomUUID();
+  readonly #agent = new Agent({ keepAlive: true });
+  #egress: Egress | undefined;
+
+  constructor(identity: NodeIdentity, upstream: Upstream) {
+    this.#identity = identity;
+    this.#upstream = upstream;
+    this.#agent.on('free', (socket) => socket.setTimeout(IDLE_MS));
+  }
+
+  async start(): Promise<void> {
+    this.#egress = await openEgress(this.#socketPath, this.#key);
+  }
+
+  async serve(stream: Stream, head: CallHead): Promise<void> {
+    const acknowledgement = setTimeout(() => stream.acknowledge(), ACK_AFTER_MS);
+    try {
+      const headers = await this.#headersOf(head);
+      const { response, socket } = await (head.ticket === undefined
+        ? this.#request(stream, head, headers)
+        : this.#upgrade(stream, headers));
+      stream.sendHead(headOf(response));
+      if (socket === undefined) void stream.sendBody(response);
+      else void this.#dialBack(stream, head.ticket!, socket);
+    } catch (error) {
+      const reason = encodeURIComponent((error as Error).message.toWellFormed());
+      stream.sendHead({ status: 502, headers: [[FAILURE_HEADER, reason]] } satisfies ResponseHead);
+      await stream.sendBody(null);
+    } finally {
+      clearTimeout(acknowledgement);
+    }
+  }
+
+  close(): void {
+    this.#agent.destroy();
+    this.#egress?.close();
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  async #headersOf({ headers, identity, local }: CallHead): Promise<HeaderMap> {
+    const kept = Object.fromEntries(headers.filter(([name]) => !PER_HOP.test(name)));
+    const target = JSON.parse(Buffer.from(kept[TARGET_HEADER]!, 'base64').toString()) as EgressTarget;
+    if (identity !== undefined) {
+      const { cert, key } = await this.#identity.clientCertificate(identity);
+      target.identity = { certificate: cert, key };
+    }
+    const { host, port } = destinationOf(new URL(target.url));
+    // A host name may resolve nowhere, and an external address may belong to a NAT gateway.
+    if (local) target.dial = { host: isOwnAddress(host) ? host : '127.0.0.1', port };
+    return { ...kept, [TARGET_HEADER]: encodeTarget(target), [KEY_HEADER]: this.#key };
+  }
+
+  async #request(stream: Stream, { method, hasBody }: CallHead, headers: HeaderMap): ReturnType<typeof handshake> {
+    const framing = hasBody && !('content-length' in headers) && { 'transfer-encoding': 'chunked' };
+    const options = { socketPath: this.#socketPath, agent: this.#agent, signal: stream.signal };
+    const outgoing = request({ ...options, method, headers: { ...headers, ...framing } });
+    // Later errors reach the caller through the response's body.
+    outgoing.on('error', () => undefined);
+    Readable.from(stream.body, { highWaterMark: 1 })
+      .on('error', (error) => outgoing.destroy(error))
+      .pipe(outgoing);
+    const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
+    return { response };
+  }
+
+  async #upgrade(stream: Stream, headers: HeaderMap): ReturnType<typeof handshake> {
+    const options = { socketPath: this.#socketPath, agent: false, headers: { ...headers, ...handshakeHeaders() } };
+    const outgoing = request(options);
+    const abort = (): void => void outgoing.destroy(stream.signal.reason);
+    stream.signal.addEventListener('abort', abort);
+    // The call's stream ends when the WebSocket begins.
+    outgoing.on('upgrade', () => stream.signal.removeEventListener('abort', abort));
+    return handshake(outgoing);
+  }
+
+  /** A WebSocket gets a connection of its own, because only then can the server apply backpressure to it. */
+  async #dialBack(stream: Stream, ticket: string, peer: Duplex): Promise<void> {
+    const path = `${this.#upstream.prefix}${AGENT_PATH}/stream?${new URLSearchParams({ ticket })}`;
+    const headers = { ...credentialHeaders(this.#identity.state.credential.token), ...handshakeHeaders() };
+    const outgoing = this.#upstream.request('GET', path, headers);
+    const timer = setTimeout(() => outgoing.destroy(new Error('no response')), HANDSHAKE_MS);
+    try {
+      const { response, socket } = await handshake(outgoing);
+      if (socket === undefined) throw new Error(`status ${response.resume().statusCode}`);
+      joinWebSockets(socket, peer);
+    } catch (error) {
+      peer.destroy();
+      stream.reset(`its agent could not open a stream: ${(error as Error).message}`);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}

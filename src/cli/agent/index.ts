@@ -1,0 +1,111 @@
+/** `gunwale agent`: a node's only connection to its cluster. See docs/nodes.md. */
+import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Endpoint } from '../../config/agents.ts';
+import { lockFolder } from '../../local/folder-lock.ts';
+import { localUrl, shellWord } from '../../local/kubeconfig.ts';
+import { onStopSignal } from '../../local/signals.ts';
+import { UsageError } from '../../local/usage.ts';
+import type { AgentSettings } from '../../tenants/nodes.ts';
+import { ApiError, RequestError } from '../client.ts';
+import { say } from '../output.ts';
+import { addToLoopback, parseListen } from './address.ts';
+import { backoffMs } from './backoff.ts';
+import { Calls } from './calls.ts';
+import type { AgentFlags } from './command.ts';
+import { openEndpoint } from './endpoint.ts';
+import { NodeIdentity } from './identity.ts';
+import { joinOrResume } from './join.ts';
+import { writeKubeletFiles } from './kubelet-files.ts';
+import { createStateDir, writeState } from './state.ts';
+import { keepTunnel, type TunnelOptions } from './tunnel.ts';
+import { Upstream } from './upstream.ts';
+
+export async function agent(flags: AgentFlags): Promise<void> {
+  const stateDir = resolve(flags.stateDir);
+  const stop = new AbortController();
+  onStopSignal(() => stop.abort());
+  const listen = flags.listen === undefined ? undefined : parseListen(flags.listen);
+  createStateDir(stateDir);
+  const lock = await lockFolder(stateDir);
+  try {
+    await run(new NodeIdentity(stateDir, await joinOrResume({ ...flags, stateDir })), stateDir, listen, stop);
+  } catch (error) {
+    if ((error as Error).name !== 'AbortError') throw error;
+  } finally {
+    lock.close();
+  }
+}
+
+async function run(
+  identity: NodeIdentity,
+  dir: string,
+  listen: Endpoint | undefined,
+  stop: AbortController,
+): Promise<void> {
+  const { signal } = stop;
+  const settings = await refresh(identity, signal);
+  // Only now, so that a mistyped --server does not replace the one that worked.
+  writeState(dir, identity.state);
+  if (listen === undefined) addToLoopback(settings.address);
+  const upstream = new Upstream(identity.state);
+  const endpoint = await openEndpoint(listen ?? settings, upstream, identity);
+  const url = localUrl((listen ?? settings).address, endpoint.port);
+  const calls = new Calls(identity, upstream);
+  let isReady = false;
+  let refreshNow = new AbortController();
+  const tunnel: TunnelOptions = {
+    dial: () => upstream.dialTunnel(identity.state.credential.token),
+    serve: (stream, head) => void calls.serve(stream, head),
+    onConnect() {
+      if (isReady) say('The tunnel is up.');
+      else announce(dir, identity.state.node, url);
+      isReady = true;
+    },
+    onUnauthorized: () => refreshNow.abort(),
+    onSilence: () => upstream.reset(),
+  };
+  async function keepCurrent(): Promise<void> {
+    for (;;) {
+      const wake = AbortSignal.any([signal, refreshNow.signal]);
+      await sleep(identity.refreshMs, undefined, { signal: wake }).catch(() => signal.throwIfAborted());
+      refreshNow = new AbortController();
+      await refresh(identity, signal);
+      endpoint.useCertificate(identity.serving);
+    }
+  }
+  try {
+    await calls.start();
+    writeKubeletFiles(dir, identity.state, url, settings.clusterDNS);
+    await Promise.all([keepTunnel(tunnel, signal), keepCurrent()]);
+  } finally {
+    stop.abort();
+    endpoint.close();
+    calls.close();
+    upstream.reset();
+  }
+}
+
+function announce(dir: string, node: string, url: string): void {
+  const [config, kubeconfig] = ['kubelet.yaml', 'kubelet.kubeconfig'].map((name) => shellWord(`${dir}/${name}`));
+  say(`The kubelet needs: --config ${config} --kubeconfig ${kubeconfig} --hostname-override ${node}`);
+  process.stdout.write(`Ready: node ${node} is connected, and serves the API at ${url}\n`);
+}
+
+/** Tries until the cluster responds. Throws UsageError if it no longer knows the node. */
+async function refresh(identity: NodeIdentity, signal: AbortSignal): Promise<AgentSettings> {
+  for (let failures = 0; ; failures++) {
+    try {
+      return await identity.refresh();
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      const { node } = identity.state;
+      if (error instanceof ApiError && error.status === 401)
+        throw new UsageError(
+          `The credential of node ${node} was revoked or has expired. Join again with the command that "gunwale node token CLUSTER --node ${node}" prints.`,
+        );
+      say(`${error.message}; trying again.`);
+      await sleep(backoffMs(failures), undefined, { signal });
+    }
+  }
+}

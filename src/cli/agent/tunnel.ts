@@ -1,0 +1,83 @@
+/** The agent's end of the tunnel: one WebSocket, dialled again whenever it ends. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { WebSocket } from 'ws';
+import { Multiplexer, ProtocolError, type Stream } from '../../protocol/multiplexer.ts';
+import { type CallHead, PING, PING_INTERVAL_MS, SILENCE_MS } from '../../protocol/tunnel.ts';
+import { say } from '../output.ts';
+import { backoffMs } from './backoff.ts';
+
+/** A connection that lasted this long resets the backoff. */
+const STABLE_MS = 10_000;
+
+export interface TunnelOptions {
+  dial(): WebSocket;
+  serve(stream: Stream, head: CallHead): void;
+  onConnect(): void;
+  /** The server does not accept the credential. */
+  onUnauthorized(): void;
+  /** The server stopped responding, so other connections to it are dead too. */
+  onSilence(): void;
+}
+
+/** Runs until the signal is aborted. */
+export async function keepTunnel(options: TunnelOptions, signal: AbortSignal): Promise<void> {
+  for (let failures = 0; !signal.aborted; failures++) {
+    const { reason, openMs } = await connect(options, signal);
+    if (signal.aborted) return;
+    if (openMs > STABLE_MS) failures = 0;
+    const delay = backoffMs(failures);
+    say(`The tunnel is down (${reason}); connecting again in ${delay} ms.`);
+    await sleep(delay, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+function connect(options: TunnelOptions, signal: AbortSignal): Promise<{ reason: string; openMs: number }> {
+  const socket = options.dial();
+  const multiplexer = new Multiplexer(
+    (frame) => socket.send(frame),
+    (stream, head) => options.serve(stream, head as CallHead),
+  );
+  let reason: string | undefined;
+  let openedAt: number | undefined;
+  let heartbeat: NodeJS.Timeout | undefined;
+  let silence: NodeJS.Timeout | undefined;
+  const end = (why: string): void => {
+    reason ??= why;
+    socket.terminate();
+  };
+  const stop = (): void => end('stopped');
+  signal.addEventListener('abort', stop);
+  socket.on('open', () => {
+    openedAt = performance.now();
+    heartbeat = setInterval(() => socket.send(PING), PING_INTERVAL_MS);
+    silence = setTimeout(() => {
+      end('the server does not respond');
+      options.onSilence();
+    }, SILENCE_MS);
+    options.onConnect();
+  });
+  socket.on('message', (data: Buffer, isBinary) => {
+    silence?.refresh();
+    try {
+      if (isBinary) multiplexer.receive(data);
+    } catch (error) {
+      if (!(error instanceof ProtocolError)) throw error;
+      end(error.message);
+    }
+  });
+  socket.on('unexpected-response', (_, { statusCode }) => {
+    end(`the server responded with ${statusCode}`);
+    if (statusCode === 401) options.onUnauthorized();
+  });
+  socket.on('error', (error: NodeJS.ErrnoException) => end(error.message || String(error.code)));
+  return new Promise((resolve) => {
+    socket.on('close', (_, text) => {
+      clearInterval(heartbeat);
+      clearTimeout(silence);
+      signal.removeEventListener('abort', stop);
+      multiplexer.close('the tunnel closed');
+      const openMs = openedAt === undefined ? 0 : performance.now() - openedAt;
+      resolve({ reason: reason ?? (String(text) || 'the connection closed'), openMs });
+    });
+  });
+}

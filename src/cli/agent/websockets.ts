@@ -1,0 +1,64 @@
+/** Opens WebSockets as byte streams, and joins two of them. The agent is the client of both. */
+import { randomBytes } from 'node:crypto';
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { frameReader } from '../../local/streams/frames.ts';
+import { type Outlet, type Sink, splice } from '../../local/streams/relay.ts';
+import { WEBSOCKET } from '../../local/streams/websocket.ts';
+
+/** Keeps proxies from closing a quiet stream. */
+const PING_MS = 30_000;
+const MASKED = 0x80;
+const CONTROL = 0x08;
+/** Masking guards plain-text proxies against browsers' scripts; here it would only cost a pass over every byte. */
+const NULL_MASK = Buffer.alloc(4);
+const PING = Buffer.of(0x89, MASKED, ...NULL_MASK);
+
+export const handshakeHeaders = (): Record<string, string> => ({
+  connection: 'Upgrade',
+  upgrade: 'websocket',
+  'sec-websocket-version': '13',
+  'sec-websocket-key': randomBytes(16).toString('base64'),
+});
+
+/** Sends the request. `socket` is absent if the upgrade was refused. */
+export function handshake(request: ClientRequest): Promise<{ response: IncomingMessage; socket?: Duplex }> {
+  return new Promise((resolve, reject) => {
+    request.on('error', reject).on('response', (response) => resolve({ response }));
+    request.on('upgrade', (response, socket, early) => {
+      socket.on('error', () => socket.destroy()).unshift(early);
+      resolve({ response, socket });
+    });
+    request.end();
+  });
+}
+
+/** Sends a server's frames on as a client's. */
+function asClient(output: Outlet): Sink & { pingIfQuiet(): void } {
+  let [isInFrame, isQuiet] = [false, true];
+  const write = frameReader(WEBSOCKET.measure, ({ header, payload, offset, isLast }) => {
+    if (offset === 0) {
+      // The header of a control frame includes its payload.
+      const maskAt = header[0]! & CONTROL ? 2 : header.length;
+      const masked = Buffer.concat([header.subarray(0, maskAt), NULL_MASK, header.subarray(maskAt)]);
+      masked[1]! |= MASKED;
+      output.write(masked);
+    }
+    output.write(payload);
+    [isInFrame, isQuiet] = [!isLast, false];
+  });
+  function pingIfQuiet(): void {
+    if (isQuiet && !isInFrame && output.backlog() === 0) output.write(PING);
+    isQuiet = true;
+  }
+  return { write, end: () => output.end(), pingIfQuiet };
+}
+
+export function joinWebSockets(server: Duplex, peer: Duplex): void {
+  splice(server, peer, (to) => {
+    const toServer = asClient(to.client);
+    const timer = setInterval(toServer.pingIfQuiet, PING_MS).unref();
+    server.on('close', () => clearInterval(timer));
+    return { client: asClient(to.peer), peer: toServer };
+  });
+}

@@ -1,0 +1,74 @@
+/** `gunwale node token`: prints the command that joins one node. */
+import type { Command } from 'commander';
+import { shellWord } from '../../local/kubeconfig.ts';
+import { duration } from '../../local/options.ts';
+import { UsageError } from '../../local/usage.ts';
+import type { JoinToken, JoinTokenRequest } from '../../tenants/nodes.ts';
+import { hasStatus, isLoopback, type Target } from '../client.ts';
+import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { say } from '../output.ts';
+import { clusterUrl, type TargetFlags } from '../target.ts';
+
+interface Flags extends TargetFlags {
+  node?: string;
+  expires: string;
+  credentialLifetime: string;
+  serviceTraffic?: true;
+  server?: string;
+}
+
+/** The kubelet needs a minute to read a renewed token. */
+const MIN_CREDENTIAL_SECONDS = 600;
+
+export function declareNodeToken(parent: Command): void {
+  managementCommand(parent, 'token <cluster>', 'print the command that joins one node to a cluster')
+    .option('--node <name>', 'the name that the node must take; needed to join again')
+    .option('--expires <duration>', 'how long the token can be used', '1h')
+    .option('--credential-lifetime <duration>', "of the node's credential, which renews itself", '720h')
+    .option('--service-traffic', 'trust the node with calls to webhooks, aggregated APIs and Services')
+    .option('--server <url>', "the deployment's URL as the node reaches it")
+    .action(printJoinCommand);
+}
+
+async function printJoinCommand(cluster: string, flags: Flags): Promise<void> {
+  const request: JoinTokenRequest = {
+    node: flags.node,
+    serviceTraffic: flags.serviceTraffic,
+    expirationSeconds: duration('expires', flags.expires),
+    credentialSeconds: duration('credential-lifetime', flags.credentialLifetime),
+  };
+  if (request.credentialSeconds! < MIN_CREDENTIAL_SECONDS)
+    throw new UsageError('--credential-lifetime must be at least 10m.');
+  if (flags.server !== undefined && !(flags.server.startsWith('https://') && URL.canParse(flags.server)))
+    throw new UsageError('--server must be an https URL.');
+  const system = systemClient(flags);
+  const issued = await system
+    .json<JoinToken>('POST', clusterPath(cluster, 'nodes'), request)
+    .catch((error: unknown) => {
+      if (!hasStatus(error, 404)) throw error;
+      throw new UsageError(
+        `There is no cluster ${cluster}. To join a node of that name, run "gunwale node token default --node ${cluster}".`,
+      );
+    });
+  const own = system.target.server;
+  const server = clusterUrl(flags.server ?? (isLoopback(own) ? issued.advertisedUrl : undefined) ?? own, cluster);
+  process.stdout.write(`${commandOf(server, system.target, issued.token, flags.node)}\n`);
+  say(`Run this as root on one node before ${issued.expiresAt}.`);
+  if (isLoopback(server))
+    say(
+      'Warning: only this machine reaches that URL. Start the server with --bind-address and --advertise-address, or pass --server.',
+    );
+  for (const warning of issued.warnings) say(`Warning: ${warning}.`);
+}
+
+function commandOf(server: string, { authority, serverName }: Target, token: string, node: string | undefined): string {
+  const flags = {
+    server,
+    token,
+    'node-name': node,
+    'tls-server-name': serverName,
+    'certificate-authority-data': authority && Buffer.from(authority).toString('base64'),
+  };
+  const words = Object.entries(flags).flatMap(([name, value]) => (value ? [`--${name}`, shellWord(value)] : []));
+  return ['gunwale', 'agent', ...words].join(' ');
+}

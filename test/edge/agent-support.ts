@@ -1,0 +1,132 @@
+/** Real agents on loopback, each with a mock kubelet, joined to a rig. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import type { IncomingMessage, RequestListener } from 'node:http';
+import { createServer, request, type ServerOptions } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { type WebSocket, WebSocketServer } from 'ws';
+import { CHECKOUT } from '../runner/execute.ts';
+import { authority } from '../support/authority.ts';
+import type { Rig } from './rig.ts';
+import type { ClusterClient } from './tenant-support.ts';
+
+const GUNWALE = join(CHECKOUT, 'src/cli/gunwale.mjs');
+
+export const gunwale = (rig: Rig, ...args: string[]) =>
+  new Promise<{ code: number | null; stdout: string; stderr: string }>((resolve) => {
+    const env = { ...process.env, GUNWALE_KUBECONFIG: rig.operatorKubeconfig };
+    const child = spawn(process.execPath, [GUNWALE, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
+    void Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]).then(([[code], stdout, stderr]) =>
+      resolve({ code, stdout, stderr }),
+    );
+  });
+
+export function buildCommand(): void {
+  spawnSync(process.execPath, [GUNWALE, '--version']);
+}
+
+export interface TestAgent {
+  dir: string;
+  url: string;
+  pid: number;
+  output(): string;
+  token(): string;
+  exited: Promise<number | null>;
+  stop(): Promise<unknown>;
+}
+
+export function stateFolder(resources: AsyncDisposableStack): string {
+  return resources.adopt(mkdtempSync(join(tmpdir(), 'gunwale-node-')), (dir) => rmSync(dir, { recursive: true }));
+}
+
+/** `args`: the words after `gunwale`. Resolves when the agent is ready. */
+export async function startAgent(
+  resources: AsyncDisposableStack,
+  args: string[],
+  dir = stateFolder(resources),
+): Promise<TestAgent> {
+  const child = spawn(process.execPath, [GUNWALE, ...args, '--state-dir', dir, '--listen', '127.0.0.1:0']);
+  const exited = once(child, 'exit').then(([code]) => code as number | null);
+  const stop = () => (child.kill('SIGCONT') && child.kill() ? exited : Promise.resolve());
+  resources.defer(async () => void (await stop()));
+  let output = '';
+  child.stderr.on('data', (bytes) => (output += bytes));
+  const line = String(await Promise.race([once(child.stdout, 'data'), exited]));
+  const url = /^Ready: .* (https:\S+)/.exec(line)?.[1];
+  if (url === undefined) throw new Error(`The agent did not start: ${output}`);
+  const token = () => readFileSync(join(dir, 'node.token'), 'utf8');
+  return { dir, url, pid: child.pid!, output: () => output, token, exited, stop };
+}
+
+export interface MockServer {
+  port: number;
+  requests: IncomingMessage[];
+}
+
+/** An HTTPS server on loopback that requests a client certificate. */
+export async function mockServer(
+  resources: AsyncDisposableStack,
+  options: ServerOptions,
+  handle: RequestListener,
+  onSocket?: (socket: WebSocket, request: IncomingMessage) => void,
+): Promise<MockServer> {
+  const pair = options.cert ? {} : await (await authority('mock')).issue(['mock']);
+  const requests: IncomingMessage[] = [];
+  const server = createServer({ requestCert: true, ...pair, ...options }, (incoming, response) => {
+    requests.push(incoming);
+    handle(incoming, response);
+  });
+  new WebSocketServer({ server }).on('connection', (socket, incoming) => {
+    socket.on('error', () => socket.terminate());
+    resources.defer(() => socket.terminate());
+    onSocket?.(socket, incoming);
+  });
+  resources.defer(() => server.close().closeAllConnections());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return { port: (server.address() as AddressInfo).port, requests };
+}
+
+/** Registers the node as its kubelet would, through the agent, and binds pod `NODE` to it. */
+export async function register(cluster: ClusterClient, agent: TestAgent, name: string, port: number): Promise<void> {
+  const status = {
+    addresses: [{ type: 'Hostname', address: `${name}.invalid` }],
+    daemonEndpoints: { kubeletEndpoint: { Port: port } },
+  };
+  const response = await throughAgent(agent, '/api/v1/nodes', {
+    token: agent.token(),
+    body: { metadata: { name }, status },
+  });
+  if (response.status !== 201) throw new Error(response.body);
+  const spec = { nodeName: name, containers: [{ name: 'main', image: 'none' }] };
+  await cluster.json('/api/v1/namespaces/default/pods', { body: { metadata: { name }, spec } });
+}
+
+interface AgentRequest {
+  token?: string;
+  method?: string;
+  body?: object;
+  headers?: Record<string, string>;
+  /** Verifies the agent as a pod does. Default: as its kubelet does. */
+  rootCA?: string;
+}
+
+export async function throughAgent(
+  agent: TestAgent,
+  path: string,
+  { token, body, method, headers, rootCA }: AgentRequest = {},
+) {
+  const outgoing = request(agent.url, {
+    path,
+    agent: false,
+    method: method ?? (body ? 'POST' : 'GET'),
+    ca: rootCA ?? readFileSync(join(agent.dir, 'ca.crt')),
+    servername: rootCA ? 'kubernetes.default.svc' : 'gunwale-agent',
+    headers: { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }), ...headers },
+  });
+  const [response] = (await once(outgoing.end(body && JSON.stringify(body)), 'response')) as [IncomingMessage];
+  return { status: response.statusCode!, body: await text(response) };
+}
