@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../src/api/object.ts';
+import { BRIDGED_HEADER, type BridgedRequest } from '../../src/outbound/egress-protocol.ts';
 import { type Outbound, OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
+import { WRAPPED_METHOD_HEADER, WRAPPED_UPGRADE_HEADER } from '../../src/request/wrapped-upgrade.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 
 const ns = '/api/v1/namespaces/default';
@@ -12,8 +14,8 @@ const core = (kind: string, name: string, rest: JsonObject = {}) => ({
 });
 
 /** An app with a node, a pod of it with an address, and a service that leads there; `sent` is what left the server. */
-async function cluster(answer: (request: OutboundRequest) => Response) {
-  const sent: OutboundRequest[] = [];
+async function cluster(answer: (request: OutboundRequest) => Response, declaredFeatures: string[] = []) {
+  const sent: BridgedRequest[] = [];
   const outbound: Outbound = async (request) => {
     sent.push(request);
     return answer(request);
@@ -26,6 +28,7 @@ async function cluster(answer: (request: OutboundRequest) => Response) {
     status: {
       addresses: [{ type: 'InternalIP', address: '10.1.0.1' }],
       daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
+      declaredFeatures,
     },
   });
   const spec = { nodeName: 'n', containers: [{ name: 'c', image: 'i', ports: [{ containerPort: 8080 }] }] };
@@ -154,5 +157,62 @@ describe('logs and streams', () => {
     const answer = await call('GET', `${ns}/pods/p/portforward`, undefined, { connection: 'Upgrade', upgrade });
     const message = 'error dialing backend: dial tcp 10.1.0.1:10250: connect: connection refused';
     expect([answer.status, answer.body.message]).toEqual([500, message]);
+  });
+});
+
+describe('bridges of the egress service', () => {
+  const webSocket = (protocol: string) => ({ upgrade: 'websocket', 'sec-websocket-protocol': protocol });
+  const wrapped = (method: string) => ({
+    upgrade: 'websocket',
+    [WRAPPED_UPGRADE_HEADER]: 'SPDY/3.1',
+    [WRAPPED_METHOD_HEADER]: method,
+  });
+  const refused = () => new Response('no', { status: 400, headers: { [BRIDGED_HEADER]: 'true' } });
+
+  test.each([
+    ['exec', 'v5.channel.k8s.io', [], 'remote-command'],
+    ['attach', 'v5.channel.k8s.io', ['Other'], 'remote-command'],
+    ['portforward', 'SPDY/3.1+portforward.k8s.io', [], 'port-forward'],
+    ['exec', 'v4.channel.k8s.io', [], undefined],
+    ['portforward', 'v4.channel.k8s.io', [], undefined],
+    ['portforward', 'SPDY/3.1+portforward.k8s.io', ['ExtendWebSocketsToKubelet'], undefined],
+  ])('%s as %s to a node with the features %j: %s', async (path, protocol, features, type) => {
+    const { call, sent } = await cluster(() => Object.defineProperty(ok(), 'status', { value: 101 }), features);
+    await call('GET', `${ns}/pods/p/${path}`, undefined, webSocket(protocol));
+    expect(sent.map(({ bridge }) => bridge?.type)).toEqual([type]);
+  });
+
+  test('a log is framed for the first subprotocol that is known', async () => {
+    const { call, sent } = await cluster(refused);
+    const log = (protocols: string) => call('GET', `${ns}/pods/p/log?follow=true`, undefined, webSocket(protocols));
+    expect([(await log('other')).status, (await log('other, binary.k8s.io')).body.message]).toEqual([403, 'no']);
+    const bridge = { type: 'log', subprotocol: 'binary.k8s.io', path: '/containerLogs/default/p/c?follow=true' };
+    expect(sent).toMatchObject([{ url: 'https://10.1.0.1:10250/', bridge }]);
+  });
+
+  test('a wrapped upgrade is authorized and passed on with its own method', async () => {
+    const { call, sent } = await cluster(refused);
+    const path = `${ns}/pods/p/proxy/a?b`;
+    const denied = await call('GET', path, undefined, { ...wrapped('POST'), 'impersonate-user': 'ann' });
+    expect(denied.body.message).toContain('cannot create resource "pods/proxy"');
+    const answer = await call('GET', path, undefined, wrapped('POST'));
+    expect([answer.status, answer.body, answer.headers.has(BRIDGED_HEADER)]).toEqual([400, 'no', false]);
+    expect(sent).toMatchObject([{ bridge: { type: 'upgrade', method: 'POST', protocol: 'SPDY/3.1', path: '/a?b' } }]);
+    expect(Object.keys(sent[0]!.headers!).join()).not.toContain('gunwale');
+  });
+
+  test('wrapping turns no GET into a DELETE', async () => {
+    const { call } = await cluster(ok);
+    const answer = await call('GET', `${ns}/pods/p`, undefined, wrapped('DELETE'));
+    expect([answer.status, answer.body.metadata.deletionTimestamp]).toEqual([200, undefined]);
+  });
+
+  test('without bridges, a log is plain text and SPDY is refused', async () => {
+    const { call } = await cluster(ok);
+    expect((await call('GET', `${ns}/pods/p/log`, undefined, webSocket('binary.k8s.io'))).body).toBe('hello');
+    for (const headers of [wrapped('POST'), { upgrade: 'SPDY/3.1' }]) {
+      const { body } = await call('GET', `${ns}/pods/p/exec`, undefined, headers);
+      expect(body.message).toBe('unable to upgrade to spdy/3.1: only WebSockets can be passed on');
+    }
   });
 });
