@@ -1,5 +1,6 @@
 import { timingSafeEqual } from 'node:crypto';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import {
   type EgressTarget,
@@ -10,6 +11,7 @@ import {
   TARGET_HEADER,
   WRONG_KEY,
 } from '../outbound/egress-protocol.ts';
+import type { KeyPair } from '../tenants/pki.ts';
 import { EgressAgents } from './egress-agents.ts';
 import { failureOf } from './egress-failures.ts';
 import { headersOf, isStale, openPeer } from './egress-requests.ts';
@@ -28,16 +30,22 @@ const MAX_KEPT_BODY = 32 << 20;
 /**
  * Calls peers for the Worker: TLS against a given authority, which the Worker's runtime cannot do. With `npm start` it
  * listens on a unix socket in a folder of this user's, in production on a port of the network of the peers; it answers
- * only calls with the key.
+ * only calls with the key. With `tls` it serves HTTPS.
  */
-export async function openEgress(address: string | { host: string; port: number }, key: string): Promise<Egress> {
+export async function openEgress(
+  address: string | { host: string; port: number },
+  key: string,
+  tls?: KeyPair,
+): Promise<Egress> {
   const agents = new EgressAgents();
   const isOwn = (request: IncomingMessage) =>
     sameKey(String(request.headers[KEY_HEADER] ?? request.headers[GUARDED_KEY_HEADER] ?? ''), key);
-  const server = createServer({ maxHeaderSize: MAX_HEADER_BYTES, requestTimeout: 0 }, (request, response) => {
+  const serve: RequestListener = (request, response) => {
     if (isOwn(request)) forward(request, response, agents).catch((error: Error) => fail(response, error.message));
     else response.writeHead(403, { [REFUSED_HEADER]: WRONG_KEY }).end();
-  });
+  };
+  const options = { maxHeaderSize: MAX_HEADER_BYTES, requestTimeout: 0 };
+  const server = tls ? createSecureServer({ ...options, ...tls }, serve) : createServer(options, serve);
   const upgraded = new Set<Duplex>();
   server.on('upgrade', async (request: IncomingMessage, client: Duplex, head: Buffer) => {
     upgraded.add(client);

@@ -41,3 +41,10 @@ export function withBindings(
     config.unsafe = { ...base.unsafe, bindings: [...(base.unsafe?.bindings ?? []), ...inherited] };
   return config;
 }
+
+/** `--egress-url` takes only HTTPS, but the variable can also come from wrangler.toml or the dashboard. */
+export function clearTextEgressWarning(config: WranglerConfig, deployed: Binding[]): string | undefined {
+  const url = config.vars?.EGRESS_URL ?? deployed.find(({ name }) => name === 'EGRESS_URL')?.text;
+  if (!/^http:/i.test(String(url))) return undefined;
+  return "EGRESS_URL is an http:// URL, so the egress key and the clusters' client keys cross the network in clear text: pass --egress-url with an https:// URL.";
+}

@@ -19,6 +19,7 @@ import { portableConfig, type WranglerConfig } from '../../local/wrangler.ts';
 import { operatorToken } from '../../tenants/root-key.ts';
 import { Client } from '../client.ts';
 import { say } from '../output.ts';
+import { clearTextEgressWarning } from './bindings.ts';
 import type { DeployFlags } from './flags.ts';
 import { type Inputs, type Plan, planDeploy } from './plan.ts';
 import { awaitReady, provision } from './provision.ts';
@@ -42,6 +43,8 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   const plan = await planDeploy(inputs);
   const hasEgress = egressKey !== undefined || (deployed ?? []).some(({ name }) => name.startsWith('EGRESS'));
   for (const warning of warningsOf(settings, hasEgress)) say(`Warning: ${warning}`);
+  const clearText = clearTextEgressWarning(plan.config, deployed ?? []);
+  if (clearText !== undefined) say(`Warning: ${clearText}`);
   if (flags.wildcardZone)
     say(
       `Note: *.${plan.config.vars?.GUNWALE_HOST} needs a proxied DNS record and an edge certificate, which deploy does not create.`,

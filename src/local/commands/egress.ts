@@ -1,13 +1,17 @@
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import type { KeyPair } from '../../tenants/pki.ts';
 import { openEgress } from '../egress.ts';
 import { readGiven } from '../files.ts';
+import { pairOf } from '../identity-flags.ts';
 import { UsageError } from '../options.ts';
 
 const DEFAULT_PORT = '8790';
 /** A key that could be guessed would open the network to everyone. */
 const MIN_KEY_LENGTH = 32;
-export const USAGE = 'usage: npm run egress -- --key-file FILE [--host ADDRESS] [--port N]';
+export const USAGE =
+  'usage: npm run egress -- --key-file FILE [--host ADDRESS] [--port N] [--tls-cert-file FILE --tls-private-key-file FILE]';
+const LOOPBACK = /^(localhost|(::ffff:)?127\.[\d.]+|::1)$/i;
 
 /**
  * `npm run egress`: the egress service of a Worker in production, to be run where webhooks, Services and kubelets can be
@@ -15,9 +19,13 @@ export const USAGE = 'usage: npm run egress -- --key-file FILE [--host ADDRESS] 
  * secret `EGRESS_KEY`.
  */
 export async function egress(args: string[]): Promise<number> {
-  const { host, port, key } = options(args);
-  const service = await openEgress({ host, port }, key);
-  process.stdout.write(`Egress service ready on ${host}:${port}. Ctrl-C ends it.\n`);
+  const { host, port, key, tls } = options(args);
+  if (tls === undefined && !LOOPBACK.test(host))
+    process.stderr.write(
+      `Warning: without TLS on ${host}, the egress key and the clusters' client keys cross the network in clear text. Pass --tls-cert-file and --tls-private-key-file.\n`,
+    );
+  const service = await openEgress({ host, port }, key, tls);
+  process.stdout.write(`Egress service ready on ${host}:${port}${tls ? ' with TLS' : ''}. Ctrl-C ends it.\n`);
   await new Promise<void>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve());
     process.on('disconnect', () => resolve());
@@ -33,13 +41,15 @@ export function readEgressKey(file: string): string {
   return key;
 }
 
-function options(args: string[]): { host: string; port: number; key: string } {
+function options(args: string[]): { host: string; port: number; key: string; tls: KeyPair | undefined } {
   const { values } = parseArgs({
     args,
     options: {
       host: { type: 'string', default: '127.0.0.1' },
       port: { type: 'string', default: DEFAULT_PORT },
       'key-file': { type: 'string' },
+      'tls-cert-file': { type: 'string' },
+      'tls-private-key-file': { type: 'string' },
     },
   });
   const file = values['key-file'];
@@ -47,5 +57,5 @@ function options(args: string[]): { host: string; port: number; key: string } {
   const key = readEgressKey(file);
   const port = Number(values.port);
   if (!Number.isInteger(port) || port < 1 || port > 65_535) throw new UsageError(`--port ${values.port} is no port.`);
-  return { host: values.host, port, key };
+  return { host: values.host, port, key, tls: pairOf(values, 'tls-cert-file', 'tls-private-key-file') };
 }
