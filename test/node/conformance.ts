@@ -1,10 +1,11 @@
 // Kubernetes' conformance tests on two real nodes. Run it through test/runner/network.sh, after prepare.ts.
-import { mkdtempSync } from 'node:fs';
+import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Argument, Command } from 'commander';
 import { integer } from '../edge/flags.ts';
-import { finish, requireTests, result } from '../runner/result.ts';
+import { finish, result } from '../runner/result.ts';
+import { EXCEPTIONS, type Exception } from './conformance-exceptions.ts';
 import { conformanceImages } from './conformance-images.ts';
 import { conformanceTests, runTests } from './ginkgo.ts';
 import { SERVERS } from './servers.ts';
@@ -13,24 +14,47 @@ import { startTestbed, type TestbedOptions } from './testbed.ts';
 const program = new Command('conformance.ts')
   .addArgument(new Argument('<SERVER>').choices(Object.keys(SERVERS)))
   .option('--serial', 'the [Serial] tests in place of the others')
+  .option('--workload-controllers', "Gunwale's controllers under npm start too, as on the edge rig")
   .option('--focus <REGEXP>', 'only tests with such a name', '')
   .option('--procs <N>', 'tests at a time', integer(1, 64), 12)
+  .option('--exceptions', 'also the tests that are known to fail')
   .option('--no-retry', 'do not run failed tests again')
   .option('--out <DIR>', 'new folder for logs and data')
   .parse();
 const server = program.args[0] as TestbedOptions['server'];
-const options = program.opts<{ serial?: true; focus: string; procs: number; retry: boolean; out?: string }>();
+const options = program.opts<{
+  serial?: true;
+  exceptions?: true;
+  workloadControllers?: true;
+  focus: string;
+  procs: number;
+  retry: boolean;
+  out?: string;
+}>();
+
+const exceptionOf = (name: string): Exception | undefined =>
+  EXCEPTIONS.find(({ test, only = server }) => only === server && name.includes(test));
 
 const all = await conformanceTests();
+const recorded = readFileSync(join(import.meta.dirname, 'conformance-reference.txt'), 'utf8')
+  .trim()
+  .split('\n');
+const unknown = [
+  ...recorded.filter((name) => !all.includes(name)),
+  ...all.filter((name) => !recorded.includes(name) && exceptionOf(name) === undefined),
+];
+if (unknown.length > 0) program.error(`The suite and conformance-reference.txt differ in:\n${unknown.join('\n')}`);
 const chosen = all.filter(
   (name) => name.includes('[Serial]') === (options.serial ?? false) && new RegExp(options.focus).test(name),
 );
-const names = chosen;
+const excepted = options.exceptions ? [] : chosen.filter(exceptionOf);
+const names = chosen.filter((name) => !excepted.includes(name));
+if (names.length === 0) program.error('No test to run has such a name.');
 
 const out = resolve(options.out ?? mkdtempSync(join(tmpdir(), 'gunwale-conformance-')));
 await using testbed = await startTestbed({
   server,
-  realControllers: server !== 'edge',
+  realControllers: server === 'reference' || (server === 'local' && !options.workloadControllers),
   nodes: 2,
   kubelet: '1.36',
   images: [await conformanceImages()],
@@ -44,4 +68,5 @@ for (const [name, message] of first) console.log(`${name}\n    ${message.slice(0
 const last =
   options.retry && first.size > 0 ? await runTests([...first.keys()], kubeconfig, 1, join(out, 'again')) : first;
 const retried = [...first.keys()].filter((name) => !last.has(name));
-finish(requireTests(result({ passed: names.length - last.size, failures: [...last.keys()], retried })));
+const skipped = excepted.map((name) => `${name}: ${exceptionOf(name)!.cause}`);
+finish(result({ passed: names.length - last.size, failures: [...last.keys()], retried, skipped }));

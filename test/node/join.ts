@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
 import { CHECKOUT, type Command } from '../runner/execute.ts';
 import type { Daemon, Machine } from './machine.ts';
-import { SERVER_ADDRESS, SERVER_URL } from './network.ts';
+import { SERVER_URL } from './network.ts';
 import { eventually, run } from './run.ts';
 import type { ControlPlane } from './servers.ts';
 
@@ -82,10 +82,9 @@ export async function joinByBootstrap(machine: Machine, kubelet: string, ca: str
 
 /** Runs the command that `gunwale node token` prints. Returns the agent. */
 export async function joinByAgent(machine: Machine, kubelet: string, { data }: ControlPlane): Promise<Daemon> {
-  const env = { KUBECONFIG: join(data, 'operator.kubeconfig') };
-  const printed = await run([...GUNWALE, 'node', 'token', 'default', '--service-traffic'], { env });
-  const line = /^gunwale (agent .*)/m.exec(printed)![1]!;
-  const args = line.replace(/(?<=https:\/\/)(127\.0\.0\.1|localhost)/, SERVER_ADDRESS).split(' ');
+  const target = [`--kubeconfig=${data}/operator.kubeconfig`, `--server=${SERVER_URL}`];
+  const printed = await run([...GUNWALE, 'node', 'token', 'default', '--service-traffic', ...target]);
+  const args = /^gunwale (agent .*)/m.exec(printed)![1]!.split(' ');
   const agent = machine.start('agent', [...GUNWALE, ...args]);
   await eventually(`the agent of ${machine.name}`, () => /^Ready/m.test(agent.output()));
   startKubelet(machine, kubelet, [

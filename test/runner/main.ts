@@ -1,5 +1,6 @@
 // usage: main.ts check|test|ci|full [--list] [SUITE...]
-//        main.ts conformance|e2e|format [ARGUMENT...]
+//        main.ts conformance|e2e|node|bench-cp|format [ARGUMENT...]
+import { copyBenchmark, nodeShort } from '../node/suites.ts';
 import { checks, formatter } from './check.ts';
 import { finish } from './result.ts';
 import { runSuites, type Suite, select } from './suite.ts';
@@ -12,6 +13,8 @@ const commands: Record<string, (args: string[]) => Suite[]> = {
   full: (names) => select([...quickTier(), ...ciTier(), ...fullTier()], names),
   conformance: (args) => [transcripts('transcripts', args)],
   e2e: (args) => [endToEnd('e2e', args)],
+  node: (args) => [nodeShort(args)],
+  'bench-cp': (args) => [copyBenchmark(args)],
   format: (args) => [formatter(undefined, args)],
 };
 

@@ -4,6 +4,7 @@ import { referenceBinaries } from '../bench/reference.ts';
 import { previewSuites } from '../cli/suites.ts';
 import { clientSuites } from '../clients/suites.ts';
 import { edgeFull, edgeShort } from '../edge/suites.ts';
+import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { upstreamSuite, workloadComparison } from '../suites/suites.ts';
 import { checks } from './check.ts';
 import { CHECKOUT, type Command } from './execute.ts';
@@ -67,6 +68,7 @@ export function ciTier(): Suite[] {
     suite('kill-storage', node('test/robustness/kill-storage.ts')),
     { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
     { ...suite('sleep', node('test/robustness/sleep.ts')), alongside: 'e2e' },
+    nodeShort(),
     suite('replace', node('test/robustness/replace.ts')),
     { ...suite('simulation', node('test/simulation/main.ts', '--seeds', '150')), alongside: 'transcripts-slow' },
     suite('simulation-sqlite', node('test/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500')),
@@ -87,6 +89,8 @@ export function fullTier(): Suite[] {
     dialing(upstreamSuite('kubectl', 'all')),
     dialing(upstreamSuite('e2e')),
     dialing(upstreamSuite('e2e-builtin')),
+    ...nodeConformance(),
+    copyBenchmark(),
     {
       name: 'bench',
       command: node('test/bench/compare.ts', '--seconds', '3'),

@@ -1,0 +1,82 @@
+import { spawn } from 'node:child_process';
+import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
+import { eventually, run } from './run.ts';
+import { kubectlProgram, startTestbed, type Testbed } from './testbed.ts';
+import { deployFileServer } from './workload.ts';
+
+const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
+
+describe('a node that accepts no connection, joined to the edge rig by its agent', () => {
+  let testbed: Testbed;
+  let pod: string;
+  const exec = (...command: string[]): Promise<string> => testbed.kubectl(['exec', pod, '--', ...command]);
+  const whoAmI = (): Promise<string> => exec('kubectl', 'auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}');
+
+  beforeAll(async () => {
+    testbed = await startTestbed({ server: 'edge' });
+    pod = await deployFileServer(testbed.kubectl, kubectlProgram());
+  });
+  beforeEach(() => onTestFailed(() => console.error(testbed.agents[0]!.output())));
+  afterAll(() => testbed?.[Symbol.asyncDispose]());
+
+  test('cannot be reached from the server', async () => {
+    const { address } = testbed.machines[0]!;
+    await expect(fetch(`http://${address}:10256/healthz`, { signal: AbortSignal.timeout(1000) })).rejects.toThrow(
+      /timeout/,
+    );
+    const podAddress = await testbed.kubectl(['get', 'pod', pod, '-o', 'jsonpath={.status.podIP}']);
+    await expect(run(['ip', 'route', 'get', podAddress])).rejects.toThrow(/Network is unreachable/);
+  });
+
+  test('logs', async () => {
+    expect(await testbed.kubectl(['logs', pod])).toBe(`started in ${pod}\n`);
+  });
+
+  test('exec passes on input, its end and the exit code', async () => {
+    expect(await testbed.kubectl(['exec', '-i', pod, '--', 'wc', '-c'], 'hello')).toBe('5\n');
+    await expect(exec('sh', '-c', 'exit 7')).rejects.toMatchObject({ code: 7 });
+  });
+
+  test('cp in both directions', async () => {
+    const bytes = randomBytes(20_000_000);
+    const [sent, received] = [join(testbed.folder, 'sent'), join(testbed.folder, 'received')];
+    writeFileSync(sent, bytes);
+    await testbed.kubectl(['cp', sent, `${pod}:/tmp/copy`]);
+    expect(await exec('sha256sum', '/tmp/copy')).toBe(`${sha256(bytes)}  /tmp/copy\n`);
+    await testbed.kubectl(['cp', `${pod}:/tmp/copy`, received]);
+    expect(sha256(readFileSync(received))).toBe(sha256(bytes));
+  });
+
+  test('port-forward', async () => {
+    await exec('sh', '-c', 'echo forwarded >/tmp/page');
+    const args = [`--kubeconfig=${testbed.server.kubeconfig}`, 'port-forward', pod, '8080'];
+    const forward = spawn(kubectlProgram(), args, { stdio: ['ignore', 'ignore', 'inherit'] });
+    onTestFinished(() => void forward.kill());
+    const response = await eventually('the forwarded port', () => fetch('http://127.0.0.1:8080/page'));
+    expect(await response.text()).toBe('forwarded\n');
+  });
+
+  test('a pod calls the API through the kubernetes Service, which DNS knows', async () => {
+    expect(await whoAmI()).toBe('system:serviceaccount:default:default');
+    expect(await exec('nslookup', '-type=a', 'kubernetes.default.svc.cluster.local')).toContain('Address: 10.0.0.1\n');
+  });
+
+  test('the agent is back after a restart of the server, and no container has restarted', async () => {
+    const running = async (): Promise<string[]> => {
+      const tasks = await testbed.machines[0]!.run(['ctr', '--namespace', 'k8s.io', 'tasks', 'list']);
+      return [...tasks.matchAll(/^(\w+) +(\d+) +RUNNING/gm)].map(([, id, pid]) => `${id} ${pid}`).sort();
+    };
+    const before = await running();
+    expect(before.length).toBeGreaterThanOrEqual(4);
+    await testbed.server.process!.stop();
+    await testbed.server.process!.start();
+    expect(await eventually('the tunnel', whoAmI)).toBe('system:serviceaccount:default:default');
+    // A new pod shows that the kubelet has caught up with the server.
+    await testbed.kubectl(['scale', 'deployment/files', '--replicas=2']);
+    await testbed.kubectl(['rollout', 'status', 'deployment/files', '--timeout=4m']);
+    expect(await running()).toEqual(expect.arrayContaining(before));
+  });
+});
