@@ -2,9 +2,9 @@
 import { Multiplexer, ProtocolError, type Stream } from '../../src/protocol/multiplexer.ts';
 import { type CallHead, SILENCE_MS } from '../../src/protocol/tunnel.ts';
 
-/** An agent acknowledges a call within a second. */
-const ACK_MS = 5_000;
 const CHECK_MS = 1_000;
+/** An agent acknowledges a call within a second. Counting checks keeps a stall of this object from being blamed on it. */
+const ACK_CHECKS = 5;
 /** Above any head or data frame of an honest agent. */
 const MAX_MESSAGE_BYTES = 256 << 10;
 const POLICY_VIOLATION = 1008;
@@ -15,7 +15,7 @@ export class AgentConnection {
   readonly connectedAt: number;
   readonly #lastPing: () => number;
   readonly #multiplexer: Multiplexer;
-  /** Calls that were sent after the agent's last message. */
+  /** Calls that were sent after the agent's last message, with the checks that they have seen. */
   readonly #unacknowledged = new Map<Stream, number>();
   #lastMessage = 0;
   /** When a call last went unacknowledged. */
@@ -47,7 +47,7 @@ export class AgentConnection {
 
   open(head: CallHead): Stream {
     const stream = this.#multiplexer.open(head);
-    this.#unacknowledged.set(stream, Date.now());
+    this.#unacknowledged.set(stream, 0);
     this.#timer ??= setTimeout(() => this.#check(), CHECK_MS);
     return stream;
   }
@@ -72,8 +72,9 @@ export class AgentConnection {
 
   #check(): void {
     const now = Date.now();
-    for (const [stream, sentAt] of this.#unacknowledged) {
-      if (now - sentAt < ACK_MS) continue;
+    for (const [stream, checks] of this.#unacknowledged) {
+      this.#unacknowledged.set(stream, checks + 1);
+      if (checks < ACK_CHECKS) continue;
       this.#unacknowledged.delete(stream);
       if (stream.signal.aborted) continue;
       this.#missedAt = now;

@@ -106,7 +106,6 @@ export class Tunnel extends DurableObject<unknown> {
       headers: [...headers],
       hasBody: body !== null,
       identity: (query.get('identity') ?? undefined) as AgentIdentity | undefined,
-      local: query.has('local'),
       ticket,
     };
     const stream = connection.open(head);
@@ -132,7 +131,7 @@ export class Tunnel extends DurableObject<unknown> {
 
   /**
    * Gives one end of a pair to the agent and the other to the caller. The runtime then copies between them with
-   * backpressure, which a script cannot apply to a WebSocket, and bills no message.
+   * backpressure, which a script cannot apply to a WebSocket.
    */
   #join(query: URLSearchParams): Response {
     const ticket = query.get('ticket') ?? '';

@@ -63,7 +63,7 @@ export class TenantHandle implements Tenant {
       const stored = await change(existing?.stored ?? (await this.#generate()));
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
       const operations = await this.#operations(stored, state !== undefined && stored.state === undefined);
-      if (existing !== undefined && needsResync(existing.stored, stored)) operations.push(resyncOperation());
+      if (existing ? needsResync(existing.stored, stored) : stored.nodeAgents) operations.push(resyncOperation());
       const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
         conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
         operations: [...operations, ...alongside],

@@ -12,13 +12,7 @@ import type { NodeAgent } from '../policy/node-agents.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
-import {
-  type AgentIdentity,
-  BROKEN_HEADER,
-  type CallOptions,
-  NOT_CONNECTED,
-  NOT_CONNECTED_HEADER,
-} from '../protocol/tunnel.ts';
+import { type AgentIdentity, BROKEN_HEADER, NOT_CONNECTED, NOT_CONNECTED_HEADER } from '../protocol/tunnel.ts';
 import { serviceUnavailable } from '../status/status.ts';
 import { Tunnels } from './tunnel.ts';
 
@@ -58,7 +52,7 @@ const isAuthorized = (bundle: PolicyBundle, { name }: NodeAgent): boolean =>
 async function toNode(
   deps: RoutingDeps,
   request: OutboundRequest,
-  { node, port }: Exclude<OutboundRequest['via'], 'service' | undefined>,
+  { node, isKubelet }: Exclude<OutboundRequest['via'], 'service' | undefined>,
 ): Promise<Response> {
   const unavailable = (reason: string): Error =>
     serviceUnavailable(`node ${JSON.stringify(node)} cannot be reached: ${reason}`);
@@ -70,8 +64,7 @@ async function toNode(
       throw isUnroutable ? unavailable('it has no agent, and the deployment has no egress service') : error;
     });
   if (!isAuthorized(bundle, agent)) throw unavailable('the credential of its agent was revoked or has expired');
-  const options: CallOptions = { local: port !== 'pod', ...(port === 'kubelet' && { identity: 'kubelet' }) };
-  return throughAgent(deps, agent, request, options).catch((error: unknown) => {
+  return throughAgent(deps, agent, request, isKubelet && 'kubelet').catch((error: unknown) => {
     throw error instanceof TunnelError ? unavailable(error.reason) : error;
   });
 }
@@ -90,7 +83,7 @@ async function toService(deps: RoutingDeps, request: OutboundRequest): Promise<R
     const probes = request.body instanceof ReadableStream && marked.length > 1;
     if (probes && !(await deps.tunnels.status(agent))?.connected) continue;
     try {
-      return await throughAgent(deps, agent, request, { identity });
+      return await throughAgent(deps, agent, request, identity);
     } catch (error) {
       if (!(error instanceof TunnelError)) throw error;
       if (error.reason !== NOT_CONNECTED || probes)
@@ -119,9 +112,9 @@ function throughAgent(
   { tunnels }: RoutingDeps,
   agent: NodeAgent,
   { identity: _privateKey, ...request }: OutboundRequest,
-  { identity, local }: CallOptions,
+  identity: AgentIdentity | undefined,
 ): Promise<Response> {
-  const query = new URLSearchParams({ ...(identity && { identity }), ...(local && { local: '' }) });
+  const query = new URLSearchParams(identity && { identity });
   async function fetch(_: unknown, init?: RequestInit): Promise<Response> {
     const response = await tunnels.fetch(agent, `call?${query}`, init).catch((error: unknown) => {
       if (!init?.signal?.aborted) logPlatformError('calling a tunnel', error);

@@ -18,7 +18,7 @@ export interface OutboundRequest {
   /** PEM certificate chain and key to show to the peer. */
   identity?: { certificate: string; key: string };
   /** What the peer is in the cluster's own network, so that an agent can make the call. */
-  via?: 'service' | { node: string; port: 'kubelet' | 'host' | 'pod' };
+  via?: 'service' | { node: string; isKubelet?: true };
   /** How long the answer's headers may take; the body has as long again. Left out: no limit. */
   timeoutMilliseconds?: number;
   /** Ends the exchange when it fires. */

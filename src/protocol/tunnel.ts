@@ -24,17 +24,12 @@ export const BROKEN_HEADER = 'x-tunnel-failure';
 /** Which of its own certificates the agent presents. No private key travels through a tunnel. */
 export type AgentIdentity = 'kubelet' | 'front-proxy';
 
-export interface CallOptions {
-  identity?: AgentIdentity;
-  /** The destination is the node itself, whatever its name resolves to. */
-  local?: boolean;
-}
-
 /** A request of the egress protocol, for the agent to make. */
-export interface CallHead extends CallOptions {
+export interface CallHead {
   method: string;
   headers: [string, string][];
   hasBody: boolean;
+  identity?: AgentIdentity;
   /** For a WebSocket: the agent opens a second connection with this secret once the peer has accepted. */
   ticket?: string;
 }

@@ -49,7 +49,7 @@ export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kube
   const authority = settings?.authority ?? '';
   const identity = ctx.config && (await kubeletIdentityOf(ctx.config));
   const peer: Kubelet['peer'] = {
-    via: { node: name, port: 'kubelet' },
+    via: { node: name, isKubelet: true },
     ...(authority === '' ? { insecure: true } : { authority }),
     ...(identity && { identity }),
   };

@@ -33,7 +33,7 @@ async function nodeLocation(ctx: RequestContext, target: Target): Promise<Found>
   const kubelet = await kubeletOf(ctx, target.name);
   if (isForbidden(kubelet.host)) throw badRequest('address not allowed');
   if (target.port === '' || target.port === kubelet.port) return kubelet;
-  return foundAt(target, kubelet.host, target.port, { node: target.name, port: 'host' });
+  return foundAt(target, kubelet.host, target.port, { node: target.name });
 }
 
 async function podLocation(ctx: RequestContext, target: Target): Promise<Found> {
@@ -46,7 +46,7 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
   const port = target.port === '' && first !== undefined ? String(int(first.containerPort)) : target.port;
   const node = text(objectAt(pod, 'spec').nodeName);
-  return foundAt(target, address, port, node === '' ? undefined : { node, port: 'pod' });
+  return foundAt(target, address, port, node === '' ? undefined : { node });
 }
 
 /** The name of the port of a service that a target asks for. Throws 404 and 503. */

@@ -47,6 +47,11 @@ describe('the front proxy', () => {
     expect((await ask(requestWith(proxy, { 'X-Other-User': 'bob' }))).user.name).toBe('bob');
   });
 
+  test("is never a node's agent, whose certificate is for aggregated API servers", async () => {
+    const agent = await issue(proxyCA, 'O=gunwale:agents, CN=front');
+    await expect(ask(requestWith(agent, remote))).rejects.toThrow('Unauthorized');
+  });
+
   test('is not believed without its certificate: headers of others say nothing', async () => {
     expect((await ask(requestWith('', remote))).user.name).toBe('system:anonymous');
     const client = await issue(clientCA, 'CN=eve');

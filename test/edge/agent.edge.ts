@@ -12,7 +12,6 @@ import { WebSocket } from 'ws';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
 import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
 import type { AgentSettings, JoinToken, JoinTokenRequest, NodeCredential, NodeList } from '../../src/tenants/nodes.ts';
-import { authority } from '../support/authority.ts';
 import {
   buildCommand,
   gunwale,
@@ -23,7 +22,8 @@ import {
   stateFolder,
   type TestAgent,
   throughAgent,
-} from './agent-support.ts';
+} from '../support/agents.ts';
+import { authority } from '../support/authority.ts';
 import { type Rig, startRig } from './rig.ts';
 import { type ClusterClient, createCluster, type RigCluster, systemOf } from './tenant-support.ts';
 
@@ -181,7 +181,7 @@ describe('calls to a node', () => {
     for (const socket of [download, upload]) socket.terminate();
   });
 
-  test('a WebSocket delivers all that the kubelet sent before it closed, and no message is billed', async () => {
+  test('a WebSocket delivers all that the kubelet sent before it closed', async () => {
     await expect.poll(() => tunnelOf('one')).toMatchObject({ calls: 0 });
     const socket = dial(proxy('one', '/download'), rig.adminToken, ['first', 'second']);
     const parts: Buffer[] = [];
@@ -426,10 +426,13 @@ describe('what an agent receives', () => {
 });
 
 describe('faults', () => {
-  test('an idle tunnel hibernates through its heartbeats and beside a quiet stream; a silent agent is given up', async () => {
+  test('an idle tunnel hibernates through its heartbeats, a quiet stream lasts, and a silent agent is given up', async () => {
     const quiet = dial(proxy('one', '/echo'));
     await once(quiet, 'open');
-    const before = await tunnelOf('one');
+    await rig.resetCounts();
+    await logOf('one');
+    const busy = (await rig.trace({ to: /tunnel/ }))[0]!.to;
+    const [before, busyStarts] = [await tunnelOf('one'), await rig.startsOf(busy)];
     await logOf('one', tenant);
     const [name] = rig
       .objects()
@@ -446,6 +449,8 @@ describe('faults', () => {
     expect(await logOf('one', tenant)).toContain('other/one');
     expect(await rig.startsOf(name!)).toBe(starts + 1);
     expect(await tunnelOf('one')).toEqual(before);
+    // A revocation can end a stream only while its object is in memory.
+    expect(await rig.startsOf(busy)).toBe(busyStarts);
     quiet.send('still here');
     expect(String((await once(quiet, 'message'))[0])).toBe('still here');
     process.kill(two.pid, 'SIGCONT');
@@ -491,7 +496,9 @@ describe('faults', () => {
     expect(two.output()).toContain('The credential of node two was revoked or has expired');
     expect((await rig.fetch('/api', { token: two.token() })).status).toBe(401);
     expect(await logOf('two')).toContain('the credential of its agent was revoked or has expired');
-    expect((await gunwale(rig, 'node', 'list', 'default')).stdout).toMatch(/^one +Connected +no .*\ntwo +Revoked /m);
+    expect((await gunwale(rig, 'node', 'list', 'default')).stdout).toMatch(
+      /^one +Connected +no .*\ntwo +NoCredential /m,
+    );
     const { token } = await nodeToken('default', { node: 'two' });
     await startAgent(resources, ['agent', '--token', token], two.dir);
     expect(await logOf('two')).toContain('default/two');

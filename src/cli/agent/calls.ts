@@ -83,7 +83,7 @@ export class Calls {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  async #headersOf({ headers, identity, local }: CallHead): Promise<HeaderMap> {
+  async #headersOf({ headers, identity }: CallHead): Promise<HeaderMap> {
     const kept = Object.fromEntries(headers.filter(([name]) => !PER_HOP.test(name)));
     const target = JSON.parse(Buffer.from(kept[TARGET_HEADER]!, 'base64').toString()) as EgressTarget;
     if (identity !== undefined) {
@@ -92,7 +92,7 @@ export class Calls {
     }
     const { host, port } = destinationOf(new URL(target.url));
     // A host name may resolve nowhere, and an external address may belong to a NAT gateway.
-    if (local) target.dial = { host: isOwnAddress(host) ? host : '127.0.0.1', port };
+    if (identity === 'kubelet') target.dial = { host: isOwnAddress(host) ? host : '127.0.0.1', port };
     return { ...kept, [TARGET_HEADER]: encodeTarget(target), [KEY_HEADER]: this.#key };
   }
 

@@ -21,7 +21,10 @@ const remainingShare = ({ validFrom, validTo }: X509Certificate): number =>
   (Date.parse(validTo) - Date.now()) / (Date.parse(validTo) - Date.parse(validFrom));
 
 /** Running pods may not trust a new CA yet, so the old certificate stays while its CA is published and half of its time is left. */
-function servingCertificateOf(previous: string | undefined, { servingCertificate, rootCA }: AgentSettings): string {
+export function servingCertificateOf(
+  previous: string | undefined,
+  { servingCertificate, rootCA }: AgentSettings,
+): string {
   if (previous === undefined) return servingCertificate;
   const [old, fresh] = [new X509Certificate(previous), new X509Certificate(servingCertificate)];
   const isTrusted = parseBundle(rootCA).some((ca) => old.checkIssued(ca) && old.verify(ca.publicKey));

@@ -35,6 +35,8 @@ export async function agent(flags: AgentFlags): Promise<void> {
   } finally {
     lock.close();
   }
+  // Streams to peers that do not read would keep the process alive.
+  process.exit(0);
 }
 
 async function run(

@@ -26,7 +26,7 @@ export function declareRevoke(parent: Command): void {
   managementCommand(parent, 'revoke <name>', 'revoke issued credentials and end their watches and log streams')
     .option('--user <name>', 'all credentials of this user', once)
     .option('--id <id>', 'one credential, as listed by "cluster credentials"', once)
-    .option('--all', 'all credentials issued by "cluster kubeconfig"')
+    .option('--all', 'all issued credentials, also those of nodes, which must then join again')
     .action(revoke);
 }
 

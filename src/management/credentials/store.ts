@@ -17,7 +17,7 @@ import type { CredentialInfo, NewCredential, Revocation } from '../../tenants/cr
 import { CLUSTERS } from '../../tenants/management.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 
-/** Every isolate that serves the tenant holds them all. */
+/** Every isolate that serves the tenant holds them all. Those of nodes are bounded by the number of nodes. */
 export const MAX_CREDENTIALS = 1_000;
 
 function unexpired({ credentials }: PolicyBundle, now: Date): CredentialFields[] {
@@ -60,7 +60,7 @@ export async function issueCredential(
   const { id, token, operation } = await newCredential(config, info);
   const operations = [...expired(current, now).map(deletion), operation];
   const allowedBy = async (bundle: PolicyBundle): Promise<boolean> =>
-    bundle.credentials.size - expired(bundle, now).length < MAX_CREDENTIALS;
+    [...bundle.credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0).length < MAX_CREDENTIALS;
   const { ok } = await commitPolicyWrite(uid, { batch: { conditions: [], operations }, keyspace, allowedBy });
   if (!ok) throw forbidden(CLUSTERS, name, `it has the maximum of ${MAX_CREDENTIALS} credentials: revoke some first`);
   return { id, ...info, token };

@@ -19,6 +19,8 @@ export interface NodeStore {
 }
 
 const NODES = { group: '', name: 'nodes' };
+/** Every isolate that serves the cluster holds a record and two credentials for each. */
+const MAX_AGENTS = 1_000;
 const ATTEMPTS = 60;
 /** Each renewal changes the policy of the whole cluster, so a node may not repeat it at will. */
 const RENEWAL_INTERVAL_MS = 60_000;
@@ -89,6 +91,12 @@ export async function join(
       );
     // A record outlives its credentials while the Node exists, so that calls to the node fail and name the cause.
     const gone = lapsed.filter((other, i) => other !== name && records[i + 1] === undefined);
+    if (!bundle.agents.has(name) && bundle.agents.size - gone.length >= MAX_AGENTS)
+      throw forbidden(
+        NODES,
+        name,
+        `the cluster has the maximum of ${MAX_AGENTS} agents: revoke and delete a node first`,
+      );
     return [
       ...[...new Set([token.id, ...[...previous, ...expired(bundle, now)].map(({ id }) => id)])].map((id) =>
         deletion({ id }),

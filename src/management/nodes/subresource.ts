@@ -8,6 +8,7 @@ import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import { currentPolicy } from '../../policy/bundle.ts';
 import { nodeCredentials } from '../../policy/issued-credentials.ts';
+import type { NodeAgent } from '../../policy/node-agents.ts';
 import { badRequest, notFound } from '../../status/status.ts';
 import type { JoinToken, NodeInfo, NodeList } from '../../tenants/nodes.ts';
 import { issueCredential, revokeCredentials } from '../credentials/store.ts';
@@ -19,6 +20,8 @@ import { markForServiceTraffic } from './store.ts';
 /** Has no rights of its own. */
 const JOIN_USER = 'gunwale:node-join';
 const HOUR_SECONDS = 3600;
+/** The runtime queues calls beyond six, and a queued one must not run out of time. */
+const STATUS_BATCH = 24;
 
 export const nodeName = v.pipe(
   v.string(),
@@ -74,14 +77,16 @@ async function createToken({ request, tenant, deployment, user }: SubresourceReq
 async function listNodes({ tenant, deployment }: SubresourceRequest): Promise<NodeList> {
   const { agents, credentials } = await currentPolicy(tenant.ref.uid, tenant.keyspace());
   const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
-  const items = [...agents.values()].map(async (agent): Promise<NodeInfo> => {
+  const infoOf = async (agent: NodeAgent): Promise<NodeInfo> => {
     const { name, serviceTraffic, joinedAt } = agent;
     const expiries = nodeCredentials(credentials, name, deployment.now()).map(({ expiresAt }) => expiresAt);
     const expiresAt = expiries.sort().at(-1);
     const tunnel = expiresAt === undefined ? { connected: false, calls: 0 } : await tunnels.status(agent);
     return { name, serviceTraffic, joinedAt, expiresAt, tunnel };
-  });
-  return { items: await Promise.all(items) };
+  };
+  const [all, items] = [[...agents.values()], [] as NodeInfo[]];
+  while (all.length > 0) items.push(...(await Promise.all(all.splice(0, STATUS_BATCH).map(infoOf))));
+  return { items };
 }
 
 function selectedNode({ searchParams }: URL): string {

@@ -1,24 +1,22 @@
-/** Real agents on loopback, each with a mock kubelet, joined to a rig. */
+/** Real agents on loopback, and mock kubelets for them. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import type { IncomingMessage, RequestListener } from 'node:http';
-import { createServer, request, type ServerOptions } from 'node:https';
+import { createServer, request, type Server, type ServerOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { CHECKOUT } from '../runner/execute.ts';
-import { authority } from '../support/authority.ts';
-import type { Rig } from './rig.ts';
-import type { ClusterClient } from './tenant-support.ts';
+import { authority } from './authority.ts';
 
 const GUNWALE = join(CHECKOUT, 'src/cli/gunwale.mjs');
 
-export const gunwale = (rig: Rig, ...args: string[]) =>
+export const gunwale = (deployment: { operatorKubeconfig: string }, ...args: string[]) =>
   new Promise<{ code: number | null; stdout: string; stderr: string }>((resolve) => {
-    const env = { ...process.env, GUNWALE_KUBECONFIG: rig.operatorKubeconfig };
+    const env = { ...process.env, GUNWALE_KUBECONFIG: deployment.operatorKubeconfig };
     const child = spawn(process.execPath, [GUNWALE, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] });
     void Promise.all([once(child, 'exit'), text(child.stdout), text(child.stderr)]).then(([[code], stdout, stderr]) =>
       resolve({ code, stdout, stderr }),
@@ -63,6 +61,7 @@ export async function startAgent(
 }
 
 export interface MockServer {
+  server: Server;
   port: number;
   requests: IncomingMessage[];
 }
@@ -87,11 +86,16 @@ export async function mockServer(
   });
   resources.defer(() => server.close().closeAllConnections());
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  return { port: (server.address() as AddressInfo).port, requests };
+  return { server, port: (server.address() as AddressInfo).port, requests };
 }
 
 /** Registers the node as its kubelet would, through the agent, and binds pod `NODE` to it. */
-export async function register(cluster: ClusterClient, agent: TestAgent, name: string, port: number): Promise<void> {
+export async function register(
+  cluster: { json(path: string, options: { body: object }): Promise<unknown> },
+  agent: TestAgent,
+  name: string,
+  port: number,
+): Promise<void> {
   const status = {
     addresses: [{ type: 'Hostname', address: `${name}.invalid` }],
     daemonEndpoints: { kubeletEndpoint: { Port: port } },
