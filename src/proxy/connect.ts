@@ -1,8 +1,9 @@
 import { admit, validate } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
+import { deepCopy, type JsonObject, type KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import type { RequestContext } from '../context/context.ts';
+import { byPolicy } from '../policy/guard.ts';
 import { attributesOf } from '../resources/scope.ts';
 
 /** Admits a connection to an object; `options` of that kind is what the client asks of it. Gives what plugins made of it. */
@@ -14,9 +15,13 @@ export async function admitConnect(
 ): Promise<JsonObject> {
   const { namespace, name, subresource } = ctx.info;
   const scope = { ctx, resource, subresource, namespace, name, options: { dryRun: false } };
-  const asked = { kind, apiVersion: 'v1', metadata: {}, ...options } as KubeObject;
-  const attributes = attributesOf(scope, 'CONNECT', asked, undefined);
-  await admit(pluginsOf(ctx), attributes);
-  await validate(pluginsOf(ctx), attributes);
-  return asked;
+  return byPolicy(ctx, async () => {
+    const asked = { kind, apiVersion: 'v1', metadata: {}, ...deepCopy(options) } as KubeObject;
+    const attributes = attributesOf(scope, 'CONNECT', asked, undefined);
+    await admit(pluginsOf(ctx), attributes);
+    await validate(pluginsOf(ctx), attributes);
+    // No conditional write follows that would notice a newer policy, and a call to the backend cannot be undone.
+    await ctx.policy?.confirmOnce();
+    return asked;
+  });
 }
