@@ -1,5 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Outbound } from '../../src/outbound/index.ts';
+import { decodeRecord, encodeBody, stampRecord } from '../../src/protocol/records.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 import { useTinyPages } from '../support/tiny-pages.ts';
 
@@ -133,4 +134,18 @@ describe.each(Object.entries(setups))('field selectors with %s', (_, setup) => {
 it('selects by a field of the storage version what was written in another', async () => {
   const app = await setups['a conversion webhook']!();
   expect(namesIn(await select(app, 'hostPort=one:8080', 'GET', 'v1'))).toEqual(['w2']);
+});
+
+it('deletes a collection through a conversion webhook when metadata is decoded lazily, as from a replica', async () => {
+  const app = await setups['a conversion webhook']!();
+  const list = app.keyspace.list.bind(app.keyspace);
+  app.keyspace.list = async (request) => {
+    const page = await list(request);
+    const records = page.records.map(({ key, meta, value, createRevision, modRevision }) =>
+      decodeRecord(stampRecord(encodeBody(key, meta, value), createRevision, modRevision)),
+    );
+    return { ...page, records };
+  };
+  expect(namesIn(await select(app, 'host=one', 'DELETE'))).toEqual(['w1', 'w2']);
+  expect(namesIn(await select(app, ''))).toEqual(['w0', 'w10', 'w3']);
 });

@@ -101,7 +101,9 @@ class RecordConverter {
     const byRecord = new Map<unknown, StoredRecord>();
     for (const [i, record] of foreign.entries()) {
       const { value, tag } = encodeStored(pruneToVersion(this.#resource, converted[i]!), this.#generation);
-      byRecord.set(record, { ...record, value, meta: { ...record.meta, tag } });
+      // These are getters, which a spread would drop.
+      const { labels, fields, terms } = record.meta;
+      byRecord.set(record, { ...record, value, meta: { labels, fields, terms, tag } });
     }
     return records.map((record) => (byRecord.get(record) as T | undefined) ?? record);
   }
