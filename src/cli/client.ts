@@ -12,7 +12,7 @@ const REQUEST_MS = 30_000;
 /** workerd closes a connection that was idle for 5 s. */
 const MAX_IDLE_MS = 3000;
 const STATUS = v.pipe(v.string(), v.parseJson(), v.object({ kind: v.literal('Status'), message: v.string() }));
-export const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
+const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
 
 export const isLoopback = (url: string): boolean => LOOPBACK.test(new URL(url).hostname);
 

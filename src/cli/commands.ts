@@ -10,6 +10,7 @@ import { declareRevoke } from './cluster/revoke.ts';
 import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareUpdate } from './cluster/update.ts';
+import { declareAddons } from './node/addons.ts';
 import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/commands.ts';
 import { declareNodeToken } from './node/token.ts';
 import { declareRootKeyRotate } from './root-key/command.ts';
@@ -40,6 +41,7 @@ export const managementCommands: Declare[] = [
   ]),
   group('node', 'join and manage the nodes of a cluster', [
     declareNodeToken,
+    declareAddons,
     declareNodeList,
     declareNodeUpdate,
     declareNodeRevoke,

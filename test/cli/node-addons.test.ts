@@ -10,12 +10,13 @@ function clusterWith(ranges: string, endpoint?: string): Client {
     if (endpoint === undefined) throw new RequestError(404, 'not found');
     return { endpoints: [{ addresses: [endpoint] }], ports: [{ port: 8443 }] };
   };
-  return { json } as Client;
+  return { json, target: { server: 'https://deployment.test' } } as Client;
 }
 
 test.each([
   ['10.0.0.0/24', '127.0.0.1', '240.0.0.1:6443', '10.0.0.10'],
   ['10.0.0.16/28', undefined, '240.0.0.1:6443', '10.0.0.26'],
+  ['fd00::/112', '::1', '[fd67:756e:7761::1]:6443', 'fd00::a'],
   ['10.96.0.0/12', '192.0.2.1', '192.0.2.1:8443', '10.96.0.10'],
   ['fd00::/112,10.0.0.0/24', '2001:db8::1', '[2001:db8::1]:8443', 'fd00::a'],
 ])('with %s and endpoint %s, kube-proxy calls %s and DNS is at %s', async (ranges, endpoint, server, clusterIP) => {

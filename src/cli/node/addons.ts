@@ -1,16 +1,16 @@
 /** Manifests of kube-proxy and CoreDNS, with the addresses of one cluster. */
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import { agentEndpoint } from '../../config/agents.ts';
 import { hostPort } from '../../config/fields/network.ts';
-import { projectFile } from '../../local/project.ts';
 import type { NewCredential } from '../../tenants/credentials.ts';
-import { type Client, hasStatus, LOOPBACK } from '../client.ts';
+import { type Client, hasStatus, isLoopback } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { clusterUrl, type TargetFlags } from '../target.ts';
+import { clusterAt, clusterUrl, type TargetFlags } from '../target.ts';
 import { serviceNetwork } from './cluster-network.ts';
+import { exampleFile } from './example-files.ts';
 
 /** The values in the example files. */
-const AGENT_URL = 'https://240.0.0.1:6443';
+const DEFAULT_API_URL = 'https://240.0.0.1:6443';
 const DEFAULT_DNS_ADDRESS = '10.0.0.10';
 const CREDENTIAL_SECONDS = 60;
 
@@ -37,24 +37,23 @@ async function adminClient(name: string, flags: TargetFlags): Promise<Client> {
   return cluster.withCredentials({ authorization: `Bearer ${token}` });
 }
 
-/** Where pods reach the API, which suits nodes with and without an agent. */
-async function apiUrl(admin: Client): Promise<string> {
+/** The endpoint of the `kubernetes` Service, if it serves without an agent. It leads to cluster `default` only. */
+async function advertisedUrl(admin: Client): Promise<string | undefined> {
+  if (clusterAt(admin.target.server) !== 'default') return undefined;
   const path = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes';
   const slice = await admin.json<EndpointSlice>('GET', path).catch((error: unknown) => {
     if (!hasStatus(error, 404)) throw error;
   });
   const [address, port] = [slice?.endpoints?.[0]?.addresses[0], slice?.ports?.[0]?.port];
-  if (address === undefined || port === undefined) return AGENT_URL;
+  if (address === undefined || port === undefined) return undefined;
   const url = `https://${hostPort(address, port)}`;
-  return LOOPBACK.test(new URL(url).hostname) ? AGENT_URL : url;
+  return isLoopback(url) ? undefined : url;
 }
 
-/** An example file without its first line, which is about the file itself. */
-const example = (name: string): string =>
-  readFileSync(projectFile('docs/examples/node', name), 'utf8').replace(/^#.*\n/, '');
-
 export async function addonManifests(admin: Client): Promise<string> {
-  const [url, { dnsAddress }] = await Promise.all([apiUrl(admin), serviceNetwork(admin)]);
-  const proxy = example('kube-proxy.yaml').replace(AGENT_URL, url);
-  return `${proxy}---\n${example('coredns.yaml').replace(DEFAULT_DNS_ADDRESS, dnsAddress)}`;
+  const [advertised, { ranges, dnsAddress }] = await Promise.all([advertisedUrl(admin), serviceNetwork(admin)]);
+  const { address, port } = agentEndpoint({ serviceClusterIPRange: ranges });
+  const url = advertised ?? `https://${hostPort(address, port)}`;
+  const proxy = exampleFile('kube-proxy.yaml').replace(DEFAULT_API_URL, url);
+  return `${proxy}---\n${exampleFile('coredns.yaml').replace(DEFAULT_DNS_ADDRESS, dnsAddress)}`;
 }

@@ -1,5 +1,5 @@
 /** `gunwale node token`: prints the command that joins one node. */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { shellWord } from '../../local/kubeconfig.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
@@ -15,6 +15,7 @@ interface Flags extends TargetFlags {
   credentialLifetime: string;
   serviceTraffic?: true;
   server?: string;
+  kubeadm?: true;
 }
 
 /** The kubelet needs a minute to read a renewed token. */
@@ -27,7 +28,21 @@ export function declareNodeToken(parent: Command): void {
     .option('--credential-lifetime <duration>', "of the node's credential, which renews itself", '720h')
     .option('--service-traffic', 'trust the node with calls to webhooks, aggregated APIs and Services')
     .option('--server <url>', "the deployment's URL as the node reaches it")
-    .action(printJoinCommand);
+    .addOption(
+      new Option('--kubeadm', 'print "kubeadm join" instead, for any number of nodes without an agent').conflicts([
+        'node',
+        'credentialLifetime',
+        'serviceTraffic',
+        'server',
+      ]),
+    )
+    .action((cluster: string, flags: Flags) => (flags.kubeadm ? printKubeadmJoin : printJoinCommand)(cluster, flags));
+}
+
+async function printKubeadmJoin(cluster: string, flags: Flags): Promise<void> {
+  const { kubeadmJoinCommand } = await import('./kubeadm.ts');
+  process.stdout.write(`${await kubeadmJoinCommand(cluster, flags, duration('expires', flags.expires))}\n`);
+  say(`Run this as root on each node within ${flags.expires}.`);
 }
 
 async function printJoinCommand(cluster: string, flags: Flags): Promise<void> {
