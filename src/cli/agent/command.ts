@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 
 export interface AgentFlags {
   server?: string;
@@ -8,6 +8,7 @@ export interface AgentFlags {
   nodeName?: string;
   stateDir: string;
   listen?: string;
+  systemd?: true;
 }
 
 export function declareAgent(parent: Command): void {
@@ -21,5 +22,10 @@ export function declareAgent(parent: Command): void {
     .option('--node-name <name>', "the node's name (the host name)")
     .option('--state-dir <dir>', "for the node's credential and the kubelet's files", '/var/lib/gunwale')
     .option('--listen <address:port>', 'serve the API here, and not where the kubernetes Service leads')
-    .action(async (flags: AgentFlags) => (await import('./index.ts')).agent(flags));
+    .addOption(new Option('--systemd', 'join, then run the agent and the kubelet as services').conflicts('listen'))
+    .action(async (flags: AgentFlags) => {
+      const { agent, joinOnly } = await import('./index.ts');
+      if (!flags.systemd) return agent(flags);
+      await (await import('../node/systemd.ts')).installServices(flags.stateDir, () => joinOnly(flags));
+    });
 }

@@ -39,6 +39,21 @@ export async function agent(flags: AgentFlags): Promise<void> {
   process.exit(0);
 }
 
+/** Joins, or checks the stored credential. Returns the node's name. */
+export async function joinOnly(flags: AgentFlags): Promise<string> {
+  const stateDir = resolve(flags.stateDir);
+  createStateDir(stateDir);
+  const lock = await lockFolder(stateDir);
+  try {
+    const identity = new NodeIdentity(stateDir, await joinOrResume({ ...flags, stateDir }));
+    await identity.refresh();
+    writeState(stateDir, identity.state);
+    return identity.state.node;
+  } finally {
+    lock.close();
+  }
+}
+
 async function run(
   identity: NodeIdentity,
   dir: string,
