@@ -1,8 +1,9 @@
 import { join } from 'node:path';
+import { nodeRequirements } from '../node/requirements.ts';
 import { CHECKOUT, type Command } from '../runner/execute.ts';
-import { networkNamespace, program, python } from '../runner/requirements.ts';
+import { material, networkNamespace, program, python, type Requirement } from '../runner/requirements.ts';
 import { type Result, requireTests, result } from '../runner/result.ts';
-import { node, type Suite, withCluster } from '../runner/suite.ts';
+import { node, type Suite, vitest, withCluster } from '../runner/suite.ts';
 
 const here = import.meta.dirname;
 const VENV = join(CHECKOUT, 'node_modules/.cache/python-client');
@@ -59,4 +60,44 @@ export const clientSuites: readonly Suite[] = [
     command: withCluster([], [PYTHON, join(here, 'python/main.py')]),
     isolate: true,
   },
+];
+
+interface NodeSuite {
+  /** In `nodes/`, without its extension. */
+  file: string;
+  env?: Record<string, string>;
+  /** For `nodes/prepare.ts`. */
+  programs?: string[];
+  requires?: Requirement[];
+}
+
+function nodeSuite(name: string, { file, env = {}, programs = [], requires = [] }: NodeSuite): Suite {
+  return {
+    name,
+    env,
+    requires: [...nodeRequirements, networkNamespace, ...requires],
+    prepare: [node('test/clients/nodes/prepare.ts', ...programs)],
+    command: vitest('--config', 'test/clients/nodes/vitest.config.ts', `${file}.e2e`),
+    isolate: true,
+  };
+}
+
+const software: NodeSuite = {
+  file: 'software',
+  programs: ['metrics-server', 'cloud-provider', 'k9s'],
+  requires: [program('go'), program('tmux')],
+};
+
+/** Programs that need a real node. */
+export const nodeClientSuites: readonly Suite[] = [
+  nodeSuite('kubeadm-1.34', { file: 'kubeadm' }),
+  nodeSuite('kubeadm-1.36', {
+    file: 'kubeadm',
+    env: { KUBEADM_VERSION: '1.36' },
+    programs: ['kubeadm-1.36'],
+    requires: [program('go'), material('suites')],
+  }),
+  nodeSuite('systemd', { file: 'systemd', requires: [program('systemd-analyze'), program('setpriv')] }),
+  nodeSuite('software', software),
+  nodeSuite('software-edge', { ...software, env: { TESTBED_SERVER: 'edge' } }),
 ];

@@ -1,0 +1,6 @@
+// usage: prepare.ts [PROGRAM...]   Needs the network.
+import { fetchPrograms } from '../../node/programs.ts';
+import { PREPARATIONS } from './programs.ts';
+
+await fetchPrograms();
+for (const name of process.argv.slice(2)) await PREPARATIONS[name]!();
