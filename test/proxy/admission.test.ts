@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { store } from '../authz/support.ts';
 import { testApp } from '../support/app.ts';
+import type { MemoryKeyspace } from '../support/memory-keyspace.ts';
 
 const POD = '/api/v1/namespaces/default/pods/p';
 const WEBHOOK = 'https://webhook.test/';
@@ -33,7 +34,7 @@ async function connect(path: string, allowed: boolean): Promise<{ status: number
     const { request, ...review } = JSON.parse(await new Response(body).text());
     return Response.json({ ...review, response: { uid: request.uid, allowed, status: { code: 403 } } });
   });
-  await store(app.keyspace, {
+  await store(app.keyspace as MemoryKeyspace, {
     '/registry/minions/n': {
       apiVersion: 'v1',
       kind: 'Node',
