@@ -52,6 +52,7 @@ test('a node has at most two credentials, and revoking either revokes both', asy
   for (const hours of [1, 2, 3]) await renew(await store(inHours(hours)), (await credentialsOf('one')).at(-1)!, 'one');
   const [older, newer, ...others] = await credentialsOf('one');
   expect(others).toEqual([]);
+  await expect(renew(await store(inHours(3)), older!, 'one')).rejects.toThrow('renewed a moment ago');
   const { items } = await revokeCredentials(tenant, ({ id }) => id === older!.id, inHours(3), tunnels);
   expect(items.map(({ id }) => id)).toEqual([older!.id, newer!.id]);
   expect(disconnected).toEqual(['one']);

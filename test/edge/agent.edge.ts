@@ -17,8 +17,10 @@ import {
   gunwale,
   type MockServer,
   mockServer,
+  openThroughAgent,
   register,
   startAgent,
+  startLink,
   stateFolder,
   type TestAgent,
   throughAgent,
@@ -40,6 +42,8 @@ interface TestNode extends TestAgent {
 const resources = new AsyncDisposableStack();
 let rig: Rig;
 let tenant: RigCluster;
+/** Between node two and the rig. */
+let link: Awaited<ReturnType<typeof startLink>>;
 let [one, two, foreign] = [] as unknown as [TestNode, TestNode, TestNode];
 /** Bytes that the mock kubelets could write to endless streams, and the streams that have ended. */
 const flood = { written: 0, closed: 0 };
@@ -79,8 +83,8 @@ function onSocket(socket: WebSocket, { url }: { url?: string }): void {
   else socket.on('message', (data, binary) => socket.send(data, { binary }));
 }
 
-async function joinNode(cluster: string, client: ClusterClient, name: string): Promise<TestNode> {
-  const { stdout, stderr } = await gunwale(rig, 'node', 'token', cluster);
+async function joinNode(cluster: string, client: ClusterClient, name: string, ...flags: string[]): Promise<TestNode> {
+  const { stdout, stderr } = await gunwale(rig, 'node', 'token', cluster, ...flags);
   expect(stdout, stderr).toMatch(/^gunwale agent --server \S+ --token \S+ --certificate-authority-data \S+\n$/);
   const command = [...stdout.trim().split(' ').slice(1), '--node-name', name];
   const agent = await startAgent(resources, command);
@@ -119,9 +123,10 @@ beforeAll(async () => {
   buildCommand();
   rig = resources.adopt(await startRig({ rtt: 20 }), (started) => started.stop());
   tenant = await createCluster(rig, 'other');
+  link = await startLink(resources, rig.url);
   [one, two, foreign] = await Promise.all([
     joinNode('default', rig, 'one'),
-    joinNode('default', rig, 'two'),
+    joinNode('default', rig, 'two', '--server', link.url),
     joinNode('other', tenant, 'one'),
   ]);
 });
@@ -311,7 +316,6 @@ describe('joining', () => {
     expect(agent.output()).toContain('Renewed the credential');
     expect(agent.output()).not.toContain('gunwale-user-');
     await agent.stop();
-    expect((await rig.fetch(`${AGENT_PATH}/credential`, { token: one.token(), method: 'POST' })).status).toBe(429);
   });
 });
 
@@ -426,7 +430,7 @@ describe('what an agent receives', () => {
 });
 
 describe('faults', () => {
-  test('an idle tunnel hibernates through its heartbeats, a quiet stream lasts, and a silent agent is given up', async () => {
+  test('an idle tunnel hibernates through its heartbeats, a quiet stream lasts, and both ends notice a partition', async () => {
     const quiet = dial(proxy('one', '/echo'));
     await once(quiet, 'open');
     await rig.resetCounts();
@@ -439,7 +443,12 @@ describe('faults', () => {
       .filter((object) => object.name.startsWith(`${tenant.uid}/tunnel/`))
       .map((object) => object.name);
     const starts = await rig.startsOf(name!);
-    process.kill(two.pid, 'SIGSTOP');
+    const watch = await openThroughAgent(two, '/api/v1/nodes?watch=1&fieldSelector=metadata.name=two', {
+      token: two.token(),
+    });
+    expect(watch.statusCode).toBe(200);
+    const watchEnded = expect(text(watch)).rejects.toThrow('aborted');
+    link.partition();
     expect(await logOf('two')).toContain('node \\"two\\" cannot be reached: its agent does not respond');
     expect(await logOf('two')).toContain('its agent is not connected');
     await rig.resetCounts();
@@ -453,7 +462,9 @@ describe('faults', () => {
     expect(await rig.startsOf(busy)).toBe(busyStarts);
     quiet.send('still here');
     expect(String((await once(quiet, 'message'))[0])).toBe('still here');
-    process.kill(two.pid, 'SIGCONT');
+    await expect.poll(two.output).toContain('The tunnel is down (the server does not respond)');
+    link.heal();
+    await watchEnded;
     await expect.poll(() => logOf('two')).toContain('default/two');
   });
 

@@ -9,6 +9,7 @@ const FULL_RTT = ['--rtt', '100'];
 const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
 /** Long files that tolerate a busy machine. */
 const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge.ts'];
+const AGENT = 'test/edge/agent.edge.ts';
 
 export function edgeTests(filters: readonly string[] = []): Suite {
   return { name: 'edge', command: vitest('--config', 'test/edge/vitest.config.ts', ...filters), isolate: true };
@@ -16,9 +17,10 @@ export function edgeTests(filters: readonly string[] = []): Suite {
 
 export function edgeShort(): Suite[] {
   return [
-    edgeTests([DEPLOY, DELETION].map((file) => `--exclude=${file}`)),
+    edgeTests([DEPLOY, DELETION, AGENT].map((file) => `--exclude=${file}`)),
     { ...edgeTests([DEPLOY]), name: 'edge-deploy', alongside: 'package' },
     { ...edgeTests([DELETION]), name: 'edge-deletion', alongside: 'wrangler-dev' },
+    { ...edgeTests([AGENT]), name: 'edge-agent', alongside: 'egress' },
     {
       name: 'egress',
       command: vitest('--config', 'test/egress/vitest.config.ts'),

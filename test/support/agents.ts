@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import type { IncomingMessage, RequestListener } from 'node:http';
 import { createServer, request, type Server, type ServerOptions } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -30,7 +30,6 @@ export function buildCommand(): void {
 export interface TestAgent {
   dir: string;
   url: string;
-  pid: number;
   output(): string;
   token(): string;
   exited: Promise<number | null>;
@@ -49,7 +48,7 @@ export async function startAgent(
 ): Promise<TestAgent> {
   const child = spawn(process.execPath, [GUNWALE, ...args, '--state-dir', dir, '--listen', '127.0.0.1:0']);
   const exited = once(child, 'exit').then(([code]) => code as number | null);
-  const stop = () => (child.kill('SIGCONT') && child.kill() ? exited : Promise.resolve());
+  const stop = () => (child.kill() ? exited : Promise.resolve());
   resources.defer(async () => void (await stop()));
   let output = '';
   child.stderr.on('data', (bytes) => (output += bytes));
@@ -57,7 +56,38 @@ export async function startAgent(
   const url = /^Ready: .* (https:\S+)/.exec(line)?.[1];
   if (url === undefined) throw new Error(`The agent did not start: ${output}`);
   const token = () => readFileSync(join(dir, 'node.token'), 'utf8');
-  return { dir, url, pid: child.pid!, output: () => output, token, exited, stop };
+  return { dir, url, output: () => output, token, exited, stop };
+}
+
+/** A TCP proxy to a loopback URL. During a partition it drops all bytes, and those connections never recover. */
+export async function startLink(resources: AsyncDisposableStack, target: string) {
+  const sockets = new Set<Socket>();
+  let isDown = false;
+  const server = createTcpServer((client) => {
+    const upstream = connect(Number(new URL(target).port), '127.0.0.1');
+    for (const socket of [client, upstream]) sockets.add(socket.on('error', () => socket.destroy()));
+    if (!isDown)
+      client
+        .pipe(upstream)
+        .pipe(client)
+        .on('close', () => isDown || upstream.destroy());
+    upstream.on('error', () => isDown || client.destroy());
+  });
+  resources.defer(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return {
+    url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    partition() {
+      isDown = true;
+      for (const socket of sockets) socket.unpipe();
+    },
+    heal() {
+      isDown = false;
+    },
+  };
 }
 
 export interface MockServer {
@@ -118,7 +148,7 @@ interface AgentRequest {
   rootCA?: string;
 }
 
-export async function throughAgent(
+export async function openThroughAgent(
   agent: TestAgent,
   path: string,
   { token, body, method, headers, rootCA }: AgentRequest = {},
@@ -132,5 +162,10 @@ export async function throughAgent(
     headers: { 'content-type': 'application/json', ...(token && { authorization: `Bearer ${token}` }), ...headers },
   });
   const [response] = (await once(outgoing.end(body && JSON.stringify(body)), 'response')) as [IncomingMessage];
+  return response;
+}
+
+export async function throughAgent(agent: TestAgent, path: string, options?: AgentRequest) {
+  const response = await openThroughAgent(agent, path, options);
   return { status: response.statusCode!, body: await text(response) };
 }

@@ -45,8 +45,13 @@ export class Upstream {
       outgoing.on('upgrade', (_, socket) =>
         this.#upgraded.add(socket.on('close', () => this.#upgraded.delete(socket))),
       );
-    // A watch may be silent for long, and must still notice a server that is gone.
-    return outgoing.on('socket', (socket) => socket.setTimeout(0).setKeepAlive(true, KEEP_ALIVE_MS));
+    return outgoing.on('socket', (socket) => {
+      // A watch may be silent for long, and must still notice a server that is gone.
+      socket.setTimeout(0).setKeepAlive(true, KEEP_ALIVE_MS);
+      if (!socket.connecting) return;
+      const timer = setTimeout(() => socket.destroy(new Error('connecting timed out')), HANDSHAKE_MS);
+      for (const event of ['secureConnect', 'close']) socket.once(event, () => clearTimeout(timer));
+    });
   }
 
   dialTunnel(token: string): WebSocket {
