@@ -45,8 +45,9 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
     frontProxyCA: KeyPair;
     frontProxy: KeyPair;
     serviceAccount: SigningKey[];
-    /** During a rotation: the previous CA's certificate, and the next front proxy keys. */
+    /** During a rotation: the previous CA's certificate, its certificate for calls to kubelets, and the next front proxy keys. */
     retiringCA?: string;
+    retiringKubeletClient?: Identity;
     nextFrontProxy?: { ca: KeyPair; client: KeyPair };
   };
 }

@@ -44,6 +44,7 @@ function storedConfig(ref: TenantRef, stored: StoredSettings, configured: Config
         proxyClientIssuer: { certificate: keys.frontProxyCA.cert, key: keys.frontProxyCA.key },
       }),
       ...settings,
+      kubelet: { identity: keys.retiringKubeletClient, ...(settings.kubelet as object) },
       clusterSigning: { certificate: keys.ca.cert, key: keys.ca.key, ...(settings.clusterSigning as object) },
       clientCA: append(settings.clientCA, keys.ca.cert + (keys.retiringCA ?? '')),
       staticTokens: append(settings.staticTokens, isDefault ? `${adminToken},kubernetes-admin,,system:masters` : ''),

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { decodeProtectedHeader } from 'jose';
 import { beforeEach, expect, test } from 'vitest';
 import { cfBlob } from '../../src/local/front/request-head.ts';
+import { kubeletIdentityOf } from '../../src/tenants/kubelet-identity.ts';
 import { makeLeaf, makeServiceAccountKey } from '../../src/tenants/pki.ts';
 import type { Tenant } from '../../src/tenants/tenant.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
@@ -65,6 +66,18 @@ test('an aggregated API server that is one phase behind trusts the proxy certifi
     await rotate(phase);
     bundles.push(await published('requestheader-client-ca-file'));
     const client = new X509Certificate((await tenant.config()).proxyClient!.certificate);
+    return bundles.map((bundle) => bundle.some(({ publicKey }) => client.verify(publicKey)));
+  };
+  expect(await trustAfter('begin')).toEqual([true, true]);
+  expect(await trustAfter('finish')).toEqual([false, true, true]);
+});
+
+test('a kubelet that is one phase behind trusts the client certificate', async () => {
+  const bundles = [await published('client-ca-file')];
+  const trustAfter = async (phase: string): Promise<boolean[]> => {
+    await rotate(phase);
+    bundles.push(await published('client-ca-file'));
+    const client = new X509Certificate((await kubeletIdentityOf(await tenant.config()))!.certificate);
     return bundles.map((bundle) => bundle.some(({ publicKey }) => client.verify(publicKey)));
   };
   expect(await trustAfter('begin')).toEqual([true, true]);

@@ -1,5 +1,6 @@
 /** The two phases of a key rotation, as changes of a cluster's stored keys. */
 import type { KeyKind } from '../../tenants/credentials.ts';
+import { issueKubeletClient } from '../../tenants/kubelet-identity.ts';
 import { CA_LIFETIME_MS, makeAuthority, makeFrontProxyClient, makeServiceAccountKey } from '../../tenants/pki.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 
@@ -20,9 +21,12 @@ export const rotations: Record<KeyKind, Rotation> = {
       const proxyCA = await makeAuthority(`gunwale-front-proxy-ca-${suffix}`);
       // Aggregated API servers must load this CA before they see its certificate, so that waits for `finish`.
       const nextFrontProxy = { ca: proxyCA, client: await makeFrontProxyClient(proxyCA, CA_LIFETIME_MS) };
-      return { ...keys, ca: await makeAuthority(`gunwale-ca-${suffix}`), retiringCA: keys.ca.cert, nextFrontProxy };
+      // Kubelets too must load the new CA first, and the old CA's key is not kept.
+      const retiringKubeletClient = await issueKubeletClient(keys.ca, CA_LIFETIME_MS);
+      const ca = await makeAuthority(`gunwale-ca-${suffix}`);
+      return { ...keys, ca, retiringCA: keys.ca.cert, retiringKubeletClient, nextFrontProxy };
     },
-    finish: ({ retiringCA: _retired, nextFrontProxy: next, ...keys }) => ({
+    finish: ({ retiringCA: _retired, retiringKubeletClient: _client, nextFrontProxy: next, ...keys }) => ({
       ...keys,
       ...(next && { frontProxyCA: next.ca, frontProxy: next.client }),
     }),
