@@ -95,6 +95,8 @@ async function forward(request: IncomingMessage, response: ServerResponse, agent
     out.on('response', (answer) => {
       isAnswered = true;
       response.writeHead(answer.statusCode ?? 502, headersOf(answer));
+      // A quiet watch or log may send no byte for a long time.
+      if (answer.headers['content-length'] === undefined) response.flushHeaders();
       answer.on('error', () => response.destroy());
       answer.pipe(response);
     });
@@ -105,7 +107,7 @@ async function forward(request: IncomingMessage, response: ServerResponse, agent
       else fail(response, failureOf(error, target));
     });
     response.once('close', () => response.writableFinished || out.destroy());
-    if (body === undefined) request.pipe(out);
+    if (body === undefined) request.pipe(out).flushHeaders();
     else out.end(body);
   };
   await attempt(true);

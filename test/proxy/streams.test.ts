@@ -225,6 +225,15 @@ test('exec over WebSocket: a slow reader that pings gets all that a closed kubel
   expect(client.pongs).toBeGreaterThan(0);
 });
 
+test('the heads of a streamed request and its response do not wait for their bodies', async () => {
+  const outgoing = request({ socketPath, method: 'POST', headers: egressHeaders('/quiet') });
+  onTestFinished(() => void outgoing.on('error', () => undefined).destroy());
+  outgoing.flushHeaders();
+  const [, response] = (await once(kubelet.server, 'request')) as [IncomingMessage, ServerResponse];
+  response.writeHead(202).flushHeaders();
+  expect((await once(outgoing, 'response'))[0].statusCode).toBe(202);
+});
+
 describe('a log over WebSocket', () => {
   async function log(subprotocol: string): Promise<[Client, ServerResponse]> {
     const path = '/containerLogs/default/p/c?follow=true';
