@@ -1,15 +1,5 @@
 import { type Command, Option } from 'commander';
-
-export interface AgentFlags {
-  server?: string;
-  token?: string;
-  certificateAuthorityData?: string;
-  tlsServerName?: string;
-  nodeName?: string;
-  stateDir: string;
-  listen?: string;
-  systemd?: true;
-}
+import type { AgentFlags } from './flags.ts';
 
 export function declareAgent(parent: Command): void {
   parent

@@ -9,7 +9,7 @@ import type { NodeCredential } from '../../tenants/nodes.ts';
 import { makeAuthority } from '../../tenants/pki.ts';
 import { Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';
-import type { AgentFlags } from './command.ts';
+import type { AgentFlags } from './flags.ts';
 import { type AgentState, readState, writeState } from './state.ts';
 
 type Server = Pick<AgentState, 'server' | 'authority' | 'serverName'>;
