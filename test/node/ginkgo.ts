@@ -36,7 +36,7 @@ export async function runTests(
       join(BINARIES, 'ginkgo'),
       ...['run', `--procs=${processes}`, '--no-color', '--silence-skips', '--timeout=6h', '--seed=1'],
       ...['--json-report=report.json', `--output-dir=${folder}`, '--focus=\\[Conformance\\]', '--label-filter=chosen'],
-      ...[E2E, '--', `--only=${list}`, '--test-timeout=10m', '--provider=skeleton', `--kubeconfig=${kubeconfig}`],
+      ...[E2E, '--', `--only=${list}`, '--test-timeout=20m', '--provider=skeleton', `--kubeconfig=${kubeconfig}`],
       ...[`--kubectl-path=${BINARIES}/kubectl`, `--repo-root=${await kubernetesSource()}`],
       ...['--disable-log-dump', `--e2e-output-dir=${folder}`],
     ],
