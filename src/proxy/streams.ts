@@ -93,12 +93,15 @@ export async function serveStream(
   if (!isUpgrade(ctx.request)) throw badRequest('Upgrade request required');
   const query = new URLSearchParams(call.query(options)).toString();
   const url = `${kubelet.origin}/${call.path}/${namespace}/${podName}${container}${query === '' ? '' : `?${query}`}`;
-  const translated = (type: 'remote-command' | 'port-forward'): Location['peer'] =>
-    kubelet.translatesStreams ? kubelet.peer : { ...kubelet.peer, bridge: { type } };
+  const translated = (type: 'remote-command' | 'port-forward'): Location['peer'] => ({
+    ...kubelet.peer,
+    bridge: { type },
+  });
+  // Also for a kubelet that could translate: it pings its runtime, which loses the end of a slow reader's output.
   if (name !== 'portforward' && hasErrorStream(ctx.request))
     return passCommandOn(ctx, url, translated('remote-command'));
-  const isTunnel = name === 'portforward' && offersTunnel(ctx.request);
-  return passUpgradeOn(ctx, url, isTunnel ? translated('port-forward') : kubelet.peer);
+  const needsTranslation = name === 'portforward' && offersTunnel(ctx.request) && !kubelet.translatesStreams;
+  return passUpgradeOn(ctx, url, needsTranslation ? translated('port-forward') : kubelet.peer);
 }
 
 const offersTunnel = (request: ClientRequest): boolean =>

@@ -171,7 +171,7 @@ describe('bridges of the egress service', () => {
 
   test.each([
     ['exec', 'v5.channel.k8s.io', [], 'remote-command'],
-    ['attach', 'v5.channel.k8s.io', ['Other'], 'remote-command'],
+    ['attach', 'v5.channel.k8s.io', ['ExtendWebSocketsToKubelet'], 'remote-command'],
     ['portforward', 'SPDY/3.1+portforward.k8s.io', [], 'port-forward'],
     ['exec', 'v4.channel.k8s.io', [], undefined],
     ['portforward', 'v4.channel.k8s.io', [], undefined],

@@ -1,4 +1,4 @@
-/** Translates exec and attach from `v5.channel.k8s.io` over WebSocket to SPDY, for kubelets that do not do it themselves. */
+/** Translates exec and attach from `v5.channel.k8s.io` over WebSocket to SPDY, which every container runtime speaks. */
 import { objectAt, objectsAt, text } from '../../api/fields.ts';
 import { isObject, type JsonObject } from '../../api/object.ts';
 import { internalError } from '../../status/status.ts';
