@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { referenceBinaries } from '../bench/reference.ts';
 import { previewSuites } from '../cli/suites.ts';
-import { clientSuites } from '../clients/suites.ts';
+import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { edgeFull, edgeShort } from '../edge/suites.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { upstreamSuite, workloadComparison } from '../suites/suites.ts';
@@ -82,6 +82,7 @@ export function ciTier(): Suite[] {
 export function fullTier(): Suite[] {
   return withTimeout(120, [
     ...select(clientSuites, ['operator', 'controller-runtime']),
+    ...nodeClientSuites,
     ...edgeFull(),
     suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
     suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
