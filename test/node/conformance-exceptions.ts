@@ -1,14 +1,10 @@
-import type { SERVERS } from './servers.ts';
-
 export interface Exception {
   /** Part of the name of exactly one test. */
   test: string;
   cause: string;
-  /** Default: every server, the reference too. */
-  only?: keyof typeof SERVERS;
 }
 
-/** The conformance tests that do not pass on test nodes. docs/limits.md names each. */
+/** The conformance tests that no server passes on test nodes. docs/limits.md names each. */
 export const EXCEPTIONS: readonly Exception[] = [
   {
     test: 'ImageVolume should succeed with pod and pull policy of Always',

@@ -32,8 +32,7 @@ const options = program.opts<{
   out?: string;
 }>();
 
-const exceptionOf = (name: string): Exception | undefined =>
-  EXCEPTIONS.find(({ test, only = server }) => only === server && name.includes(test));
+const exceptionOf = (name: string): Exception | undefined => EXCEPTIONS.find(({ test }) => name.includes(test));
 
 const all = await conformanceTests();
 const recorded = readFileSync(join(import.meta.dirname, 'conformance-reference.txt'), 'utf8')

@@ -1,6 +1,8 @@
 /** The suites with real nodes. */
-import { referenceBinaries } from '../bench/reference.ts';
-import { material, materialPath, networkNamespace, program } from '../runner/requirements.ts';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { BINARIES, referenceBinaries } from '../bench/reference.ts';
+import { material, materialPath, networkNamespace, program, type Requirement } from '../runner/requirements.ts';
 import { measurement, node, type Suite, vitest } from '../runner/suite.ts';
 import { nodeRequirements } from './requirements.ts';
 
@@ -14,9 +16,21 @@ export function nodeShort(args: readonly string[] = []): Suite {
   return { ...base, name: 'node', command: vitest('--config', 'test/node/vitest.config.ts', ...args) };
 }
 
+const realControllers: Requirement = {
+  name: `kube-controller-manager and kube-scheduler in SUITES_BIN (${BINARIES})`,
+  met: () => ['kube-controller-manager', 'kube-scheduler'].every((name) => existsSync(join(BINARIES, name))),
+  external: true,
+};
+
 export function copyBenchmark(args: readonly string[] = []): Suite {
   const command = node('test/bench/cp.ts', ...args);
-  return { ...base, name: 'bench-cp', command, requires: [...base.requires, referenceBinaries], parse: measurement };
+  return {
+    ...base,
+    name: 'bench-cp',
+    command,
+    requires: [...base.requires, referenceBinaries, realControllers],
+    parse: measurement,
+  };
 }
 
 const PROGRAMS = [
