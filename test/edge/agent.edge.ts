@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import { gzipSync } from 'node:zlib';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
 import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
@@ -30,6 +30,8 @@ import { type Rig, startRig } from './rig.ts';
 import { type ClusterClient, createCluster, type RigCluster, systemOf } from './tenant-support.ts';
 
 const MB = 1 << 20;
+/** The most that Linux buffers for one TCP connection by default. A WebSocket crosses five here, and an HTTP response three. */
+const HOP_MB = 36;
 const PODS = '/api/v1/namespaces/default/pods';
 const WHO_AM_I = '/apis/authentication.k8s.io/v1/selfsubjectreviews';
 const REVIEW = { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' };
@@ -168,22 +170,22 @@ describe('calls to a node', () => {
   test('stalled streams hold bounded data and block no other', async () => {
     flood.written = 0;
     const stop = new AbortController();
+    onTestFinished(() => stop.abort());
     await rig.fetch(proxy('one', '/endless'), { signal: stop.signal });
     const download = dial(proxy('one', '/flood'));
+    onTestFinished(() => download.terminate());
     await once(download, 'open');
     download.pause();
-    // What the kernel buffers at each hop.
-    expect(await settled(() => flood.written)).toBeLessThan(64 * MB);
+    expect(await settled(() => flood.written)).toBeLessThan(8 * HOP_MB * MB);
     const upload = dial(proxy('one', '/stall'));
+    onTestFinished(() => upload.terminate());
     await once(upload, 'open');
     let uploaded = 0;
     const send = (error?: Error) =>
       error || upload.send(payload.subarray(0, MB), (failure) => uploaded++ < 500 && send(failure));
     upload.send(payload.subarray(0, MB), send);
-    expect(await settled(() => uploaded)).toBeLessThan(40);
+    expect(await settled(() => uploaded)).toBeLessThan(5 * HOP_MB);
     expect(await logOf('one')).toContain('default/one');
-    stop.abort();
-    for (const socket of [download, upload]) socket.terminate();
   });
 
   test('a WebSocket delivers all that the kubelet sent before it closed', async () => {
