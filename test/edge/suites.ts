@@ -20,7 +20,7 @@ export function edgeShort(): Suite[] {
     edgeTests([DEPLOY, DELETION, AGENT].map((file) => `--exclude=${file}`)),
     { ...edgeTests([DEPLOY]), name: 'edge-deploy', alongside: 'package' },
     { ...edgeTests([DELETION]), name: 'edge-deletion', alongside: 'wrangler-dev' },
-    { ...edgeTests([AGENT]), name: 'edge-agent', alongside: 'egress' },
+    { ...edgeTests([AGENT]), name: 'edge-agent', alongside: 'transcripts-slow' },
     {
       name: 'egress',
       command: vitest('--config', 'test/egress/vitest.config.ts'),
