@@ -6,6 +6,7 @@ import type { RequestContext } from '../context/context.ts';
 import { isSimulatedAddress } from '../meta/simulation.ts';
 import type { OutboundRequest } from '../outbound/types.ts';
 import { writtenPath } from '../request/url.ts';
+import { nodeNameOf } from '../resources/controlled.ts';
 import { badRequest, notFound, serviceUnavailable } from '../status/status.ts';
 import { type Location, passOn } from './backend.ts';
 import { admitConnect } from './connect.ts';
@@ -45,7 +46,7 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   if (isSimulatedAddress(address, ctx.config?.simulatedNodes)) throw noContainerRuns(`pod ${target.name}`);
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
   const port = target.port === '' && first !== undefined ? String(int(first.containerPort)) : target.port;
-  const node = text(objectAt(pod, 'spec').nodeName);
+  const node = nodeNameOf(pod);
   return foundAt(target, address, port, node === '' ? undefined : { node });
 }
 

@@ -9,6 +9,8 @@ import type { Tunnels } from '../nodes/tunnel.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../protocol/tunnel.ts';
+import { isWebSocket } from '../proxy/backend.ts';
+import { switchingProtocols } from '../proxy/bridge.ts';
 import { badRequest, forbidden, methodNotAllowed, noSuchResource, unauthorized } from '../status/status.ts';
 import type { AppDeps } from './deps.ts';
 
@@ -45,7 +47,7 @@ export async function serveAgent(ctx: RequestContext, policy: RequestPolicy, dep
     const { publicKey } = await readJson(request, v.object({ publicKey: v.string() }));
     return respondJson(await (await import('../nodes/certificates.ts')).agentSettings(config, agent, publicKey));
   }
-  if (request.headers.get('upgrade')?.toLowerCase() !== 'websocket') throw badRequest('Upgrade request required');
+  if (!isWebSocket(request)) throw badRequest('Upgrade request required');
   if (route === 'tunnel') {
     if (!offeredProtocols(request.headers).includes(TUNNEL_PROTOCOL))
       throw badRequest(`this server speaks ${TUNNEL_PROTOCOL}: run the agent of the same release`);
@@ -55,12 +57,7 @@ export async function serveAgent(ctx: RequestContext, policy: RequestPolicy, dep
 }
 
 async function upgrade(tunnels: Tunnels, agent: NodeAgent, path: string): Promise<Response> {
-  const { webSocket, headers } = await tunnels.fetch(agent, path, { headers: { upgrade: 'websocket' } });
-  if (!webSocket) throw badRequest('no call of this node waits for that ticket');
-  const protocol = headers.get('sec-websocket-protocol');
-  return new Response(null, {
-    status: 101,
-    webSocket,
-    headers: protocol ? { 'Sec-WebSocket-Protocol': protocol } : {},
-  });
+  const response = await tunnels.fetch(agent, path, { headers: { upgrade: 'websocket' } });
+  if (!response.webSocket) throw badRequest('no call of this node waits for that ticket');
+  return switchingProtocols(response);
 }

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { type Duplex, Readable } from 'node:stream';
 import { type Egress, openEgress } from '../../local/egress.ts';
 import { fieldsOf } from '../../local/front/request-head.ts';
+import { handshakeHeaders } from '../../local/streams/websocket.ts';
 import { destinationOf } from '../../outbound/destinations.ts';
 import {
   type EgressTarget,
@@ -20,7 +21,7 @@ import type { Stream } from '../../protocol/multiplexer.ts';
 import { AGENT_PATH, type CallHead, type ResponseHead } from '../../protocol/tunnel.ts';
 import type { NodeIdentity } from './identity.ts';
 import { credentialHeaders, HANDSHAKE_MS, type Upstream } from './upstream.ts';
-import { handshake, handshakeHeaders, joinWebSockets } from './websockets.ts';
+import { handshake, joinWebSockets } from './websockets.ts';
 
 /** Most responses come sooner, which saves a billed message. */
 const ACK_AFTER_MS = 1_000;

@@ -1,6 +1,6 @@
 /** Keeps a node's credential and certificates current. */
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
-import { parseBundle } from '../../local/x509.ts';
+import { isIssuedBy, parseBundle } from '../../local/x509.ts';
 import { AGENT_PATH, type AgentIdentity } from '../../protocol/tunnel.ts';
 import type { AgentSettings, NodeCredential } from '../../tenants/nodes.ts';
 import { CA_LIFETIME_MS, type KeyPair, makeLeaf } from '../../tenants/pki.ts';
@@ -27,7 +27,7 @@ export function servingCertificateOf(
 ): string {
   if (previous === undefined) return servingCertificate;
   const [old, fresh] = [new X509Certificate(previous), new X509Certificate(servingCertificate)];
-  const isTrusted = parseBundle(rootCA).some((ca) => old.checkIssued(ca) && old.verify(ca.publicKey));
+  const isTrusted = parseBundle(rootCA).some((ca) => isIssuedBy(old, ca));
   return isTrusted && old.subjectAltName === fresh.subjectAltName && remainingShare(old) > 0.5
     ? previous
     : servingCertificate;

@@ -1,5 +1,4 @@
 /** Opens WebSockets as byte streams, and joins two of them. The agent is the client of both. */
-import { randomBytes } from 'node:crypto';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { frameReader } from '../../local/streams/frames.ts';
@@ -13,13 +12,6 @@ const CONTROL = 0x08;
 /** Masking guards plain-text proxies against browsers' scripts; here it would only cost a pass over every byte. */
 const NULL_MASK = Buffer.alloc(4);
 const PING = Buffer.of(0x89, MASKED, ...NULL_MASK);
-
-export const handshakeHeaders = (): Record<string, string> => ({
-  connection: 'Upgrade',
-  upgrade: 'websocket',
-  'sec-websocket-version': '13',
-  'sec-websocket-key': randomBytes(16).toString('base64'),
-});
 
 /** Sends the request. `socket` is absent if the upgrade was refused. */
 export function handshake(request: ClientRequest): Promise<{ response: IncomingMessage; socket?: Duplex }> {

@@ -1,8 +1,9 @@
 /** Prepares cluster `default` for `kubeadm join`. */
-import { createHash, randomInt, X509Certificate } from 'node:crypto';
+import { createHash, randomInt, type X509Certificate } from 'node:crypto';
 import { formatTime } from '../../api/time.ts';
 import { shellWord } from '../../local/kubeconfig.ts';
 import { UsageError } from '../../local/usage.ts';
+import { parseBundle } from '../../local/x509.ts';
 import { Client, hasStatus, isLoopback, RequestError } from '../client.ts';
 import { getCluster } from '../cluster-api.ts';
 import { systemClient } from '../management.ts';
@@ -58,8 +59,7 @@ async function publicAddress(admin: Client): Promise<string> {
 async function authoritiesOf(admin: Client): Promise<X509Certificate[]> {
   const published = await admin.json<ConfigMap>('GET', `${SYSTEM}/configmaps/kube-root-ca.crt`);
   const bundle = `${admin.target.authority ?? ''}\n${published.data?.['ca.crt'] ?? ''}`;
-  const blocks = bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  const certificates = blocks.map((pem) => new X509Certificate(pem));
+  const certificates = parseBundle(bundle);
   return [...new Map(certificates.map((certificate) => [certificate.fingerprint256, certificate])).values()];
 }
 

@@ -11,6 +11,14 @@ const NORMAL_CLOSURE = Buffer.of(0x03, 0xe8);
 
 export type Role = 'client' | 'server';
 
+/** A client's side of the handshake. */
+export const handshakeHeaders = (): Record<string, string> => ({
+  connection: 'Upgrade',
+  upgrade: 'websocket',
+  'sec-websocket-version': '13',
+  'sec-websocket-key': randomBytes(16).toString('base64'),
+});
+
 export const acceptKeyFor = (key: string): string =>
   createHash('sha1').update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest('base64');
 

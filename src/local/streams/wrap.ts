@@ -1,5 +1,4 @@
 /** The client's end of a wrapped upgrade (src/request/wrapped-upgrade.ts). */
-import { randomBytes } from 'node:crypto';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import {
@@ -10,6 +9,7 @@ import {
 } from '../../request/wrapped-upgrade.ts';
 import { wrappedBytes } from './byte-streams.ts';
 import { splice } from './relay.ts';
+import { handshakeHeaders } from './websocket.ts';
 
 /** Whether a request asks for a protocol that reaches a Worker only inside a WebSocket. */
 export const needsWrapping = ({ method = '', headers: { upgrade = '' } }: IncomingMessage): boolean =>
@@ -26,10 +26,7 @@ export function wrapUpgrade(
   open: (headers: Record<string, string>) => ClientRequest,
 ): void {
   const outgoing = open({
-    connection: 'Upgrade',
-    upgrade: 'websocket',
-    'sec-websocket-version': '13',
-    'sec-websocket-key': randomBytes(16).toString('base64'),
+    ...handshakeHeaders(),
     [WRAPPED_UPGRADE_HEADER]: request.headers.upgrade ?? '',
     [WRAPPED_METHOD_HEADER]: request.method ?? '',
   });

@@ -1,17 +1,18 @@
 /** `clusters/NAME/kubeconfig` issues a credential; `clusters/NAME/credentials` lists and revokes them. */
 import * as v from 'valibot';
 import { Tunnels } from '../../nodes/tunnel.ts';
+import type { CredentialFields } from '../../policy/issued-credentials.ts';
 import { badRequest } from '../../status/status.ts';
-import type { CredentialInfo } from '../../tenants/credentials.ts';
+import type { CredentialInfo, NewCredential } from '../../tenants/credentials.ts';
 import { readJson, respondJson } from '../json.ts';
-import type { Subresource } from '../operations.ts';
+import type { Subresource, SubresourceRequest } from '../operations.ts';
 import { issueCredential, listCredentials, revokeCredentials } from './store.ts';
 
 const DAY_SECONDS = 24 * 3600;
 const MAX_DAYS = 3650;
 const MAX_IDENTITY_BYTES = 1024;
 const MAX_GROUPS = 32;
-export const MAX_ISSUER_LENGTH = 256;
+const MAX_ISSUER_LENGTH = 256;
 
 /** Names are forwarded in headers, which cannot hold control characters and lose outer spaces. */
 const identityName = v.pipe(
@@ -42,24 +43,33 @@ const requestSchema = v.pipe(
   ),
 );
 
+/** Issues a credential in the name of the request's user. */
+export function issueFor(
+  { tenant, deployment, user: issuer }: SubresourceRequest,
+  fields: Pick<CredentialFields, 'user' | 'groups' | 'join'>,
+  expirationSeconds: number,
+): Promise<NewCredential> {
+  const now = deployment.now();
+  const info = {
+    ...fields,
+    issuedAt: now.toISOString(),
+    expiresAt: new Date(now.getTime() + expirationSeconds * 1000).toISOString(),
+    issuedBy: issuer.name.slice(0, MAX_ISSUER_LENGTH),
+  };
+  const issuing = issueCredential(tenant, info, now);
+  // Other policy writes may share its batch, so it must outlast a client that leaves.
+  deployment.keep(issuing.catch(() => undefined));
+  return issuing;
+}
+
 export const kubeconfig: Subresource = {
-  async POST({ request, tenant, deployment, user: issuer }) {
-    const { user, groups, expirationSeconds } = await readJson(request, requestSchema);
+  async POST(call) {
+    const { user, groups, expirationSeconds } = await readJson(call.request, requestSchema);
     const identity =
       user === undefined && groups === undefined
         ? { user: 'kubernetes-admin', groups: ['system:masters'] }
         : { user: user ?? 'kubernetes-user', groups: [...new Set(groups)] };
-    const now = deployment.now();
-    const info = {
-      ...identity,
-      issuedAt: now.toISOString(),
-      expiresAt: new Date(now.getTime() + expirationSeconds * 1000).toISOString(),
-      issuedBy: issuer.name.slice(0, MAX_ISSUER_LENGTH),
-    };
-    const issuing = issueCredential(tenant, info, now);
-    // Other policy writes may share its batch, so it must outlast a client that leaves.
-    deployment.keep(issuing.catch(() => undefined));
-    return respondJson(await issuing, 201);
+    return respondJson(await issueFor(call, identity, expirationSeconds), 201);
   },
 };
 

@@ -1,5 +1,6 @@
 /** Joins nodes, renews their credentials and marks them for Service traffic. */
 import type { TenantUid } from '../../api/identity.ts';
+import { keys } from '../../authn/stored.ts';
 import type { Config } from '../../config/index.ts';
 import type { Tunnels } from '../../nodes/tunnel.ts';
 import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
@@ -24,8 +25,6 @@ const MAX_AGENTS = 1_000;
 const ATTEMPTS = 60;
 /** Each renewal changes the policy of the whole cluster, so a node may not repeat it at will. */
 const RENEWAL_INTERVAL_MS = 60_000;
-
-const nodeKey = (name: string): string => `/registry/minions/${name}`;
 
 const putAgent = (agent: NodeAgent): Operation => ({
   type: 'put',
@@ -82,7 +81,7 @@ export async function join(
     if (!bundle.credentials.has(token.id)) throw unauthorized();
     const previous = nodeCredentials(bundle.credentials, name, now);
     const lapsed = [...bundle.agents.keys()].filter((other) => !nodeCredentials(bundle.credentials, other, now).length);
-    const { records } = await keyspace.get([name, ...lapsed].map(nodeKey), { type: 'linearizable' });
+    const { records } = await keyspace.get([name, ...lapsed].map(keys.node), { type: 'linearizable' });
     if (grant.node === undefined && (records[0] !== undefined || previous.length > 0))
       throw conflict(
         NODES,

@@ -11,8 +11,8 @@ import { nodeCredentials } from '../../policy/issued-credentials.ts';
 import type { NodeAgent } from '../../policy/node-agents.ts';
 import { badRequest, notFound } from '../../status/status.ts';
 import type { JoinToken, NodeInfo, NodeList } from '../../tenants/nodes.ts';
-import { issueCredential, revokeCredentials } from '../credentials/store.ts';
-import { lifetimeSchema, MAX_ISSUER_LENGTH } from '../credentials/subresources.ts';
+import { revokeCredentials } from '../credentials/store.ts';
+import { issueFor, lifetimeSchema } from '../credentials/subresources.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
 import { markForServiceTraffic } from './store.ts';
@@ -48,26 +48,15 @@ function warningsOf({ admissionPlugins, authorization }: Config): string[] {
   return warnings;
 }
 
-async function createToken({ request, tenant, deployment, user }: SubresourceRequest): Promise<JoinToken> {
+async function createToken(call: SubresourceRequest): Promise<JoinToken> {
+  const { request, tenant } = call;
   const { expirationSeconds, ...join } = await readJson(request, tokenRequest);
   if (tenant.ref.name === 'system') throw badRequest('cluster "system" manages the others and takes no nodes');
   const config = await tenant.config();
   if (config.clusterSigning === undefined)
     throw badRequest('the cluster has no CA to sign for agents: set clusterSigning in GUNWALE_CONFIG');
   if (config.agents === undefined) await tenant.updateSettings((stored) => ({ ...stored, nodeAgents: true }));
-  const now = deployment.now();
-  const info = {
-    user: JOIN_USER,
-    groups: [],
-    issuedAt: now.toISOString(),
-    expiresAt: new Date(now.getTime() + expirationSeconds * 1000).toISOString(),
-    issuedBy: user.name.slice(0, MAX_ISSUER_LENGTH),
-    join,
-  };
-  const issuing = issueCredential(tenant, info, now);
-  // Other policy writes may share its batch, so it must outlast a client that leaves.
-  deployment.keep(issuing.catch(() => undefined));
-  const { id, token, expiresAt } = await issuing;
+  const { id, token, expiresAt } = await issueFor(call, { user: JOIN_USER, groups: [], join }, expirationSeconds);
   const advertisedUrl = advertisesLoopback(config)
     ? undefined
     : `https://${hostPort(config.advertiseAddress, config.securePort)}`;
