@@ -75,7 +75,7 @@ async function exchange(ctx: RequestContext, peer: Peer): Promise<Response> {
       await answer.body?.cancel();
       return new Response(REDIRECTED, { status: 502 });
     }
-    return new Response(answer.body, { status, statusText, headers: answeredHeaders(headers, request) });
+    return new Response(answer.body, { status, statusText, headers: answeredHeaders(headers, request, user) });
   } catch (error) {
     if (!(error instanceof OutboundError)) throw error;
     return plainText(`error trying to reach service: ${error.reason}`, 503);

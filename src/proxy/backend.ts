@@ -50,7 +50,7 @@ export async function passOn(ctx: RequestContext, location: Location): Promise<R
     ...(request.body && { body: request.body }),
     signal: request.signal,
   });
-  return rewriteLinks(answer, answeredHeaders(answer.headers, request), {
+  return rewriteLinks(answer, answeredHeaders(answer.headers, request, ctx.user), {
     origin: location.origin,
     prefix: location.prefix,
   });
@@ -80,7 +80,10 @@ export async function passUpgradeOn(
     const answer = await upgradeAt(ctx, url, peer, passed);
     if (answer.status === 101) return answer;
     if (answer.status < 400) throw plainError(`invalid upgrade response: status code ${answer.status}`);
-    return new Response(answer.body, { status: answer.status, headers: answeredHeaders(answer.headers, ctx.request) });
+    return new Response(answer.body, {
+      status: answer.status,
+      headers: answeredHeaders(answer.headers, ctx.request, ctx.user),
+    });
   } catch (error) {
     throw error instanceof OutboundError ? plainError(`error dialing backend: ${error.reason}`) : error;
   }
