@@ -1,8 +1,9 @@
 import { isIPv6 } from 'node:net';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { normalizeAddress } from '../config/fields/network.ts';
 import type { KeyPair } from '../tenants/pki.ts';
 import { operatorToken } from '../tenants/root-key.ts';
+import { shellWord } from '../util/shell.ts';
 import { writePrivately } from './files.ts';
 
 /** The credential of a kubeconfig: a client certificate, or a bearer token. */
@@ -95,9 +96,9 @@ export function firstCommands(file: string): string {
   return `  export KUBECONFIG=${shellWord(file)}\n  kubectl get namespaces\n`;
 }
 
-export function shellWord(text: string): string {
-  return /^[\w/.,:@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
-}
+/** What a management command needs to find this data folder, with a leading space. */
+export const dataFlag = (data: string): string =>
+  resolve(data) === resolve('.gunwale') ? '' : ` --data ${shellWord(data)}`;
 
 function base64(text: string): string {
   return Buffer.from(text).toString('base64');

@@ -1,6 +1,5 @@
 /** Creates, reaches and deletes clusters on a rig through the management API. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isSettled } from '../../src/cli/cluster/conditions.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
 import {
   CLUSTERS_PATH,
@@ -8,6 +7,7 @@ import {
   type ClusterSpec,
   TENANCY_VERSION,
 } from '../../src/tenants/cluster-resource.ts';
+import { isSettled } from '../../src/tenants/conditions.ts';
 import type { FetchOptions } from './platform/index.ts';
 import type { Rig } from './rig.ts';
 

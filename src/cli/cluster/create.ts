@@ -1,5 +1,4 @@
 import { type Command, Option } from 'commander';
-import { shellWord } from '../../local/kubeconfig.ts';
 import { JURISDICTIONS } from '../../protocol/placement.ts';
 import {
   CLUSTERS_PATH,
@@ -7,6 +6,7 @@ import {
   type ClusterSpec,
   TENANCY_VERSION,
 } from '../../tenants/cluster-resource.ts';
+import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
 import { clusterName, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, say } from '../output.ts';

@@ -2,11 +2,11 @@
 import type { Command } from 'commander';
 import { humanDuration } from '../../printers/format.ts';
 import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import { conditionOf, isSettled, phaseOf, progressOf } from '../../tenants/conditions.ts';
 import type { Client } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, printTable } from '../output.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
-import { conditionOf, isSettled, phaseOf, progressOf } from './conditions.ts';
 
 type ShowFlags = TargetFlags & { output?: 'json'; selector?: string };
 type Fields = Record<string, (cluster: ClusterObject) => string | undefined>;

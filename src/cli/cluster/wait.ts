@@ -5,9 +5,9 @@ import type { Command } from 'commander';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
 import { CLUSTERS_PATH, type ClusterObject } from '../../tenants/cluster-resource.ts';
+import { failureOf, isSettled, progressOf } from '../../tenants/conditions.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
-import { failureOf, isSettled, progressOf } from './conditions.ts';
 
 export interface WaitFlags {
   wait: boolean;

@@ -6,11 +6,11 @@ import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { markDataFolder, writePrivately } from '../../local/files.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
 import {
+  dataFlag,
   firstCommands,
   kubeconfig,
   OPERATOR_KUBECONFIG,
   operatorKubeconfig,
-  shellWord,
   writeKubeconfigs,
 } from '../../local/kubeconfig.ts';
 import type { Settings } from '../../local/settings.ts';
@@ -153,6 +153,8 @@ async function finishCluster(flags: DeployFlags, url: string, rootKey: string, s
   if (existsSync(join(data, 'cluster.json')))
     say(`${file} now points to Cloudflare. The next gunwale start rewrites it, but not ${copy}.`);
   adviseBackup(data);
-  const doctor = data === resolve('.gunwale') ? '' : ` --data ${shellWord(data)}`;
-  process.stdout.write(`Ready on ${url}.\n\n${firstCommands(file)}  gunwale doctor${doctor}\n\n`);
+  const flag = dataFlag(data);
+  process.stdout.write(
+    `Ready on ${url}.\n\n${firstCommands(file)}  gunwale doctor${flag}\n  gunwale console${flag}\n\n`,
+  );
 }

@@ -1,7 +1,7 @@
 /** `gunwale envtest DIR`: scripts that stand in for the binaries of controller-runtime's envtest. */
 import { lstatSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { shellWord } from '../kubeconfig.ts';
+import { shellWord } from '../../util/shell.ts';
 import { projectFile } from '../project.ts';
 import { UsageError } from '../usage.ts';
 

@@ -1,5 +1,5 @@
 /** Interprets the conditions of a Cluster. */
-import type { ClusterCondition, ClusterObject } from '../../tenants/cluster-resource.ts';
+import type { ClusterCondition, ClusterObject } from './cluster-resource.ts';
 
 export function conditionOf({ status }: ClusterObject, type: string): ClusterCondition | undefined {
   return status?.conditions?.find((condition) => condition.type === type);
