@@ -27,6 +27,7 @@ export class TelemetryObject {
 
   async fetch(request: Request): Promise<Response> {
     const { pathname } = new URL(request.url);
+    if (pathname === '/v1/activity') return Response.json(this.#metrics.activity(Date.now()));
     if (pathname === '/v1/purge') await this.#purge();
     else if (this.#purged) return new Response(null, { status: pathname === '/v1/scrape' ? 410 : 200 });
     else if (pathname === '/v1/audit') {

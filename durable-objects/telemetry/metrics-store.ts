@@ -1,3 +1,4 @@
+import { type Activity, type Interval, mergeIntervals } from '../../src/protocol/activity.ts';
 import { MAX_METRICS_BYTES, SeriesLimit, seriesBytes } from '../../src/protocol/series-limit.ts';
 import { addSamples, type MetricsReport, type MetricsTotals, type Sample } from '../../src/protocol/telemetry.ts';
 import type { Documents } from './documents.ts';
@@ -9,6 +10,7 @@ const MAX_ISOLATES = 2_000;
 interface State {
   startedAt: number;
   counters: Sample[];
+  activity?: Interval[];
   /** The last report of each isolate, oldest first. */
   isolates: { isolate: string; sequence: number; at: number; gauges: Sample[] }[];
 }
@@ -21,11 +23,12 @@ export class MetricsStore {
     this.#documents = documents;
   }
 
-  report({ isolate, sequence, increments, gauges }: MetricsReport, now: number): void {
+  report({ isolate, sequence, increments, gauges, activity = [] }: MetricsReport, now: number): void {
     const state = this.#load(now);
     if (state.isolates.some((last) => last.isolate === isolate && last.sequence >= sequence)) return;
     const others = state.isolates.filter((last) => last.isolate !== isolate);
     state.isolates = [...others, { isolate, sequence, at: now, gauges }].slice(-MAX_ISOLATES);
+    state.activity = mergeIntervals([...(state.activity ?? []), ...activity], now);
     dropOldestGauges(state);
     this.#save(state, increments);
   }
@@ -43,6 +46,11 @@ export class MetricsStore {
         isolates.flatMap(({ gauges }) => gauges),
       ),
     };
+  }
+
+  activity(now: number): Activity {
+    const { startedAt, activity = [] } = this.#load(now);
+    return { since: startedAt, intervals: mergeIntervals(activity, now) };
   }
 
   #load(now: number): State {

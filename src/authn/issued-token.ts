@@ -2,6 +2,7 @@ import type { Config } from '../config/index.ts';
 import { unauthenticatedBudget } from '../keyspace/view.ts';
 import { currentPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
 import { type IssuedCredential, remainingMs } from '../policy/issued-credentials.ts';
+import { SESSION_PATH } from '../tenants/sign-in.ts';
 import { ExpiringCache } from '../util/cache.ts';
 import type { TokenBucket } from '../util/token-bucket.ts';
 import { hasValidMac, tokenHash, tokenId } from './issued-token-format.ts';
@@ -30,6 +31,7 @@ export async function issuedToken(
   if (credential === undefined || !(await matches(token, credential, tenant)))
     throw new TokenFault('the credential is unknown or has been revoked');
   if (remainingMs(credential, deps.now()) <= 0) throw new TokenFault('the credential has expired');
+  if (credential.link && deps.path !== SESSION_PATH) throw new TokenFault('the credential is a sign-in link');
   onIssued?.(credential);
   const extra = { 'authentication.kubernetes.io/credential-id': [`GunwaleID=${id}`] };
   return { user: { name: credential.user, groups: credential.groups, extra } };

@@ -3,7 +3,7 @@ import type { UserInfo } from '../api/identity.ts';
 import { type Filter, timed } from '../audit/filter.ts';
 import { isSuperuser } from '../authz/index.ts';
 import type { Metrics } from '../metrics/metrics.ts';
-import { isMetricsPath } from '../metrics/paths.ts';
+import { isMonitoringPath } from '../metrics/paths.ts';
 import { unreachable } from '../outbound/index.ts';
 import { isSingleOperation } from '../policy/credential.ts';
 import { pause, refuse } from '../request/stage.ts';
@@ -25,7 +25,7 @@ export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> =
     sleep,
     path: c.get('path'),
     untrusted: true,
-    passive: isMetricsPath(c.get('info').path),
+    passive: isMonitoringPath(c.get('info').path),
     loopbackFetch: deps.loopbackFetch,
     keep: deps.keep,
     warn: (text) => c.get('warnings').push(text),

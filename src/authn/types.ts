@@ -19,6 +19,8 @@ export interface TokenDeps {
   sleep: (milliseconds: number) => Promise<void>;
   /** Set where the token authenticates a request, as opposed to a TokenReview: anyone can cause that, so it must be cheap. */
   untrusted?: true;
+  /** Path of the request that the token authenticates. */
+  path?: string;
   /** Takes over the check of a token's stored objects; absent where that has to be made at once. */
   defer?: (credential: UnverifiedCredential) => void;
   /** Takes over the check that an issued credential is not revoked; absent if that has to be made at once. */

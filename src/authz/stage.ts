@@ -7,6 +7,7 @@ import type { Verdict } from '../policy/authorizer.ts';
 import { RequestPolicy } from '../policy/guard.ts';
 import { isAgentPath } from '../protocol/tunnel.ts';
 import { pause, refuse } from '../request/stage.ts';
+import { isSignInPath } from '../tenants/sign-in.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { attributesOf } from './attributes.ts';
 import { authorizerChain } from './chain.ts';
@@ -44,6 +45,10 @@ export const authorization: Filter<{ deployment?: Deployment }> =
     const { issued } = c.get('policy');
     if ((issued?.node ?? issued?.join) !== undefined && isAgentPath(info.path)) {
       told({ decision: 'allow', reason: "the credential is an agent's" });
+      return next();
+    }
+    if (issued !== undefined && isSignInPath(info.path)) {
+      told({ decision: 'allow', reason: 'an issued credential may sign in to the console' });
       return next();
     }
     const work =

@@ -56,6 +56,10 @@ export class ShardMembers {
     return replicaReports(this.#route);
   }
 
+  locationOf(id: number): Location | undefined {
+    return locationIn(this.#route, id);
+  }
+
   countKeys(id: number, prefixes: readonly string[]): Promise<number[] | undefined> {
     return keyCounts(this.#route, id, prefixes);
   }

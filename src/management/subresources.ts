@@ -15,6 +15,8 @@ const subresources: Record<string, () => Promise<Subresource>> = {
   restore: async () => (await import('./snapshots/upload.ts')).restore,
   rewrap: async () => (await import('./encryption/rewrap.ts')).rewrap,
   kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
+  console: async () => (await import('./credentials/subresources.ts')).consoleLink,
+  overview: async () => (await import('./overview.ts')).overview,
   rotate: async () => (await import('./rotation/subresource.ts')).rotate,
   credentials: async () => (await import('./credentials/subresources.ts')).credentials,
   nodes: async () => (await import('./nodes/subresource.ts')).nodes,

@@ -2,6 +2,7 @@ import type { RequestInfo } from '../api/identity.ts';
 import type { AuditLevel } from '../config/audit/policy.ts';
 import { SeriesLimit } from '../protocol/series-limit.ts';
 import { AUDIT_ERRORS, type Sample } from '../protocol/telemetry.ts';
+import { ActivityLog } from './activity.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
 import { healthFamilies } from './collectors.ts';
 import { FlowMetrics } from './flow-metrics.ts';
@@ -53,6 +54,7 @@ export class Metrics {
   readonly flows = new FlowMetrics();
   readonly admission = new AdmissionMetrics();
   readonly requests: RequestMetrics = new RequestMetrics();
+  readonly activity: ActivityLog = new ActivityLog();
   readonly loops: LoopMetrics = new LoopMetrics();
   /** Served at `/metrics/slis`. */
   readonly healthChecks: Series = new Series('counter', 'kubernetes_healthchecks_total', 'Health checks by result.', [

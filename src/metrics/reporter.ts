@@ -1,3 +1,4 @@
+import type { Activity } from '../protocol/activity.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import {
   addSamples,
@@ -21,12 +22,14 @@ export interface ReporterRuntime {
   keep(work: Promise<void>): void;
 }
 
+type Client = Pick<TelemetryClient, 'report' | 'scrape' | 'activity'>;
+
 const nonZero = (samples: Sample[]): Sample[] => samples.filter(([, , values]) => values.some((value) => value !== 0));
 
 /** Sends an isolate's metrics to the Telemetry object, where those of all isolates are summed. */
 export class MetricsReporter {
   readonly #metrics: Metrics;
-  readonly #client: Pick<TelemetryClient, 'report' | 'scrape'>;
+  readonly #client: Client;
   readonly #runtime: ReporterRuntime;
   readonly #isolate = crypto.randomUUID();
   #sequence = 0;
@@ -36,7 +39,7 @@ export class MetricsReporter {
   /** Time of the next report or the last. A time, not a flag: the request that holds the timer can be cancelled. */
   #dueAt: number;
 
-  constructor(metrics: Metrics, client: Pick<TelemetryClient, 'report' | 'scrape'>, runtime: ReporterRuntime) {
+  constructor(metrics: Metrics, client: Client, runtime: ReporterRuntime) {
     this.#metrics = metrics;
     this.#client = client;
     this.#runtime = runtime;
@@ -62,6 +65,11 @@ export class MetricsReporter {
       logPlatformError('metrics scrape', error);
       throw serviceUnavailable('the Telemetry object, which holds the metrics, could not be reached');
     }
+  }
+
+  /** Undefined if the Telemetry object cannot be reached. */
+  activity(): Promise<Activity | undefined> {
+    return this.#client.activity().catch((error: unknown) => void logPlatformError('reading recent requests', error));
   }
 
   /** Reports now if a counter has grown. After a failure the counts go with the next report. */
@@ -99,6 +107,7 @@ export class MetricsReporter {
     const counters = this.#metrics.samples('counter');
     const increments = this.#growth(counters);
     this.#reported = counters;
-    return { isolate: this.#isolate, sequence: ++this.#sequence, increments, gauges: this.#metrics.samples('gauge') };
+    const [gauges, activity] = [this.#metrics.samples('gauge'), this.#metrics.activity.take()];
+    return { isolate: this.#isolate, sequence: ++this.#sequence, increments, gauges, activity };
   }
 }

@@ -1,6 +1,6 @@
 import type { RequestInfo } from '../api/identity.ts';
 import type { Observed } from '../request/stage.ts';
-import { isMetricsPath } from './paths.ts';
+import { isMonitoringPath } from './paths.ts';
 import { type Family, Histogram, Indicator, Series } from './prometheus.ts';
 import { componentOf, deprecationLabelsOf, dryRunOf, labelsOf, REQUEST_LABELS, verbOf } from './request-labels.ts';
 
@@ -78,7 +78,7 @@ export class RequestMetrics {
     this.#durations.observe([component, dry, ...labels], seconds);
     if (bytes !== undefined && (verb === 'GET' || verb === 'LIST')) this.#sizes.observe([component, ...labels], bytes);
     // A scrape waits for unreachable replicas, which must not use up the error budget.
-    if (dry !== '' || isMetricsPath(info.path)) return;
+    if (dry !== '' || isMonitoringPath(info.path)) return;
     const excludedMs = observed ? observed.queueMs + observed.mutatingMs + observed.validatingMs : 0;
     this.#sli.observe([component, ...labels], Math.max(0, seconds - excludedMs / 1000));
   }

@@ -5,6 +5,7 @@ import type { Observed, Stage } from '../request/stage.ts';
 import { afterBody } from '../request/streamed-response.ts';
 import { LOOPBACK_HOST } from './loop-metrics.ts';
 import type { Metrics } from './metrics.ts';
+import { OVERVIEW_PATH } from './paths.ts';
 import type { MetricsReporter } from './reporter.ts';
 
 /** The part of a request's policy that names the custom resources. */
@@ -17,6 +18,10 @@ function measuredInfo(info: RequestInfo, policy: Served | undefined): RequestInf
   if (row !== undefined && (info.subresource === '' || row.subresources.has(info.subresource))) return info;
   return { ...info, group: '', version: '', resource: '', subresource: '' };
 }
+
+/** The console polls these, and they must not show up in what they report. */
+const isOverview = ({ path, resource, subresource }: RequestInfo): boolean =>
+  path === OVERVIEW_PATH || (resource === 'clusters' && subresource === 'overview');
 
 export const observation: Stage<
   { metrics: Metrics; reporter?: MetricsReporter; loopback?: UserInfo },
@@ -36,7 +41,10 @@ export const observation: Stage<
     const dryRun = c.get('url').searchParams.getAll('dryRun');
     const code = c.res.status;
     const isApply = method === 'PATCH' && headers.get('content-type') === 'application/apply-patch+yaml';
-    deps.metrics.observe({ info, method, code, seconds, dryRun, bytes, isApply, observed });
+    const outcome = { info, method, code, seconds, dryRun, bytes, isApply, observed };
+    deps.metrics.observe(outcome);
+    if (code === 200 && isOverview(info)) return deps.reporter?.changed(false);
+    deps.metrics.activity.record(outcome, deps.loopback !== undefined, Date.now());
     if (deps.loopback && c.get('url').host === LOOPBACK_HOST) deps.metrics.loops.request(method, code, seconds);
     // The timer of a report would keep the control loops' object billed, so they report as rarely as anonymous traffic.
     deps.reporter?.changed(deps.loopback === undefined && (c.get('user')?.name ?? ANONYMOUS) !== ANONYMOUS);

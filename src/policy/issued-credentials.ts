@@ -19,6 +19,10 @@ export interface CredentialFields extends CredentialInfo {
   join?: JoinGrant;
   /** Set on the credential of this node's agent. */
   node?: string;
+  /** Set on a sign-in link, which is good only for opening one session. */
+  link?: { sessionSeconds: number; notAfter?: string | undefined };
+  /** Ids of the credentials that this one is revoked with. */
+  derivedFrom?: string[] | undefined;
 }
 
 /** Written once and never updated. */

@@ -1,4 +1,5 @@
 /** Messages between Worker isolates and a cluster's Telemetry object, as JSON over `fetch`. */
+import type { Activity, Interval } from './activity.ts';
 import type { Bindings } from './bindings.ts';
 import { type Placement, tenantObject } from './placement.ts';
 import { isRetryable } from './platform-errors.ts';
@@ -20,6 +21,8 @@ export interface MetricsReport {
   /** Growth of the counters since the previous report. */
   increments: Sample[];
   gauges: Sample[];
+  /** Requests since the previous report. */
+  activity?: Interval[];
 }
 
 export interface MetricsTotals {
@@ -32,6 +35,8 @@ export interface TelemetryClient {
   report(report: MetricsReport): Promise<void>;
   /** Adds the report and returns the totals of all isolates. */
   scrape(report: MetricsReport): Promise<MetricsTotals>;
+  /** The recent requests of all isolates. Writes nothing. */
+  activity(): Promise<Activity>;
   /** Stores events for delivery to the audit webhook. */
   enqueueAudit(events: readonly string[]): Promise<void>;
   /** Deletes the object's storage. */
@@ -67,6 +72,7 @@ export function telemetryClient(env: Bindings, tenant: string, placement?: Place
   return {
     report: async (report) => void (await post('report', report)),
     scrape: async (report) => JSON.parse(await post('scrape', report)) as MetricsTotals,
+    activity: async () => JSON.parse(await post('activity', null)) as Activity,
     enqueueAudit: async (events) => void (await post('audit', events)),
     purge: async () => void (await post('purge', null)),
   };

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { readJson, respondJson } from '../management/json.ts';
-import { join, renew } from '../management/nodes/store.ts';
+import { join, listNodes, renew } from '../management/nodes/store.ts';
 import { nodeName } from '../management/nodes/subresource.ts';
 import type { Tunnels } from '../nodes/tunnel.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
@@ -54,6 +54,17 @@ export async function serveAgent(ctx: RequestContext, policy: RequestPolicy, dep
     return upgrade(tunnels, agent, 'connect');
   }
   return upgrade(tunnels, agent, `stream?${new URLSearchParams({ ticket: url.searchParams.get('ticket') ?? '' })}`);
+}
+
+/** `/gunwale/nodes`, which any user with a rule for it may read. */
+export async function serveNodes(
+  { request, now }: RequestContext,
+  policy: RequestPolicy,
+  deps: AppDeps,
+): Promise<Response> {
+  if (deps.tunnels === undefined) throw noSuchResource();
+  if (request.method !== 'GET') throw methodNotAllowed();
+  return respondJson(await listNodes(policy.bundle, deps.tunnels, now()));
 }
 
 async function upgrade(tunnels: Tunnels, agent: NodeAgent, path: string): Promise<Response> {

@@ -13,12 +13,20 @@ export interface CredentialInfo {
   groups: string[];
   issuedAt: string;
   expiresAt: string;
-  /** A user of cluster `system`. */
+  /** A user of cluster `system`, or the user themselves for their own sign-in link. */
   issuedBy: string;
+  /** Set on a sign-in link that has not been opened, and on a console session. */
+  link?: object;
+  session?: boolean;
 }
 
 export interface NewCredential extends CredentialInfo {
   token: string;
+}
+
+export interface KubeconfigResponse extends NewCredential {
+  /** PEM roots of the server's certificate. Empty if the cluster has none set. */
+  certificateAuthority: string;
 }
 
 export interface CredentialList {

@@ -1,6 +1,9 @@
 /** Nodes that run `gunwale agent`, as the Worker, the CLI and the agent see them. */
 import type { TunnelStatus } from '../protocol/tunnel.ts';
 
+/** Lists a cluster's agents to its own administrators. */
+export const NODES_PATH = '/gunwale/nodes';
+
 /** Marks an agent's front proxy certificate, which is for aggregated API servers and not for this one. */
 export const AGENT_PROXY_GROUP = 'gunwale:agents';
 

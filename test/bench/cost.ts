@@ -1,5 +1,6 @@
 // What Cloudflare would bill for a cluster's background traffic, counted on the edge rig.
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/metrics/cost.ts';
 import { buildBundle } from '../edge/bundle.ts';
 import { IDLE_CLUSTER, measureCost, type PerMinute, type Workload } from '../edge/steady-load.ts';
 
@@ -9,20 +10,8 @@ const WORKLOADS: Record<string, Workload> = {
   busy: { controllers: 8, nodes: 50, pods: 150, watches: 300 },
 };
 
-/**
- * Workers Paid, in millions a month and dollars per million.
- * https://developers.cloudflare.com/durable-objects/platform/pricing/
- */
-const PRICES = {
-  rowsWritten: { included: 50, dollars: 1 },
-  rowsRead: { included: 25_000, dollars: 0.001 },
-  billedRequests: { included: 1, dollars: 0.15, roundedUp: true },
-  gigabyteSeconds: { included: 0.4, dollars: 12.5, roundedUp: true },
-  workerRequests: { included: 10, dollars: 0.3 },
-};
 const PLAN_DOLLARS = 5;
-const MINUTES_PER_MONTH = 43_200;
-const OBJECT_GIGABYTES = 0.128;
+const MINUTES_PER_MONTH = SECONDS_PER_MONTH / 60;
 
 function dollarsPerMonth(counts: PerMinute, replicas: number): { first: number; further: number } {
   const used = { ...counts, gigabyteSeconds: replicas * OBJECT_GIGABYTES * 60 };

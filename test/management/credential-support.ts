@@ -1,5 +1,5 @@
 import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
-import type { CredentialRequest, NewCredential } from '../../src/tenants/credentials.ts';
+import type { CredentialRequest, KubeconfigResponse } from '../../src/tenants/credentials.ts';
 import type { Answer } from '../support/app.ts';
 import type { MemoryDeployment } from '../support/memory-deployment.ts';
 
@@ -27,7 +27,7 @@ export class Caller {
     return this.send(this.deployment.operatorToken, path, body, method);
   }
 
-  async issue(request: CredentialRequest = {}, cluster?: string): Promise<NewCredential> {
+  async issue(request: CredentialRequest = {}, cluster?: string): Promise<KubeconfigResponse> {
     const { status, body } = await this.operate('kubeconfig', request, 'POST', cluster);
     if (status !== 201) throw new Error(body.message);
     return body;

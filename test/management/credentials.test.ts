@@ -76,7 +76,7 @@ test('invalid requests name the cause and change nothing', async () => {
 test('issuing stores no secret and leaves the settings alone', async () => {
   const settings = async () => (await tenant.keyspace().get([SETTINGS_KEY], consistency)).records[0]!.modRevision;
   const before = await settings();
-  const { token, ...info } = await api.issue();
+  const { token, certificateAuthority: _, ...info } = await api.issue();
   expect(await settings()).toBe(before);
   expect(new TextDecoder().decode((await stored())[0]!.value)).not.toContain(token.split('-')[3]);
   expect((await api.operate('credentials')).body).toEqual({ items: [{ ...info, issuedBy: 'gunwale:operator' }] });

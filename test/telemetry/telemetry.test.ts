@@ -34,7 +34,11 @@ describe('metrics of several isolates', () => {
       store.report(message, state.now);
       if (state.loseResponse) throw new Error('lost');
     };
-    const client = { report, scrape: (message: MetricsReport) => report(message).then(() => store.totals(state.now)) };
+    const client = {
+      report,
+      activity: async () => store.activity(state.now),
+      scrape: (message: MetricsReport) => report(message).then(() => store.totals(state.now)),
+    };
     const isolate = () => {
       const metrics = new Metrics(new Date());
       const reporter = new MetricsReporter(metrics, client, { now: () => state.now, sleep: vi.fn(), keep: vi.fn() });

@@ -1,17 +1,18 @@
 /** Issues, lists and revokes a tenant's credentials. Each write prunes the expired ones, so expiry needs no alarm. */
+import type { TenantUid } from '../../api/identity.ts';
 import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
 import type { Config } from '../../config/index.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { Tunnels } from '../../nodes/tunnel.ts';
 import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
-import { commitPolicyWrite } from '../../policy/group-commit.ts';
+import { commitPolicyWrite, policyKeepsChanging } from '../../policy/group-commit.ts';
 import {
   type CredentialFields,
   credentialKey,
   remainingMs,
   type StoredCredential,
 } from '../../policy/issued-credentials.ts';
-import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
 import { forbidden } from '../../status/status.ts';
 import type { CredentialInfo, NewCredential, Revocation } from '../../tenants/credentials.ts';
 import { CLUSTERS } from '../../tenants/management.ts';
@@ -19,6 +20,14 @@ import type { Tenant } from '../../tenants/tenant.ts';
 
 /** Every isolate that serves the tenant holds them all. Those of nodes are bounded by the number of nodes. */
 export const MAX_CREDENTIALS = 1_000;
+export const MAX_ISSUER_LENGTH = 256;
+const ATTEMPTS = 60;
+
+export interface PolicyStore {
+  config: Config;
+  keyspace: Keyspace;
+  now: Date;
+}
 
 function unexpired({ credentials }: PolicyBundle, now: Date): CredentialFields[] {
   return [...credentials.values()]
@@ -31,6 +40,27 @@ export const expired = ({ credentials }: PolicyBundle, now: Date): CredentialInf
   [...credentials.values()].filter((credential) => remainingMs(credential, now) <= 0);
 
 export const deletion = ({ id }: Pick<CredentialInfo, 'id'>): Operation => ({ type: 'delete', key: credentialKey(id) });
+
+export const hasRoom = ({ credentials }: PolicyBundle, now: Date): boolean =>
+  [...credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0).length < MAX_CREDENTIALS;
+
+export const tooManyCredentials = (cluster: string): Error =>
+  forbidden(CLUSTERS, cluster, `it has the maximum of ${MAX_CREDENTIALS} credentials: revoke some first`);
+
+/** Commits what `plan` derives from the policy, provided that the policy has not changed since. */
+export async function updatePolicy(
+  { config, keyspace }: PolicyStore,
+  plan: (bundle: PolicyBundle) => Operation[] | Promise<Operation[]>,
+): Promise<PolicyBundle> {
+  const tenant = config.tenant.uid as TenantUid;
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const bundle = await currentPolicy(tenant, keyspace);
+    const result = await keyspace.propose({ conditions: [], operations: await plan(bundle) }, bundle.revision);
+    notePolicyRevision(tenant, result.policyRevision);
+    if (result.ok) return bundle;
+  }
+  throw policyKeepsChanging();
+}
 
 /** A token, and the write that makes it valid. */
 export async function newCredential(
@@ -59,16 +89,15 @@ export async function issueCredential(
   const [config, current] = await Promise.all([tenant.config(), currentPolicy(uid, keyspace)]);
   const { id, token, operation } = await newCredential(config, info);
   const operations = [...expired(current, now).map(deletion), operation];
-  const allowedBy = async (bundle: PolicyBundle): Promise<boolean> =>
-    [...bundle.credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0).length < MAX_CREDENTIALS;
+  const allowedBy = async (bundle: PolicyBundle): Promise<boolean> => hasRoom(bundle, now);
   const { ok } = await commitPolicyWrite(uid, { batch: { conditions: [], operations }, keyspace, allowedBy });
-  if (!ok) throw forbidden(CLUSTERS, name, `it has the maximum of ${MAX_CREDENTIALS} credentials: revoke some first`);
+  if (!ok) throw tooManyCredentials(name);
   return { id, ...info, token };
 }
 
 /**
  * Returns once every reachable replica has applied the revocation. A node loses all of its credentials with any one of them,
- * because each could have been exchanged for the next.
+ * because each could have been exchanged for the next. Console sessions end with the credential that they came from.
  */
 export async function revokeCredentials(
   tenant: Tenant,
@@ -82,15 +111,18 @@ export async function revokeCredentials(
   let selected = unexpired(bundle, now).filter(selects);
   const nodes = new Set(selected.flatMap(({ node }) => node ?? []));
   const items: CredentialFields[] = [];
-  // Another round finds a node's other credentials, and one that it renewed meanwhile.
+  // Another round finds related credentials, including those issued meanwhile.
   do {
     items.push(...selected);
     const operations = [...selected, ...expired(bundle, now)].map(deletion);
     if (operations.length > 0)
       notePolicyRevision(uid, (await keyspace.propose({ conditions: [], operations })).policyRevision);
-    if (nodes.size === 0) break;
+    if (selected.length === 0) break;
     bundle = await currentPolicy(uid, keyspace);
-    selected = unexpired(bundle, now).filter(({ node }) => node !== undefined && nodes.has(node));
+    const ids = new Set(items.map(({ id }) => id));
+    selected = unexpired(bundle, now).filter(
+      ({ node, derivedFrom = [] }) => (node !== undefined && nodes.has(node)) || derivedFrom.some((id) => ids.has(id)),
+    );
   } while (selected.length > 0);
   await Promise.all([...bundle.agents.values()].map((agent) => nodes.has(agent.name) && tunnels.disconnect(agent)));
   return { items, unconfirmedReplicas: (await keyspace.awaitReplicas?.()) ?? 0 };

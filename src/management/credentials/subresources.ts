@@ -1,18 +1,23 @@
-/** `clusters/NAME/kubeconfig` issues a credential; `clusters/NAME/credentials` lists and revokes them. */
+/** `clusters/NAME/kubeconfig` issues a credential and `console` a sign-in link; `credentials` lists and revokes them. */
 import * as v from 'valibot';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import type { CredentialFields } from '../../policy/issued-credentials.ts';
 import { badRequest } from '../../status/status.ts';
-import type { CredentialInfo, NewCredential } from '../../tenants/credentials.ts';
+import type {
+  CredentialInfo,
+  CredentialRequest,
+  KubeconfigResponse,
+  NewCredential,
+} from '../../tenants/credentials.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
-import { issueCredential, listCredentials, revokeCredentials } from './store.ts';
+import { createLink, linkEntries } from './sign-in.ts';
+import { issueCredential, listCredentials, MAX_ISSUER_LENGTH, revokeCredentials } from './store.ts';
 
 const DAY_SECONDS = 24 * 3600;
 const MAX_DAYS = 3650;
 const MAX_IDENTITY_BYTES = 1024;
 const MAX_GROUPS = 32;
-const MAX_ISSUER_LENGTH = 256;
 
 /** Names are forwarded in headers, which cannot hold control characters and lose outer spaces. */
 const identityName = v.pipe(
@@ -31,17 +36,32 @@ export const lifetimeSchema = v.pipe(
   v.maxValue(MAX_DAYS * DAY_SECONDS, lifetime),
 );
 
-const requestSchema = v.pipe(
-  v.strictObject({
-    user: v.optional(identityName),
-    groups: v.optional(v.pipe(v.array(identityName), v.maxLength(MAX_GROUPS, `at most ${MAX_GROUPS} are allowed`))),
-    expirationSeconds: v.optional(lifetimeSchema, DAY_SECONDS),
-  }),
-  v.check(
-    ({ user = '', groups = [] }) => new TextEncoder().encode(user + groups.join('')).length <= MAX_IDENTITY_BYTES,
-    `user and groups may have ${MAX_IDENTITY_BYTES} bytes in all`,
-  ),
+const identityEntries = {
+  user: v.optional(identityName),
+  groups: v.optional(v.pipe(v.array(identityName), v.maxLength(MAX_GROUPS, `at most ${MAX_GROUPS} are allowed`))),
+};
+
+type Identity = Pick<CredentialRequest, 'user' | 'groups'>;
+
+const fitting = <T extends Identity>(schema: v.GenericSchema<unknown, T>): v.GenericSchema<unknown, T> =>
+  v.pipe(
+    schema,
+    v.check(
+      ({ user = '', groups = [] }) => new TextEncoder().encode(user + groups.join('')).length <= MAX_IDENTITY_BYTES,
+      `user and groups may have ${MAX_IDENTITY_BYTES} bytes in all`,
+    ),
+  );
+
+export const identitySchema = fitting(v.object(identityEntries));
+const requestSchema = fitting(
+  v.strictObject({ ...identityEntries, expirationSeconds: v.optional(lifetimeSchema, DAY_SECONDS) }),
 );
+const linkSchema = fitting(v.strictObject({ ...identityEntries, ...linkEntries }));
+
+const identityOf = ({ user, groups }: Identity): Required<Identity> =>
+  user === undefined && groups === undefined
+    ? { user: 'kubernetes-admin', groups: ['system:masters'] }
+    : { user: user ?? 'kubernetes-user', groups: [...new Set(groups)] };
 
 /** Issues a credential in the name of the request's user. */
 export function issueFor(
@@ -64,12 +84,20 @@ export function issueFor(
 
 export const kubeconfig: Subresource = {
   async POST(call) {
-    const { user, groups, expirationSeconds } = await readJson(call.request, requestSchema);
-    const identity =
-      user === undefined && groups === undefined
-        ? { user: 'kubernetes-admin', groups: ['system:masters'] }
-        : { user: user ?? 'kubernetes-user', groups: [...new Set(groups)] };
-    return respondJson(await issueFor(call, identity, expirationSeconds), 201);
+    const { expirationSeconds, ...identity } = await readJson(call.request, requestSchema);
+    const [credential, { serverCA }] = await Promise.all([
+      issueFor(call, identityOf(identity), expirationSeconds),
+      call.tenant.config(),
+    ]);
+    return respondJson({ ...credential, certificateAuthority: serverCA } satisfies KubeconfigResponse, 201);
+  },
+};
+
+export const consoleLink: Subresource = {
+  async POST({ request, tenant, deployment, user }) {
+    const wanted = await readJson(request, linkSchema);
+    const store = { config: await tenant.config(), keyspace: tenant.keyspace(), now: deployment.now() };
+    return respondJson(await createLink(store, { ...wanted, ...identityOf(wanted), issuedBy: user.name }), 201);
   },
 };
 

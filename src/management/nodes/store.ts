@@ -1,30 +1,25 @@
-/** Joins nodes, renews their credentials and marks them for Service traffic. */
-import type { TenantUid } from '../../api/identity.ts';
+/** Joins nodes, renews their credentials, marks them for Service traffic and lists them. */
 import { keys } from '../../authn/stored.ts';
-import type { Config } from '../../config/index.ts';
 import type { Tunnels } from '../../nodes/tunnel.ts';
-import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
-import { policyKeepsChanging } from '../../policy/group-commit.ts';
+import type { PolicyBundle } from '../../policy/bundle.ts';
 import { type IssuedCredential, type JoinGrant, nodeCredentials } from '../../policy/issued-credentials.ts';
 import { agentKey, type NodeAgent } from '../../policy/node-agents.ts';
-import { type Keyspace, type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
+import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
 import { conflict, forbidden, notFound, tooManyRequests, unauthorized } from '../../status/status.ts';
-import type { NodeCredential } from '../../tenants/nodes.ts';
-import { deletion, expired, newCredential } from '../credentials/store.ts';
+import type { NodeCredential, NodeInfo, NodeList } from '../../tenants/nodes.ts';
+import { deletion, expired, newCredential, type PolicyStore, updatePolicy } from '../credentials/store.ts';
 
-export interface NodeStore {
-  config: Config;
-  keyspace: Keyspace;
+export interface NodeStore extends PolicyStore {
   tunnels: Tunnels;
-  now: Date;
 }
 
 const NODES = { group: '', name: 'nodes' };
 /** Every isolate that serves the cluster holds a record and two credentials for each. */
 const MAX_AGENTS = 1_000;
-const ATTEMPTS = 60;
 /** Each renewal changes the policy of the whole cluster, so a node may not repeat it at will. */
 const RENEWAL_INTERVAL_MS = 60_000;
+/** The runtime queues calls beyond six, and a queued one must not run out of time. */
+const STATUS_BATCH = 24;
 
 const putAgent = (agent: NodeAgent): Operation => ({
   type: 'put',
@@ -32,21 +27,6 @@ const putAgent = (agent: NodeAgent): Operation => ({
   value: new TextEncoder().encode(JSON.stringify(agent)),
   meta: PLAIN_META,
 });
-
-/** Commits what `plan` derives from the policy, provided that the policy has not changed since. */
-async function update(
-  { config, keyspace }: NodeStore,
-  plan: (bundle: PolicyBundle) => Operation[] | Promise<Operation[]>,
-): Promise<PolicyBundle> {
-  const tenant = config.tenant.uid as TenantUid;
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    const bundle = await currentPolicy(tenant, keyspace);
-    const result = await keyspace.propose({ conditions: [], operations: await plan(bundle) }, bundle.revision);
-    notePolicyRevision(tenant, result.policyRevision);
-    if (result.ok) return bundle;
-  }
-  throw policyKeepsChanging();
-}
 
 async function issue(
   { config, now }: NodeStore,
@@ -77,7 +57,7 @@ export async function join(
     serviceTraffic: grant.serviceTraffic,
     joinedAt: now.toISOString(),
   };
-  const before = await update(store, async (bundle) => {
+  const before = await updatePolicy(store, async (bundle) => {
     if (!bundle.credentials.has(token.id)) throw unauthorized();
     const previous = nodeCredentials(bundle.credentials, name, now);
     const lapsed = [...bundle.agents.keys()].filter((other) => !nodeCredentials(bundle.credentials, other, now).length);
@@ -115,7 +95,7 @@ export async function renew(store: NodeStore, current: IssuedCredential, node: s
   const { now } = store;
   const lifetimeMs = Date.parse(current.expiresAt) - Date.parse(current.issuedAt);
   const { credential, operation } = await issue(store, node, lifetimeMs, current.issuedBy);
-  await update(store, (bundle) => {
+  await updatePolicy(store, (bundle) => {
     if (!bundle.credentials.has(current.id)) throw unauthorized();
     const own = nodeCredentials(bundle.credentials, node, now);
     const newest = Math.max(...own.map(({ issuedAt }) => Date.parse(issuedAt)));
@@ -127,9 +107,22 @@ export async function renew(store: NodeStore, current: IssuedCredential, node: s
 }
 
 export async function markForServiceTraffic(store: NodeStore, name: string, serviceTraffic: boolean): Promise<void> {
-  await update(store, ({ agents }) => {
+  await updatePolicy(store, ({ agents }) => {
     const agent = agents.get(name);
     if (agent === undefined) throw notFound(NODES, name);
     return [putAgent({ ...agent, serviceTraffic })];
   });
+}
+
+export async function listNodes({ agents, credentials }: PolicyBundle, tunnels: Tunnels, now: Date): Promise<NodeList> {
+  const infoOf = async (agent: NodeAgent): Promise<NodeInfo> => {
+    const { name, serviceTraffic, joinedAt } = agent;
+    const expiries = nodeCredentials(credentials, name, now).map(({ expiresAt }) => expiresAt);
+    const expiresAt = expiries.sort().at(-1);
+    const tunnel = expiresAt === undefined ? { connected: false, calls: 0 } : await tunnels.status(agent);
+    return { name, serviceTraffic, joinedAt, expiresAt, tunnel };
+  };
+  const [all, items] = [[...agents.values()], [] as NodeInfo[]];
+  while (all.length > 0) items.push(...(await Promise.all(all.splice(0, STATUS_BATCH).map(infoOf))));
+  return { items };
 }

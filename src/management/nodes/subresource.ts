@@ -7,21 +7,17 @@ import type { Config } from '../../config/index.ts';
 import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import { currentPolicy } from '../../policy/bundle.ts';
-import { nodeCredentials } from '../../policy/issued-credentials.ts';
-import type { NodeAgent } from '../../policy/node-agents.ts';
 import { badRequest, notFound } from '../../status/status.ts';
-import type { JoinToken, NodeInfo, NodeList } from '../../tenants/nodes.ts';
+import type { JoinToken } from '../../tenants/nodes.ts';
 import { revokeCredentials } from '../credentials/store.ts';
 import { issueFor, lifetimeSchema } from '../credentials/subresources.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
-import { markForServiceTraffic } from './store.ts';
+import { listNodes, markForServiceTraffic } from './store.ts';
 
 /** Has no rights of its own. */
 const JOIN_USER = 'gunwale:node-join';
 const HOUR_SECONDS = 3600;
-/** The runtime queues calls beyond six, and a queued one must not run out of time. */
-const STATUS_BATCH = 24;
 
 export const nodeName = v.pipe(
   v.string(),
@@ -63,21 +59,6 @@ async function createToken(call: SubresourceRequest): Promise<JoinToken> {
   return { id, token, expiresAt, advertisedUrl, warnings: warningsOf(config) };
 }
 
-async function listNodes({ tenant, deployment }: SubresourceRequest): Promise<NodeList> {
-  const { agents, credentials } = await currentPolicy(tenant.ref.uid, tenant.keyspace());
-  const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
-  const infoOf = async (agent: NodeAgent): Promise<NodeInfo> => {
-    const { name, serviceTraffic, joinedAt } = agent;
-    const expiries = nodeCredentials(credentials, name, deployment.now()).map(({ expiresAt }) => expiresAt);
-    const expiresAt = expiries.sort().at(-1);
-    const tunnel = expiresAt === undefined ? { connected: false, calls: 0 } : await tunnels.status(agent);
-    return { name, serviceTraffic, joinedAt, expiresAt, tunnel };
-  };
-  const [all, items] = [[...agents.values()], [] as NodeInfo[]];
-  while (all.length > 0) items.push(...(await Promise.all(all.splice(0, STATUS_BATCH).map(infoOf))));
-  return { items };
-}
-
 function selectedNode({ searchParams }: URL): string {
   const [name, ...others] = searchParams.getAll('node');
   if (!name || others.length > 0) throw badRequest('select one node with node=NAME');
@@ -85,7 +66,10 @@ function selectedNode({ searchParams }: URL): string {
 }
 
 export const nodes: Subresource = {
-  GET: async (request) => respondJson(await listNodes(request)),
+  async GET({ tenant, deployment }) {
+    const bundle = await currentPolicy(tenant.ref.uid, tenant.keyspace());
+    return respondJson(await listNodes(bundle, new Tunnels(deployment.env, tenant.ref.uid), deployment.now()));
+  },
   POST: async (request) => respondJson(await createToken(request), 201),
   async PUT({ request, url, tenant, deployment }) {
     const name = selectedNode(url);

@@ -1,0 +1,51 @@
+/** The routes that sign a browser in to the console and out again. */
+import * as v from 'valibot';
+import { ANONYMOUS } from '../api/identity.ts';
+import type { RequestContext } from '../context/context.ts';
+import { closeSession, createLink, linkEntries, openSession } from '../management/credentials/sign-in.ts';
+import type { PolicyStore } from '../management/credentials/store.ts';
+import { identitySchema } from '../management/credentials/subresources.ts';
+import { readJson, respondJson } from '../management/json.ts';
+import type { RequestPolicy } from '../policy/guard.ts';
+import { forbidden, methodNotAllowed } from '../status/status.ts';
+import { LINKS_PATH, type SignInLink } from '../tenants/sign-in.ts';
+import type { AppDeps } from './deps.ts';
+
+const refused = (why: string): Error => forbidden({ group: '', name: '' }, '', why);
+
+export async function serveSignIn(ctx: RequestContext, policy: RequestPolicy, { config }: AppDeps): Promise<Response> {
+  const { method } = ctx.request;
+  const { issued } = policy;
+  const store = { config, keyspace: policy.bare, now: ctx.now() };
+  if (ctx.info.path === LINKS_PATH) {
+    if (method !== 'POST') throw methodNotAllowed();
+    return respondJson(await linkForCaller(ctx, policy, store), 201);
+  }
+  if (method === 'POST') {
+    if (issued?.link === undefined) throw refused('this is not the code of a sign-in link: run "gunwale console"');
+    return respondJson(await openSession(store, issued), 201);
+  }
+  if (method !== 'DELETE') throw methodNotAllowed();
+  if (!issued?.session) throw refused('this is not the credential of a console session');
+  await closeSession(store, issued);
+  return respondJson({});
+}
+
+async function linkForCaller(
+  { request, user }: RequestContext,
+  policy: RequestPolicy,
+  store: PolicyStore,
+): Promise<SignInLink> {
+  const { issued } = policy;
+  const times = await readJson(request, v.strictObject(linkEntries));
+  if (user.name === ANONYMOUS) throw refused('a sign-in link needs a user, and this request has no credentials');
+  if (request.headers.get('impersonate-user') !== null) throw refused('a sign-in link cannot impersonate');
+  if (issued?.session || (issued?.node ?? issued?.join) !== undefined)
+    throw refused('the credential of a console session or a node cannot create sign-in links');
+  const identity = { user: user.name, groups: user.groups.filter((group) => group !== 'system:authenticated') };
+  const [issue] = v.safeParse(identitySchema, identity).issues ?? [];
+  if (issue !== undefined)
+    throw refused(`your user name and groups do not fit a sign-in link (${issue.message}): sign in with a token`);
+  await policy.confirm();
+  return createLink(store, { ...identity, issuedBy: user.name, ...times }, issued);
+}

@@ -1,0 +1,28 @@
+/** Signing in to the console, as the Worker, the CLI and the console see it. Paths are relative to a cluster. */
+
+export const CONSOLE_PATH = '/console/';
+export const LINKS_PATH = '/gunwale/console/links';
+export const SESSION_PATH = '/gunwale/console/session';
+
+export const isSignInPath = (path: string): boolean => path === LINKS_PATH || path === SESSION_PATH;
+
+export interface LinkRequest {
+  /** Lifetime of the session, from when the link is opened. */
+  expirationSeconds?: number;
+  /** How long the link waits to be opened. */
+  linkSeconds?: number;
+}
+
+export interface SignInLink {
+  id: string;
+  cluster: string;
+  user: string;
+  /** A bearer token for one POST to {@link SESSION_PATH}, and for nothing else. */
+  code: string;
+  expiresAt: string;
+}
+
+/** The code is in the fragment, which no server, log or link preview gets to see. */
+export function signInUrl(origin: string, { cluster, code }: SignInLink): string {
+  return `${origin}${CONSOLE_PATH}#/sign-in?${new URLSearchParams({ cluster, code })}`;
+}
