@@ -9,6 +9,7 @@ const layers = {
   handlers: ['nodes', 'proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'management', 'routes'],
   entry: ['app', 'server', 'deployment', 'worker'],
   'local programs': ['local', 'cli'],
+  browser: ['console'],
 };
 
 const order = Object.values(layers).flat();
@@ -39,5 +40,6 @@ export default {
     ),
     forbid('upward-from-replica', { path: '^durable-objects/replica/' }, { path: '^durable-objects/[^/]+$' }),
   ],
-  options: { parser: 'swc', includeOnly: '^(src|durable-objects|test)/' },
+  // The parser cannot read JSX. Biome checks the console for cycles, and tsc keeps other folders from importing its views.
+  options: { parser: 'swc', includeOnly: '^(src|durable-objects|test)/(?!.*\\.tsx$)' },
 };

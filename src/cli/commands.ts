@@ -10,6 +10,7 @@ import { declareRevoke } from './cluster/revoke.ts';
 import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareUpdate } from './cluster/update.ts';
+import { declareConsole } from './console.ts';
 import { declareAddons } from './node/addons.ts';
 import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/commands.ts';
 import { declareNodeToken } from './node/token.ts';
@@ -47,6 +48,7 @@ export const managementCommands: Declare[] = [
     declareNodeRevoke,
   ]),
   declareAgent,
+  declareConsole,
   group('root-key', "manage the deployment's root key", [declareRootKeyRotate]),
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
 ];

@@ -14,6 +14,7 @@ import { CLUSTER_PATH, CLUSTERS } from '../tenants/management.ts';
 import { clusterNameOf } from '../tenants/resolve.ts';
 import { operatorTokens } from '../tenants/root-key.ts';
 import type { TenantRef } from '../tenants/tenant.ts';
+import { consoleRedirect } from './browser.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
 import { noSuchCluster } from './not-serving.ts';
@@ -39,6 +40,8 @@ export class Router {
     const { baseHost, configured, rootKey } = this.deployment.environment;
     const name = clusterNameOf(original.url, baseHost);
     if (name === undefined && writtenPath(original.url) === CLUSTER_PATH) return this.#manageDefault(original);
+    const redirect = consoleRedirect(original, name);
+    if (redirect !== undefined) return Promise.resolve(redirect);
     const request = new ReplayableRequest(original);
     if (name === undefined || name === 'default' || name === configured?.tenant.name)
       return this.#serveDefault(request);

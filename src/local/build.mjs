@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { withLock } from './build-lock.mjs';
+import { consolePage, TEMPLATE } from './console-page.mjs';
 import { writeDescriptions } from './descriptions.mjs';
 import { jsonModule, writeTables } from './tables.mjs';
 
@@ -58,10 +59,17 @@ const products = [
       plugins: [lazyPackages],
     },
   },
+  {
+    output: 'assets/console/index.html',
+    entry: 'src/console/main.tsx',
+    options: { ...common, minify: true, target: 'es2023', write: false },
+    assemble: consolePage,
+    sources: [TEMPLATE, 'src/local/console-page.mjs'],
+  },
 ];
 
 /**
- * Bundles the Worker, the replica and the launcher into build/; with `outputs`, only those.
+ * Bundles the Worker, the replica, the launcher and the console into build/; with `outputs`, only those.
  * A product whose inputs kept size and time since its last build is left alone.
  */
 export async function build(root, say, outputs = products.map(({ output }) => output)) {
@@ -83,9 +91,9 @@ export async function build(root, say, outputs = products.map(({ output }) => ou
   });
 }
 
-async function bundle(esbuild, root, cache, { output, entry, options }, lockfile) {
+async function bundle(esbuild, root, cache, { output, entry, options, assemble, sources = [] }, lockfile) {
   const final = join(cache, output);
-  const outfile = join(cache, `${process.pid}-${output}`);
+  const outfile = join(cache, `${process.pid}-${basename(output, '.html')}${assemble ? '.js' : ''}`);
   let result;
   try {
     result = await esbuild.build({
@@ -98,14 +106,21 @@ async function bundle(esbuild, root, cache, { output, entry, options }, lockfile
   } catch {
     throw new Error(`${entry} does not build.`);
   }
-  const inputs = Object.keys(result.metafile.inputs).filter((path) => !path.startsWith('node_modules/'));
+  const inputs = [
+    ...sources,
+    ...Object.keys(result.metafile.inputs).filter((path) => !path.startsWith('node_modules/')),
+  ];
+  if (assemble) writeFileSync(outfile, assemble(root, result.outputFiles));
   renameSync(outfile, final);
   writeFileSync(outfile, JSON.stringify({ inputs, lockfile, fingerprint: fingerprint(root, inputs) }));
-  renameSync(outfile, `${final}.inputs`);
+  renameSync(outfile, recordOf(cache, output));
 }
 
+/** Never inside build/assets, all of which is published. */
+const recordOf = (cache, output) => join(cache, `${basename(output)}.inputs`);
+
 function fresh(root, cache, { output }, lockfile) {
-  const record = join(cache, `${output}.inputs`);
+  const record = recordOf(cache, output);
   if (!existsSync(record) || !existsSync(join(cache, output))) return false;
   const last = JSON.parse(readFileSync(record, 'utf8'));
   return last.lockfile === lockfile && last.fingerprint === fingerprint(root, last.inputs);

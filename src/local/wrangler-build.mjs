@@ -5,6 +5,7 @@ import { writeTables } from './tables.mjs';
 
 writeDescriptions(root);
 writeTables(root);
+await update(['assets/console/index.html']);
 if (process.env.WRANGLER_COMMAND === 'dev') {
   await update(['local.mjs']);
   await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);

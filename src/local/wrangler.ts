@@ -10,6 +10,7 @@ export interface WranglerConfig {
   main: string;
   account_id?: string;
   build?: object;
+  assets?: { directory: string };
   dev?: { ip?: string; port?: number };
   vars?: Record<string, unknown>;
   routes?: unknown[];
@@ -31,5 +32,6 @@ export function portableConfig(): WranglerConfig {
     experimental_readRawConfig(args: { config: string }): { rawConfig: WranglerConfig };
   };
   const { rawConfig } = wrangler.experimental_readRawConfig({ config: projectFile('wrangler.toml') });
-  return { ...rawConfig, main: projectFile(rawConfig.main), build: undefined };
+  const assets = rawConfig.assets && { ...rawConfig.assets, directory: projectFile(rawConfig.assets.directory) };
+  return { ...rawConfig, main: projectFile(rawConfig.main), assets, build: undefined };
 }

@@ -78,7 +78,7 @@ async function exercise(installation: string, bin: string): Promise<void> {
   onTestFinished(async () => void (await cluster.stop()));
   expect(await cluster.printed('Ready')).not.toMatch(/Installing|Building/);
   expect(await kubectlIn(work, '.gunwale/kubeconfig', 'explain', 'configmap')).toContain('configuration data');
-  expect(await outputOf(gunwale('doctor', '--timeout=1m'))).toMatch(/^ok +client certificates/m);
+  expect(await outputOf(gunwale('doctor', '--timeout=1m'))).toMatch(/^ok +client certificates.*\nok +console/m);
   expect((await cluster.stop()).code).toBe(0);
 
   await outputOf(gunwale('envtest', 'assets'));

@@ -27,7 +27,7 @@ test('the first run names a kubeconfig that works, watches stream, and clusters 
   expect(await kubectl('create', 'configmap', 'plain')).toContain('created');
   expect(
     await outputOf(gunwale(['doctor', '--kubeconfig=.gunwale/dev/operator.kubeconfig', '--timeout=1m'], folder)),
-  ).toMatch(/^ok +watch/m);
+  ).toMatch(/^ok +watch.*^ok +console/ms);
   await cluster('create', 'second');
   writeFileSync(join(folder, '.gunwale/second'), await cluster('kubeconfig', 'second'));
   expect(await kubectlIn(folder, '.gunwale/second', 'create', 'configmap', 'plain')).toContain('created');

@@ -9,11 +9,13 @@ import { type Rig, startRig } from '../edge/rig.ts';
 import { WORKERS_HOST } from './zone.ts';
 
 const TOKEN = 'mock-api-token';
+const UPLOAD_TOKEN = 'mock-upload-token';
 const MAX_VARIABLE_BYTES = 5 * 1024;
 
 interface Metadata {
   bindings: Binding[];
   keep_bindings?: string[];
+  assets?: { jwt: string; config: { _headers?: string; run_worker_first?: string[] } };
   limits?: object;
   migrations?: { new_tag: string };
 }
@@ -30,6 +32,9 @@ export class MockCloudflare {
   rig: Rig | undefined;
   /** Every attempted upload. */
   readonly uploads: Metadata[] = [];
+  /** The last manifest of static assets, and the contents by hash. */
+  manifest: Record<string, { hash: string }> = {};
+  readonly assets = new Map<string, string>();
   /** Called before an upload is processed. */
   onUpload: (() => unknown) | undefined;
   #migration: string | undefined;
@@ -64,10 +69,12 @@ export class MockCloudflare {
     const body = new Response(await buffer(incoming), {
       headers: { 'content-type': incoming.headers['content-type'] ?? '' },
     });
+    if (incoming.headers.authorization === `Bearer ${UPLOAD_TOKEN}`) return this.#uploadAssets(await body.formData());
     if (incoming.headers.authorization !== `Bearer ${TOKEN}`) throw failure(403, 10000, 'Authentication error');
     const route = `${incoming.method} ${incoming.url!.split('?')[0]!.replace('/accounts/account/workers/', '')}`;
     if (route === 'GET subdomain') return { subdomain: 'mock' };
     if (route === 'GET /accounts/account/r2/buckets/backups') return { name: 'backups' };
+    if (route === 'POST scripts/gunwale/assets-upload-session') return this.#beginAssets(await body.json());
     if (route === 'PUT scripts/gunwale') return this.#upload(await body.formData());
     if (this.bindings === undefined) throw failure(404, 10007, 'This Worker does not exist on your account.');
     const handler = this.#routes(body)[route];
@@ -106,6 +113,18 @@ export class MockCloudflare {
         return {};
       },
     };
+  }
+
+  #beginAssets({ manifest }: Pick<MockCloudflare, 'manifest'>): object {
+    this.manifest = manifest;
+    const missing = Object.values(manifest).flatMap(({ hash }) => (this.assets.has(hash) ? [] : hash));
+    return { jwt: UPLOAD_TOKEN, buckets: missing.length > 0 ? [missing] : [] };
+  }
+
+  async #uploadAssets(form: FormData): Promise<object> {
+    for (const [hash, part] of form)
+      this.assets.set(hash, Buffer.from(await (part as File).text(), 'base64').toString());
+    return { jwt: UPLOAD_TOKEN };
   }
 
   async #upload(form: FormData): Promise<object> {

@@ -121,6 +121,18 @@ test('the first deploy uses the saved key, waits for its route and gives kubectl
   for (const secret of [key, read('egress.key'), ...files.map(tokenIn)]) expect(printed.includes(secret)).toBe(false);
 });
 
+test('the console is uploaded as the only static asset, with its headers, and is no part of the Worker', async () => {
+  expect(Object.keys(cloudflare.manifest)).toEqual(['/console/index.html']);
+  expect(cloudflare.assets.get(cloudflare.manifest['/console/index.html']!.hash)).toContain('Raft group');
+  expect(cloudflare.uploads.at(-1)!.assets!.config).toMatchObject({
+    _headers: expect.stringContaining("Content-Security-Policy: default-src 'none'"),
+    run_worker_first: ['/*', '!/console/'],
+  });
+  for (const { contents } of (await buildBundle()).modules)
+    expect(Buffer.from(contents).includes('u-cursor')).toBe(false);
+  expect(await outputOf(gunwale(['console'], folder, env))).toMatch(`https://${CUSTOM_HOST}/console/#/sign-in?`);
+});
+
 test('the replicas are where the flags said, and gunwale replicas lists them', async () => {
   const replicas = cloudflare.rig!.objects().filter(({ className }) => className === 'Replica');
   expect(replicas.map(({ name, hint, jurisdiction }) => `${name} ${hint} ${jurisdiction}`).sort()).toEqual([

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { Client } from '../../src/cli/client.ts';
+import { consolePage } from '../../src/cli/doctor/console.ts';
 import { authentication, clientCertificatesIfEnabled } from '../../src/cli/doctor/identity.ts';
 import { type Result, readiness } from '../../src/cli/doctor/index.ts';
 import { controlLoops, unbufferedWatch, writeAndRead } from '../../src/cli/doctor/objects.ts';
@@ -57,7 +58,7 @@ test('a healthy deployment passes every check', async () => {
     GUNWALE_KUBECONFIG: rig.operatorKubeconfig,
   });
   const results = JSON.parse(await outputOf(running)) as Result[];
-  expect(results.map(({ status }) => status)).toEqual(Array(8).fill('ok'));
+  expect(results.map(({ status }) => status)).toEqual(Array(9).fill('ok'));
   expect(results[5]!.detail).toMatch(/^1 wnam \(leader\), 2 enam \(\d+ ms\), 3 weur \(\d+ ms\)$/);
 });
 
@@ -83,6 +84,16 @@ test('authentication fails if anyone may read Secrets', async () => {
 test('readiness fails behind a sign-in page', async () => {
   zone.rule = (_, response) => response.end('<html>Sign in</html>');
   await expect(run(readiness)).rejects.toThrow('something other than the cluster');
+});
+
+test('the console check fails if the page is rewritten, and is skipped where there is none', async () => {
+  const page = await rig.fetch('/console/');
+  const headers = { 'content-security-policy': page.headers.get('content-security-policy')! };
+  const html = (await page.text()).replace('type="module"', 'type="deferred-module"');
+  zone.rule = (_, response) => response.writeHead(200, headers).end(html);
+  await expect(run(consolePage)).rejects.toThrow('was changed on the way');
+  zone.rule = (_, response) => response.writeHead(403).end();
+  expect(await run(consolePage)).toEqual({ skipped: expect.stringContaining('not served') });
 });
 
 test('write and read fails behind a cache', async () => {

@@ -6,12 +6,24 @@ import { checks, formatter } from './check.ts';
 import { CHECKOUT } from './execute.ts';
 import { node, oneTest, runSuites, type Suite, select } from './suite.ts';
 
-const CONFIGURATION = ['biome.json', 'tsconfig.json', 'vitest.config.ts', '.dependency-cruiser.mjs', '.gitignore'];
+const CONFIGURATION = [
+  'biome.json',
+  'tsconfig.json',
+  'vitest.config.ts',
+  '.dependency-cruiser.mjs',
+  '.gitignore',
+  'src/console/tsconfig.json',
+];
 const SOURCE = 'export const value = 1;\n';
 
 /** A small checkout with the project's real configuration, and without `.git`. */
 function checkout(files: Record<string, string>): string {
-  const root = temporaryFolder({ 'src/util/a.ts': SOURCE, 'durable-objects/raft/a.ts': SOURCE, ...files });
+  const root = temporaryFolder({
+    'src/util/a.ts': SOURCE,
+    'src/console/a.ts': SOURCE,
+    'durable-objects/raft/a.ts': SOURCE,
+    ...files,
+  });
   for (const file of CONFIGURATION) copyFileSync(join(CHECKOUT, file), join(root, file));
   symlinkSync(join(CHECKOUT, 'node_modules'), join(root, 'node_modules'));
   return root;
@@ -41,7 +53,7 @@ describe('data folders of the first release', () => {
       node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly'),
     ].map((command) => ({ name: 'inputs', command, cwd, parse: oneTest }));
     const { passed, output } = await run([...checks(cwd), ...listings]);
-    expect(passed, output).toBe(5);
+    expect(passed, output).toBe(6);
     expect(output).not.toMatch(/PRIVATE-KEY|service-account\.json|run\/worker\.js/);
   });
 

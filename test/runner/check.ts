@@ -23,6 +23,7 @@ export function checks(root: string = CHECKOUT): Suite[] {
   return [
     { name: 'lint', command: node(BIOME, 'check', '.') },
     { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.') },
+    { name: 'types-console', command: node('node_modules/typescript/bin/tsc', '-p', 'src/console') },
     { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
   ].map((suite) => ({ ...suite, cwd: root, parse: oneTest }));
 }

@@ -2,6 +2,7 @@
 import { duration } from '../../local/options.ts';
 import type { TargetFlags } from '../target.ts';
 import { openSession } from './connect.ts';
+import { consolePage } from './console.ts';
 import { authentication, clientCertificates, clientCertificatesIfEnabled } from './identity.ts';
 import { controlLoops, unbufferedWatch, writeAndRead } from './objects.ts';
 import { replicaLocations } from './replicas.ts';
@@ -48,6 +49,7 @@ function checksOf(flags: DoctorFlags): Record<string, Check> {
     'control loops': controlLoops,
     'replica locations': replicaLocations,
     'client certificates': flags.clientCertificates ? clientCertificates : clientCertificatesIfEnabled,
+    console: consolePage,
   };
 }
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { setFlagsFromString } from 'node:v8';
 import { startCluster } from '../cluster.ts';
-import { firstCommands } from '../kubeconfig.ts';
+import { dataFlag, firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { SAME_SIGNAL_MS } from '../signals.ts';
 
@@ -21,6 +21,7 @@ export async function start(args: string[]): Promise<number> {
       `Ready after ${((performance.now() - startedAt) / 1000).toFixed(2)} s on ${cluster.url}. Ctrl-C ends it.\n\n` +
         `${firstCommands(cluster.kubeconfig)}\n`,
     );
+    say(`For the web console, run: npx gunwale console${dataFlag(options.data)}`);
     if (!options.values['simulated-nodes']) say(NODES_HINT);
     await once(stopping, 'abort');
     await cluster.drain(force);

@@ -1,4 +1,5 @@
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
+import { consoleAsset, isConsoleRequest } from '../console-asset.ts';
 import { FanOut } from './fan-out.ts';
 import { Pacer } from './pacer.ts';
 import {
@@ -48,6 +49,7 @@ export class UpstreamPool {
 
   /** Sends a complete request, multiplexed if possible. */
   send(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange {
+    if (isConsoleRequest(head.method, head.path)) return serveConsole(head, sink);
     const shared = this.#shared.send(
       `${head.method} ${head.path} HTTP/1.1\r\n${headerLines(head.fields)}\r\n`,
       body,
@@ -75,6 +77,19 @@ export class UpstreamPool {
     this.#shared.close();
     this.#agent.destroy();
   }
+}
+
+/** Static assets never reach the Worker. */
+function serveConsole({ method, fields }: RequestHead, sink: ResponseSink): Exchange {
+  try {
+    const { headers, body } = consoleAsset(method, fields.find(({ name }) => name === 'accept-encoding')?.value);
+    sink.head({ status: 200, fields: fieldsOf(Object.entries(headers).flat()) });
+    sink.body(body);
+    sink.end();
+  } catch {
+    sink.fail({ status: 500, reason: 'InternalError', message: 'build/assets cannot be read: start the server again' });
+  }
+  return { pause() {}, resume() {}, abort() {} };
 }
 
 /** An API response without a length is large, unless it is a watch, which forbids transformation. */

@@ -9,6 +9,7 @@ import {
 } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { pipeline, type Writable } from 'node:stream';
+import { consoleAsset, isConsoleRequest } from '../../../src/local/console-asset.ts';
 import type { KeyPair } from '../../../src/tenants/pki.ts';
 import { LIMITS, type Party } from '../model.ts';
 import { cfOf, forwardedHeaders, ISOLATE_HEADER, Rejection, requireSizeLimits, responseHeaders } from './request.ts';
@@ -78,6 +79,12 @@ export class EdgeProxy {
 
   async #serve(request: Http2ServerRequest, response: Http2ServerResponse): Promise<void> {
     try {
+      // https://developers.cloudflare.com/workers/static-assets/routing/worker-script/
+      if (isConsoleRequest(request.method, request.url)) {
+        const { headers, body } = consoleAsset(request.method, String(request.headers['accept-encoding']));
+        response.writeHead(200, headers).end(body);
+        return;
+      }
       const upstream = await this.#forward(request, response, framingOf(request));
       request.pipe(upstream);
       const [reply] = (await once(upstream, 'response')) as [IncomingMessage];

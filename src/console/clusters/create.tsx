@@ -1,0 +1,90 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Location } from '../../protocol/placement.ts';
+import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import type { Access } from '../access.ts';
+import { CLUSTER_NAME, NAME_RULE } from '../api/client.ts';
+import { commandLine, flag } from '../components/command.tsx';
+import { Dialog } from '../components/dialog.tsx';
+import { Check, Field } from '../components/form.tsx';
+import { notify } from '../components/toast.tsx';
+import { REGIONS } from '../format.ts';
+import { href } from '../route.ts';
+
+const REPLICAS: [string, string][] = [
+  ['', "The deployment's default"],
+  ['1', '1'],
+  ['3', '3: survives the loss of one'],
+  ['5', '5: survives the loss of two'],
+];
+
+/** With a `cluster`, the new one is its clone. */
+export function CreateDialog({ access, cluster }: { access: Access; cluster?: ClusterObject }): VNode {
+  const from = cluster?.metadata.name;
+  const [nameText, setName] = useState('');
+  const [ttlText, setTtl] = useState('');
+  const [replicas, setReplicas] = useState('');
+  const [locations, setLocations] = useState<Location[]>([]);
+  const [simulated, setSimulated] = useState(false);
+  const [name, ttl] = [nameText.trim(), ttlText.trim()];
+  const submit = async (): Promise<void> => {
+    if (!CLUSTER_NAME.test(name)) throw new Error(NAME_RULE);
+    const spec = {
+      from,
+      ttl: ttl || undefined,
+      replicas: Number(replicas) || undefined,
+      locations: locations.length > 0 ? locations : undefined,
+      settings: simulated ? { simulatedNodes: 3 } : undefined,
+    };
+    const body = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec };
+    await access.own.json(CLUSTERS_PATH, { method: 'POST', query: { fieldValidation: 'Strict' }, body });
+    notify(`Creating cluster ${name}.`);
+    location.hash = href(['clusters', name]);
+  };
+  const command = commandLine(
+    ...['gunwale', 'cluster', 'create', name || 'NAME'],
+    ...flag('--from', from),
+    ...flag('--ttl', ttl),
+    ...flag('--replicas', replicas),
+    ...flag('--locations', locations.join()),
+    ...flag('--simulated-nodes', simulated ? '3' : ''),
+  );
+  const toggle = (region: Location, chosen: boolean): void =>
+    setLocations(chosen ? [...locations, region] : locations.filter((other) => other !== region));
+  return (
+    <Dialog
+      title={from ? `Clone ${from}` : 'Create a cluster'}
+      action={from ? 'Clone' : 'Create'}
+      command={command}
+      onSubmit={submit}
+    >
+      {from && <p>The new cluster gets a copy of every object, and keys and credentials of its own.</p>}
+      <Field label="Name" value={nameText} onChange={setName} required hint="Lowercase letters, digits and hyphens." />
+      <div class="columns">
+        <Field
+          label="Time to live"
+          value={ttlText}
+          onChange={setTtl}
+          placeholder="No expiry"
+          hint="Such as 90m or 48h."
+        />
+        <Field label="Replicas" value={replicas} onChange={setReplicas} options={REPLICAS} />
+      </div>
+      <details>
+        <summary>Locations: {locations.join(', ') || "the deployment's default"}</summary>
+        <fieldset class="columns">
+          <legend>The leader runs in the one that you choose first.</legend>
+          {(Object.entries(REGIONS) as [Location, string][]).map(([region, label]) => (
+            <Check
+              key={region}
+              label={label}
+              checked={locations.includes(region)}
+              onChange={(chosen) => toggle(region, chosen)}
+            />
+          ))}
+        </fieldset>
+      </details>
+      <Check label="Roll workloads out on three simulated nodes" checked={simulated} onChange={setSimulated} />
+    </Dialog>
+  );
+}

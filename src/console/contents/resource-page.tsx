@@ -1,0 +1,42 @@
+/** The list of a resource, or one of its objects. */
+import type { VNode } from 'preact';
+import type { Api } from '../api/client.ts';
+import { apiVersionOf, describe, qualifiedName, type ResourceRef } from '../api/resources.ts';
+import { once, useSource } from '../api/subscription.ts';
+import { Command, commandLine } from '../components/command.tsx';
+import { Search } from '../components/search.tsx';
+import { Loaded } from '../components/states.tsx';
+import { param } from '../route.ts';
+import { NamespacePicker, namespaceFlags } from './namespace.tsx';
+import { ObjectPage } from './object-page.tsx';
+import { ResourceTable } from './resource-table.tsx';
+
+export function ResourcePage({ api, name, ...ref }: ResourceRef & { api: Api; name: string | undefined }): VNode {
+  const { group, version, resource } = ref;
+  const state = useSource(() => once((signal) => describe(api, ref, signal)), [api, group, version, resource]);
+  return (
+    <Loaded state={state}>
+      {(type) => {
+        const namespace = type.namespaced ? param('namespace') : '';
+        const key = [qualifiedName(type), namespace, name].join('/');
+        if (name !== undefined) return <ObjectPage key={key} api={api} type={type} namespace={namespace} name={name} />;
+        return (
+          <>
+            <div class="subheading">
+              <h2>{type.kind}</h2>
+              <span class="muted">{apiVersionOf(type)}</span>
+              <Command
+                text={commandLine('kubectl', 'get', qualifiedName(type), ...(type.namespaced ? namespaceFlags() : []))}
+              />
+            </div>
+            <div class="toolbar">
+              {type.namespaced && <NamespacePicker api={api} />}
+              <Search label={`Search ${resource}`} />
+            </div>
+            <ResourceTable key={key} api={api} type={type} namespace={namespace} />
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}
