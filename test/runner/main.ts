@@ -1,10 +1,10 @@
 // usage: main.ts check|test|ci|full [--list] [SUITE...]
-//        main.ts conformance|e2e|node|bench-cp|format [ARGUMENT...]
+//        main.ts conformance|e2e|console|node|bench-cp|format [ARGUMENT...]
 import { copyBenchmark, nodeShort } from '../node/suites.ts';
 import { checks, formatter } from './check.ts';
 import { finish } from './result.ts';
 import { runSuites, type Suite, select } from './suite.ts';
-import { ciTier, endToEnd, fullTier, quickTier, transcripts } from './tiers.ts';
+import { ciTier, endToEnd, fullTier, quickTier, transcripts, webConsole } from './tiers.ts';
 
 const commands: Record<string, (args: string[]) => Suite[]> = {
   check: (names) => select(checks(), names),
@@ -13,6 +13,7 @@ const commands: Record<string, (args: string[]) => Suite[]> = {
   full: (names) => select([...quickTier(), ...ciTier(), ...fullTier()], names),
   conformance: (args) => [transcripts('transcripts', args)],
   e2e: (args) => [endToEnd('e2e', args)],
+  console: (args) => [webConsole(args)],
   node: (args) => [nodeShort(args)],
   'bench-cp': (args) => [copyBenchmark(args)],
   format: (args) => [formatter(undefined, args)],
@@ -24,7 +25,7 @@ try {
   if (suites === undefined)
     throw new Error(`Unknown command ${name}. Choose from: ${Object.keys(commands).join(', ')}.`);
   if (args.includes('--list')) console.log(suites.map((suite) => suite.name).join('\n'));
-  else finish(await runSuites(suites, { strict: name === 'ci' }));
+  else finish(await runSuites(suites, { strict: name === 'ci' || name === 'console' }));
 } catch (error) {
   console.error((error as Error).message);
   process.exitCode = 2;

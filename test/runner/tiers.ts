@@ -7,6 +7,7 @@ import { edgeFull, edgeShort } from '../edge/suites.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { upstreamSuite, workloadComparison } from '../suites/suites.ts';
 import { checks } from './check.ts';
+import { chromium } from './chromium.ts';
 import { CHECKOUT, type Command } from './execute.ts';
 import { networkNamespace, program } from './requirements.ts';
 import { measurement, node, type Suite, select, vitest, withCluster } from './suite.ts';
@@ -36,6 +37,11 @@ export function endToEnd(name: string, args: readonly string[]): Suite {
   return suite(name, withCluster([], vitest('--config', 'test/e2e/vitest.config.ts', ...args)));
 }
 
+export function webConsole(filters: readonly string[] = []): Suite {
+  const command = vitest('--config', 'test/console/vitest.config.ts', ...filters);
+  return dialing({ ...suite('console', command), requires: [chromium, program('script')] });
+}
+
 /** `npm test`: needs only Node.js and the checkout. */
 export function quickTier(): Suite[] {
   return withTimeout(30, [
@@ -55,6 +61,7 @@ export function ciTier(): Suite[] {
     suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts')),
     ...edgeShort(),
     ...previewSuites,
+    webConsole(),
     suite('wrangler-dev', vitest('--config', 'test/cli/vitest.config.ts', 'wrangler-dev.e2e')),
     // Not isolated: it installs from the npm registry.
     { name: 'package', command: vitest('--config', 'test/cli/vitest.config.ts', 'package.e2e') },
