@@ -121,6 +121,16 @@ test('the first deploy uses the saved key, waits for its route and gives kubectl
   for (const secret of [key, read('egress.key'), ...files.map(tokenIn)]) expect(printed.includes(secret)).toBe(false);
 });
 
+test('the replicas are where the flags said, and gunwale replicas lists them', async () => {
+  const replicas = cloudflare.rig!.objects().filter(({ className }) => className === 'Replica');
+  expect(replicas.map(({ name, hint, jurisdiction }) => `${name} ${hint} ${jurisdiction}`).sort()).toEqual([
+    'default/main/1 weur eu',
+    'default/main/2 eeur eu',
+    'default/main/3 weur eu',
+  ]);
+  expect(JSON.parse(await outputOf(gunwale(['replicas', '-o', 'json'], folder, env))).voters).toEqual([1, 2, 3]);
+});
+
 test('the console is uploaded as the only static asset, with its headers, and is no part of the Worker', async () => {
   expect(Object.keys(cloudflare.manifest)).toEqual(['/console/index.html']);
   expect(cloudflare.assets.get(cloudflare.manifest['/console/index.html']!.hash)).toContain('Raft group');
@@ -131,16 +141,6 @@ test('the console is uploaded as the only static asset, with its headers, and is
   for (const { contents } of (await buildBundle()).modules)
     expect(Buffer.from(contents).includes('u-cursor')).toBe(false);
   expect(await outputOf(gunwale(['console'], folder, env))).toMatch(`https://${CUSTOM_HOST}/console/#/sign-in?`);
-});
-
-test('the replicas are where the flags said, and gunwale replicas lists them', async () => {
-  const replicas = cloudflare.rig!.objects().filter(({ className }) => className === 'Replica');
-  expect(replicas.map(({ name, hint, jurisdiction }) => `${name} ${hint} ${jurisdiction}`).sort()).toEqual([
-    'default/main/1 weur eu',
-    'default/main/2 eeur eu',
-    'default/main/3 weur eu',
-  ]);
-  expect(JSON.parse(await outputOf(gunwale(['replicas', '-o', 'json'], folder, env))).voters).toEqual([1, 2, 3]);
 });
 
 test('a further cluster is served on its subdomain', async () => {
