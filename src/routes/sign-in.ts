@@ -7,9 +7,22 @@ import type { PolicyStore } from '../management/credentials/store.ts';
 import { identitySchema } from '../management/credentials/subresources.ts';
 import { readJson, respondJson } from '../management/json.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
-import { forbidden, methodNotAllowed } from '../status/status.ts';
+import type { IssuedCredential } from '../policy/issued-credentials.ts';
+import { forbidden, methodNotAllowed, tooManyRequests } from '../status/status.ts';
 import { LINKS_PATH, type SignInLink } from '../tenants/sign-in.ts';
+import { TokenBucket } from '../util/token-bucket.ts';
 import type { AppDeps } from './deps.ts';
+
+const LINK_BURST = 20;
+const LINK_SECONDS = 5;
+/** Each link changes the policy of the whole cluster, so a user without any rights may not repeat that at will. */
+const budgets = new WeakMap<IssuedCredential, TokenBucket>();
+
+function spendBudget(credential: IssuedCredential, now: Date): void {
+  const budget = budgets.get(credential) ?? new TokenBucket(LINK_BURST, LINK_SECONDS * 1000);
+  budgets.set(credential, budget);
+  if (!budget.take(now.getTime())) throw tooManyRequests('too many sign-in links, please try again', LINK_SECONDS);
+}
 
 const refused = (why: string): Error => forbidden({ group: '', name: '' }, '', why);
 
@@ -46,6 +59,7 @@ async function linkForCaller(
   const [issue] = v.safeParse(identitySchema, identity).issues ?? [];
   if (issue !== undefined)
     throw refused(`your user name and groups do not fit a sign-in link (${issue.message}): sign in with a token`);
+  if (issued !== undefined) spendBudget(issued, store.now);
   await policy.confirm();
   return createLink(store, { ...identity, issuedBy: user.name, ...times }, issued);
 }

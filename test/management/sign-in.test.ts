@@ -93,6 +93,14 @@ test('one credential holds at most ten links and sessions: the oldest goes', asy
   expect((await api.operate('credentials')).body.items).toHaveLength(11);
 });
 
+test('a user cannot keep changing the policy by signing in and out', async () => {
+  const { token } = await api.issue({ user: 'ann' });
+  for (let i = 0; i < 20; i++) await api.send((await sessionOf(token)).token, SESSION_PATH, undefined, 'DELETE');
+  expect((await ownLink(token)).status).toBe(429);
+  later(5);
+  expect((await ownLink(token)).status).toBe(201);
+});
+
 test('other kinds of credential need an RBAC rule, because a session would outlive them', async () => {
   expect((await ownLink('static')).status).toBe(403);
   const { token } = await api.issue();
