@@ -1,9 +1,16 @@
 /** `gunwale console`: prints a sign-in link, and opens it for a user at a terminal. */
 import { spawn } from 'node:child_process';
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { duration } from '../local/options.ts';
 import { UsageError } from '../local/usage.ts';
-import { CONSOLE_PATH, LINKS_PATH, type LinkRequest, type SignInLink, signInUrl } from '../tenants/sign-in.ts';
+import {
+  CONSOLE_PATH,
+  LINKS_PATH,
+  type LinkRequest,
+  MAX_SIGN_IN_SECONDS,
+  type SignInLink,
+  signInUrl,
+} from '../tenants/sign-in.ts';
 import { Client, hasStatus, isLoopback } from './client.ts';
 import { clusterName, clusterPath, managementCommand, systemClient } from './management.ts';
 import { say, withoutFraction } from './output.ts';
@@ -13,6 +20,7 @@ interface Flags extends TargetFlags {
   cluster?: string;
   user?: string;
   group?: string[];
+  page?: string;
   expires: string;
   linkExpires: string;
   open: boolean;
@@ -26,10 +34,23 @@ export function declareConsole(parent: Command): void {
       ...groups,
       group,
     ])
+    .option('--page <route>', 'the page to show, such as /clusters/pr-42/workloads, or its URL', routeOf)
     .option('--expires <duration>', 'how long the session lasts, at most 24h', '8h')
     .option('--link-expires <duration>', 'how long the link waits to be opened, at most 24h', '5m')
     .option('--no-open', 'only print the link')
     .action(printLink);
+}
+
+function routeOf(text: string): string {
+  const route = text.slice(text.indexOf('#') + 1);
+  if (route.startsWith('/clusters')) return route;
+  throw new InvalidArgumentError('Expected what follows "#" in the URL of a console page.');
+}
+
+function lifetime(flag: string, text: string): number {
+  const seconds = duration(flag, text);
+  if (seconds > MAX_SIGN_IN_SECONDS) throw new UsageError(`--${flag} may be at most 24h.`);
+  return seconds;
 }
 
 async function printLink(flags: Flags): Promise<void> {
@@ -40,6 +61,7 @@ async function printLink(flags: Flags): Promise<void> {
   const url = signInUrl(
     connection.serverName === 'localhost' ? origin.replace('//127.0.0.1:', '//localhost:') : origin,
     link,
+    flags.page,
   );
   process.stdout.write(`${url}\n`);
   say(`The link signs in once, as ${link.user} in cluster ${link.cluster}, until ${withoutFraction(link.expiresAt)}.`);
@@ -50,8 +72,8 @@ async function printLink(flags: Flags): Promise<void> {
 async function createLink(own: Client, flags: Flags): Promise<SignInLink> {
   const { cluster, user, group: groups } = flags;
   const times: LinkRequest = {
-    expirationSeconds: duration('expires', flags.expires),
-    linkSeconds: duration('link-expires', flags.linkExpires),
+    expirationSeconds: lifetime('expires', flags.expires),
+    linkSeconds: lifetime('link-expires', flags.linkExpires),
   };
   const asOther = user !== undefined || groups !== undefined;
   if (cluster === undefined && asOther) throw new UsageError('--user and --group need --cluster.');

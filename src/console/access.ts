@@ -1,14 +1,14 @@
 /** The clients of a session. */
 import { CLUSTERS_PATH } from '../tenants/cluster-resource.ts';
 import type { CredentialRequest, NewCredential } from '../tenants/credentials.ts';
-import { Api, pathOf } from './api/client.ts';
-import { now, stored } from './environment.ts';
-import { apiOf, type Session } from './session.ts';
+import { SESSION_PATH } from '../tenants/sign-in.ts';
+import { Api, hasStatus, pathOf } from './api/client.ts';
+import { now } from './environment.ts';
+import { apiOf, forget, type Issued, type Session, session, shareIssued } from './session.ts';
 
-const KEY = 'gunwale-cluster-credentials';
-const CREDENTIAL_SECONDS = 3600;
-
-type Issued = Pick<NewCredential, 'id' | 'token' | 'expiresAt'>;
+/** Short, because it outlives a session that is revoked. */
+const CREDENTIAL_SECONDS = 600;
+const RENEWAL_MS = 30_000;
 
 export const clusterPath = (...segments: string[]): string => CLUSTERS_PATH + pathOf(...segments);
 
@@ -21,20 +21,12 @@ export class Access {
   /** The session's own cluster. */
   readonly own: Api;
   readonly #clients = new Map<string, Api>();
-  readonly #issued: Map<string, Issued>;
-  readonly #pending = new Map<string, Promise<Issued>>();
+  readonly #pending = new Map<string, Promise<string>>();
+  readonly #rejected = new Set<string>();
 
-  constructor(session: Session) {
-    this.session = session;
-    this.own = apiOf(session);
-    const saved = JSON.parse(stored('sessionStorage', KEY) ?? '{}') as { owner?: string; issued?: [string, Issued][] };
-    this.#issued = new Map(saved.owner === session.token ? saved.issued : []);
-    this.#save();
-  }
-
-  /** For when a session has ended. */
-  static forget(): void {
-    stored('sessionStorage', KEY, null);
+  constructor(signedIn: Session) {
+    this.session = signedIn;
+    this.own = apiOf(signedIn);
   }
 
   /** The management API, unless the user is a tenant's. */
@@ -44,51 +36,46 @@ export class Access {
 
   cluster(name: string): Api {
     if (name === this.session.cluster) return this.own;
-    const rejected = (token: string): boolean => {
-      if (this.#issued.get(name)?.token === token) this.#issued.delete(name);
-      return true;
-    };
+    const rejected = (token: string): boolean => Boolean(this.#rejected.add(token));
     const api = this.#clients.get(name) ?? new Api(name, { token: () => this.#tokenFor(name), rejected });
     this.#clients.set(name, api);
     return api;
   }
 
-  /** Revokes what this tab has issued. What it cannot revoke expires within the hour. */
-  async close(): Promise<void> {
-    const revocations = [...this.#issued]
-      .filter(([, { expiresAt }]) => Date.parse(expiresAt) > now.peek())
-      .map(([name, { id }]) => this.own.send(clusterPath(name, 'credentials'), { method: 'DELETE', query: { id } }));
-    this.#issued.clear();
-    await Promise.allSettled(revocations);
+  /** Forgets the session at once, and then revokes what the console has obtained. False if that failed. */
+  async signOut(): Promise<boolean> {
+    const issued = this.#issued(0);
+    forget(this.session);
+    const revoke = (path: string, id?: string): Promise<boolean> =>
+      this.own.send(path, { method: 'DELETE', query: { id } }).then(
+        () => true,
+        // The session or the cluster has ended by itself.
+        (error: unknown) => hasStatus(error, 401, 404, 409),
+      );
+    const revoked = await Promise.all(issued.map(({ cluster, id }) => revoke(clusterPath(cluster, 'credentials'), id)));
+    return (!this.session.fromLink || (await revoke(SESSION_PATH))) && revoked.every(Boolean);
   }
 
-  /** For a cluster that is being deleted. */
-  drop(name: string): void {
-    this.#issued.delete(name);
-    this.#save();
+  #issued(validForMs: number): Issued[] {
+    const current = session.peek();
+    const all = current?.token === this.session.token ? current.issued : [];
+    return all.filter(({ expiresAt }) => Date.parse(expiresAt) > now.peek() + validForMs);
   }
 
   async #tokenFor(name: string): Promise<string> {
-    const known = this.#issued.get(name);
-    if (known !== undefined) return known.token;
+    const known = this.#issued(RENEWAL_MS).findLast(({ cluster }) => cluster === name);
+    if (known !== undefined && !this.#rejected.has(known.token)) return known.token;
     const pending = this.#pending.get(name) ?? this.#issue(name).finally(() => this.#pending.delete(name));
     this.#pending.set(name, pending);
-    return (await pending).token;
+    return pending;
   }
 
-  async #issue(name: string): Promise<Issued> {
+  async #issue(cluster: string): Promise<string> {
     const user = `console:${this.session.user}`.slice(0, 200).trim();
     const body: CredentialRequest = { user, groups: ['system:masters'], expirationSeconds: CREDENTIAL_SECONDS };
-    const { id, token, expiresAt } = await this.own.json<Issued>(clusterPath(name, 'kubeconfig'), {
-      method: 'POST',
-      body,
-    });
-    this.#issued.set(name, { id, token, expiresAt });
-    this.#save();
-    return { id, token, expiresAt };
-  }
-
-  #save(): void {
-    stored('sessionStorage', KEY, JSON.stringify({ owner: this.session.token, issued: [...this.#issued] }));
+    const path = clusterPath(cluster, 'kubeconfig');
+    const { id, token, expiresAt } = await this.own.json<NewCredential>(path, { method: 'POST', body });
+    shareIssued(this.session, { cluster, id, token, expiresAt });
+    return token;
   }
 }

@@ -2,7 +2,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { Access } from './access.ts';
-import { hasStatus } from './api/client.ts';
 import { ClusterPage } from './cluster-page.tsx';
 import { ClusterList } from './clusters/list.tsx';
 import { DialogHost, dialog } from './components/dialog.tsx';
@@ -11,12 +10,12 @@ import { Boundary, Loading, Notice, OutageBanner } from './components/states.tsx
 import { notify, Toast } from './components/toast.tsx';
 import { isDark, toggleTheme } from './environment.ts';
 import { href, replaceRoute, route } from './route.ts';
-import { isAsking, isSafeOrigin, session, signOut } from './session.ts';
+import { isAsking, isSafeOrigin, session } from './session.ts';
 import { LinkSignIn, SignIn } from './sign-in.tsx';
 
 export function App(): VNode {
   const current = session.value;
-  const access = useMemo(() => (current ? new Access(current) : void Access.forget()), [current]);
+  const access = useMemo(() => current && new Access(current), [current?.token]);
   const main = useRef<HTMLElement>(null);
   const { segments } = route.value;
   const page = href(segments);
@@ -67,10 +66,8 @@ export function App(): VNode {
   );
 }
 
-function leave(access: Access): void {
-  signOut(access.session, access.close()).catch((error: unknown) => {
-    if (!hasStatus(error, 401)) notify('The server did not confirm the sign-out. The session expires by itself.');
-  });
+async function leave(access: Access): Promise<void> {
+  if (!(await access.signOut())) notify('The server did not confirm the sign-out. The session expires by itself.');
 }
 
 function Page({ access }: { access: Access | undefined }): VNode {

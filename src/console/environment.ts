@@ -22,6 +22,7 @@ export function reconnect(): void {
 }
 
 document.addEventListener('visibilitychange', () => {
+  now.value = Date.now() + skewMs;
   visible.value = !document.hidden;
 });
 for (const event of ['online', 'offline']) addEventListener(event, reconnect);

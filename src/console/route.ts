@@ -45,8 +45,8 @@ export function replaceRoute(target: string): void {
 
 export const param = (name: string): string => route.value.query.get(name) ?? '';
 
-/** The current page with other parameters. */
+/** The current page with other parameters. Its table returns to the first rows. */
 export const withParams = (changes: Query): string =>
-  href(route.value.segments, { ...Object.fromEntries(route.value.query), ...changes });
+  href(route.value.segments, { ...Object.fromEntries(route.value.query), page: undefined, ...changes });
 
 export const setParams = (changes: Query): void => replaceRoute(withParams(changes));

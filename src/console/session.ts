@@ -6,21 +6,34 @@ import { effect, type Signal, signal } from '@preact/signals';
 import type { NewCredential } from '../tenants/credentials.ts';
 import { SESSION_PATH } from '../tenants/sign-in.ts';
 import { Api } from './api/client.ts';
-import { stored } from './environment.ts';
+import { now, stored } from './environment.ts';
+import { route } from './route.ts';
 
 const KEY = 'gunwale-session';
 const ANSWER_MS = 200;
+
+/** A credential that the console has issued itself in another cluster. */
+export interface Issued extends Pick<NewCredential, 'id' | 'token' | 'expiresAt'> {
+  cluster: string;
+}
 
 export interface Session {
   /** The only cluster that the token is ever sent to. */
   cluster: string;
   token: string;
   user: string;
-  /** Set if it came from a sign-in link. */
-  expiresAt?: string;
+  signedInAt: number;
+  /** It came from a sign-in link, and can be revoked. */
+  fromLink: boolean;
+  /** By any tab, oldest first. */
+  issued: Issued[];
 }
 
-type Message = { type: 'wanted' } | { type: 'offer'; session: Session } | { type: 'signed-out'; token: string };
+type Message =
+  | { type: 'wanted' }
+  | { type: 'offer' | 'signed-in'; session: Session }
+  | { type: 'issued'; token: string; issued: Issued }
+  | { type: 'signed-out'; token: string };
 
 /** Behind `kubectl proxy`, which serves plain HTTP, tenants' pages have the console's origin. */
 export const isSafeOrigin: boolean = location.protocol === 'https:';
@@ -28,37 +41,65 @@ export const isSafeOrigin: boolean = location.protocol === 'https:';
 export const session: Signal<Session | undefined> = signal(
   (isSafeOrigin && (JSON.parse(stored('sessionStorage', KEY) ?? 'null') as Session | null)) || undefined,
 );
-/** Why the last session ended. */
-export const ending: Signal<'expired' | 'signed-out' | undefined> = signal();
-/** Whether another tab may still offer its session. */
+/** The session that ended last. */
+export const ended: Signal<{ cluster: string; reason: 'expired' | 'signed-out' } | undefined> = signal();
+/** A new tab asks the others for their sessions. */
 export const isAsking: Signal<boolean> = signal(session.value === undefined);
 
 const channel = isSafeOrigin ? new BroadcastChannel(KEY) : undefined;
 const post = (message: Message): void => channel?.postMessage(message);
+const offers: Session[] = [];
+
+/** The newest session that may see this tab's page, or else the newest. */
+function bestOffer(): Session | undefined {
+  const wanted = route.value.segments[1];
+  const newest = offers.splice(0).sort((a, b) => b.signedInAt - a.signedInAt);
+  return newest.find(({ cluster }) => cluster === 'system' || cluster === wanted) ?? newest[0];
+}
 
 channel?.addEventListener('message', ({ data }: MessageEvent<Message>) => {
   const own = session.value;
   if (data.type === 'wanted' && own !== undefined) post({ type: 'offer', session: own });
-  else if (data.type === 'offer') session.value ??= data.session;
+  else if (data.type === 'offer' && isAsking.value) offers.push(data.session);
+  // A busy tab answers late. A tab whose user has left waits for a new sign-in.
+  else if (data.type === 'signed-in' || (data.type === 'offer' && !ended.value)) session.value ??= data.session;
+  else if (data.type === 'issued') addIssued(data.token, data.issued);
   else if (data.type === 'signed-out') end(data.token, 'signed-out');
 });
-if (isAsking.value) post({ type: 'wanted' });
-setTimeout(() => {
-  isAsking.value = false;
-}, ANSWER_MS);
+
+if (isAsking.value) {
+  post({ type: 'wanted' });
+  setTimeout(() => {
+    const best = bestOffer();
+    session.value ??= best;
+    isAsking.value = false;
+  }, ANSWER_MS);
+}
 
 effect(() => void stored('sessionStorage', KEY, session.value ? JSON.stringify(session.value) : null));
 
 function end(token: string, reason: 'expired' | 'signed-out'): void {
   if (session.value?.token !== token) return;
-  ending.value = reason;
+  ended.value = { cluster: session.value.cluster, reason };
   session.value = undefined;
 }
 
-function begin(next: Session): void {
-  session.value = next;
-  ending.value = undefined;
-  post({ type: 'offer', session: next });
+function begin(fields: Omit<Session, 'signedInAt' | 'issued'>): void {
+  session.value = { ...fields, signedInAt: Date.now(), issued: [] };
+  ended.value = undefined;
+  post({ type: 'signed-in', session: session.value });
+}
+
+function addIssued(token: string, issued: Issued): void {
+  const own = session.value;
+  const valid = own?.issued.filter(({ expiresAt }) => Date.parse(expiresAt) > now.peek()) ?? [];
+  if (own?.token === token) session.value = { ...own, issued: [...valid, issued] };
+}
+
+/** Tells every tab of the session, so that any of them can use the credential and revoke it. */
+export function shareIssued({ token }: Session, issued: Issued): void {
+  addIssued(token, issued);
+  post({ type: 'issued', token, issued });
 }
 
 /** A 401 ends the session. */
@@ -72,8 +113,8 @@ export function apiOf({ cluster, token }: Session): Api {
 
 export async function signInWithLink(cluster: string, code: string): Promise<void> {
   const api = new Api(cluster, { token: () => code });
-  const { token, user, expiresAt } = await api.json<NewCredential>(SESSION_PATH, { method: 'POST' });
-  begin({ cluster, token, user, expiresAt });
+  const { token, user } = await api.json<NewCredential>(SESSION_PATH, { method: 'POST' });
+  begin({ cluster, token, user, fromLink: true });
 }
 
 export async function signInWithToken(cluster: string, token: string): Promise<void> {
@@ -81,13 +122,11 @@ export async function signInWithToken(cluster: string, token: string): Promise<v
     '/apis/authentication.k8s.io/v1/selfsubjectreviews',
     { method: 'POST', body: { apiVersion: 'authentication.k8s.io/v1', kind: 'SelfSubjectReview' } },
   );
-  begin({ cluster, token, user: review.status.userInfo.username });
+  begin({ cluster, token, user: review.status.userInfo.username, fromLink: false });
 }
 
-/** Forgets the token in every tab at once. A session from a link is also revoked, which may throw. */
-export async function signOut({ cluster, token, expiresAt }: Session, before: Promise<unknown>): Promise<void> {
+/** Forgets the session in every tab. */
+export function forget({ token }: Session): void {
   end(token, 'signed-out');
   post({ type: 'signed-out', token });
-  await before;
-  if (expiresAt !== undefined) await new Api(cluster, { token: () => token }).send(SESSION_PATH, { method: 'DELETE' });
 }

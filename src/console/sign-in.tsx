@@ -1,23 +1,25 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { type ApiError, asApiError, CLUSTER_NAME, hasStatus, NAME_RULE } from './api/client.ts';
-import { Command } from './components/command.tsx';
+import { Command, commandLine, flag } from './components/command.tsx';
 import { Field, Form } from './components/form.tsx';
 import { Loading, Notice } from './components/states.tsx';
 import { href, param, replaceRoute, route } from './route.ts';
-import { ending, signInWithLink, signInWithToken } from './session.ts';
+import { ended, signInWithLink, signInWithToken } from './session.ts';
 
 const OPERATOR_TOKEN = 'gunwale-operator-';
 
 /** Exchanges the code of the link that was opened. */
 export function LinkSignIn(): VNode {
-  const [link] = useState(() => ({ cluster: param('cluster'), code: param('code') }));
+  const [link] = useState(() => ({ cluster: param('cluster'), code: param('code'), page: param('page') }));
+  const start = href(link.cluster === 'system' ? ['clusters'] : ['clusters', link.cluster]);
+  const target = link.page.startsWith('/clusters') ? `#${link.page}` : start;
   const [error, setError] = useState<ApiError>();
   useEffect(() => {
     if (error !== undefined) return;
     if (!CLUSTER_NAME.test(link.cluster) || !/^[\w-]+$/.test(link.code)) return replaceRoute('#/');
     signInWithLink(link.cluster, link.code).then(
-      () => replaceRoute(href(link.cluster === 'system' ? ['clusters'] : ['clusters', link.cluster])),
+      () => replaceRoute(target),
       (thrown: unknown) => setError(asApiError(thrown)),
     );
   }, [link, error]);
@@ -32,8 +34,7 @@ export function LinkSignIn(): VNode {
   return (
     <Notice title="This link no longer works" level={1} command={command}>
       {hasStatus(error, 404) ? 'Its cluster has been deleted.' : 'A link signs in once, and expires soon.'} Get a new
-      one with this command, or{' '}
-      <a href={href(link.cluster === 'system' ? [] : ['clusters', link.cluster])}>continue without it</a>.
+      one with this command, or <a href={target}>continue without it</a>.
     </Notice>
   );
 }
@@ -50,8 +51,9 @@ export function SignIn({ signedInTo }: { signedInTo?: string }): VNode {
   const [edited, setCluster] = useState<string>();
   const [token, setToken] = useState('');
   const secret = token.trim().replace(/^Bearer /i, '');
-  // A link must not be able to steer the operator's token to a tenant.
-  const cluster = secret.startsWith(OPERATOR_TOKEN) ? 'system' : (edited ?? wanted ?? 'system');
+  // A link must not be able to steer a token of `system` to a tenant, so the cluster that it names is never preselected.
+  const usual = wanted === undefined || ended.value?.cluster === 'system' ? 'system' : '';
+  const cluster = secret.startsWith(OPERATOR_TOKEN) ? 'system' : (edited ?? usual);
   const submit = async (): Promise<void> => {
     if (!/^[\x21-\x7e]+$/.test(secret)) throw new Error('Paste only the token: it has no spaces or line breaks.');
     if (!CLUSTER_NAME.test(cluster)) throw new Error(NAME_RULE);
@@ -68,13 +70,13 @@ export function SignIn({ signedInTo }: { signedInTo?: string }): VNode {
           </span>
         </p>
       )}
-      {ending.value === 'expired' && (
+      {ended.value?.reason === 'expired' && (
         <p class="banner warn" role="alert">
           Your session has expired or was revoked. Sign in again to return to this page.
         </p>
       )}
       <p>Run this command. It opens a link that signs you in.</p>
-      <Command text="gunwale console" />
+      <Command text={commandLine('gunwale', 'console', ...flag('--page', wanted && location.hash.slice(1)))} />
       <h2 class="divider">or use a token</h2>
       <Form action="Sign in" onSubmit={submit}>
         <Field
@@ -90,7 +92,7 @@ export function SignIn({ signedInTo }: { signedInTo?: string }): VNode {
           value={cluster}
           onChange={(text) => setCluster(text.trim())}
           required
-          hint="Only this cluster gets the token. Operators and owners of clusters use system."
+          hint={`The token is sent only to this cluster. Enter ${wanted && wanted !== 'system' ? `${wanted} if it issued the token` : 'the one that issued it'}, or system as an operator or owner.`}
         />
       </Form>
     </section>

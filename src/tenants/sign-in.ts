@@ -4,6 +4,9 @@ export const CONSOLE_PATH = '/console/';
 export const LINKS_PATH = '/gunwale/console/links';
 export const SESSION_PATH = '/gunwale/console/session';
 
+/** Of a link and of a session. */
+export const MAX_SIGN_IN_SECONDS: number = 24 * 3600;
+
 export const isSignInPath = (path: string): boolean => path === LINKS_PATH || path === SESSION_PATH;
 
 export interface LinkRequest {
@@ -22,7 +25,7 @@ export interface SignInLink {
   expiresAt: string;
 }
 
-/** The code is in the fragment, which no server, log or link preview gets to see. */
-export function signInUrl(origin: string, { cluster, code }: SignInLink): string {
-  return `${origin}${CONSOLE_PATH}#/sign-in?${new URLSearchParams({ cluster, code })}`;
+/** The code is in the fragment, which no server, log or link preview gets to see. `page`: a route of the console. */
+export function signInUrl(origin: string, { cluster, code }: SignInLink, page?: string): string {
+  return `${origin}${CONSOLE_PATH}#/sign-in?${new URLSearchParams({ cluster, code, ...(page && { page }) })}`;
 }

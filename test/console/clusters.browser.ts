@@ -121,6 +121,8 @@ test('the TTL is extended, removed and set', async () => {
   await button(dialog, 'Save').click();
   await sees(dialog, 'Someone has changed the expiry');
   await button(dialog, 'Cancel').click();
+  await dialog.waitFor({ state: 'detached' });
+  expect(await page.evaluate('document.activeElement.ariaLabel')).toBe('Actions for base');
 
   await sees(row(page, 'base'), 'in 4d');
   await (await choose(page, 'base', 'Extend TTL')).getByLabel('Never expire').check();
@@ -131,7 +133,7 @@ test('the TTL is extended, removed and set', async () => {
   await page.clock.setSystemTime(Date.now() + 86_400_000);
   await page.reload();
   await button(await choose(page, 'base', 'Set TTL'), 'Save').click();
-  await expect.poll(ttl).toMatch(/^2h\d+m$/);
+  await expect.poll(ttl).toMatch(/^2h(\d+m)?(\d+s)?$/);
 });
 
 test('a downloaded kubeconfig works with kubectl until it is revoked', async () => {
@@ -223,7 +225,10 @@ test('1,000 clusters take three pages and one watch, and 50 rows, while they are
   expect(await page.locator('tbody tr').count()).toBe(50);
   await button(page, 'Next').click();
   await sees(page, /^51–100 of/);
-  await page.getByRole('searchbox').pressSequentially('pr-99');
+  expect(page.url()).toContain('?page=2');
+  await page.getByRole('searchbox').fill('pr');
+  await sees(page, /^1–50 of 1,000$/);
+  await page.getByRole('searchbox').pressSequentially('-99');
   await expect
     .poll(() => page.locator('td.name').allTextContents())
     .toEqual(['pr-99', ...Array.from({ length: 10 }, (_, i) => `pr-99${i}`)]);

@@ -104,7 +104,11 @@ test('a custom resource is found, listed with its own columns, and shown as live
     served: true,
     storage: true,
     schema: { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } },
-    additionalPrinterColumns: [{ name: 'Color', type: 'string', jsonPath: '.spec.color' }],
+    additionalPrinterColumns: [
+      { name: 'Color', type: 'string', jsonPath: '.spec.color' },
+      { name: 'Age', type: 'integer', jsonPath: '.rows[0]' },
+      { name: 'Made', type: 'date', jsonPath: '.metadata.creationTimestamp' },
+    ],
   };
   await admin.json('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
     metadata: { name: 'tables.example.com' },
@@ -127,6 +131,15 @@ test('a custom resource is found, listed with its own columns, and shown as live
     '{"apiVersion":"example.com/v1","kind":"Table","metadata":{"name":"oak"},"rows":[1],"spec":{"color":"no","n":9007199254740993}}';
   await admin.transfer('POST', path, { body: Buffer.from(body), headers: { 'content-type': 'application/json' } });
   await sees(row(page, 'oak'), /^no$/);
+  await sees(row(page, 'oak'), /^1$/);
+  const made = row(page, 'oak').locator('time');
+  const first = await made.textContent();
+  await expect.poll(() => made.textContent()).not.toBe(first);
+  await admin.json('POST', '/api/v1/namespaces', { metadata: { name: 'later' } });
+  await page.getByLabel('Namespace', { exact: true }).selectOption('later');
+  await sees(page, 'No tables in namespace later');
+  await page.getByLabel('Namespace', { exact: true }).selectOption('default');
+  await link(page, 'oak').waitFor();
   await audit(page, 'custom-resources');
   await link(page, 'oak').click();
   await expect.poll(() => yamlOf(page)).toContain('color: "no"\n  "n": 9007199254740993');
@@ -210,7 +223,7 @@ test("a node shows its tunnel, and its pod's log is followed as text", async () 
     response.write(`\u001b[32mlistening\u001b[0m on :8080\n${MARKUP}\n`);
   });
   await register({ json: (path, { body }) => metal.json('POST', path, body) }, agent, 'one', kubelet.port);
-  const { page } = await open('metal/resources/core/v1/pods/one?namespace=default');
+  const { page, expectErrors } = await open('metal/resources/core/v1/pods/one?namespace=default');
   const output = page.getByRole('region', { name: 'Log' });
   await sees(output, 'listening on :8080');
   log!.write('a later line\n');
@@ -221,6 +234,17 @@ test("a node shows its tunnel, and its pod's log is followed as text", async () 
   await sees(page, 'The log has ended');
   const text = (await output.textContent())!;
   expect([text.length, text.endsWith('the last line\n')]).toEqual([500_000, true]);
+  const containerStatuses = [{ name: 'main', state: { running: {} } }];
+  const before = log;
+  await metal.json('PATCH', `${CORE}/pods/one/status`, { status: { containerStatuses } });
+  await expect.poll(() => log !== before).toBe(true);
+  // While the container runs, the log outlasts the console's credential.
+  const followed = log;
+  expectErrors(/401/, /net::ERR_/);
+  await server.run('cluster', 'revoke', 'metal', '--user=console:gunwale:operator');
+  await expect.poll(() => log !== followed).toBe(true);
+  log!.write('with a new credential\n');
+  await sees(output, 'with a new credential');
   await page.getByLabel('Previous run').check();
   await sees(output, 'the run before');
 

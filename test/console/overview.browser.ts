@@ -40,6 +40,11 @@ test('the picture follows a failover and the return of the old leader', async ()
     process.kill(pid, 'SIGKILL');
   }
   await expect.poll(() => row(main, 'Follower').count()).toBe(2);
+  expectErrors(/net::ERR_/);
+  await page.context().setOffline(true);
+  await sees(main, 'This was the state at');
+  await page.context().setOffline(false);
+  await sees(main, /^Active$/);
 });
 
 test('charts, storage and cost follow what the cluster does', async () => {

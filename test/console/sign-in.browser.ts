@@ -57,11 +57,50 @@ test('a link signs in once; the session survives a reload, reaches new tabs, and
   await audit(second.page, 'link-used');
 
   const token = await tokenIn(page);
-  await button(tab, 'Sign out').click();
+  await button(page, 'Sign out').click();
   for (const each of [page, tab]) await heading(each, 'Sign in');
   expect(await tab.evaluate('sessionStorage.length')).toBe(0);
   await expect.poll(() => server.client('system', token).text('GET', '/api').catch(String)).toContain('401');
   expect(await server.run('cluster', 'credentials', 'shop')).not.toContain('console:');
+});
+
+test('a link leads to its page; a new tab takes a session that may see its own; a signed-out tab stays so', async () => {
+  const { page: operator } = await visit(await server.link());
+  await heading(operator, 'Clusters');
+  const open = async (url: string): Promise<Page> => {
+    const tab = await operator.context().newPage();
+    await tab.goto(url);
+    return tab;
+  };
+  const guest = await open(await server.link('--cluster=shop', `--page=${server.url}/console/#/clusters/shop/nodes`));
+  await sees(guest, 'No nodes');
+  await sees(await open(`${server.url}/clusters/other`), 'gunwale:operator');
+  await button(guest, 'Sign out').click();
+  await sees(await open(`${server.url}/console/`), 'gunwale:operator');
+  await heading(guest, 'Sign in');
+});
+
+test.each([
+  ['--expires=25h', '--expires may be at most 24h'],
+  ['--page=workloads', 'what follows "#"'],
+  ['--user=ann', 'need --cluster'],
+  ['--cluster=absent', '"absent" not found'],
+])('gunwale console %s says what is wrong', (flag, message) => expect(server.link(flag)).rejects.toThrow(message));
+
+test('over HTTP/1.1, with its six connections, two tabs of workloads are live', async () => {
+  const plain = await startServer('--disable-http2-serving');
+  const { page } = await visit(await plain.link('--page=/clusters/default/workloads'));
+  await sees(page, 'No workloads');
+  const tab = await page.context().newPage();
+  await tab.goto(page.url());
+  await sees(tab, 'No workloads');
+  const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'a', image: 'a' }] } };
+  const admin = plain.client('default', (await plain.issue('default')).token);
+  await admin.json('POST', '/apis/batch/v1/namespaces/default/jobs', {
+    metadata: { name: 'once' },
+    spec: { template },
+  });
+  for (const each of [page, tab]) await link(each, 'once').waitFor();
 });
 
 test('at a terminal, the command opens the link', async () => {
@@ -81,6 +120,8 @@ test('at a terminal, the command opens the link', async () => {
 test('a token signs in and leads on to the page that was asked for; bad input says why', async () => {
   const { page, expectErrors } = await visit(`${server.url}/console/#/clusters/shop/events`);
   expectErrors(/40[14].*selfsubjectreviews/);
+  expect(await page.getByLabel('Cluster').inputValue(), 'a link does not choose who gets the token').toBe('');
+  await page.getByLabel('Cluster').fill('shop');
   await enter(page, 'two wörds');
   await sees(page, 'Paste only the token');
   const { token } = await server.issue('other');

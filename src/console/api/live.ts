@@ -1,12 +1,15 @@
 /** Keeps a list current: it is read in pages, and then watched. */
 import type { ObjectMeta } from '../../api/object.ts';
+import { now } from '../environment.ts';
 import type { Query } from '../route.ts';
 import { type Api, ApiError, hasStatus, parseJson, pathOf, textOf } from './client.ts';
 import { type Source, sleep } from './subscription.ts';
 
 const PAGE_SIZE = 500;
 export const MAX_ITEMS = 5_000;
-const WATCH_SECONDS = 300;
+/** A browser opens six HTTP/1.1 connections to a host, for all tabs. There, as under `wrangler dev`, watches take turns. */
+const [navigation] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
+const [WATCH_SECONDS, PAUSE_MS] = navigation?.nextHopProtocol === 'http/1.1' ? [1, 1_500] : [300, 500];
 /** The server sends a bookmark every minute, so a longer silence means that the connection is gone. */
 const SILENCE_MS = 90_000;
 const POLL_MS = 10_000;
@@ -26,6 +29,8 @@ export interface Column {
 /** A row of the server's table. It has no cells if the server has no table for the resource. */
 export interface Row extends Item {
   cells?: unknown[];
+  /** What the ages in its cells count up to. */
+  printedAt?: number;
 }
 
 export interface LiveList<T> {
@@ -51,12 +56,14 @@ interface Body {
   message?: string;
 }
 
+export const fieldTerm = (field: string, value: string): string => `${field}=${value.replace(/[\\,=]/g, '\\$&')}`;
+
 export const keyOf = ({ metadata }: Item): string => `${metadata.namespace ?? ''}/${metadata.name}`;
 
 /** Undefined unless it is a table. The kind does not tell: a custom resource may be named Table too. */
 const rowsOf = ({ apiVersion, rows }: Body): Row[] | undefined =>
   apiVersion === 'meta.k8s.io/v1'
-    ? (rows ?? []).map(({ cells, object }) => ({ cells, metadata: object?.metadata ?? {} }))
+    ? (rows ?? []).map(({ cells, object }) => ({ cells, printedAt: now.peek(), metadata: object?.metadata ?? {} }))
     : undefined;
 
 class Reflector<T extends Item> {
@@ -146,7 +153,7 @@ export function liveList<T extends Item>(
       try {
         const reflector = await list(signal);
         emit(reflector.snapshot);
-        for (; watchable; await sleep(500, signal))
+        for (; watchable; await sleep(PAUSE_MS, signal))
           await watch(reflector, () => emit(reflector.snapshot), signal).catch((error: unknown) => {
             if (!hasStatus(error, 403, 405)) throw error;
             watchable = false;
@@ -160,7 +167,7 @@ export function liveList<T extends Item>(
 
 /** One object of a collection, or null while it does not exist. It needs only `get`, and is then polled. */
 export function liveObject<T extends Item>(api: Api, collection: string, name: string): Source<T | null> {
-  const fieldSelector = `metadata.name=${name.replace(/[\\,=]/g, '\\$&')}`;
+  const fieldSelector = fieldTerm('metadata.name', name);
   const list = liveList<T>(api, collection, { query: { fieldSelector } });
   return async (emit, signal) => {
     await list(({ items }) => emit(items.find((item) => item.metadata.name === name) ?? null), signal).catch(

@@ -35,9 +35,9 @@ function buttonsOf(props: ClusterProps, menu?: string): VNode[] {
       key={Dialog}
       type="button"
       class={danger && 'risky'}
-      popovertarget={menu}
-      popovertargetaction={menu ? 'hide' : undefined}
       onClick={() => {
+        // This returns the focus to the menu's button, where the dialog leaves it.
+        if (menu) document.getElementById(menu)?.hidePopover();
         dialog.value = <Dialog {...props} />;
       }}
     >

@@ -100,6 +100,7 @@ function RevokeDialog({ system, name, credential: { id, user } }: Props & { cred
     <Dialog title="Revoke this credential?" action="Revoke" danger command={command} onSubmit={submit}>
       <p>
         The token of <strong>{user}</strong> stops working at once, and its watches and console sessions end.
+        {name === 'system' && ' What it has issued in other clusters stays valid until it expires.'}
         {user.startsWith('system:node:') && ' The node must then join again.'}
       </p>
     </Dialog>

@@ -32,9 +32,7 @@ export function secondsOf(text: string): number | undefined {
 export function ExtendDialog({ access, cluster: { metadata, spec } }: ClusterProps): VNode {
   const { name, uid } = metadata;
   const created = Date.parse(metadata.creationTimestamp!);
-  const [base] = useState(
-    () => secondsOf(spec.ttl ?? '') ?? Math.max(0, Math.ceil((now.peek() - created) / 60_000) * 60),
-  );
+  const [base] = useState(() => secondsOf(spec.ttl ?? '') ?? Math.max(0, Math.ceil((now.peek() - created) / 1000)));
   const [text, setText] = useState('2h');
   const [never, setNever] = useState(false);
   const added = secondsOf(text);
@@ -78,7 +76,6 @@ export function DeleteDialog({ access, cluster }: ClusterProps): VNode {
   const [typed, setTyped] = useState('');
   const submit = async (): Promise<void> => {
     await access.own.json(clusterPath(name), { method: 'DELETE', body: { preconditions: { uid } } });
-    access.drop(name);
     notify(`Deleting cluster ${name}.`);
     if (route.value.segments[1] === name) location.hash = href(['clusters']);
   };

@@ -1,7 +1,8 @@
-/** A sortable table. It renders one page, so that its cost does not grow with the list. */
+/** A sortable table, whose order and page are in the URL. It renders one page, so that its cost does not grow with the list. */
 import type { ComponentChildren, VNode } from 'preact';
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { count } from '../format.ts';
+import { param, setParams } from '../route.ts';
 
 const PAGE_ROWS = 50;
 const collator = new Intl.Collator('en', { numeric: true });
@@ -21,8 +22,6 @@ interface Props<T> {
   items: readonly T[];
   columns: readonly TableColumn<T>[];
   keyOf: (item: T) => string;
-  /** The index of the column to sort by at first. */
-  sortBy?: number;
 }
 
 function compare(a: string | number, b: string | number): number {
@@ -30,9 +29,11 @@ function compare(a: string | number, b: string | number): number {
   return Number(a > b) - Number(a < b);
 }
 
-export function Table<T>({ label, items, columns, keyOf, sortBy = 0 }: Props<T>): VNode {
-  const [sort, setSort] = useState({ column: sortBy, sign: 1 });
-  const [wanted, setPage] = useState(0);
+export function Table<T>({ label, items, columns, keyOf }: Props<T>): VNode {
+  const sortParam = Math.trunc(Number(param('sort'))) || 1;
+  const sort = { column: Math.abs(sortParam) - 1, sign: Math.sign(sortParam) };
+  const wanted = Math.max(Math.trunc(Number(param('page'))) || 1, 1) - 1;
+  const setPage = (index: number): void => setParams({ page: index > 0 && index + 1 });
   const order = columns[sort.column]?.order;
   const sorted = useMemo(() => {
     const keyed = items.map((item) => ({ item, key: keyOf(item), value: order?.(item) ?? 0 }));
@@ -41,10 +42,7 @@ export function Table<T>({ label, items, columns, keyOf, sortBy = 0 }: Props<T>)
   const last = Math.max(0, Math.ceil(sorted.length / PAGE_ROWS) - 1);
   const page = Math.min(wanted, last);
   const shown = sorted.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS);
-  const sortOn = (column: number): void => {
-    setSort({ column, sign: column === sort.column ? -sort.sign : 1 });
-    setPage(0);
-  };
+  const sortOn = (column: number): void => setParams({ sort: column === sort.column ? -sortParam : column + 1 });
   const direction = sort.sign > 0 ? 'ascending' : 'descending';
   return (
     <>

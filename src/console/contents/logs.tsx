@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { ObjectMeta } from '../../api/object.ts';
 import { type Api, pathOf, textOf } from '../api/client.ts';
 import { collectionPath, core } from '../api/resources.ts';
-import { type Source, useSource } from '../api/subscription.ts';
+import { type Source, sleep, useSource } from '../api/subscription.ts';
 import { Command, commandLine, flag } from '../components/command.tsx';
 import { Check } from '../components/form.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
@@ -13,12 +13,13 @@ import { count } from '../format.ts';
 import { param, setParams } from '../route.ts';
 
 const TAIL_LINES = 1_000;
+const REOPEN_MS = 2_000;
 const MAX_CHARACTERS = 500_000;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: terminal escape sequences are what it removes
 const ESCAPES = /\u001b\[[\d;?]*[A-Za-z]/g;
 
 type Containers = { name: string }[];
-type Statuses = { name: string; containerID?: string; state?: { waiting?: object } }[];
+type Statuses = { name: string; containerID?: string; state?: { waiting?: object; running?: object } }[];
 
 export interface Pod {
   metadata: ObjectMeta;
@@ -31,8 +32,9 @@ interface Log {
   ended: boolean;
 }
 
-function followLog(api: Api, { metadata }: Pod, container: string, previous: boolean): Source<Log> {
-  return async (emit, signal) => {
+/** The stream of a `running` container ends only with its credential or connection, and is then opened again. */
+function followLog(api: Api, { metadata }: Pod, container: string, previous: boolean, running: boolean): Source<Log> {
+  const read: Source<Log> = async (emit, signal) => {
     const path = collectionPath(core('pods'), metadata.namespace) + pathOf(metadata.name!, 'log');
     const query = { container, previous, follow: !previous, tailLines: TAIL_LINES };
     const response = await api.send(path, { query, accept: '*/*', signal });
@@ -42,7 +44,10 @@ function followLog(api: Api, { metadata }: Pod, container: string, previous: boo
       text = (text + piece).slice(-MAX_CHARACTERS);
       emit({ text, ended: false });
     }
-    emit({ text, ended: true });
+    emit({ text, ended: previous || !running });
+  };
+  return async (emit, signal) => {
+    for (await read(emit, signal); running && !previous; await read(emit, signal)) await sleep(REOPEN_MS, signal);
   };
 }
 
@@ -93,8 +98,9 @@ function ContainerLog({
     ({ name }) => name === container,
   );
   // A container that starts or restarts has a new log.
-  const run = [status?.containerID, status?.state?.waiting === undefined];
-  const state = useSource(() => followLog(api, pod, container, previous), [api, container, previous, ...run]);
+  const running = status?.state?.running !== undefined;
+  const run = [status?.containerID, status?.state?.waiting === undefined, running];
+  const state = useSource(() => followLog(api, pod, container, previous, running), [api, container, previous, ...run]);
   if (state.error?.status === 400)
     return (
       <Notice title="There is no log to show" detail={state.error.message} onRetry={reconnect}>

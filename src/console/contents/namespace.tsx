@@ -1,12 +1,10 @@
 /** Chooses parameter `namespace`. Empty stands for all. */
 import type { VNode } from 'preact';
 import type { Api } from '../api/client.ts';
-import { type Item, MAX_ITEMS } from '../api/live.ts';
-import { once, useSource } from '../api/subscription.ts';
+import { liveList } from '../api/live.ts';
+import { useSource } from '../api/subscription.ts';
 import { flag } from '../components/command.tsx';
 import { param, setParams } from '../route.ts';
-
-const METADATA = 'application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io';
 
 /** For a list that was forbidden. */
 export const namespaceAdvice = (): string | undefined =>
@@ -19,10 +17,7 @@ export const inNamespace = (): string =>
 
 /** A user who may not list namespaces types the name. */
 export function NamespacePicker({ api }: { api: Api }): VNode {
-  const { value, error } = useSource(() => {
-    const options = { accept: METADATA, query: { limit: MAX_ITEMS } };
-    return once((signal) => api.json<{ items: Item[] }>('/api/v1/namespaces', { ...options, signal }));
-  }, [api]);
+  const { value, error } = useSource(() => liveList(api, '/api/v1/namespaces', { table: true }), [api]);
   const current = param('namespace');
   const choose = (event: Event): void =>
     setParams({ namespace: (event.currentTarget as HTMLInputElement).value.trim() });
@@ -40,7 +35,7 @@ export function NamespacePicker({ api }: { api: Api }): VNode {
   return (
     <select aria-label="Namespace" value={current} onChange={choose}>
       <option value="">All namespaces</option>
-      {[...names].map((name) => (
+      {[...names].sort().map((name) => (
         <option key={name} value={name}>
           {name}
         </option>

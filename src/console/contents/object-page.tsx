@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import type { KubeObject } from '../../api/object.ts';
 import type { Api } from '../api/client.ts';
-import { liveObject } from '../api/live.ts';
+import { fieldTerm, liveObject } from '../api/live.ts';
 import {
   collectionPath,
   core,
@@ -71,7 +71,7 @@ function Views({ api, type, namespace, name, object }: Props & { object: KubeObj
   const view = views.find((one) => one === param('view')) ?? views[0];
   const tabs = views.map((id) => ({ id, label: VIEWS[id], href: objectHref(api, type, object.metadata, id) }));
   // A kubelet's events name its node by name and not by uid.
-  const fieldSelector = `involvedObject.kind=${type.kind},involvedObject.name=${name.replace(/[\\,=]/g, '\\$&')}`;
+  const fieldSelector = [fieldTerm('involvedObject.kind', type.kind), fieldTerm('involvedObject.name', name)].join();
   return (
     <>
       <div class="toolbar">

@@ -29,6 +29,24 @@ const AGE: TableColumn<Row> = {
   cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
 };
 
+const UNIT_SECONDS: Record<string, number> = { s: 1, m: 60, h: 3600, d: 86_400, y: 365 * 86_400 };
+
+/** The server prints a date as its age, such as `3h5m`. */
+function dateColumn(title: string, text: (row: Row) => string): TableColumn<Row> {
+  const timeOf = (row: Row): number =>
+    /^(\d{1,4}[smhdy]){1,2}$/.test(text(row))
+      ? [...text(row).matchAll(/(\d+)(\D)/g)].reduce(
+          (time, [, n, unit]) => time - Number(n) * UNIT_SECONDS[unit!]! * 1000,
+          row.printedAt!,
+        )
+      : 0;
+  return {
+    title,
+    order: (row) => -timeOf(row),
+    cell: (row) => (timeOf(row) === 0 ? text(row) : <Age time={new Date(timeOf(row)).toISOString()} />),
+  };
+}
+
 const POD_TONES: [RegExp, Tone][] = [
   [/^(Running|Completed)$/, 'good'],
   [/Err|BackOff|Killed|Failed|Evicted|Invalid|Unknown/, 'bad'],
@@ -39,12 +57,14 @@ const podStatus = (status: string): VNode => (
 );
 
 function serverColumns(columns: Column[], type: ResourceRef): TableColumn<Row>[] {
-  return columns.flatMap(({ name, format, priority }, i): TableColumn<Row>[] => {
+  return columns.flatMap(({ name, type: cellType, format, priority }, i): TableColumn<Row>[] => {
     if (priority > 0 || (format === 'name' && name === 'Name')) return [];
     const text = ({ cells }: Row): string => textOf(cells?.[i]);
     if (name === 'Status' && isCore(type, 'pods'))
       return [{ title: name, order: text, cell: (row) => podStatus(text(row)) }];
-    return [name === 'Age' ? AGE : { title: textOf(name), class: 'wrap', order: text, cell: text }];
+    if (name === 'Age' && (cellType === 'string' || cellType === 'date')) return [AGE];
+    if (cellType === 'date') return [dateColumn(name, text)];
+    return [{ title: textOf(name), class: 'wrap', order: text, cell: text }];
   });
 }
 

@@ -23,12 +23,12 @@ export function OverviewPage({ access, name }: { access: Access; name: string })
         <div class="overview">
           <div class="stack">
             {groups.map((group) => (
-              <RaftGroup key={group.shard} cluster={name} group={group} time={time} />
+              <RaftGroup key={group.shard} cluster={name} group={group} time={time} stale={state.error !== undefined} />
             ))}
           </div>
           <div class="stack">
             <Storage cluster={name} groups={groups} />
-            {cost && <Cost cost={cost} />}
+            {cost && <Cost cost={cost} countedMs={time - (activity?.since ?? 0)} />}
           </div>
           <div class="wide">
             {activity ? (

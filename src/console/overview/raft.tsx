@@ -77,15 +77,25 @@ function useFailover({ replicas, term }: RaftGroupView, time: number): string {
   return seen.text;
 }
 
-export function RaftGroup({ cluster, group, time }: { cluster: string; group: RaftGroupView; time: number }): VNode {
+interface Props {
+  cluster: string;
+  group: RaftGroupView;
+  time: number;
+  /** The last request for it failed. */
+  stale: boolean;
+}
+
+export function RaftGroup({ cluster, group, time, stale }: Props): VNode {
   const { shard, state, term, replicas } = group;
-  const [label, tone, note] = STATES[state];
+  const [label, tone, note] = stale
+    ? (['Unknown', 'warn', `This was the state at ${clockTime(time)}. It may have changed.`] as const)
+    : STATES[state];
   const failover = useFailover(group, time);
   const leader = replicas.find(({ role }) => role === 'leader');
   const lost = replicas.find(({ role }) => role === 'unreachable');
   const summary = leader ? `Replica ${leader.id} leads in term ${term}` : `No leader in term ${term}`;
   return (
-    <section class="card" aria-label={`Raft group ${shard}`}>
+    <section class={stale ? 'card stale' : 'card'} aria-label={`Raft group ${shard}`}>
       <div class="card-heading">
         <h2>Raft group {shard}</h2>
         <Badge tone={tone}>{label}</Badge>
@@ -124,7 +134,7 @@ export function RaftGroup({ cluster, group, time }: { cluster: string; group: Ra
       </table>
       <p class="note">{note}</p>
       <div role="status">{failover && <p class="banner info">{failover}</p>}</div>
-      {lost && state !== 'unavailable' && (
+      {lost && !stale && state !== 'unavailable' && (
         <>
           <p class="note">If replica {lost.id} does not come back, the operator can replace it:</p>
           <Command

@@ -58,7 +58,8 @@ export function Storage({ cluster, groups }: { cluster: string; groups: RaftGrou
   );
 }
 
-export function Cost({ cost: { usage, items, dollars: total } }: { cost: CostEstimate }): VNode {
+export function Cost({ cost, countedMs }: { cost: CostEstimate; countedMs: number }): VNode {
+  const { usage, items, dollars: total } = cost;
   return (
     <section class="card" aria-label="Estimated cost">
       <h2>Estimated cost</h2>
@@ -79,6 +80,7 @@ export function Cost({ cost: { usage, items, dollars: total } }: { cost: CostEst
       <p class="note">
         Modelled at the rate of the last {span(usage.seconds * 1000)}: {plural(usage.requests, 'request')} and{' '}
         {plural(usage.writes, 'write')}. Without CPU time, and without the plan's fee and allowances.
+        {countedMs < 600_000 && ' Counting began minutes ago, so setting the cluster up weighs heavily.'}
       </p>
     </section>
   );

@@ -4,7 +4,7 @@ import type { PolicyBundle } from '../../policy/bundle.ts';
 import { type CredentialFields, type IssuedCredential, remainingMs } from '../../policy/issued-credentials.ts';
 import { unauthorized } from '../../status/status.ts';
 import type { NewCredential } from '../../tenants/credentials.ts';
-import type { LinkRequest, SignInLink } from '../../tenants/sign-in.ts';
+import { type LinkRequest, MAX_SIGN_IN_SECONDS, type SignInLink } from '../../tenants/sign-in.ts';
 import {
   deletion,
   expired,
@@ -16,7 +16,6 @@ import {
   updatePolicy,
 } from './store.ts';
 
-const HOUR_SECONDS = 3600;
 /** Any holder of a credential may create links, and must not use up the cluster's credentials that way. */
 const MAX_DERIVED = 10;
 
@@ -25,11 +24,11 @@ const seconds = v.pipe(
   v.number(),
   v.integer(lifetime),
   v.minValue(1, lifetime),
-  v.maxValue(24 * HOUR_SECONDS, lifetime),
+  v.maxValue(MAX_SIGN_IN_SECONDS, lifetime),
 );
 
 export const linkEntries = {
-  expirationSeconds: v.optional(seconds, 8 * HOUR_SECONDS),
+  expirationSeconds: v.optional(seconds, 8 * 3600),
   linkSeconds: v.optional(seconds, 300),
 };
 
