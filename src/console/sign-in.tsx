@@ -33,8 +33,8 @@ export function LinkSignIn(): VNode {
   const command = link.cluster === 'system' ? 'gunwale console' : `gunwale console --cluster ${link.cluster}`;
   return (
     <Notice title="This link no longer works" level={1} command={command}>
-      {hasStatus(error, 404) ? 'Its cluster has been deleted.' : 'A link signs in once, and expires soon.'} Get a new
-      one with this command, or <a href={target}>continue without it</a>.
+      {hasStatus(error, 404) ? 'Its cluster has been deleted.' : 'A link signs in once, and expires soon.'} Ask whoever
+      sent it for a new one, run this command, or <a href={target}>continue without it</a>.
     </Notice>
   );
 }

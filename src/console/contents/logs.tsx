@@ -104,7 +104,7 @@ function ContainerLog({
   if (state.error?.status === 400)
     return (
       <Notice title="There is no log to show" detail={state.error.message} onRetry={reconnect}>
-        It appears here when the container starts. The pod's events may say why it has not.
+        If the container has yet to start, its log will appear here. The pod's events may say more.
       </Notice>
     );
   return <Loaded state={state}>{(log) => <Output {...log} />}</Loaded>;
