@@ -11,7 +11,7 @@ import type { NodeAgent } from '../policy/node-agents.ts';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../protocol/tunnel.ts';
 import { isWebSocket } from '../proxy/backend.ts';
 import { switchingProtocols } from '../proxy/bridge.ts';
-import { badRequest, forbidden, methodNotAllowed, noSuchResource, unauthorized } from '../status/status.ts';
+import { badRequest, forbiddenPath, methodNotAllowed, noSuchResource, unauthorized } from '../status/status.ts';
 import type { AppDeps } from './deps.ts';
 
 const METHODS: ReadonlyMap<string, string> = new Map([
@@ -22,8 +22,6 @@ const METHODS: ReadonlyMap<string, string> = new Map([
   ['stream', 'GET'],
 ]);
 
-const refused = (why: string): Error => forbidden({ group: '', name: '' }, '', why);
-
 export async function serveAgent(ctx: RequestContext, policy: RequestPolicy, deps: AppDeps): Promise<Response> {
   const { request, info, url } = ctx;
   const { config, tunnels } = deps;
@@ -33,11 +31,12 @@ export async function serveAgent(ctx: RequestContext, policy: RequestPolicy, dep
   const { issued } = policy;
   const store = { config, tunnels, keyspace: policy.bare, now: ctx.now() };
   if (route === 'join') {
-    if (issued?.join === undefined) throw refused('this is not a join token: create one with "gunwale node token"');
+    if (issued?.join === undefined)
+      throw forbiddenPath('this is not a join token: create one with "gunwale node token"');
     const { name } = await readJson(request, v.object({ name: nodeName }));
     return respondJson(await join(store, issued, issued.join, name), 201);
   }
-  if (issued?.node === undefined) throw refused("this is not the credential of a node's agent");
+  if (issued?.node === undefined) throw forbiddenPath("this is not the credential of a node's agent");
   if (route === 'credential') return respondJson(await renew(store, issued, issued.node), 201);
   // A ticket comes only from a call that has just checked the credential.
   if (route !== 'stream') await policy.confirm();

@@ -8,7 +8,7 @@ import { identitySchema } from '../management/credentials/subresources.ts';
 import { readJson, respondJson } from '../management/json.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { IssuedCredential } from '../policy/issued-credentials.ts';
-import { forbidden, methodNotAllowed, tooManyRequests } from '../status/status.ts';
+import { forbiddenPath, methodNotAllowed, tooManyRequests } from '../status/status.ts';
 import { LINKS_PATH, type SignInLink } from '../tenants/sign-in.ts';
 import { TokenBucket } from '../util/token-bucket.ts';
 import type { AppDeps } from './deps.ts';
@@ -24,8 +24,6 @@ function spendBudget(credential: IssuedCredential, now: Date): void {
   if (!budget.take(now.getTime())) throw tooManyRequests('too many sign-in links, please try again', LINK_SECONDS);
 }
 
-const refused = (why: string): Error => forbidden({ group: '', name: '' }, '', why);
-
 export async function serveSignIn(ctx: RequestContext, policy: RequestPolicy, { config }: AppDeps): Promise<Response> {
   const { method } = ctx.request;
   const { issued } = policy;
@@ -35,11 +33,12 @@ export async function serveSignIn(ctx: RequestContext, policy: RequestPolicy, { 
     return respondJson(await linkForCaller(ctx, policy, store), 201);
   }
   if (method === 'POST') {
-    if (issued?.link === undefined) throw refused('this is not the code of a sign-in link: run "gunwale console"');
+    if (issued?.link === undefined)
+      throw forbiddenPath('this is not the code of a sign-in link: run "gunwale console"');
     return respondJson(await openSession(store, issued), 201);
   }
   if (method !== 'DELETE') throw methodNotAllowed();
-  if (!issued?.session) throw refused('this is not the credential of a console session');
+  if (!issued?.session) throw forbiddenPath('this is not the credential of a console session');
   await closeSession(store, issued);
   return respondJson({});
 }
@@ -51,14 +50,14 @@ async function linkForCaller(
 ): Promise<SignInLink> {
   const { issued } = policy;
   const times = await readJson(request, v.strictObject(linkEntries));
-  if (user.name === ANONYMOUS) throw refused('a sign-in link needs a user, and this request has no credentials');
-  if (request.headers.get('impersonate-user') !== null) throw refused('a sign-in link cannot impersonate');
+  if (user.name === ANONYMOUS) throw forbiddenPath('a sign-in link needs a user, and this request has no credentials');
+  if (request.headers.get('impersonate-user') !== null) throw forbiddenPath('a sign-in link cannot impersonate');
   if (issued?.session || (issued?.node ?? issued?.join) !== undefined)
-    throw refused('the credential of a console session or a node cannot create sign-in links');
+    throw forbiddenPath('the credential of a console session or a node cannot create sign-in links');
   const identity = { user: user.name, groups: user.groups.filter((group) => group !== 'system:authenticated') };
   const [issue] = v.safeParse(identitySchema, identity).issues ?? [];
   if (issue !== undefined)
-    throw refused(`your user name and groups do not fit a sign-in link (${issue.message}): sign in with a token`);
+    throw forbiddenPath(`your user name and groups do not fit a sign-in link (${issue.message}): sign in with a token`);
   if (issued !== undefined) spendBudget(issued, store.now);
   await policy.confirm();
   return createLink(store, { ...identity, issuedBy: user.name, ...times }, issued);

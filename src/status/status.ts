@@ -97,6 +97,7 @@ export const forbidden = (s: Subject, name: string, why: string, causes?: Status
         : `${qualified(s)} ${quote(name)} is forbidden: ${why}`,
     about(s, name, causes ? { causes } : {}),
   );
+export const forbiddenPath = (why: string): StatusError => forbidden({ group: '', name: '' }, '', why);
 export const notFound = (s: Subject, name: string) =>
   make(404, 'NotFound', `${qualified(s)} ${quote(name)} not found`, about(s, name));
 /** An unknown path below a served group: a Status without a subject. */

@@ -9,11 +9,12 @@ import {
   deletion,
   expired,
   hasRoom,
-  MAX_ISSUER_LENGTH,
+  issuerName,
   newCredential,
   type PolicyStore,
   tooManyCredentials,
   updatePolicy,
+  validity,
 } from './store.ts';
 
 /** Any holder of a credential may create links, and must not use up the cluster's credentials that way. */
@@ -34,11 +35,6 @@ export const linkEntries = {
 
 export type LinkGrant = Pick<CredentialFields, 'user' | 'groups' | 'issuedBy'> & Required<LinkRequest>;
 
-const timesOf = (now: Date, seconds: number, limit?: string): Pick<CredentialFields, 'issuedAt' | 'expiresAt'> => ({
-  issuedAt: now.toISOString(),
-  expiresAt: new Date(Math.min(now.getTime() + seconds * 1000, limit ? Date.parse(limit) : Infinity)).toISOString(),
-});
-
 /** The oldest links and sessions of a credential, which make room for one more. */
 function displaced({ credentials }: PolicyBundle, parent: IssuedCredential, now: Date): IssuedCredential[] {
   const derived = [...credentials.values()].filter(
@@ -51,12 +47,12 @@ function displaced({ credentials }: PolicyBundle, parent: IssuedCredential, now:
 export async function createLink(store: PolicyStore, grant: LinkGrant, parent?: IssuedCredential): Promise<SignInLink> {
   const { config, now } = store;
   const { user, groups, expirationSeconds, linkSeconds } = grant;
-  const times = timesOf(now, linkSeconds, parent?.expiresAt);
+  const times = validity(now, linkSeconds * 1000, parent?.expiresAt);
   const { id, token, operation } = await newCredential(config, {
     user,
     groups,
     ...times,
-    issuedBy: grant.issuedBy.slice(0, MAX_ISSUER_LENGTH),
+    issuedBy: issuerName(grant.issuedBy),
     link: { sessionSeconds: expirationSeconds, notAfter: parent?.expiresAt },
     derivedFrom: parent && [parent.id],
   });
@@ -72,7 +68,12 @@ export async function createLink(store: PolicyStore, grant: LinkGrant, parent?: 
 /** One write deletes the link and stores the session, so only one of several concurrent requests gets one. */
 export async function openSession(store: PolicyStore, link: IssuedCredential): Promise<NewCredential> {
   const { user, groups, issuedBy, derivedFrom = [] } = link;
-  const info = { user, groups, ...timesOf(store.now, link.link!.sessionSeconds, link.link!.notAfter), issuedBy };
+  const info = {
+    user,
+    groups,
+    ...validity(store.now, link.link!.sessionSeconds * 1000, link.link!.notAfter),
+    issuedBy,
+  };
   const fields = { ...info, session: true, derivedFrom: [...derivedFrom, link.id] };
   const { id, token, operation } = await newCredential(store.config, fields);
   await updatePolicy(store, ({ credentials }) => {

@@ -14,13 +14,13 @@ import {
 } from '../../policy/issued-credentials.ts';
 import { type Keyspace, type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
 import { forbidden } from '../../status/status.ts';
-import type { CredentialInfo, NewCredential, Revocation } from '../../tenants/credentials.ts';
+import type { CredentialInfo, KubeconfigResponse, Revocation } from '../../tenants/credentials.ts';
 import { CLUSTERS } from '../../tenants/management.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 
 /** Every isolate that serves the tenant holds them all. Those of nodes are bounded by the number of nodes. */
 export const MAX_CREDENTIALS = 1_000;
-export const MAX_ISSUER_LENGTH = 256;
+const MAX_ISSUER_LENGTH = 256;
 const ATTEMPTS = 60;
 
 export interface PolicyStore {
@@ -40,6 +40,18 @@ export const expired = ({ credentials }: PolicyBundle, now: Date): CredentialInf
   [...credentials.values()].filter((credential) => remainingMs(credential, now) <= 0);
 
 export const deletion = ({ id }: Pick<CredentialInfo, 'id'>): Operation => ({ type: 'delete', key: credentialKey(id) });
+
+/** The times of a credential that is issued now, and ends at `notAfter` at the latest. */
+export const validity = (
+  now: Date,
+  lifetimeMs: number,
+  notAfter?: string,
+): Pick<CredentialInfo, 'issuedAt' | 'expiresAt'> => ({
+  issuedAt: now.toISOString(),
+  expiresAt: new Date(Math.min(now.getTime() + lifetimeMs, notAfter ? Date.parse(notAfter) : Infinity)).toISOString(),
+});
+
+export const issuerName = (user: string): string => user.slice(0, MAX_ISSUER_LENGTH);
 
 export const hasRoom = ({ credentials }: PolicyBundle, now: Date): boolean =>
   [...credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0).length < MAX_CREDENTIALS;
@@ -83,7 +95,7 @@ export async function issueCredential(
   tenant: Tenant,
   info: Omit<CredentialFields, 'id'>,
   now: Date,
-): Promise<NewCredential> {
+): Promise<KubeconfigResponse> {
   const { uid, name } = tenant.ref;
   const keyspace = tenant.keyspace();
   const [config, current] = await Promise.all([tenant.config(), currentPolicy(uid, keyspace)]);
@@ -92,7 +104,7 @@ export async function issueCredential(
   const allowedBy = async (bundle: PolicyBundle): Promise<boolean> => hasRoom(bundle, now);
   const { ok } = await commitPolicyWrite(uid, { batch: { conditions: [], operations }, keyspace, allowedBy });
   if (!ok) throw tooManyCredentials(name);
-  return { id, ...info, token };
+  return { id, ...info, token, certificateAuthority: config.serverCA };
 }
 
 /**

@@ -3,16 +3,11 @@ import * as v from 'valibot';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import type { CredentialFields } from '../../policy/issued-credentials.ts';
 import { badRequest } from '../../status/status.ts';
-import type {
-  CredentialInfo,
-  CredentialRequest,
-  KubeconfigResponse,
-  NewCredential,
-} from '../../tenants/credentials.ts';
+import type { CredentialInfo, CredentialRequest, KubeconfigResponse } from '../../tenants/credentials.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
 import { createLink, linkEntries } from './sign-in.ts';
-import { issueCredential, listCredentials, MAX_ISSUER_LENGTH, revokeCredentials } from './store.ts';
+import { issueCredential, issuerName, listCredentials, revokeCredentials, validity } from './store.ts';
 
 const DAY_SECONDS = 24 * 3600;
 const MAX_DAYS = 3650;
@@ -68,14 +63,9 @@ export function issueFor(
   { tenant, deployment, user: issuer }: SubresourceRequest,
   fields: Pick<CredentialFields, 'user' | 'groups' | 'join'>,
   expirationSeconds: number,
-): Promise<NewCredential> {
+): Promise<KubeconfigResponse> {
   const now = deployment.now();
-  const info = {
-    ...fields,
-    issuedAt: now.toISOString(),
-    expiresAt: new Date(now.getTime() + expirationSeconds * 1000).toISOString(),
-    issuedBy: issuer.name.slice(0, MAX_ISSUER_LENGTH),
-  };
+  const info = { ...fields, ...validity(now, expirationSeconds * 1000), issuedBy: issuerName(issuer.name) };
   const issuing = issueCredential(tenant, info, now);
   // Other policy writes may share its batch, so it must outlast a client that leaves.
   deployment.keep(issuing.catch(() => undefined));
@@ -85,11 +75,7 @@ export function issueFor(
 export const kubeconfig: Subresource = {
   async POST(call) {
     const { expirationSeconds, ...identity } = await readJson(call.request, requestSchema);
-    const [credential, { serverCA }] = await Promise.all([
-      issueFor(call, identityOf(identity), expirationSeconds),
-      call.tenant.config(),
-    ]);
-    return respondJson({ ...credential, certificateAuthority: serverCA } satisfies KubeconfigResponse, 201);
+    return respondJson(await issueFor(call, identityOf(identity), expirationSeconds), 201);
   },
 };
 

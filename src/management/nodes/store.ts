@@ -7,7 +7,7 @@ import { agentKey, type NodeAgent } from '../../policy/node-agents.ts';
 import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
 import { conflict, forbidden, notFound, tooManyRequests, unauthorized } from '../../status/status.ts';
 import type { NodeCredential, NodeInfo, NodeList } from '../../tenants/nodes.ts';
-import { deletion, expired, newCredential, type PolicyStore, updatePolicy } from '../credentials/store.ts';
+import { deletion, expired, newCredential, type PolicyStore, updatePolicy, validity } from '../credentials/store.ts';
 
 export interface NodeStore extends PolicyStore {
   tunnels: Tunnels;
@@ -34,7 +34,7 @@ async function issue(
   lifetimeMs: number,
   issuedBy: string,
 ): Promise<{ credential: NodeCredential; operation: Operation }> {
-  const times = { issuedAt: now.toISOString(), expiresAt: new Date(now.getTime() + lifetimeMs).toISOString() };
+  const times = validity(now, lifetimeMs);
   const info = { user: `system:node:${node}`, groups: ['system:nodes'], ...times, issuedBy, node };
   const { token, operation } = await newCredential(config, info);
   return { credential: { token, ...times }, operation };
