@@ -1,7 +1,7 @@
 /** What the clients of the management API share. */
 import type { Command } from 'commander';
 import { UsageError } from '../local/usage.ts';
-import { CLUSTERS_PATH } from '../tenants/cluster-resource.ts';
+import { CLUSTER_NAME, CLUSTERS_PATH } from '../tenants/cluster-resource.ts';
 import { Client } from './client.ts';
 import { ignoreClosedPipe } from './output.ts';
 import { clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';
@@ -19,7 +19,7 @@ export function systemClient(flags: TargetFlags, timeoutMs?: number): Client {
 
 /** An empty name, as from an unset shell variable, would address every cluster. */
 export function clusterName(text: string): string {
-  if (/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(text)) return text;
+  if (CLUSTER_NAME.test(text)) return text;
   throw new UsageError(
     `${JSON.stringify(text)} is not a cluster name: use up to 63 lowercase letters, digits and inner hyphens.`,
   );

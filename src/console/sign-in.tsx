@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { type ApiError, asApiError, CLUSTER_NAME, hasStatus, NAME_RULE } from './api/client.ts';
+import { CLUSTER_NAME } from '../tenants/cluster-resource.ts';
+import { type ApiError, asApiError, hasStatus, NAME_RULE } from './api/client.ts';
 import { Command, commandLine, flag } from './components/command.tsx';
 import { Field, Form } from './components/form.tsx';
 import { Loading, Notice } from './components/states.tsx';

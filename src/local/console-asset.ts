@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { allowsGzip } from '../request/compression.ts';
 import { CONSOLE_PATH } from '../tenants/sign-in.ts';
 import { buildFolder } from './project.ts';
 
@@ -25,7 +26,7 @@ export const isConsoleRequest = (method: string, target: string): boolean =>
 /** Throws if the console has not been built. */
 export function consoleAsset(method: string, acceptEncoding = ''): Asset {
   cached ??= load();
-  const compress = /\bgzip\b(?!;\s*q=0\b(?!\.))/.test(acceptEncoding);
+  const compress = allowsGzip({ headers: new Headers({ 'accept-encoding': acceptEncoding }) });
   const body = compress ? cached.compressed : cached.plain;
   const framing = { 'content-length': String(body.length), ...(compress && { 'content-encoding': 'gzip' }) };
   return {

@@ -5,8 +5,6 @@ import { writeTables } from './tables.mjs';
 
 writeDescriptions(root);
 writeTables(root);
-await update(['assets/console/index.html']);
-if (process.env.WRANGLER_COMMAND === 'dev') {
-  await update(['local.mjs']);
-  await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);
-}
+const isDev = process.env.WRANGLER_COMMAND === 'dev';
+await update(['assets/console/index.html', ...(isDev ? ['local.mjs'] : [])]);
+if (isDev) await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);

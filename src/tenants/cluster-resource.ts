@@ -20,6 +20,9 @@ export const OWNER_LABEL: string = `${TENANCY_GROUP}/owner-id`;
 /** The tenant uid of a clone's source. */
 export const SOURCE_ANNOTATION: string = `${TENANCY_GROUP}/source-uid`;
 
+/** A DNS label. */
+export const CLUSTER_NAME: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
+
 /** The server creates these, and nobody can delete them. */
 export const BUILT_IN_CLUSTERS: readonly string[] = ['default', 'system'];
 

@@ -1,9 +1,10 @@
 /** What the console computes without a browser. */
 import { expect, test } from 'vitest';
 import { redacted } from '../../src/console/contents/redact.ts';
-import { rolloutOf, selectorText } from '../../src/console/contents/rollout.ts';
+import { rolloutOf } from '../../src/console/contents/rollout.ts';
 import { bytes, goDuration, span } from '../../src/console/format.ts';
 import { quantile, windowOf } from '../../src/console/overview/series.ts';
+import { selectorString } from '../../src/printers/format.ts';
 import { emptyInterval } from '../../src/protocol/activity.ts';
 
 const done = { observedGeneration: 2, replicas: 3, updatedReplicas: 3, availableReplicas: 3 };
@@ -42,7 +43,7 @@ test('a selector has every kind of term', () => {
     { key: 'c', operator: 'Exists' },
     { key: 'd', operator: 'DoesNotExist' },
   ];
-  expect(selectorText({ matchLabels: { a: '' }, matchExpressions })).toBe('a=,b notin (1,2),c,!d');
+  expect(selectorString({ matchLabels: { a: '' }, matchExpressions })).toBe('a=,b notin (1,2),c,!d');
 });
 
 test("a Cluster's settings are hidden, with their copy in an annotation", () => {

@@ -4,7 +4,6 @@ import { noteServerTime } from '../environment.ts';
 import { type Query, queryString } from '../route.ts';
 
 const TIMEOUT_MS = 30_000;
-export const CLUSTER_NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 export const NAME_RULE = 'A cluster name has up to 63 lowercase letters, digits and inner hyphens.';
 
 /** `status` is 0 if no response arrived. */

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Location } from '../../protocol/placement.ts';
-import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import { CLUSTER_NAME, CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
 import type { Access } from '../access.ts';
-import { CLUSTER_NAME, NAME_RULE } from '../api/client.ts';
+import { NAME_RULE } from '../api/client.ts';
 import { commandLine, flag } from '../components/command.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { Check, Field } from '../components/form.tsx';

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { stringify } from 'yaml';
 import type { CredentialRequest, KubeconfigResponse } from '../../tenants/credentials.ts';
+import { toBase64 } from '../../util/base64.ts';
 import { clusterPath } from '../access.ts';
 import { asApiError } from '../api/client.ts';
 import { commandLine, flag } from '../components/command.tsx';
@@ -24,11 +25,11 @@ function save(name: string, content: BlobPart): void {
 
 function kubeconfigOf(name: string, { user, token, certificateAuthority }: KubeconfigResponse): string {
   const server = location.origin + (name === 'default' ? '' : `/clusters/${name}`);
-  const pem = String.fromCharCode(...new TextEncoder().encode(certificateAuthority));
+  const authority = toBase64(new TextEncoder().encode(certificateAuthority));
   const config = {
     apiVersion: 'v1',
     kind: 'Config',
-    clusters: [{ name, cluster: { server, 'certificate-authority-data': pem ? btoa(pem) : undefined } }],
+    clusters: [{ name, cluster: { server, 'certificate-authority-data': authority || undefined } }],
     users: [{ name: `${user}@${name}`, user: { token } }],
     contexts: [{ name, context: { cluster: name, user: `${user}@${name}` } }],
     'current-context': name,

@@ -8,8 +8,8 @@ import { useSource } from '../api/subscription.ts';
 import { dialog } from '../components/dialog.tsx';
 import { NoMatch, Search, searched, Truncated } from '../components/search.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
-import { Table, type TableColumn } from '../components/table.tsx';
-import { Age, Expiry } from '../components/values.tsx';
+import { AGE_COLUMN, Table, type TableColumn } from '../components/table.tsx';
+import { Expiry } from '../components/values.tsx';
 import { bytes, count, plural } from '../format.ts';
 import { href } from '../route.ts';
 import { ActionMenu } from './actions.tsx';
@@ -55,12 +55,7 @@ const COLUMNS: TableColumn<ClusterObject>[] = [
     order: ({ status }) => (status?.expiresAt ? Date.parse(status.expiresAt) : Infinity),
     cell: ({ status }) => <Expiry time={status?.expiresAt} />,
   },
-  {
-    title: 'Age',
-    class: 'optional',
-    order: ({ metadata }) => -Date.parse(metadata.creationTimestamp!),
-    cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
-  },
+  { ...AGE_COLUMN, class: 'optional' },
 ];
 
 export function ClusterList({ access }: { access: Access }): VNode {

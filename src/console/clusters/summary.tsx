@@ -5,7 +5,7 @@ import { failureOf, phaseOf } from '../../tenants/conditions.ts';
 import { Age, Badge, Expiry, type Tone } from '../components/values.tsx';
 import { REGIONS } from '../format.ts';
 
-const TONES: Record<string, Tone> = { Ready: 'good', Degraded: 'bad', Deleting: 'warn' };
+const TONES: Record<string, Tone> = { Ready: 'good', Deleting: 'warn' };
 
 export const ownerOf = ({ metadata }: ClusterObject): string => metadata.annotations?.[OWNER_ANNOTATION] ?? '';
 

@@ -1,8 +1,10 @@
 /** A sortable table, whose order and page are in the URL. It renders one page, so that its cost does not grow with the list. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
+import type { ObjectMeta } from '../../api/object.ts';
 import { count } from '../format.ts';
 import { param, setParams } from '../route.ts';
+import { Age } from './values.tsx';
 
 const PAGE_ROWS = 50;
 const collator = new Intl.Collator('en', { numeric: true });
@@ -16,6 +18,13 @@ export interface TableColumn<T> {
   class?: string;
   hideTitle?: boolean;
 }
+
+/** It keeps counting, where the server's text for an age would go stale. */
+export const AGE_COLUMN: TableColumn<{ metadata: ObjectMeta }> = {
+  title: 'Age',
+  order: ({ metadata }) => -Date.parse(metadata.creationTimestamp ?? '') || 0,
+  cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
+};
 
 interface Props<T> {
   label: string;

@@ -1,6 +1,7 @@
 /** One object: its YAML and events, a workload's pods, a pod's logs. */
 import type { VNode } from 'preact';
 import type { KubeObject } from '../../api/object.ts';
+import { selectorString } from '../../printers/format.ts';
 import type { Api } from '../api/client.ts';
 import { fieldTerm, liveObject } from '../api/live.ts';
 import {
@@ -20,7 +21,7 @@ import { param } from '../route.ts';
 import { Events } from './events.tsx';
 import { Logs, type Pod } from './logs.tsx';
 import { ResourceTable } from './resource-table.tsx';
-import { rolloutOf, selectorText, WORKLOADS, type Workload } from './rollout.ts';
+import { rolloutOf, WORKLOADS, type Workload } from './rollout.ts';
 import { RolloutBadge, RolloutProgress } from './workloads.tsx';
 import { YamlView } from './yaml-view.tsx';
 
@@ -99,7 +100,7 @@ function Views({ api, type, namespace, name, object }: Props & { object: KubeObj
           api={api}
           type={PODS}
           namespace={namespace}
-          labelSelector={selectorText(workload.spec.selector)}
+          labelSelector={selectorString(workload.spec.selector)}
         />
       )}
       {view === 'logs' && <Logs api={api} pod={object as unknown as Pod} />}

@@ -1,6 +1,7 @@
 /** Hides what is secret in an object. */
 import { isObject, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
+import { fromBase64 } from '../../util/base64.ts';
 
 const HIDDEN = '(hidden)';
 
@@ -25,9 +26,7 @@ export function redacted(type: { group: string; resource: string }, object: Kube
 /** Undefined if it is not text. */
 export function decodedValue(base64: string): string | undefined {
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(
-      Uint8Array.from(atob(base64), (char) => char.charCodeAt(0)),
-    );
+    return new TextDecoder('utf-8', { fatal: true }).decode(fromBase64(base64));
   } catch {
     return undefined;
   }

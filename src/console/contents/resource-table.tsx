@@ -6,7 +6,7 @@ import { collectionPath, isCore, objectHref, type ResourceRef } from '../api/res
 import { useSource } from '../api/subscription.ts';
 import { NoMatch, searched, Truncated } from '../components/search.tsx';
 import { Loaded, Notice } from '../components/states.tsx';
-import { Table, type TableColumn } from '../components/table.tsx';
+import { AGE_COLUMN, Table, type TableColumn } from '../components/table.tsx';
 import { Age, Badge, type Tone } from '../components/values.tsx';
 import { inNamespace, namespaceAdvice } from './namespace.tsx';
 
@@ -21,13 +21,6 @@ const textOf = (cell: unknown): string =>
   typeof cell === 'object' && cell !== null
     ? JSON.stringify(cell, (_key, value: unknown) => (typeof value === 'bigint' ? String(value) : value))
     : String(cell ?? '');
-
-/** The server's text for an age would go stale. */
-const AGE: TableColumn<Row> = {
-  title: 'Age',
-  order: ({ metadata }) => -Date.parse(metadata.creationTimestamp ?? '') || 0,
-  cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
-};
 
 const UNIT_SECONDS: Record<string, number> = { s: 1, m: 60, h: 3600, d: 86_400, y: 365 * 86_400 };
 
@@ -62,7 +55,7 @@ function serverColumns(columns: Column[], type: ResourceRef): TableColumn<Row>[]
     const text = ({ cells }: Row): string => textOf(cells?.[i]);
     if (name === 'Status' && isCore(type, 'pods'))
       return [{ title: name, order: text, cell: (row) => podStatus(text(row)) }];
-    if (name === 'Age' && (cellType === 'string' || cellType === 'date')) return [AGE];
+    if (name === 'Age' && (cellType === 'string' || cellType === 'date')) return [AGE_COLUMN];
     if (cellType === 'date') return [dateColumn(name, text)];
     return [{ title: textOf(name), class: 'wrap', order: text, cell: text }];
   });
@@ -91,7 +84,7 @@ export function ResourceTable({ api, type, namespace, labelSelector }: Props): V
           They appear here as soon as they are created, with kubectl apply for example.
         </Notice>
       );
-    const all = [name, ...scope, ...(columns.length > 0 ? serverColumns(columns, type) : [AGE])];
+    const all = [name, ...scope, ...(columns.length > 0 ? serverColumns(columns, type) : [AGE_COLUMN])];
     return (
       <>
         {truncated && <Truncated />}

@@ -1,10 +1,5 @@
 /** How far a workload has rolled out, by the rules of `kubectl rollout status`. */
-import type { ObjectMeta } from '../../api/object.ts';
-
-export interface Selector {
-  matchLabels?: Record<string, string>;
-  matchExpressions?: { key: string; operator: string; values?: string[] }[];
-}
+import type { JsonObject, ObjectMeta } from '../../api/object.ts';
 
 export interface Condition {
   type: string;
@@ -16,7 +11,6 @@ export interface Condition {
 type Counter =
   | 'observedGeneration'
   | 'replicas'
-  | 'readyReplicas'
   | 'updatedReplicas'
   | 'availableReplicas'
   | 'desiredNumberScheduled'
@@ -32,7 +26,7 @@ export interface Workload {
     completions?: number;
     paused?: boolean;
     suspend?: boolean;
-    selector?: Selector;
+    selector?: JsonObject;
     updateStrategy?: { type?: string; rollingUpdate?: { partition?: number } };
     template?: { spec?: { containers?: { image?: string }[] } };
   };
@@ -89,11 +83,4 @@ export function rolloutOf(kind: WorkloadKind, workload: Workload): Rollout {
   if (surplus > 0) return result('Progressing', `${surplus} old still to end`);
   if (ready < desired) return result('Progressing', `${ready} of ${desired} available`);
   return result(desired === 0 ? 'Scaled to zero' : 'Available');
-}
-
-export function selectorText({ matchLabels = {}, matchExpressions = [] }: Selector = {}): string {
-  const terms = matchExpressions.map(({ key, operator, values }) =>
-    values?.length ? `${key} ${operator.toLowerCase()} (${values.join()})` : (operator === 'Exists' ? '' : '!') + key,
-  );
-  return [...Object.entries(matchLabels).map(([key, value]) => `${key}=${value}`), ...terms].join();
 }

@@ -6,8 +6,8 @@ import { useSource } from '../api/subscription.ts';
 import { commandLine, flag } from '../components/command.tsx';
 import { NoMatch, Search, searched, Truncated } from '../components/search.tsx';
 import { Failure, Loading, Notice } from '../components/states.tsx';
-import { Table, type TableColumn } from '../components/table.tsx';
-import { Age, Badge, Meter, type Tone } from '../components/values.tsx';
+import { AGE_COLUMN, Table, type TableColumn } from '../components/table.tsx';
+import { Badge, Meter, type Tone } from '../components/values.tsx';
 import { param } from '../route.ts';
 import { inNamespace, NamespacePicker, namespaceAdvice } from './namespace.tsx';
 import { type Rollout, rolloutOf, WORKLOADS, type Workload } from './rollout.ts';
@@ -69,12 +69,7 @@ function columnsOf(api: Api): TableColumn<Entry>[] {
     },
     { title: 'Ready', cell: ({ rollout }) => <RolloutProgress {...rollout} /> },
     { title: 'Images', class: 'wrap optional muted', cell: imagesOf },
-    {
-      title: 'Age',
-      class: 'optional',
-      order: ({ metadata }) => -Date.parse(metadata.creationTimestamp!),
-      cell: ({ metadata }) => <Age time={metadata.creationTimestamp} />,
-    },
+    { ...AGE_COLUMN, class: 'optional' },
   ];
 }
 
