@@ -194,9 +194,10 @@ describe('calls to a node', () => {
     const parts: Buffer[] = [];
     socket.on('message', (data: Buffer) => parts.push(data));
     await once(socket, 'open');
+    // At once: the whole download can arrive during the next request.
+    socket.pause();
     expect(socket.protocol).toBe('first');
     expect(await tunnelOf('one')).toMatchObject({ calls: 0 });
-    socket.pause();
     for (let i = 0; i < 5; i++) await sleep(100).then(() => socket.ping());
     socket.resume();
     expect((await once(socket, 'close'))[0]).toBe(1000);
