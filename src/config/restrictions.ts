@@ -11,6 +11,9 @@ export interface Limits {
   watches: number;
   /** Estimated bytes of compiled policy. */
   policySize: number;
+  /** Writes of the built-in controllers. */
+  controllerWritesPerHour: number;
+  simulatedNodes: number;
 }
 
 export interface Restrictions {

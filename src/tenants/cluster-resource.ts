@@ -38,6 +38,8 @@ export interface ClusterLimits {
   watches?: number;
   /** A quantity. */
   policySize?: string;
+  controllerWritesPerHour?: number;
+  simulatedNodes?: number;
 }
 
 export interface ClusterSpec extends Partial<Placement> {
@@ -45,6 +47,8 @@ export interface ClusterSpec extends Partial<Placement> {
   ttl?: string;
   /** The cluster to clone. Immutable. */
   from?: string;
+  /** Stops the cluster's requests and controllers, and keeps its data. */
+  suspended?: boolean;
   /** Top-level fields of the configuration. */
   settings?: Record<string, unknown>;
   limits?: ClusterLimits;

@@ -1,5 +1,6 @@
 /** Defaults and validation of a Cluster's `spec.limits` and `spec.egress`. */
 import { QuantityError, unitsOf } from '../api/quantity.ts';
+import { MAX_SIMULATED_NODES } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
 import type { Limits, Restrictions } from '../config/restrictions.ts';
 import { isDestinationRule } from '../outbound/destinations.ts';
@@ -9,14 +10,23 @@ import type { ClusterLimits, ClusterSpec } from './cluster-resource.ts';
 
 type RestrictionSpec = Pick<ClusterSpec, 'limits' | 'egress'>;
 
-const DEFAULTS: Limits = { storage: 1 << 30, requestsPerSecond: 200, watches: 2_000, policySize: 16 << 20 };
-const UNLIMITED: Limits = { storage: Infinity, requestsPerSecond: Infinity, watches: Infinity, policySize: Infinity };
+const DEFAULTS: Limits = {
+  storage: 1 << 30,
+  requestsPerSecond: 200,
+  watches: 2_000,
+  policySize: 16 << 20,
+  controllerWritesPerHour: 50_000,
+  simulatedNodes: 100,
+};
 const NAMES = Object.keys(DEFAULTS) as (keyof Limits)[];
+const UNLIMITED: Limits = { ...DEFAULTS, ...Object.fromEntries(NAMES.map((name) => [name, Infinity])) };
 const RANGES: Record<keyof Limits, [least: number, most: number, expected: string]> = {
   storage: [MIN_QUOTA_BYTES, MAX_QUOTA_BYTES, 'a quantity from 4Mi to 8Gi'],
   requestsPerSecond: [1, 1_000_000, 'an integer from 1 to 1000000'],
   watches: [1, 1_000_000, 'an integer from 1 to 1000000'],
   policySize: [1 << 20, 48 << 20, 'a quantity from 1Mi to 48Mi'],
+  controllerWritesPerHour: [1, 1_000_000_000, 'an integer from 1 to 1000000000'],
+  simulatedNodes: [0, MAX_SIMULATED_NODES, `an integer from 0 to ${MAX_SIMULATED_NODES}`],
 };
 /** The rules travel in a header of every outbound call. */
 const MAX_EGRESS_RULES = 64;
@@ -45,7 +55,9 @@ export function restrict(
   spec: RestrictionSpec,
   isOperators: boolean = ['default', 'system'].includes(config.tenant.name),
 ): Config & Restrictions {
-  const limits = resolve(spec.limits, isOperators ? UNLIMITED : DEFAULTS);
+  // Admission checks the setting against the default, so one that is stored stays in force.
+  const simulatedNodes = Math.max(DEFAULTS.simulatedNodes, config.simulatedNodes);
+  const limits = resolve(spec.limits, isOperators ? UNLIMITED : { ...DEFAULTS, simulatedNodes });
   const allow = spec.egress?.allow ?? (isOperators ? undefined : []);
   return {
     ...config,

@@ -5,7 +5,7 @@ import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 1;
+export const DEFINITION_VERSION = 2;
 
 const field =
   (type: string) =>
@@ -32,6 +32,10 @@ const spec = object('The desired state. Every field is optional.', {
   ...placement,
   ttl: string('Deletes the cluster this long after its creation, for example 90m or 48h. Can be changed or removed.'),
   from: string('The cluster to clone. The clone has the same objects and new keys. Immutable.'),
+  suspended: field('boolean')(
+    "Stops the cluster's requests and controllers, and keeps its data. " +
+      'Lifting a suspension made by someone with the verb "escalate" requires that verb.',
+  ),
   settings: field('object')(
     'Configuration of the API server, such as authentication, authorization, admissionPlugins and auditPolicy. ' +
       'serviceClusterIPRange can only gain a second IP family. Everyone who may read this object can read the settings.',
@@ -42,6 +46,8 @@ const spec = object('The desired state. Every field is optional.', {
     requestsPerSecond: integer('Request rate in each Worker isolate.'),
     watches: integer('Open watches in each Worker isolate.'),
     policySize: string('Size of the compiled RBAC, CRD and admission policy, for example 8Mi.'),
+    controllerWritesPerHour: integer('Writes of the built-in controllers, the scheduler and simulated nodes.'),
+    simulatedNodes: integer('Caps settings.simulatedNodes.'),
   }),
   egress: object('Access to the operator\'s network. Extending it requires the verb "escalate" on the cluster.', {
     allow: array(
