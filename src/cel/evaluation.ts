@@ -64,12 +64,12 @@ export function iterate(over: Value, two: boolean, visit: (first: Value, second:
 }
 
 /**
- * Evaluates arguments and makes a call of them. One that fails is charged for as well, as is one of up to two arguments
- * that fail (cel-go's CostTracker).
+ * Evaluates arguments, charges for the call and then makes it. As in cel-go's CostTracker, a call that fails is charged,
+ * as is one of up to two arguments that fail.
  */
 export function calling(
   args: readonly Eval[],
-  cost: (args: readonly Value[], result: Value) => number,
+  cost: (args: readonly Value[]) => number,
   call: (args: Value[]) => Value,
 ): Eval {
   return (f) => {
@@ -84,10 +84,9 @@ export function calling(
         values.push(null);
       }
     }
-    const result = fault ?? faultAsValue(() => call(values), f);
-    charge(f, cost(values, result instanceof Fault ? null : result));
-    if (result instanceof Fault) throw result;
-    return result;
+    charge(f, cost(values));
+    if (fault !== undefined) throw fault;
+    return call(values);
   };
 }
 

@@ -3,9 +3,9 @@ import { CelList, CelMap, Opaque, sizeOf, type Value } from './values.ts';
 
 /**
  * What a call costs while it runs, in upstream's units (cel-go's CostTracker, and library.CostEstimator of
- * k8s.io/apiserver).
+ * k8s.io/apiserver). Upstream measures some results afterwards; here their size is predicted from the arguments.
  */
-type Cost = (args: readonly Value[], result: Value) => number;
+type Cost = (args: readonly Value[]) => number;
 
 const traversal = (value: Value, factor = 1) => Math.ceil(sizeOf(value) * factor * TRAVERSAL);
 const reading =
@@ -36,10 +36,27 @@ const selector: Cost = ([, text]) => {
 };
 
 const comparison: Cost = ([a, b]) => Math.ceil(Math.min(sizeOf(a!), sizeOf(b!)) * TRAVERSAL);
-const equality: Cost = (args, result) => (args[0] instanceof Opaque ? 1 : comparison(args, result));
+const equality: Cost = (args) => (args[0] instanceof Opaque ? 1 : comparison(args));
 
-const allocating = (factor: number, size: number) => Math.floor(size * factor) + 1 + LIST_COST;
-const output: Cost = (_args, result) => allocating(1, sizeOf(result));
+const allocating = (factor: number, size: number) => Math.max(0, Math.floor(size * factor) + 1 + LIST_COST);
+
+/** The size that upstream gives to the result of a call that fails. */
+const FAILED = 1;
+
+function sliceSize([list, from, to]: readonly Value[]): number {
+  if (!(list instanceof CelList) || typeof from !== 'bigint' || typeof to !== 'bigint') return FAILED;
+  return from >= 0n && from <= to && to <= list.size ? Number(to - from) : FAILED;
+}
+
+function joinedSize([list, separator = '']: readonly Value[]): number {
+  if (!(list instanceof CelList) || typeof separator !== 'string') return FAILED;
+  let size = Math.max(0, list.size - 1) * sizeOf(separator);
+  for (const part of list) {
+    if (typeof part !== 'string') return FAILED;
+    size += sizeOf(part);
+  }
+  return size;
+}
 
 function selfComparison(list: Value): number {
   const size = sizeOf(list);
@@ -70,7 +87,7 @@ const BY_NAME: ReadonlyMap<string, Cost> = new Map<string, Cost>([
   ...each('url lowerAscii upperAscii substring trim jsonpatch.escapeKey cidr isIP isCIDR', reading()),
   ...each('quantity isQuantity semver isSemver startsWith endsWith strings.quote format', reading()),
   ...each('replace split ip.isCanonical', reading(2)),
-  ['join', (_args, result) => traversal(result, 2)],
+  ['join', (args) => Math.ceil(joinedSize(args) * 2 * TRAVERSAL)],
   ...each('find findAll matches', pattern),
   ['ip', ([first]) => (first instanceof Opaque ? 1 : traversal(first!))],
   ['containsIP', contained(0)],
@@ -81,9 +98,9 @@ const BY_NAME: ReadonlyMap<string, Cost> = new Map<string, Cost>([
   ['@in', ([, list]) => (list instanceof CelList ? sizeOf(list) : 1)],
   ...each('_==_', equality),
   ...each('_!=_', comparison),
-  ['slice', output],
-  ['lists.range', output],
-  ['reverse', output],
+  ['slice', (args) => allocating(1, sliceSize(args))],
+  ['lists.range', ([size]) => allocating(1, typeof size === 'bigint' ? Number(size) : FAILED)],
+  ['reverse', ([list]) => allocating(1, sizeOf(list!))],
   ['flatten', ([list, depth]) => allocating(depth === undefined ? 1 : Number(depth), sizeOf(list!))],
   ...each('distinct sort', ([list]) => selfComparison(list!)),
   ['@sortByAssociatedKeys', ([, keys]) => selfComparison(keys!)],
@@ -98,7 +115,7 @@ const ORDERED: ReadonlySet<string> = new Set(['_<_', '_<=_', '_>_', '_>=_']);
 export function runtimeCostOf(name: string): Cost {
   const known = BY_NAME.get(name);
   if (known !== undefined) return known;
-  if (ORDERED.has(name)) return (args, result) => (isText(args[0]) ? comparison(args, result) : 1);
+  if (ORDERED.has(name)) return (args) => (isText(args[0]) ? comparison(args) : 1);
   if (name === '_+_') {
     return ([a, b]) => (isText(a) ? Math.ceil((sizeOf(a!) + sizeOf(b!)) * TRAVERSAL) : 1);
   }

@@ -102,11 +102,7 @@ function distinct(list: CelList): ArrayList {
   return out;
 }
 
-/** More elements than any budget pays for. */
-const MAX_RANGE = 10_000_000n;
-
 function range(size: bigint): ArrayList {
-  if (size > MAX_RANGE) throw new Fault('operation cancelled: actual cost limit exceeded');
   return new ArrayList(Array.from({ length: Math.max(0, Number(size)) }, (_, i) => BigInt(i)));
 }
 

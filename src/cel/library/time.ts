@@ -16,22 +16,27 @@ const UNITS: ReadonlyMap<string, bigint> = new Map([
   ['h', 3600n * SECOND],
 ]);
 const MAX_INT = 2n ** 63n - 1n;
+const MAX_DIGITS = 19;
+/** Later digits are far below a nanosecond, and long numbers are slow to convert. */
+const MAX_FRACTION_DIGITS = 40;
 
 /** Nanoseconds of a duration as Go writes them (`1h30m`, `-1.5s`); `undefined` where it is none. */
 export function parseDuration(text: string): bigint | undefined {
-  const [, sign = '', rest = ''] = /^([+-]?)(.*)$/s.exec(text) ?? [];
-  if (rest === '0') return 0n;
-  if (!/^(?:(?:\d+\.?\d*|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+$/.test(rest)) return undefined;
+  const start = text.startsWith('-') || text.startsWith('+') ? 1 : 0;
+  if (text.slice(start) === '0') return 0n;
+  const term = /(\d*)(?:\.(\d*))?(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/y;
+  term.lastIndex = start;
   let total = 0n;
-  for (const [, whole = '', fraction = '', unit = ''] of rest.matchAll(
-    /(\d*)\.?(\d*)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g,
-  )) {
+  do {
+    const [, whole = '', fraction = '', unit = ''] = term.exec(text) ?? [];
+    const digits = whole.replace(/^0+/, '');
+    if ((whole === '' && fraction === '') || digits.length > MAX_DIGITS) return undefined;
     const size = UNITS.get(unit)!;
-    total += BigInt(whole || '0') * size;
-    if (fraction !== '') total += (BigInt(fraction) * size) / 10n ** BigInt(fraction.length);
-  }
-  if (total > MAX_INT) return undefined;
-  return sign === '-' ? -total : total;
+    const kept = fraction.slice(0, MAX_FRACTION_DIGITS);
+    total += BigInt(digits) * size + (BigInt(kept) * size) / 10n ** BigInt(kept.length);
+    if (total > MAX_INT) return undefined;
+  } while (term.lastIndex < text.length);
+  return text.startsWith('-') ? -total : total;
 }
 
 /** A duration as CEL prints it: in seconds. */
