@@ -99,7 +99,7 @@ const BY_NAME: ReadonlyMap<string, Cost> = new Map<string, Cost>([
   ...each('_==_', equality),
   ...each('_!=_', comparison),
   ['slice', (args) => allocating(1, sliceSize(args))],
-  ['lists.range', ([size]) => allocating(1, typeof size === 'bigint' ? Number(size) : FAILED)],
+  ['lists.range', ([size]) => allocating(1, typeof size === 'bigint' ? Math.max(0, Number(size)) : FAILED)],
   ['reverse', ([list]) => allocating(1, sizeOf(list!))],
   ['flatten', ([list, depth]) => allocating(depth === undefined ? 1 : Number(depth), sizeOf(list!))],
   ...each('distinct sort', ([list]) => selfComparison(list!)),
