@@ -22,7 +22,8 @@ const goType = (value: JsonValue): string => {
 
 function at(object: KubeObject, path: string): JsonValue | undefined {
   let current: JsonValue | undefined = object;
-  for (const key of path.replace(/^\./, '').split('.')) current = isObject(current) ? current[key] : undefined;
+  for (const key of path.replace(/^\./, '').split('.'))
+    current = isObject(current) && Object.hasOwn(current, key) ? current[key] : undefined;
   return current;
 }
 

@@ -1,7 +1,15 @@
 import { admit } from '../../admission/chain.ts';
 import { pluginsOf } from '../../admission/plugins.ts';
 import { objectAt, objectsAt } from '../../api/fields.ts';
-import { deepCopy, deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../api/object.ts';
+import {
+  deepCopy,
+  deepEqual,
+  isObject,
+  type JsonObject,
+  type JsonValue,
+  type KubeObject,
+  setKey,
+} from '../../api/object.ts';
 import type { ReplicasPaths, Resource } from '../../api/resource.ts';
 import { withManagedFields } from '../../apply/managed-fields.ts';
 import { managedFieldsFromScale, managedFieldsOfScale } from '../../apply/scale.ts';
@@ -28,7 +36,7 @@ const split = (path: string): string[] => path.replace(/^\./, '').split('.');
 
 function at(object: JsonValue | undefined, path: readonly string[]): JsonValue | undefined {
   let current = object;
-  for (const key of path) current = isObject(current) ? current[key] : undefined;
+  for (const key of path) current = isObject(current) && Object.hasOwn(current, key) ? current[key] : undefined;
   return current;
 }
 
@@ -100,10 +108,10 @@ function withReplicas(resource: Resource, parent: KubeObject, scale: KubeObject)
   const path = split(specPathOf(resource));
   let target: JsonObject = out;
   for (const key of path.slice(0, -1)) {
-    if (!isObject(target[key])) target[key] = {};
+    if (!isObject(at(target, [key]))) setKey(target, key, {});
     target = target[key] as JsonObject;
   }
-  target[path.at(-1)!] = objectAt(scale, 'spec').replicas ?? 0;
+  setKey(target, path.at(-1)!, objectAt(scale, 'spec').replicas ?? 0);
   const version = scale.metadata.resourceVersion;
   if (version === undefined && resource.custom === undefined) delete out.metadata.resourceVersion;
   else if (version !== undefined) out.metadata.resourceVersion = version;
