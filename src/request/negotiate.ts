@@ -84,7 +84,12 @@ interface Clause {
   params: Map<string, string>;
 }
 
-const trimSpaces = (s: string) => s.replace(/^ +| +$/g, '');
+function trimSpaces(text: string): string {
+  let [start, end] = [0, text.length];
+  while (text[start] === ' ') start++;
+  while (end > start && text[end - 1] === ' ') end--;
+  return text.slice(start, end);
+}
 
 function parseClause(part: string): Clause | undefined {
   const [range = '', ...rest] = part.split(';');
@@ -107,6 +112,9 @@ function parseClause(part: string): Clause | undefined {
 const before = (a: Clause, b: Clause) =>
   a.q > b.q || (a.type !== '*' && b.type === '*') || (a.subtype !== '*' && b.subtype === '*');
 
+/** A clause passes at most this many others, which keeps the sort linear. Shorter headers get upstream's order. */
+const MAX_MOVES = 64;
+
 /** Clauses by preference. The order is not a total one, so upstream's insertion sort is part of the behaviour. */
 function parseAccept(header: string): Clause[] {
   const clauses: Clause[] = [];
@@ -114,7 +122,8 @@ function parseAccept(header: string): Clause[] {
     const clause = parseClause(trimSpaces(part));
     if (clause === undefined) continue;
     let at = clauses.length;
-    while (at > 0 && before(clause, clauses[at - 1]!)) at--;
+    const first = Math.max(0, at - MAX_MOVES);
+    while (at > first && before(clause, clauses[at - 1]!)) at--;
     clauses.splice(at, 0, clause);
   }
   return clauses;

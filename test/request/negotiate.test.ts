@@ -134,3 +134,16 @@ describe('what is only ever posted', () => {
     [`${J}${meta('PartialObjectMetadata')}`, `${J} PartialObjectMetadata v1`],
   ])('%s', (accept, expected) => expect(outcome(accept, endpoints.call)).toBe(expected));
 });
+
+// Quadratic code needs hours for these.
+describe('a very long Accept header', () => {
+  it('may have spaces anywhere', () => {
+    const spaces = ' '.repeat(5_000_000);
+    expect(outcome(`a${spaces}b,${spaces}${Y}${spaces}`, endpoints.object)).toBe(outcome(Y, endpoints.object));
+  });
+
+  it('may have clauses in ascending order', () => {
+    const clauses = Array.from({ length: 200_000 }, (_, i) => `a/b;q=${i}`);
+    expect(outcome([Y, ...clauses].join(), endpoints.object)).toBe(outcome(Y, endpoints.object));
+  });
+});
