@@ -1,7 +1,7 @@
 import { documentCache } from './aggregation/documents.ts';
 import type { TenantUid, UserInfo } from './api/identity.ts';
 import { isDefaultTenant } from './api/identity.ts';
-import { createApp } from './app.ts';
+import { createApp, createLoopbackApp } from './app.ts';
 import { Auditor } from './audit/index.ts';
 import { auditSinks } from './audit/sinks.ts';
 import { parseAuditPolicy } from './config/audit/policy.ts';
@@ -77,15 +77,15 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
     sources: metricSources(env, config.tenant.uid, shards().placement),
     auditor: auditorOf(env, options, outbound),
   };
-  const loopback = lazyApp({ ...deps, loopback: SERVER });
-  return { config, stored, fetch: lazyApp({ ...deps, fanOut, loopbackFetch: loopback }), loopback };
+  const loopback = lazyApp(() => createLoopbackApp(deps, SERVER));
+  return { config, stored, fetch: lazyApp(() => createApp({ ...deps, fanOut, loopbackFetch: loopback })), loopback };
 }
 
 /** Most isolates use only one of a server's two apps. */
-function lazyApp(deps: AppDeps): Fetch {
+function lazyApp(create: () => ReturnType<typeof createApp>): Fetch {
   let app: ReturnType<typeof createApp> | undefined;
   return async (request) => {
-    app ??= createApp(deps);
+    app ??= create();
     return app.fetch(request as Request);
   };
 }

@@ -2,7 +2,6 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { StatusError, unauthorized } from '../status/status.ts';
 import { anonymous } from './anonymous.ts';
 import { bearerToken } from './bearer.ts';
-import { loopback } from './loopback.ts';
 import { requestHeader } from './request-header.ts';
 import type { Authenticated, AuthenticationDeps, Authenticator } from './types.ts';
 import { websocketProtocol } from './websocket-protocol.ts';
@@ -10,7 +9,6 @@ import { clientCertificate } from './x509.ts';
 
 /** In the order that they are asked: the first that knows the request decides. */
 export const authenticators: readonly Authenticator[] = [
-  loopback,
   requestHeader,
   clientCertificate,
   bearerToken,

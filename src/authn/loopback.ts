@@ -1,7 +1,8 @@
 import { AUTHENTICATED, type UserInfo } from '../api/identity.ts';
-import type { Authenticator } from './types.ts';
+import type { Filter } from '../audit/filter.ts';
+import type { Metrics } from '../metrics/metrics.ts';
 
-/** Names the controller that makes an in-process call. Requests from the network never reach this authenticator. */
+/** Names the controller that makes an in-process call. Only the loopback app reads it. */
 export const CONTROLLER_HEADER = 'gunwale-controller';
 export const SCHEDULER_USER = 'system:kube-scheduler';
 
@@ -13,8 +14,14 @@ function identityOf(name: string): UserInfo {
   return { name, groups: [...accounts, AUTHENTICATED], extra: {} };
 }
 
-export const loopback: Authenticator = (request, deps) => {
-  if (deps.loopback === undefined) return undefined;
-  const controller = request.headers.get(CONTROLLER_HEADER);
-  return { user: controller === null ? deps.loopback : identityOf(controller) };
-};
+/** Takes the place of authentication in the app for the server's own calls: every request is trusted. */
+export const loopbackAuthentication =
+  (self: UserInfo): Filter<{ metrics: Metrics }> =>
+  ({ metrics }) =>
+  (c, next) => {
+    const controller = c.req.raw.headers.get(CONTROLLER_HEADER);
+    const user = controller === null ? self : identityOf(controller);
+    metrics.authenticated(user.name);
+    c.set('user', user);
+    return next();
+  };

@@ -1,5 +1,4 @@
 import { isEnabled } from '../api/features.ts';
-import type { UserInfo } from '../api/identity.ts';
 import { type Filter, timed } from '../audit/filter.ts';
 import { isSuperuser } from '../authz/index.ts';
 import type { Metrics } from '../metrics/metrics.ts';
@@ -12,9 +11,8 @@ import { constraintOf, impersonate } from './impersonation.ts';
 import { authenticate } from './index.ts';
 import type { AuthenticationDeps } from './types.ts';
 
-export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> = (deps) => async (c, next) => {
-  const { config, now, loopback, outbound = unreachable, sleep = pause } = deps;
-  const own = loopback === undefined ? {} : { loopback };
+export const authentication: Filter<{ metrics: Metrics }> = (deps) => async (c, next) => {
+  const { config, now, outbound = unreachable, sleep = pause } = deps;
   let invalid = false;
   const asked: AuthenticationDeps = {
     config,
@@ -36,7 +34,6 @@ export const authentication: Filter<{ metrics: Metrics; loopback?: UserInfo }> =
       invalid = true;
     },
     onCertificate: (expires) => deps.metrics.clientCertificate(expires - now().getTime()),
-    ...own,
   };
   const known = await authenticate(c.req.raw, asked).catch((error: unknown) => {
     deps.metrics.authenticationFailed(invalid || !(error instanceof StatusError) ? 'error' : 'failure');

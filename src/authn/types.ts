@@ -40,8 +40,6 @@ export interface TokenDeps {
 export interface AuthenticationDeps extends TokenDeps {
   /** Path of the request, which may be open to anonymous users. */
   path: string;
-  /** Identity of a call that the process makes to itself (control loops); nothing from outside can set it. */
-  loopback?: UserInfo;
   /** Told when the request is rejected for an invalid credential, as opposed to a missing one. */
   onInvalid?: () => void;
   /** Receives the expiry of a client certificate, valid or not, in ms since 1970. */

@@ -33,6 +33,6 @@ export interface AppDeps extends FilterDeps {
   deployment?: Deployment;
   /** Sees the errors of all requests. */
   onError?: (error: unknown) => void;
-  /** Identity of calls that the process makes to itself. */
+  /** Set by `createLoopbackApp` only. */
   loopback?: UserInfo;
 }

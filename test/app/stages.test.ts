@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { stages } from '../../src/app.ts';
-import { testApp } from '../support/app.ts';
+import { createApp, stages } from '../../src/app.ts';
+import { CONTROLLER_HEADER } from '../../src/authn/loopback.ts';
+import { parseConfig } from '../../src/config/index.ts';
+import { FlowControl } from '../../src/flowcontrol/index.ts';
+import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
+import { Metrics } from '../../src/metrics/metrics.ts';
+import { ADMIN, testApp } from '../support/app.ts';
 
 it('runs its stages in this order', () => {
   expect(stages.map(([name]) => name)).toEqual([
@@ -115,4 +120,19 @@ describe('paths', () => {
     const answer = await call('POST', '/api/v1/namespaces/default/configmaps', { data: { k: 'x'.repeat(3 << 20) } });
     expect([answer.status, answer.body.message]).toEqual([413, 'Request entity too large: limit is 3145728']);
   });
+});
+
+it('authenticates clients even if their app is given a loopback identity', async () => {
+  const { keyspace } = await testApp();
+  const app = createApp({
+    config: parseConfig(JSON.stringify({ tenant: { uid: 'clients', name: 'default', replicas: [1] } })),
+    keyspace: () => keyspace,
+    metrics: new Metrics(new Date()),
+    flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
+    now: () => new Date(),
+    loopback: ADMIN,
+  });
+  const headers = { [CONTROLLER_HEADER]: 'system:kube-scheduler' };
+  const response = await app.fetch(new Request('https://test/api/v1/secrets', { headers }));
+  expect([response.status, await response.text()]).toEqual([403, expect.stringContaining('system:anonymous')]);
 });

@@ -4,7 +4,7 @@ import { ApiClient, unlessMissing } from '../../durable-objects/control-loops/co
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
 import { documentCache } from '../../src/aggregation/documents.ts';
 import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
-import { createApp } from '../../src/app.ts';
+import { createLoopbackApp } from '../../src/app.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
 import { type Config, parseConfig } from '../../src/config/index.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';
@@ -20,16 +20,18 @@ const server: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 
 /** The loops' way into a server over a keyspace in memory. */
 function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outbound: Outbound): LoopConnection {
   const keyspace = () => memory;
-  const app = createApp({
-    config,
-    keyspace,
-    metrics: new Metrics(now()),
-    flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
-    now,
-    outbound,
-    documents: documentCache(),
-    loopback: server,
-  });
+  const app = createLoopbackApp(
+    {
+      config,
+      keyspace,
+      metrics: new Metrics(now()),
+      flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
+      now,
+      outbound,
+      documents: documentCache(),
+    },
+    server,
+  );
   return {
     config,
     keyspace: memory,

@@ -1,6 +1,6 @@
 import { documentCache } from '../../src/aggregation/documents.ts';
 import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
-import { createApp } from '../../src/app.ts';
+import { createApp, createLoopbackApp } from '../../src/app.ts';
 import { parseConfig } from '../../src/config/index.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';
 import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
@@ -47,7 +47,7 @@ export async function testApp(
   const config = parseConfig(JSON.stringify({ tenant: { uid, name: 'default', replicas: [1] }, ...settings }));
   const keyspace = memoryKeyspace();
   forgetPolicy(uid as TenantUid);
-  const app = createApp({
+  const all: AppDeps = {
     config,
     keyspace: () => keyspace,
     metrics: new Metrics(new Date()),
@@ -57,7 +57,8 @@ export async function testApp(
     documents: documentCache(),
     ...(outbound && { outbound }),
     ...deps,
-  });
+  };
+  const app = all.loopback ? createLoopbackApp(all, all.loopback) : createApp(all);
   const call: TestApp['call'] = async (method, path, body, headers = {}) => {
     const init: RequestInit = { method, headers: { accept: 'application/json', 'user-agent': 'test/1', ...headers } };
     if (body !== undefined) {
