@@ -1,4 +1,6 @@
 /** Entry of a process that holds replicas and no API. */
+import '../src/util/freeze-prototypes.ts';
+
 export { ReplicaGateway } from './gateway.ts';
 export { Replica } from './replica.ts';
 

@@ -2,6 +2,7 @@
  * The deployed entry point. Every isolate evaluates it within the platform's start-up limit, so the API server is imported
  * on first use; an isolate that holds only replicas never loads it.
  */
+import './util/freeze-prototypes.ts';
 import { controlLoopsClass } from '../durable-objects/control-loops/entry.ts';
 import { TelemetryObject } from '../durable-objects/telemetry/index.ts';
 import type { Bindings } from './protocol/bindings.ts';

@@ -1,5 +1,6 @@
 /** The entry point of `gunwale start`: the deployed Worker plus request multiplexing and fan-out for the local TLS proxy. */
 
+import '../../util/freeze-prototypes.ts';
 import { serve, useFanOut } from '../../deployment/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { shutdown } from '../../util/shutdown.ts';
