@@ -20,3 +20,19 @@ export function parseBool(text: string): boolean | undefined {
   if (/^(1|t|T|true|True|TRUE)$/.test(text)) return true;
   return /^(0|f|F|false|False|FALSE)$/.test(text) ? false : undefined;
 }
+
+/** Removes the leading characters that are in `cutset`. */
+export function trimLeft(text: string, cutset: string): string {
+  let start = 0;
+  while (start < text.length && cutset.includes(text[start]!)) start++;
+  return text.slice(start);
+}
+
+/** Removes the trailing characters that are in `cutset`. A pattern such as `/x+$/` would take quadratic time. */
+export function trimRight(text: string, cutset: string): string {
+  let end = text.length;
+  while (end > 0 && cutset.includes(text[end - 1]!)) end--;
+  return text.slice(0, end);
+}
+
+export const trim = (text: string, cutset: string): string => trimLeft(trimRight(text, cutset), cutset);
