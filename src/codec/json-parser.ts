@@ -1,4 +1,5 @@
 import { type JsonObject, type JsonValue, setKey } from '../api/object.ts';
+import { TOO_MANY_VALUES } from './limits.ts';
 
 /** A parsed body with what a plain tree cannot say. */
 export interface ParsedValue {
@@ -19,6 +20,7 @@ export class JsonSyntaxError extends Error {}
 
 export interface Limits {
   depth: number;
+  values: number;
   /** Total length of the paths in `duplicates` and `literals`, which can be thousands of times that of the text. */
   pathCharacters: number;
 }
@@ -48,6 +50,7 @@ export class Parser {
   readonly #text: string;
   readonly #limits: Limits;
   #pathCharacters = 0;
+  #values = 0;
   #at = 0;
   #depth = 0;
   readonly #path: string[] = [];
@@ -83,6 +86,7 @@ export class Parser {
   }
 
   #value(): JsonValue {
+    if (++this.#values > this.#limits.values) throw new JsonSyntaxError(TOO_MANY_VALUES);
     this.#space();
     const c = this.#text[this.#at];
     if (c === '{') return this.#nested(() => this.#object());

@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, rawJSON, setKey, WrittenNumber } from '../api/object.ts';
 import { type Entry, endOfString, JsonSyntaxError, type Limits, type ParsedValue, Parser } from './json-parser.ts';
+import { MAX_VALUES } from './limits.ts';
 import { decodeUtf8 } from './utf8.ts';
 
 export { type Entry, JsonSyntaxError, type ParsedValue };
@@ -17,9 +18,9 @@ export function plainValue(value: JsonValue): ParsedValue {
 /** Deepest nesting of a request. Go allows 10,000, but later stages recurse over the tree and have a 1 MB stack. */
 export const MAX_JSON_DEPTH = 1500;
 
-export const REQUEST_LIMITS: Limits = { depth: MAX_JSON_DEPTH, pathCharacters: 16 << 20 };
+export const REQUEST_LIMITS: Limits = { depth: MAX_JSON_DEPTH, pathCharacters: 8 << 20, values: MAX_VALUES };
 /** Whatever an earlier version accepted must stay readable. */
-const STORED_LIMITS: Limits = { depth: 10_000, pathCharacters: Infinity };
+const STORED_LIMITS: Limits = { depth: 10_000, pathCharacters: Infinity, values: Infinity };
 
 /**
  * Parses strict JSON, as text or as its bytes (what is no UTF-8 becomes U+FFFD). Whole numbers beyond 2^53 become bigint.
@@ -27,7 +28,7 @@ const STORED_LIMITS: Limits = { depth: 10_000, pathCharacters: Infinity };
  */
 export function parseJson(source: string | Uint8Array, limits: Limits = REQUEST_LIMITS): ParsedValue {
   const text = typeof source === 'string' ? source : decodeUtf8(source);
-  const plain = SURROGATE.test(text) ? undefined : parsePlainJson(text);
+  const plain = SURROGATE.test(text) ? undefined : parsePlainJson(text, limits.values);
   if (plain !== undefined) return plainValue(plain);
   try {
     return new Parser(text, limits).parse();
@@ -40,8 +41,8 @@ export function parseJson(source: string | Uint8Array, limits: Limits = REQUEST_
 }
 
 /** JSON text that the native parser reads as a whole: no repeated keys, and only integers of up to 15 digits. */
-export function parsePlainJson(text: string): JsonValue | undefined {
-  const keys = plainKeyCount(text);
+export function parsePlainJson(text: string, maxValues = Infinity): JsonValue | undefined {
+  const keys = plainKeyCount(text, maxValues);
   if (keys < 0) return undefined;
   const value = tryNative(text);
   return value !== undefined && countKeys(value) === keys ? value : undefined;
@@ -127,9 +128,10 @@ const COLON = 0x3a;
 
 /**
  * How many keys a JSON text writes out, or -1 when the native parser would lose something: a fraction, an exponent,
- * more than 15 digits, `-0`, or great depth. Says nothing about whether the text is well formed.
+ * more than 15 digits, `-0`, great depth, or perhaps more than `maxValues`. Says nothing about whether the text is well formed.
  */
-function plainKeyCount(text: string): number {
+function plainKeyCount(text: string, maxValues: number): number {
+  let values = 1;
   let keys = 0;
   let digits = 0;
   let depth = 0;
@@ -144,12 +146,15 @@ function plainKeyCount(text: string): number {
     } else if (digits > 0 && (c === 0x2e || c === 0x65 || c === 0x45)) return -1;
     else {
       digits = 0;
-      if (c === 0x7b || c === 0x5b) {
+      if (c === 0x2c) values++;
+      else if (c === 0x7b || c === 0x5b) {
         if (++depth > MAX_JSON_DEPTH) return -1;
+        // `}` and `]` are two after `{` and `[`.
+        if (text.charCodeAt(i + 1) !== c + 2) values++;
       } else if (c === 0x7d || c === 0x5d) depth--;
     }
   }
-  return keys;
+  return values > maxValues ? -1 : keys;
 }
 
 function countKeys(value: JsonValue): number {

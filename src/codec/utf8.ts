@@ -13,18 +13,31 @@ export function decodeUtf8(bytes: Uint8Array): string {
   return utf8.decode(marked);
 }
 
+export function utf8Length(text: string): number {
+  let bytes = text.length;
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i);
+    if (unit >= 0x80) bytes += unit < 0x800 || (unit & 0xf800) === 0xd800 ? 1 : 2;
+  }
+  return bytes;
+}
+
+/** The smallest code point that needs so many bytes. */
+const SMALLEST: readonly number[] = [0, 0, 0x80, 0x800, 0x10000];
+
 /** How many bytes the character at `at` has, or libyaml's error for them. */
 export function sequenceAt(bytes: Uint8Array, at: number): number | string {
   const first = bytes[at]!;
   if (first < 0x80) return 1;
-  const width = [0x80, 0xe0, 0xf0, 0xf8].findIndex((mask, i) => (first & mask) === [0, 0xc0, 0xe0, 0xf0][i]) + 1;
-  if (width === 0) return 'invalid leading UTF-8 octet';
+  const width = Math.clz32(~first << 24);
+  if (width < 2 || width > 4) return 'invalid leading UTF-8 octet';
   if (at + width > bytes.length) return 'incomplete UTF-8 octet sequence';
-  let code = first & [0, 0x7f, 0x1f, 0x0f, 0x07][width]!;
-  for (const octet of bytes.subarray(at + 1, at + width)) {
+  let code = first & (0x7f >> width);
+  for (let i = 1; i < width; i++) {
+    const octet = bytes[at + i]!;
     if ((octet & 0xc0) !== 0x80) return 'invalid trailing UTF-8 octet';
     code = (code << 6) | (octet & 0x3f);
   }
-  if (code < [0, 0, 0x80, 0x800, 0x10000][width]!) return 'invalid length of a UTF-8 sequence';
+  if (code < SMALLEST[width]!) return 'invalid length of a UTF-8 sequence';
   return (code >= 0xd800 && code <= 0xdfff) || code > 0x10ffff ? 'invalid Unicode character' : width;
 }

@@ -17,8 +17,10 @@ function words<T>(value: T, ...names: string[]): [string, T][] {
 
 const INTEGER = /^([-+]?)(?:(0[xX][0-9a-fA-F]+|0[bB][01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]*))$/;
 const FLOAT = /^[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?$/;
-const POINT_FLOAT = /^\.[0-9]+(?:_[0-9]+)*(?:[eE][-+]?[0-9]+)?$/;
-const BASE_60 = /^[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+(?:\.[0-9_]*)?$/;
+const POINT_FLOAT = /^\.[0-9][0-9_]*(?:[eE][-+]?[0-9]+)?$/;
+const STRAY_UNDERSCORE = /_(?![0-9])/;
+const BASE_60 = /^[-+]?[0-9][0-9_]*:[0-9:]*(?:\.[0-9_]*)?$/;
+const NOT_BASE_60 = /:(?![0-5]?[0-9](?![0-9]))/;
 const TIMESTAMP =
   /^[0-9]{4}-(?:0?[1-9]|1[0-2])-(?:0?[1-9]|[12][0-9]|3[01])(?:[Tt][0-9]{1,2}:[0-9]{1,2}:[0-9]{1,2}(?:\.[0-9]+)?(?:Z|[-+][0-9]{2}:[0-9]{2})| [0-9]{1,2}:[0-9]{1,2}:[0-9]{1,2}(?:\.[0-9]+)?)?$/;
 
@@ -27,7 +29,7 @@ export function resolvePlain(text: string): Scalar {
   const word = WORDS.get(text);
   if (word !== undefined) return word;
   const first = text[0] as string;
-  if (first === '.') return POINT_FLOAT.test(text) ? floatOrText(text) : text;
+  if (first === '.') return POINT_FLOAT.test(text) && !STRAY_UNDERSCORE.test(text) ? floatOrText(text) : text;
   if (!/[-+0-9]/.test(first)) return text;
   const digits = text.replaceAll('_', '');
   return parseInteger(digits) ?? (FLOAT.test(digits) ? floatOrText(text) : text);
@@ -50,17 +52,22 @@ export function tagOf(text: string): string {
 
 /** Whether a string written plain reads back as that string, also by readers that know base 60 and timestamps. */
 export function readsAsText(text: string): boolean {
-  return typeof resolvePlain(text) === 'string' && !BASE_60.test(text) && !TIMESTAMP.test(text);
+  return (
+    typeof resolvePlain(text) === 'string' && (!BASE_60.test(text) || NOT_BASE_60.test(text)) && !TIMESTAMP.test(text)
+  );
 }
 
 function parseInteger(text: string): number | bigint | undefined {
   const found = INTEGER.exec(text);
   if (found === null) return undefined;
   const [, sign, prefixed, octal, decimal] = found;
-  const magnitude = BigInt(prefixed ?? (octal === undefined ? (decimal as string) : `0o${octal}`));
+  const digits = prefixed ?? (octal === undefined ? (decimal as string) : `0o${octal}`);
+  const rough = Number(digits);
+  if (Number.isSafeInteger(rough)) return sign === '-' ? 0 - rough : rough;
+  // BigInt takes more than linear time.
+  if (rough > 2 ** 64) return undefined;
+  const magnitude = BigInt(digits);
   const value = sign === '-' ? -magnitude : magnitude;
-  const narrow = Number(value);
-  if (Number.isSafeInteger(narrow)) return narrow;
   if (value < -(2n ** 63n) || value >= 2n ** 64n) return undefined;
-  return value < 2n ** 63n ? value : narrow;
+  return value < 2n ** 63n ? value : Number(value);
 }

@@ -1,112 +1,46 @@
-import {
-  Composer,
-  type CST,
-  type Document,
-  isAlias,
-  isCollection,
-  isMap,
-  isScalar,
-  isSeq,
-  LineCounter,
-  type ParsedNode,
-  Parser,
-  type YAMLMap,
-  type YAMLSeq,
-} from 'yaml';
-import { isObject, type JsonObject, type JsonValue, sortedMap } from '../api/object.ts';
+import { isObject, type JsonObject, type JsonValue, membersInOrder, setKey } from '../api/object.ts';
+import { fromBase64 } from '../util/base64.ts';
 import { floatText, throughJson } from '../util/go-numbers.ts';
 import type { ParsedValue } from './json.ts';
 import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from './json.ts';
-import { decodeUtf8 } from './utf8.ts';
-import { dropImpliedBreak, normalizeBreaks, restoreSeparators, separatorsAsFeeds } from './yaml-breaks.ts';
+import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES, TOO_MANY_VALUES } from './limits.ts';
+import { decodeUtf8, utf8Length } from './utf8.ts';
+import { type NodeKind, type Tag, YamlDocument } from './yaml-document.ts';
 import { decodeYaml } from './yaml-encoding.ts';
-import { faultText, goSyntax } from './yaml-faults.ts';
-import { allowAsLibyaml, unindentedTokens } from './yaml-lenient.ts';
+import { goSyntax, YamlSyntaxError } from './yaml-faults.ts';
 import { resolvePlain, type Scalar, tagOf } from './yaml-scalars.ts';
-import { tabFault } from './yaml-tabs.ts';
 
 export { stringifyYaml } from './yaml-print.ts';
-
-/** Malformed YAML; the message is of upstream's form (`yaml: line 2: …`). */
-export class YamlSyntaxError extends Error {}
-
-const CORE = 'tag:yaml.org,2002:';
+export { YamlSyntaxError };
 
 /**
  * Parses the first document of a YAML 1.1 stream as sigs.k8s.io/yaml does; an empty stream is null. Each repeated key
  * is a finding in `strict` (`line 2: key "a" already set in map`), and the last one counts. Throws
- * {@link YamlSyntaxError}.
+ * {@link YamlSyntaxError}, also if aliases and merges expand the document beyond the limits of a request.
  */
 export function parseYaml(source: string | Uint8Array): ParsedValue {
   const text = typeof source === 'string' ? source.replace(/^\ufeff/, '') : decodeYaml(source);
   if (typeof text !== 'string') throw new YamlSyntaxError(`yaml: ${text.error}`);
-  const json = readsAsJson(text) ? parsePlainJson(text) : undefined;
-  if (json !== undefined) return plainValue(sortedTree(json));
-  const normalized = normalizeBreaks(text);
-  const lines = new LineCounter();
+  const json = text.startsWith('{') && !NOT_AS_IN_JSON.test(text) ? parsePlainJson(text, MAX_VALUES) : undefined;
+  if (json !== undefined) return plainValue(sortKeys(json));
   try {
-    const root = firstDocument(separatorsAsFeeds(normalized), lines);
-    if (root === null) return plainValue(null);
-    dropImpliedBreak(root, normalized);
-    restoreSeparators(root, normalized);
-    const reader = new Reader(lines);
-    const value = reader.value(root);
-    return { ...plainValue(value), strict: reader.repeated };
+    const reader = new Reader(new YamlDocument(text));
+    return { ...plainValue(reader.value(0)), strict: reader.repeated };
   } catch (error) {
     if (error instanceof RangeError) throw new YamlSyntaxError('yaml: exceeded max depth');
     throw error;
   }
 }
 
-/** Clients send JSON where YAML is asked for: text that means the same in both, if it is JSON at all. */
-function readsAsJson(text: string): boolean {
-  return ONE_LINE.test(text) && !FOREIGN_ESCAPE.test(text) && !LONG_KEY.test(text);
-}
+/** kubectl sends JSON where YAML is asked for. It means the same in both, but for these line breaks and lone surrogates. */
+const NOT_AS_IN_JSON = /[\x85\u2028\u2029]|\\u[dD]/;
 
-const ONE_LINE = /^\{[\x20-\x7e]*\n?$/;
-const FOREIGN_ESCAPE = /\\[/u]/;
-/** YAML looks only so far for the colon. */
-const LONG_KEY = /"[^"]{1000,}" *:/;
-
-function sortedTree(value: JsonValue): JsonValue {
-  if (Array.isArray(value)) return value.map(sortedTree);
+/** Reuses the parts of the tree that are in order. */
+function sortKeys(value: JsonValue): JsonValue {
+  if (Array.isArray(value)) for (let i = 0; i < value.length; i++) value[i] = sortKeys(value[i]!);
   if (!isObject(value)) return value;
-  return sortedMap(Object.keys(value).map((key) => [key, sortedTree(value[key] ?? null)]));
-}
-
-type YamlNode = ParsedNode;
-
-function compose(tokens: Iterable<CST.Token>, text: string): Document.Parsed | undefined {
-  const composer = new Composer({ version: '1.1', schema: 'failsafe', uniqueKeys: false, prettyErrors: false });
-  const document = composer.compose(tokens, true, text.length).next().value ?? undefined;
-  if (document !== undefined && document.errors.length > 0) allowAsLibyaml(document, text);
-  return document;
-}
-
-function firstDocument(text: string, lines: LineCounter): YamlNode | null {
-  let document = compose(new Parser(lines.addNewLine).parse(text), text);
-  if (document === undefined) return null;
-  if (document.errors.some(({ code }) => code === 'MISSING_CHAR' || code === 'BAD_INDENT')) {
-    const lenient = compose(unindentedTokens(text), text);
-    if (lenient?.errors.length === 0) document = lenient;
-  }
-  const root = document.contents as YamlNode | null;
-  // What follows the end of a map or list in braces belongs to no one who reads one document.
-  const end = isCollection(root) && root.flow ? (root.range?.[1] ?? text.length) : text.length;
-  const faults = document.errors.filter(({ code, pos }) => code !== 'UNEXPECTED_TOKEN' || pos[0] < end);
-  const tab = text.includes('\t') ? tabFault(text) : undefined;
-  if (tab !== undefined && tab.line < end && !faults.some(({ pos }) => pos[0] < tab.line)) {
-    throw new YamlSyntaxError(`yaml: ${tab.message}`);
-  }
-  if (faults.length > 0) {
-    // The library takes an exhausted stack for a fault of the document's.
-    if (/call stack/i.test(faults[0]!.message)) throw new YamlSyntaxError('yaml: exceeded max depth');
-    throw new YamlSyntaxError(`yaml: ${faultText(faults, text, lines)}`);
-  }
-  if (document.directives?.yaml.explicit && document.directives.yaml.version !== '1.1') {
-    throw new YamlSyntaxError('yaml: found incompatible YAML document');
-  }
-  return root;
+  for (const key of Object.keys(value)) if (typeof value[key] === 'object') setKey(value, key, sortKeys(value[key]));
+  return membersInOrder(value);
 }
 
 /** Values read before aliases are looked at, and the share of them that may come from aliases (go-yaml's bounds). */
@@ -120,135 +54,144 @@ function allowedShare(read: number): number {
   return read >= TOO_MANY ? 0.1 : 0.99 - (0.89 * (read - MANY)) / (TOO_MANY - MANY);
 }
 
+/** Builds the tree of a document. A node is read once for each alias that leads to it, and counted each time. */
 class Reader {
   readonly repeated: string[] = [];
-  readonly #lines: LineCounter;
-  readonly #anchors = new Map<string, YamlNode>();
-  readonly #open = new Set<YamlNode>();
+  readonly #document: YamlDocument;
+  readonly #open = new Set<number>();
   #aliasDepth = 0;
   #aliased = 0;
   #read = 0;
+  #values = 0;
+  #bytes = 0;
 
-  constructor(lines: LineCounter) {
-    this.#lines = lines;
+  constructor(document: YamlDocument) {
+    this.#document = document;
   }
 
-  value(node: YamlNode | null): JsonValue {
-    this.#count();
-    if (node === null) return null;
-    if (isAlias(node)) return this.#through(node.source, (target) => this.value(target));
-    this.#anchor(node);
-    if (isScalar(node)) return finite(scalar(node));
-    return this.#within(node, () => {
-      if (isSeq(node)) return (node as YAMLSeq<YamlNode>).items.map((item) => this.value(item));
-      const out = new Map<string, JsonValue>();
-      this.#pairs(node as YAMLMap<YamlNode, YamlNode | null>, out);
-      return sortedMap([...out]) as JsonObject;
-    });
+  value(node: number): JsonValue {
+    const kind = this.#visit(node);
+    if (kind === 'alias') return this.#through(node, (target) => this.value(target));
+    this.#countValue();
+    if (kind !== 'list' && kind !== 'map') return finite(this.#scalar(node));
+    this.#enter(node);
+    const value = kind === 'list' ? this.#items(node) : membersInOrder(this.#pairs(node, {}));
+    this.#open.delete(node);
+    return value;
   }
 
-  #count(): void {
+  #visit(node: number): NodeKind {
     this.#read++;
     if (this.#aliasDepth > 0) this.#aliased++;
     if (this.#aliased > MIN_ALIASED && this.#read > MIN_READ && this.#aliased / this.#read > allowedShare(this.#read)) {
       throw new YamlSyntaxError('yaml: document contains excessive aliasing');
     }
+    return this.#document.kind(node);
   }
 
-  #anchor(node: YamlNode): void {
-    const { anchor } = node as { anchor?: string };
-    if (anchor !== undefined) this.#anchors.set(anchor, node);
+  #countValue(): void {
+    if (++this.#values > MAX_VALUES) throw new YamlSyntaxError(`yaml: ${TOO_MANY_VALUES}`);
   }
 
-  #through<T>(name: string, read: (target: YamlNode) => T): T {
-    const target = this.#anchors.get(name);
-    if (target === undefined) throw new YamlSyntaxError(`yaml: unknown anchor '${name}' referenced`);
-    if (this.#open.has(target)) throw new YamlSyntaxError(`yaml: anchor '${name}' value contains itself`);
+  #enter(node: number): void {
+    if (this.#open.size >= MAX_JSON_DEPTH) throw new YamlSyntaxError('yaml: exceeded max depth');
+    this.#open.add(node);
+  }
+
+  #through<T>(alias: number, read: (target: number) => T): T {
+    const target = this.#document.target(alias);
+    if (this.#open.has(target))
+      throw new YamlSyntaxError(`yaml: anchor '${this.#document.text(alias)}' value contains itself`);
     this.#aliasDepth++;
     const value = read(target);
     this.#aliasDepth--;
     return value;
   }
 
-  #within<T>(node: YamlNode, read: () => T): T {
-    if (this.#open.size >= MAX_JSON_DEPTH) throw new YamlSyntaxError('yaml: exceeded max depth');
-    this.#open.add(node);
-    const value = read();
-    this.#open.delete(node);
-    return value;
+  #scalar(node: number): Scalar {
+    const document = this.#document;
+    const text = document.text(node);
+    this.#bytes += utf8Length(text);
+    if (this.#aliased > 0 && this.#bytes > MAX_BODY_BYTES)
+      throw new YamlSyntaxError(`yaml: aliases expand the document beyond the limit of ${MAX_BODY_BYTES} bytes`);
+    const tag = document.tag(node);
+    if (tag !== undefined) return tagged(text, tag);
+    return document.kind(node) === 'plain' ? resolvePlain(text) : text;
   }
 
-  #pairs(map: YAMLMap<YamlNode, YamlNode | null>, out: Map<string, JsonValue>): void {
-    for (const { key, value } of map.items) {
-      if (isMergeKey(key)) {
-        this.#merge(value, out);
-        continue;
+  #items(list: number): JsonValue[] {
+    const items: JsonValue[] = this.#document.children(list);
+    for (let i = 0; i < items.length; i++) items[i] = this.value(items[i] as number);
+    return items;
+  }
+
+  #pairs(map: number, out: JsonObject): JsonObject {
+    const document = this.#document;
+    for (let key = map + 1; key < document.end(map); ) {
+      const member = document.end(key);
+      if (this.#isMergeKey(key)) this.#merge(member, out);
+      else {
+        const { name, isString } = this.#key(key, member);
+        const value = this.value(member);
+        if (Object.hasOwn(out, name) && this.repeated.length < MAX_FINDINGS) {
+          const shown = isString ? JSON.stringify(name) : name;
+          this.repeated.push(`line ${document.line(member) + 1}: key ${shown} already set in map`);
+        }
+        setKey(out, name, value);
       }
-      const name = this.#key(key, value);
-      const read = this.value(value);
-      const { text, shown } = name;
-      if (out.has(text)) this.repeated.push(`line ${this.#lineOf(key)}: key ${shown} already set in map`);
-      out.set(text, read);
+      key = document.end(member);
     }
+    return out;
   }
 
-  #merge(node: YamlNode | null, out: Map<string, JsonValue>): void {
-    if (node !== null && isAlias(node)) this.#through(node.source, (target) => this.#merge(target, out));
-    else if (isMap(node)) {
-      this.#anchor(node);
-      this.#within(node, () => this.#pairs(node as YAMLMap<YamlNode, YamlNode | null>, out));
-    } else if (isSeq(node)) {
-      for (const item of (node as YAMLSeq<YamlNode>).items.toReversed()) this.#merge(item, out);
-    } else throw new YamlSyntaxError('yaml: map merge requires map or sequence of maps as the value');
+  #isMergeKey(key: number): boolean {
+    const document = this.#document;
+    return document.kind(key) === 'plain' && document.text(key) === '<<' && (document.tag(key) ?? 'merge') === 'merge';
   }
 
-  /** A key as JSON has it, and as Go shows it in an error. */
-  #key(node: YamlNode, member: YamlNode | null): { text: string; shown: string } {
-    const target = isAlias(node) ? this.#through(node.source, (found) => found) : node;
-    if (target !== null && !isScalar(target)) {
-      throw new YamlSyntaxError(`yaml: invalid map key: ${goSyntax(this.value(target))}`);
+  #merge(node: number, out: JsonObject): void {
+    const kind = this.#visit(node);
+    if (kind === 'alias') {
+      this.#through(node, (target) => this.#merge(target, out));
+      return;
     }
-    if (target !== null) this.#anchor(target);
-    const value = target === null ? null : scalar(target);
+    if (kind !== 'map' && kind !== 'list')
+      throw new YamlSyntaxError('yaml: map merge requires map or sequence of maps as the value');
+    this.#countValue();
+    this.#enter(node);
+    if (kind === 'map') this.#pairs(node, out);
+    else for (const item of this.#document.children(node).reverse()) this.#merge(item, out);
+    this.#open.delete(node);
+  }
+
+  /** A key as JSON has it. */
+  #key(node: number, member: number): { name: string; isString: boolean } {
+    const kind = this.#visit(node);
+    if (kind === 'alias') return this.#through(node, (target) => this.#key(target, member));
+    if (kind === 'map' || kind === 'list')
+      throw new YamlSyntaxError(`yaml: invalid map key: ${goSyntax(this.value(node))}`);
+    const value = this.#scalar(node);
     if (value === null) {
       const read = this.value(member);
       const shown = read === null ? '<nil>' : goSyntax(read);
       throw new YamlSyntaxError(`unsupported map key of type: %!s(<nil>), key: <nil>, value: ${shown}`);
     }
-    const text = keyText(value, String(target?.value));
-    return { text, shown: typeof value === 'string' ? JSON.stringify(value) : text };
-  }
-
-  #lineOf(node: YamlNode): number {
-    return this.#lines.linePos(node.range?.[0] ?? 0).line;
+    return { name: keyText(value, this.#document.text(node)), isString: typeof value === 'string' };
   }
 }
 
-function isMergeKey(key: YamlNode): boolean {
-  return (
-    isScalar(key) && key.value === '<<' && key.type === 'PLAIN' && (key.tag === undefined || key.tag === `${CORE}merge`)
-  );
-}
-
-function scalar(node: { value: unknown; type?: string; tag?: string }): Scalar {
-  const text = String(node.value);
-  const { tag } = node;
-  if (!text.isWellFormed()) throw new YamlSyntaxError('yaml: found invalid Unicode character escape code');
-  if (tag === undefined) return node.type === 'PLAIN' ? resolvePlain(text) : text;
-  if (tag === `${CORE}binary`) return binary(text);
-  if (!tag.startsWith(CORE) || tag === `${CORE}str` || tag === `${CORE}timestamp`) return text;
-  const wanted = tag.slice(CORE.length);
-  if (!['bool', 'int', 'float', 'null'].includes(wanted)) return text;
+function tagged(text: string, tag: Tag): Scalar {
+  if (tag === 'binary') return binary(text);
+  if (tag === 'str' || tag === 'merge') return text;
   const actual = tagOf(text);
-  if (actual === 'int' && wanted === 'float') return Number(resolvePlain(text));
-  if (actual !== wanted) throw new YamlSyntaxError(`yaml: cannot decode !!${actual} \`${text}\` as a !!${wanted}`);
+  if (actual === 'int' && tag === 'float') return Number(resolvePlain(text));
+  if (actual !== tag) throw new YamlSyntaxError(`yaml: cannot decode !!${actual} \`${text}\` as a !!${tag}`);
   return resolvePlain(text);
 }
 
 function binary(text: string): string {
   try {
-    const bytes = Uint8Array.from(atob(text.replace(/\s/g, '')), (c) => c.charCodeAt(0));
-    return decodeUtf8(bytes);
+    return decodeUtf8(fromBase64(text));
   } catch {
     throw new YamlSyntaxError('yaml: !!binary value contains invalid base64 data');
   }

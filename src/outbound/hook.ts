@@ -1,5 +1,5 @@
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import { JsonSyntaxError, parseJson } from '../codec/json.ts';
+import { JsonSyntaxError, parseJson, REQUEST_LIMITS } from '../codec/json.ts';
 import { parseYaml, YamlSyntaxError } from '../codec/yaml.ts';
 
 /** Why a hook gave no usable answer; `code` is that of its answer, or of the Status that upstream makes of the failure. */
@@ -12,6 +12,8 @@ export class HookError extends Error {
 }
 /** Go prints only so much of a body in an error. */
 const MAX_SHOWN = 2048;
+/** A conversion webhook returns a page of stored objects, with up to one value in two bytes. */
+const RESPONSE_LIMITS: typeof REQUEST_LIMITS = { ...REQUEST_LIMITS, values: 1_000_000 };
 
 /** client-go cleans the path of a hook's URL, as Go's path.Join does. envtest relies on it: its paths start with `//`. */
 export function withCleanPath(url: string): string {
@@ -93,7 +95,7 @@ function asKind(answer: JsonObject, review: JsonObject): JsonObject {
 /** What a body says: JSON, or YAML, which client-go takes as well. */
 function parsed(body: string): JsonValue {
   try {
-    return parseJson(body).value;
+    return parseJson(body, RESPONSE_LIMITS).value;
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
     return parseYaml(body).value;

@@ -134,7 +134,7 @@ describe('JSON where YAML is asked for', () => {
     const repeated = fc.tuple(body, body).map(([a, b]) => `${a.slice(0, -1)},${b.slice(1)}`);
     fc.assert(
       fc.property(fc.oneof(body, repeated), fc.constantFrom('', '\n', ' x', '}'), (text, end) => {
-        const lines = (said: string) => said.replace(/line \d+/g, 'line');
+        const lines = (said: string) => said.replace(/line \d+: /g, '');
         expect(lines(read(text + end))).toBe(lines(read(`\n${text}${end}`)));
       }),
       { numRuns: 2_000 },

@@ -1,0 +1,38 @@
+/** Bounds on what a request may decode to. Time and memory follow the number of values, which bytes alone do not bound. */
+import type { JsonValue } from '../api/object.ts';
+
+/** Twice what etcd takes, as upstream. */
+export const MAX_BODY_BYTES: number = 3 * 1024 * 1024;
+/** Maps, lists and scalars; keys do not count. The largest CRDs in common use have about 20,000. */
+export const MAX_VALUES = 200_000;
+export const TOO_MANY_VALUES = `exceeded the limit of ${MAX_VALUES} values (maps, lists and scalars)`;
+
+/** Unknown and repeated fields that are reported, as upstream. */
+export const MAX_FINDINGS = 100;
+
+export interface TreeSize {
+  values: number;
+  /** Total length of keys and strings. */
+  characters: number;
+}
+
+/** Does not recurse, since stored objects may nest to any depth. */
+export function treeSize(root: JsonValue): TreeSize {
+  const size: TreeSize = { values: 0, characters: 0 };
+  const pending: Exclude<JsonValue, string | number | bigint | boolean | null>[] = [];
+  const count = (value: JsonValue | undefined): void => {
+    size.values++;
+    if (typeof value === 'string') size.characters += value.length;
+    else if (typeof value === 'object' && value !== null) pending.push(value);
+  };
+  count(root);
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
+    if (Array.isArray(next)) for (const item of next) count(item);
+    else
+      for (const key in next) {
+        size.characters += key.length;
+        count(next[key]);
+      }
+  }
+  return size;
+}
