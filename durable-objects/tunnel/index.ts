@@ -17,6 +17,7 @@ import { broken, notConnected, responseOf } from './response.ts';
 
 /** Each may hold a window of unread data. */
 const MAX_CALLS = 250;
+const REVOKED = 'the credential of its agent was revoked';
 
 export class Tunnel extends DurableObject<unknown> {
   #connection: AgentConnection | undefined;
@@ -38,7 +39,7 @@ export class Tunnel extends DurableObject<unknown> {
     if (pathname === '/connect') return this.#connect();
     if (pathname === '/stream') return this.#join(searchParams);
     if (pathname === '/status') return Response.json(this.#status());
-    if (pathname === '/disconnect') return this.#disconnect();
+    if (pathname === '/disconnect') return this.#disconnect(searchParams.get('reason') ?? REVOKED);
     return new Response(null, { status: 404 });
   }
 
@@ -88,10 +89,10 @@ export class Tunnel extends DurableObject<unknown> {
     return { connected: true, connectedAt: new Date(live.connectedAt).toISOString(), calls: live.calls };
   }
 
-  #disconnect(): Response {
-    this.#drop('the credential of its agent was revoked');
+  #disconnect(reason: string): Response {
+    this.#drop(reason);
     // Nothing else ends sockets that the runtime has joined.
-    if (this.#hasJoinedSockets) setTimeout(() => this.ctx.abort('the credential of the node was revoked'), 100);
+    if (this.#hasJoinedSockets) setTimeout(() => this.ctx.abort(reason), 100);
     return new Response(null, { status: 204 });
   }
 

@@ -9,6 +9,7 @@ import { declareKubeconfig } from './cluster/kubeconfig.ts';
 import { declareRevoke } from './cluster/revoke.ts';
 import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
+import { declareResume, declareSuspend } from './cluster/suspend.ts';
 import { declareUpdate } from './cluster/update.ts';
 import { declareConsole } from './console.ts';
 import { declareAddons } from './node/addons.ts';
@@ -36,6 +37,8 @@ export const managementCommands: Declare[] = [
     declareList,
     declareGet,
     declareUpdate,
+    declareSuspend,
+    declareResume,
     declareDelete,
     declareEncrypt,
     ...clusterCommands,

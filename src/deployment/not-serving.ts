@@ -7,6 +7,9 @@ export const noSuchCluster = (name: string): StatusError => notFound({ group: TE
 /** The error for a request to a cluster that is in a state, or has no settings yet. */
 export function notServing(name: string, state: StoredSettings['state']): StatusError {
   if (state === 'deleted') return noSuchCluster(name);
+  // Without Retry-After, so that clients report it at once.
+  if (state === 'suspended')
+    return serviceUnavailable(`cluster "${name}" is suspended: "gunwale cluster resume ${name}" starts it again`);
   if (state === undefined && name === 'default')
     return serviceUnavailable('The cluster has not been created yet: run "gunwale deploy" to create it.');
   // The operator token would have created it.

@@ -20,6 +20,7 @@ import type { Deployment, TenantRef } from '../tenants/tenant.ts';
 import { configOf } from '../tenants/tenant-config.ts';
 import { type Environment, type Platform, requireRootKey } from './environment.ts';
 import { notServing } from './not-serving.ts';
+import { type SettingsSource, unlessSuspended, whileSuspended } from './suspension.ts';
 
 /** Estimated size of a tenant's server and keyspace client. Policy and record caches count themselves. */
 const BASE_BYTES = 96 << 10;
@@ -55,6 +56,7 @@ export class TenantRuntime {
   /** For requests to a tenant that was not serving when last seen: without credentials, and with them. */
   readonly #searches = unauthenticatedBudget();
   readonly #rereads = new PacedReads<void, Server | undefined>(async () => [await this.server(currentPolicy)]);
+  readonly #whileSuspended = whileSuspended();
   #ref: TenantRef;
   #connection: (() => KeyspaceView) | undefined;
   #instruments: Instruments | undefined;
@@ -82,6 +84,11 @@ export class TenantRuntime {
   /** Undefined until the first server is built. */
   get instruments(): Instruments | undefined {
     return this.#instruments;
+  }
+
+  /** As last seen. */
+  get suspended(): boolean {
+    return this.#latest?.server.stored?.state === 'suspended';
   }
 
   get bytes(): number {
@@ -146,7 +153,7 @@ export class TenantRuntime {
   async server(source: PolicySource = policyFor): Promise<Server | undefined> {
     let record: StoredRecord | undefined;
     try {
-      record = (await source(this.#ref.uid, this.keyspace())).settings;
+      record = (await this.#settingsSource(source)(this.#ref.uid, this.keyspace())).settings;
       this.#dataKeys.note(record);
     } catch (error) {
       this.noteError(error);
@@ -154,6 +161,11 @@ export class TenantRuntime {
     }
     this.#absent = record === undefined && this.configured === undefined;
     return this.#absent ? undefined : this.serverFor(record);
+  }
+
+  #settingsSource(source: PolicySource): SettingsSource {
+    if (this.#latest !== undefined) return this.suspended ? this.#whileSuspended : source;
+    return unlessSuspended(source, async (record) => (await this.serverFor(record)).stored?.state === 'suspended');
   }
 
   /** A server for this settings record or a newer one. */
@@ -215,7 +227,7 @@ export class TenantRuntime {
   /** The server if the tenant is serving. A cached or passive read may be behind, so only a quorum can say that it is not. */
   async servingServer(credentials = true): Promise<Server | undefined> {
     if (this.deleted) return undefined;
-    const cached = this.#absent ? undefined : await this.server();
+    const cached = this.#absent || this.suspended ? undefined : await this.server();
     if (isServing(cached)) return cached;
     if (this.deleted || !(credentials || this.#searches.take(Date.now()))) return undefined;
     const current = await this.#rereads.read();

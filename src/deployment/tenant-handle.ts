@@ -18,9 +18,10 @@ const WAKE_LOOPS: WorkItem[] = [{ loop: 'namespace', item: 'default' }];
 const configurationOf = ({ settings, inherited, deployment, keys, nodeAgents }: StoredSettings): string =>
   JSON.stringify([settings, inherited, deployment, keys, nodeAgents]);
 
-/** A change of settings and the end of a restore are to a tenant what a restart is to kube-apiserver. */
+/** A change of settings and the end of a restore or suspension are to a tenant what a restart is to kube-apiserver. */
 const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>
-  after.state === undefined && (before.state === 'restoring' || configurationOf(before) !== configurationOf(after));
+  after.state === undefined &&
+  (before.state === 'restoring' || before.state === 'suspended' || configurationOf(before) !== configurationOf(after));
 
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
 export class TenantHandle implements Tenant {
@@ -52,7 +53,10 @@ export class TenantHandle implements Tenant {
 
   api(request: Request): Promise<Response> {
     const runtime = this.#runtime();
-    return runtime.call(request, async () => (await runtime.server()) ?? runtime.server(currentPolicy));
+    return runtime.call(request, async () => {
+      const server = (await runtime.server()) ?? (await runtime.server(currentPolicy));
+      return runtime.suspended ? undefined : server;
+    });
   }
 
   async updateSettings(change: SettingsChange, alongside: Operation[] = []): Promise<StoredSettings> {

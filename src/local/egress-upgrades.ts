@@ -53,6 +53,7 @@ export class Upgrade {
   readonly #client: Duplex;
   readonly #target: EgressTarget;
   readonly #agents: EgressAgents;
+  #reply: Reply | undefined;
 
   constructor(request: IncomingMessage, client: Duplex, target: EgressTarget, agents: EgressAgents) {
     this.#request = request;
@@ -76,6 +77,12 @@ export class Upgrade {
       default:
         return this.#passOn();
     }
+  }
+
+  /** Ends both sides at once. The end of one side alone leaves the other half open. */
+  close(): void {
+    this.#client.destroy();
+    (this.#reply?.peer ?? this.#reply?.answer)?.destroy();
   }
 
   async #passOn(): Promise<void> {
@@ -153,7 +160,8 @@ export class Upgrade {
     const cancel = (): ClientRequest => out.destroy();
     this.#client.on('end', cancel).on('close', cancel);
     try {
-      return await replyTo(out);
+      this.#reply = await replyTo(out);
+      return this.#reply;
     } catch (error) {
       if (mayRetry && this.#client.readable && isStale(out, error as Error)) return this.#ask(request, false);
       throw new Error(failureOf(error as Error, this.#target));

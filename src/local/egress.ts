@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type RequestListener, type ServerRe
 import { createServer as createSecureServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import {
+  type EgressClose,
   type EgressTarget,
   FAILURE_HEADER,
   GUARDED_KEY_HEADER,
@@ -13,6 +14,7 @@ import {
 } from '../outbound/egress-protocol.ts';
 import type { KeyPair } from '../tenants/pki.ts';
 import { EgressAgents } from './egress-agents.ts';
+import { OpenCalls } from './egress-calls.ts';
 import { failureOf } from './egress-failures.ts';
 import { headersOf, isStale, openPeer } from './egress-requests.ts';
 import { failUpgrade, Upgrade } from './egress-upgrades.ts';
@@ -40,8 +42,19 @@ export async function openEgress(
   const agents = new EgressAgents();
   const isOwn = (request: IncomingMessage) =>
     sameKey(String(request.headers[KEY_HEADER] ?? request.headers[GUARDED_KEY_HEADER] ?? ''), key);
+  const calls = new OpenCalls();
+  const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const target = targetOf(request);
+    if ('close' in target) {
+      calls.close(target.close);
+      response.writeHead(204).end();
+      return;
+    }
+    calls.add(target.tenant, response, () => response.destroy());
+    await forward(request, response, target, agents);
+  };
   const serve: RequestListener = (request, response) => {
-    if (isOwn(request)) forward(request, response, agents).catch((error: Error) => fail(response, error.message));
+    if (isOwn(request)) handle(request, response).catch((error: Error) => fail(response, error.message));
     else response.writeHead(403, { [REFUSED_HEADER]: WRONG_KEY }).end();
   };
   const options = { maxHeaderSize: MAX_HEADER_BYTES, requestTimeout: 0 };
@@ -52,8 +65,11 @@ export async function openEgress(
     client.on('error', () => client.destroy()).on('close', () => upgraded.delete(client));
     client.unshift(head);
     try {
-      if (isOwn(request)) await new Upgrade(request, client, targetOf(request), agents).serve();
-      else client.destroy();
+      const target = isOwn(request) ? targetOf(request) : undefined;
+      if (target === undefined || 'close' in target) return void client.destroy();
+      const upgrade = new Upgrade(request, client, target, agents);
+      calls.add(target.tenant, client, () => upgrade.close());
+      await upgrade.serve();
     } catch (error) {
       failUpgrade(client, (error as Error).message);
     }
@@ -77,15 +93,20 @@ function sameKey(given: string, key: string): boolean {
   return a.length === b.length && timingSafeEqual(a, b);
 }
 
-function targetOf(request: IncomingMessage): EgressTarget {
+function targetOf(request: IncomingMessage): EgressTarget | EgressClose {
   const sent = JSON.parse(Buffer.from(String(request.headers[TARGET_HEADER]), 'base64').toString()) as
     | EgressTarget
+    | EgressClose
     | { guarded: EgressTarget };
   return 'guarded' in sent ? sent.guarded : sent;
 }
 
-async function forward(request: IncomingMessage, response: ServerResponse, agents: EgressAgents): Promise<void> {
-  const target = targetOf(request);
+async function forward(
+  request: IncomingMessage,
+  response: ServerResponse,
+  target: EgressTarget,
+  agents: EgressAgents,
+): Promise<void> {
   const length = Number(request.headers['content-length'] ?? Number.NaN);
   const isKept = length <= MAX_KEPT_BODY || !('transfer-encoding' in request.headers || length > 0);
   const body = isKept ? await bodyOf(request) : undefined;

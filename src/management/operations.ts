@@ -1,7 +1,7 @@
 /** The two ways a feature joins the management API: as a subresource of `Cluster`, and as a step of its controller. */
 import type { UserInfo } from '../api/identity.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import type { ClusterObject, ClusterStatus } from '../tenants/cluster-resource.ts';
+import type { ClusterCondition, ClusterObject, ClusterStatus } from '../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../tenants/tenant.ts';
 
 export interface ManagedCluster {
@@ -25,6 +25,7 @@ export type Subresource = Partial<
 export interface StepResult {
   /** Merged into the object's status. */
   status?: Partial<ClusterStatus>;
+  conditions?: Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>[];
   /** What is still in progress. The controller runs the step again soon. */
   pending?: string;
   /** When the step is next due, in ms since the epoch. */

@@ -33,7 +33,7 @@ export function clusterOutbound(env: Bindings, config: Config, keyspace: () => K
     config,
     keyspace,
     tunnels: new Tunnels(env, config.tenant.uid),
-    direct: outboundOf(env, config.egress),
+    direct: outboundOf(env, config.egress, config.tenant.uid),
   };
   return (request) => {
     const { via } = request;

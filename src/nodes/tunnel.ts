@@ -9,6 +9,16 @@ import { serviceUnavailable } from '../status/status.ts';
 
 const TIMEOUT_MS = 5_000;
 
+/** The runtime queues calls beyond six, and a queued one must not run out of time. */
+const BATCH = 24;
+
+export async function inBatches<T>(agents: readonly NodeAgent[], call: (agent: NodeAgent) => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  for (let at = 0; at < agents.length; at += BATCH)
+    results.push(...(await Promise.all(agents.slice(at, at + BATCH).map(call))));
+  return results;
+}
+
 /** One tenant's tunnels. */
 export class Tunnels {
   readonly #env: Bindings;
@@ -34,9 +44,16 @@ export class Tunnels {
     return this.#attempt('reading the status of a tunnel', async () => (await this.fetch(agent, 'status')).json());
   }
 
-  /** Ends the streams in progress. New calls do not depend on it, because the Worker checks the credential for each. */
-  async disconnect(agent: NodeAgent): Promise<void> {
-    await this.#attempt('closing a tunnel', async () => this.fetch(agent, 'disconnect', { method: 'POST' }));
+  /**
+   * Ends the streams in progress, and returns the nodes whose tunnel could not be reached. New calls do not depend on it,
+   * because the Worker checks the credential for each. `reason` is shown by the agent.
+   */
+  async disconnect(agents: readonly NodeAgent[], reason?: string): Promise<string[]> {
+    const path = `disconnect?${new URLSearchParams(reason && { reason })}`;
+    const responses = await inBatches(agents, (agent) =>
+      this.#attempt('closing a tunnel', async () => this.fetch(agent, path, { method: 'POST' })),
+    );
+    return agents.filter((_, i) => responses[i] === undefined).map(({ name }) => name);
   }
 
   #attempt<T>(what: string, call: () => Promise<T>): Promise<T | undefined> {

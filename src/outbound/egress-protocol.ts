@@ -45,6 +45,8 @@ export interface BridgedRequest extends OutboundRequest {
 export interface EgressTarget {
   url: string;
   policy?: EgressPolicy;
+  /** The uid of the cluster that makes the call. */
+  tenant?: string;
   authority?: string;
   insecure?: boolean;
   serverName?: string;
@@ -55,8 +57,15 @@ export interface EgressTarget {
   bridge?: Bridge;
 }
 
+/** In place of a target: ends all calls of that tenant. An older service finds no URL and responds with 502. */
+export interface EgressClose {
+  close: string;
+}
+
 /** Writes a target as ASCII. One with a policy is nested, so an older service finds no URL even if a proxy adds the key. */
-export function encodeTarget(target: EgressTarget): string {
-  const bytes = new TextEncoder().encode(JSON.stringify(target.policy ? { guarded: target } : target));
+export function encodeTarget(target: EgressTarget | EgressClose): string {
+  const bytes = new TextEncoder().encode(
+    JSON.stringify('policy' in target && target.policy ? { guarded: target } : target),
+  );
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
 }

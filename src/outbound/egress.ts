@@ -30,6 +30,7 @@ export const egressOutbound =
     egress: Pick<Fetcher, 'fetch'>,
     { url, key }: EgressAddress = { url: 'http://egress/' },
     policy?: EgressPolicy,
+    tenant?: string,
   ): Outbound =>
   (request) =>
     withDeadline(request, async (signal) => {
@@ -38,7 +39,7 @@ export const egressOutbound =
         method,
         headers: {
           ...withoutReserved(headers),
-          [TARGET_HEADER]: encodeTarget({ ...targetOf(request), policy }),
+          [TARGET_HEADER]: encodeTarget({ ...targetOf(request), policy, tenant }),
           ...(key && { [policy ? GUARDED_KEY_HEADER : KEY_HEADER]: key }),
         },
         signal,
@@ -57,6 +58,19 @@ export const egressOutbound =
       await response.body?.cancel();
       throw new OutboundError(request, decodeURIComponent(failure));
     });
+
+/** Throws if the service does not confirm it. */
+export async function closeCalls(
+  egress: Pick<Fetcher, 'fetch'>,
+  { url, key }: EgressAddress,
+  tenant: string,
+): Promise<void> {
+  const headers = { [TARGET_HEADER]: encodeTarget({ close: tenant }), ...(key && { [KEY_HEADER]: key }) };
+  const response = await egress.fetch(url, { method: 'POST', headers, redirect: 'manual' });
+  await response.body?.cancel();
+  if (response.status !== 204)
+    throw new Error(`the egress service responded with ${response.status}; it may need an update`);
+}
 
 /** Proxied requests carry headers that the client chose. */
 const withoutReserved = (headers: Readonly<Record<string, string>>): Record<string, string> =>

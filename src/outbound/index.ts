@@ -1,4 +1,6 @@
 import { parseLeniently } from '../meta/cidr.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
+import { within } from '../protocol/within.ts';
 import { withBoundedText } from './bounded-text.ts';
 import { withDeadline } from './deadline.ts';
 import {
@@ -10,12 +12,13 @@ import {
   type EgressPolicy,
 } from './destinations.ts';
 import { edgeFetch } from './edge-limits.ts';
-import { egressOutbound } from './egress.ts';
+import { closeCalls, type EgressAddress, egressOutbound } from './egress.ts';
 import { type Outbound, OutboundError } from './types.ts';
 
 export { type Outbound, OutboundError, type OutboundRequest, unreachable } from './types.ts';
 
 export const NO_EGRESS = 'a private authority, endpoint or identity needs the egress service';
+const CLOSE_MS = 5_000;
 
 /** Which way out a Worker has. */
 export interface Ways {
@@ -30,19 +33,28 @@ export interface Ways {
  * The way out of this Worker: an egress service where there is one, by binding or by URL, which knows private
  * authorities and networks; otherwise the platform's `fetch`, which knows the public ones.
  */
-export function outboundOf(ways: Ways, policy?: EgressPolicy): Outbound {
-  return policy ? withBoundedText(transportOf(ways, policy)) : transportOf(ways);
+export function outboundOf(ways: Ways, policy?: EgressPolicy, tenant?: string): Outbound {
+  const service = serviceOf(ways);
+  const transport = service
+    ? egressOutbound(...service, policy, tenant)
+    : fetchOutbound(policy, Boolean(ways.GUNWALE_LOCAL_FETCH));
+  return policy ? withBoundedText(transport) : transport;
 }
 
-function transportOf({ EGRESS, EGRESS_URL, EGRESS_KEY, GUNWALE_LOCAL_FETCH }: Ways, policy?: EgressPolicy): Outbound {
-  const key = EGRESS_KEY === undefined ? {} : { key: EGRESS_KEY };
-  if (EGRESS !== undefined) return egressOutbound(EGRESS, { url: 'http://egress/', ...key }, policy);
-  if (EGRESS_URL === undefined) return fetchOutbound(policy, Boolean(GUNWALE_LOCAL_FETCH));
-  return egressOutbound(
-    { fetch: (input, init) => edgeFetch(String(input), init) },
-    { url: EGRESS_URL, ...key },
-    policy,
+/** Ends a tenant's calls through the egress service. A failure is only logged: a service that is down has none. */
+export async function closeEgressCalls(ways: Ways, tenant: string): Promise<void> {
+  const service = serviceOf(ways);
+  if (service === undefined) return;
+  await within(CLOSE_MS, closeCalls(...service, tenant)).catch((error: unknown) =>
+    logPlatformError("closing a cluster's streams", error),
   );
+}
+
+function serviceOf({ EGRESS, EGRESS_URL, EGRESS_KEY }: Ways): [Pick<Fetcher, 'fetch'>, EgressAddress] | undefined {
+  const key = EGRESS_KEY === undefined ? {} : { key: EGRESS_KEY };
+  if (EGRESS !== undefined) return [EGRESS, { url: 'http://egress/', ...key }];
+  if (EGRESS_URL === undefined) return undefined;
+  return [{ fetch: (input, init) => edgeFetch(String(input), init) }, { url: EGRESS_URL, ...key }];
 }
 
 /** A Worker cannot see what `fetch` resolves a name to, so names pass only where `fetch` reaches nothing private. */

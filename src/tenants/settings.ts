@@ -20,7 +20,11 @@ const HEADER = { alg: 'A256KW', enc: 'A256GCM', version: 1 };
 
 export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** While set, clients and control loops are refused. `deleted` is final. */
-  state?: 'provisioning' | 'restoring' | 'deleted';
+  state?: 'provisioning' | 'restoring' | 'suspended' | 'deleted';
+  /** While suspended: the state to resume in. */
+  interrupted?: 'provisioning' | 'restoring';
+  /** A digest of the owner's name. Absent for the operator's clusters. */
+  owner?: string;
   /** As created. */
   placement: Placement;
   /** Where the replicas are after a move. */

@@ -3,11 +3,11 @@ import { expect, test } from 'vitest';
 import { servingCertificateOf } from '../../src/cli/agent/identity.ts';
 import { kubernetesEndpoint, rootCA } from '../../src/config/agents.ts';
 import { issueCredential, listCredentials, revokeCredentials } from '../../src/management/credentials/store.ts';
-import { join, renew } from '../../src/management/nodes/store.ts';
+import { join, listNodes, renew } from '../../src/management/nodes/store.ts';
 import { rotations } from '../../src/management/rotation/keys.ts';
 import { agentSettings } from '../../src/nodes/certificates.ts';
 import { clusterOutbound } from '../../src/nodes/outbound.ts';
-import type { Tunnels } from '../../src/nodes/tunnel.ts';
+import { Tunnels } from '../../src/nodes/tunnel.ts';
 import { currentPolicy } from '../../src/policy/bundle.ts';
 import type { NodeAgent } from '../../src/policy/node-agents.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
@@ -24,7 +24,11 @@ async function cluster(settings: Record<string, unknown> = {}, name = 'team') {
   const tenant = await (await memoryDeployment()).create(name, settings);
   await tenant.updateSettings((stored) => ({ ...stored, nodeAgents: true }));
   const disconnected: string[] = [];
-  const tunnels = { disconnect: async ({ name }: NodeAgent) => void disconnected.push(name) } as Tunnels;
+  const tunnels = new Tunnels({}, tenant.ref.uid);
+  tunnels.fetch = async ({ name }, path) => {
+    if (path.startsWith('disconnect')) disconnected.push(name);
+    return Response.json({ connected: !disconnected.includes(name), calls: 0 });
+  };
   const store = async (now: Date) => ({ config: await tenant.config(), keyspace: tenant.keyspace(), tunnels, now });
   const policy = () => currentPolicy(tenant.ref.uid, tenant.keyspace());
   const credentialsOf = async (node: string) =>
@@ -60,8 +64,22 @@ test('a node has at most two credentials, and revoking either revokes both', asy
   await expect(renew(await store(inHours(4)), newer!, 'one')).rejects.toThrow('Unauthorized');
 });
 
+test('a node whose credential has expired is listed with its tunnel, and loses it when it is revoked', async () => {
+  const { tenant, tunnels, disconnected, policy, joinAs } = await cluster();
+  await Promise.all([joinAs('one'), joinAs('two')]);
+  const later = inHours(11);
+  // This also prunes the expired credentials.
+  await revokeCredentials(tenant, ({ user }) => user === 'nobody', later, tunnels);
+  const lapsed = { expiresAt: undefined, tunnel: { connected: true } };
+  expect((await listNodes(await policy(), tunnels, later)).items).toMatchObject([lapsed, lapsed]);
+  await revokeCredentials(tenant, ({ node }) => node === 'two', later, tunnels);
+  expect(disconnected).toEqual(['two']);
+  await revokeCredentials(tenant, () => true, later, tunnels);
+  expect(disconnected).toEqual(['two', 'one', 'two']);
+});
+
 test('a join removes the records of nodes that have neither a credential nor a Node', async () => {
-  const { tenant, policy, joinAs } = await cluster();
+  const { tenant, policy, disconnected, joinAs } = await cluster();
   await Promise.all([joinAs('gone'), joinAs('kept')]);
   const headers = { 'content-type': 'application/json' };
   const body = JSON.stringify({ metadata: { name: 'kept' } });
@@ -70,6 +88,7 @@ test('a join removes the records of nodes that have neither a credential nor a N
   );
   await joinAs('new', inHours(11));
   expect([...(await policy()).agents.keys()]).toEqual(['kept', 'new']);
+  expect(disconnected).toEqual(['gone']);
   await expect(joinAs('kept', inHours(11))).rejects.toThrow('the name is taken');
 });
 

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
-import { CLUSTERS_PATH, type ClusterObject } from '../../tenants/cluster-resource.ts';
-import { failureOf, isSettled, progressOf } from '../../tenants/conditions.ts';
+import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
+import { conditionOf, failureOf, isSettled, progressOf } from '../../tenants/conditions.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
 
@@ -39,13 +39,31 @@ export function withWaitFlags(command: Command): Command {
 }
 
 /** Resolves when the cluster is ready and its spec is in force. */
-export async function untilSettled(
+export function untilSettled(system: Client, cluster: ClusterObject, options: WaitOptions): Promise<ClusterObject> {
+  return untilReached(system, cluster, (state) => isSettled(state) || isPaused(state), options);
+}
+
+/** A move or a failing step need not end first. */
+export function untilSuspended(system: Client, cluster: ClusterObject, options: WaitOptions): Promise<ClusterObject> {
+  return untilReached(system, cluster, isSuspended, options);
+}
+
+function isSuspended(cluster: ClusterObject): boolean {
+  const condition = conditionOf(cluster, 'Suspended');
+  return condition?.status === 'True' && condition.observedGeneration === cluster.metadata.generation;
+}
+
+/** Suspended before it became ready. */
+const isPaused = (cluster: ClusterObject): boolean => !isReady(cluster) && isSuspended(cluster);
+
+async function untilReached(
   system: Client,
   cluster: ClusterObject,
+  isReached: (state: ClusterObject) => boolean,
   options: WaitOptions,
 ): Promise<ClusterObject> {
   const deleted = (state: ClusterObject): boolean => Boolean(state.metadata.deletionTimestamp);
-  const last = await until(system, cluster, (state) => deleted(state) || isSettled(state), options);
+  const last = await until(system, cluster, (state) => deleted(state) || isReached(state), options);
   if (last === undefined || deleted(last))
     throw new UsageError(`Cluster ${cluster.metadata.name} was deleted or has expired.`);
   return last;

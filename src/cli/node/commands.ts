@@ -11,7 +11,7 @@ const nodePath = (cluster: string, node: string): string =>
   `${clusterPath(cluster, 'nodes')}?${new URLSearchParams({ node })}`;
 
 function stateOf({ expiresAt, tunnel }: NodeInfo): string {
-  if (expiresAt === undefined) return 'NoCredential';
+  if (expiresAt === undefined) return tunnel?.connected ? 'Connected,NoCredential' : 'NoCredential';
   if (tunnel === undefined) return 'Unknown';
   return tunnel.connected ? 'Connected' : 'Disconnected';
 }

@@ -107,13 +107,15 @@ export async function issueCredential(
   return { id, ...info, token, certificateAuthority: config.serverCA };
 }
 
+export type Selector = (holder: Pick<CredentialFields, 'user' | 'node' | 'join'> & { id?: string }) => boolean;
+
 /**
  * Returns once every reachable replica has applied the revocation. A node loses all of its credentials with any one of them,
  * because each could have been exchanged for the next. Console sessions end with the credential that they came from.
  */
 export async function revokeCredentials(
   tenant: Tenant,
-  selects: (credential: CredentialFields) => boolean,
+  selects: Selector,
   now: Date,
   tunnels: Tunnels,
 ): Promise<Revocation> {
@@ -122,6 +124,8 @@ export async function revokeCredentials(
   let bundle = await currentPolicy(uid, keyspace);
   let selected = unexpired(bundle, now).filter(selects);
   const nodes = new Set(selected.flatMap(({ node }) => node ?? []));
+  // A tunnel outlives the credential that opened it.
+  for (const node of bundle.agents.keys()) if (selects({ user: `system:node:${node}`, node })) nodes.add(node);
   const items: CredentialFields[] = [];
   // Another round finds related credentials, including those issued meanwhile.
   do {
@@ -136,6 +140,6 @@ export async function revokeCredentials(
       ({ node, derivedFrom = [] }) => (node !== undefined && nodes.has(node)) || derivedFrom.some((id) => ids.has(id)),
     );
   } while (selected.length > 0);
-  await Promise.all([...bundle.agents.values()].map((agent) => nodes.has(agent.name) && tunnels.disconnect(agent)));
+  await tunnels.disconnect([...bundle.agents.values()].filter(({ name }) => nodes.has(name)));
   return { items, unconfirmedReplicas: (await keyspace.awaitReplicas?.()) ?? 0 };
 }

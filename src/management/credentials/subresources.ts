@@ -3,11 +3,11 @@ import * as v from 'valibot';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import type { CredentialFields } from '../../policy/issued-credentials.ts';
 import { badRequest } from '../../status/status.ts';
-import type { CredentialInfo, CredentialRequest, KubeconfigResponse } from '../../tenants/credentials.ts';
+import type { CredentialRequest, KubeconfigResponse } from '../../tenants/credentials.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
 import { createLink, linkEntries } from './sign-in.ts';
-import { issueCredential, issuerName, listCredentials, revokeCredentials, validity } from './store.ts';
+import { issueCredential, issuerName, listCredentials, revokeCredentials, type Selector, validity } from './store.ts';
 
 const DAY_SECONDS = 24 * 3600;
 const MAX_DAYS = 3650;
@@ -87,7 +87,7 @@ export const consoleLink: Subresource = {
   },
 };
 
-function selectorOf(query: URLSearchParams): (credential: CredentialInfo) => boolean {
+function selectorOf(query: URLSearchParams): Selector {
   const given = [...query].filter(([name]) => ['id', 'user', 'all'].includes(name));
   const [name, value] = given.length === 1 ? given[0]! : [];
   if (name === 'all' && value === 'true') return () => true;

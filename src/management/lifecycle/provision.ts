@@ -2,7 +2,7 @@
 
 import { deepEqual, type JsonObject } from '../../api/object.ts';
 import { bootstrap } from '../../bootstrap/index.ts';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION, OWNER_LABEL } from '../../tenants/cluster-resource.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { publishAuthentication } from '../authentication-config-map.ts';
@@ -10,11 +10,14 @@ import type { ManagedCluster, StepResult } from '../operations.ts';
 import { cloneInto } from '../snapshots/clone.ts';
 import { sourceOf } from './clone-source.ts';
 import { initialRef, publishedTenant } from './objects.ts';
+import { applySuspension } from './suspension.ts';
 
 /** The settings of `default` belong to `gunwale deploy` or GUNWALE_CONFIG. */
 function specified({ metadata, spec }: ClusterObject): Partial<StoredSettings> {
   const { settings = {}, limits, egress } = spec;
-  return { limits, egress, ...(metadata.name !== 'default' && { settings }) };
+  const hasOwner = !isBuiltIn(metadata.name) && metadata.annotations?.[OWNER_ANNOTATION] !== 'gunwale:operator';
+  const owner = hasOwner ? metadata.labels?.[OWNER_LABEL] : undefined;
+  return { owner, limits, egress, ...(metadata.name !== 'default' && { settings }) };
 }
 
 export async function applySettings({ cluster, tenant }: ManagedCluster): Promise<void> {
@@ -22,7 +25,7 @@ export async function applySettings({ cluster, tenant }: ManagedCluster): Promis
   const stored = (await tenant.settings()) as JsonObject | undefined;
   if (Object.entries(wanted as JsonObject).some(([name, value]) => !deepEqual(value, stored?.[name])))
     await tenant.updateSettings((current) => ({ ...current, ...wanted }));
-  // Provisioning and restores write the ConfigMap themselves.
+  // Provisioning, a restore and a resumption write the ConfigMap themselves.
   if (wanted.settings !== undefined && stored?.state === undefined) await publishAuthentication(tenant);
 }
 
@@ -37,15 +40,16 @@ export async function provision(deployment: Deployment, cluster: ClusterObject):
   if (published === undefined) {
     await tenant.updateSettings((current) => ({ ...current, ...specified(cluster), state: 'provisioning' }));
     await deployment.publish(tenant.ref);
-  } else {
-    await applySettings(managed);
-    if ((await tenant.settings())?.state !== 'provisioning') return managed;
-  }
+  } else if (!cluster.spec.suspended) await applySettings(managed);
+  const conditions = await applySuspension(managed);
+  if (cluster.spec.suspended)
+    return { ...managed, conditions, pending: 'provisioning continues when the cluster is resumed', dueAt: Infinity };
+  if (published !== undefined && (await tenant.settings())?.state !== 'provisioning') return { ...managed, conditions };
   const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
-  if (copy.pending !== undefined) return { ...managed, ...copy };
+  if (copy.pending !== undefined) return { ...managed, conditions, pending: copy.pending };
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {
     withLoopResults: true,
   });
   await tenant.updateSettings(({ state: _, ...rest }) => rest);
-  return managed;
+  return { ...managed, conditions };
 }

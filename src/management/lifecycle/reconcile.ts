@@ -7,6 +7,7 @@ import { steps as featureSteps } from '../steps.ts';
 import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
 import { applySettings, provision } from './provision.ts';
 import { type Condition, expiryOf, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
+import { suspensionStep } from './suspension.ts';
 import { tearDown } from './teardown.ts';
 
 export interface RunResult {
@@ -49,14 +50,18 @@ async function expire(deployment: Deployment, { metadata }: ClusterObject): Prom
 async function converge(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
   const published = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
   if (published !== undefined) return runSteps({ deployment, cluster, tenant: published }, steps);
-  const { tenant, pending } = await provision(deployment, cluster);
+  const { tenant, pending, dueAt, conditions = [] } = await provision(deployment, cluster);
   if (pending !== undefined) {
-    const conditions = [unmet(READY, 'Provisioning', pending), unmet(RECONCILED, 'Progressing', pending)];
-    await updateStatus(deployment, cluster, {}, conditions);
-    return { dueAt: deployment.now().getTime() };
+    const ready = unmet(READY, cluster.spec.suspended ? 'Suspended' : 'Provisioning', pending);
+    await updateStatus(deployment, cluster, {}, [ready, unmet(RECONCILED, 'Progressing', pending), ...conditions]);
+    return { dueAt: dueAt ?? deployment.now().getTime() };
   }
   const status = await readyStatus(deployment, cluster, tenant.ref);
-  const ready = await updateStatus(deployment, cluster, status, [READY, unmet(RECONCILED, 'Progressing', '')]);
+  const ready = await updateStatus(deployment, cluster, status, [
+    READY,
+    unmet(RECONCILED, 'Progressing', ''),
+    ...conditions,
+  ]);
   return runSteps({ deployment, cluster: ready, tenant }, steps);
 }
 
@@ -74,12 +79,16 @@ async function runSteps(managed: ManagedCluster, steps: Steps): Promise<RunResul
   const pending: string[] = [];
   const errors: string[] = [];
   let dueAt = Infinity;
-  for (const [name, step] of Object.entries({ settings: settingsStep, ...steps })) {
+  // Changed limits are in force before a cluster resumes, and nothing delays its suspension.
+  const first = cluster.spec.suspended
+    ? { suspension: suspensionStep, settings: settingsStep }
+    : { settings: settingsStep, suspension: suspensionStep };
+  for (const [name, step] of Object.entries({ ...first, ...steps })) {
     try {
       const result = await step(managed);
       const { conditions: own = [], ...fields } = result.status ?? {};
       Object.assign(status, fields);
-      conditions.push(...own);
+      conditions.push(...own, ...(result.conditions ?? []));
       if (result.pending !== undefined) pending.push(result.pending);
       const soon = result.pending === undefined ? Infinity : deployment.now().getTime() + PENDING_DELAY_MS;
       dueAt = Math.min(dueAt, result.dueAt ?? soon);

@@ -1,16 +1,23 @@
+import { UnavailableError } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { CLUSTER_FINALIZER, CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { forgetRestore } from '../snapshots/marker.ts';
 import { callSystem, initialRef, publishedTenant, readCluster } from './objects.ts';
 import { READY, unmet, updateStatus } from './status.ts';
+import { closeStreams } from './streams.ts';
 
 /** Erases a deleted cluster. The directory entry, which names the replicas, and the finalizer go last. */
 export async function tearDown(deployment: Deployment, cluster: ClusterObject): Promise<void> {
   if (!cluster.metadata.finalizers?.includes(CLUSTER_FINALIZER)) return;
   const tenant = await publishedTenant(deployment, cluster);
-  if (tenant !== undefined && isReady(cluster)) await markDeleted(tenant);
+  const marked = tenant !== undefined && isReady(cluster) && (await markDeleted(tenant));
   await updateStatus(deployment, cluster, {}, [unmet(READY, 'Deleting', 'the cluster is being deleted')]);
+  // Before the purge, which erases the list of tunnels.
+  if (tenant !== undefined)
+    await closeStreams(deployment, tenant, 'the cluster was deleted').catch((error: unknown) => {
+      if (marked || !(error instanceof UnavailableError)) throw error;
+    });
   const ref = tenant?.ref ?? initialRef(cluster);
   await deployment.purge(ref);
   await forgetRestore(deployment, ref);
@@ -19,10 +26,11 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
 }
 
 /** Stops all clients at one revision. A cluster without a quorum must still be deletable, and the purge stops them too. */
-async function markDeleted(tenant: Tenant): Promise<void> {
-  await tenant
+async function markDeleted(tenant: Tenant): Promise<boolean> {
+  const stored = await tenant
     .updateSettings((current) => ({ ...current, state: 'deleted' }))
-    .catch((error: unknown) => logPlatformError('marking a cluster as deleted', error));
+    .catch((error: unknown) => void logPlatformError('marking a cluster as deleted', error));
+  return stored !== undefined;
 }
 
 async function removeFinalizer(deployment: Deployment, { metadata: { name, uid } }: ClusterObject): Promise<void> {

@@ -1,6 +1,6 @@
 /** Joins nodes, renews their credentials, marks them for Service traffic and lists them. */
 import { keys } from '../../authn/stored.ts';
-import type { Tunnels } from '../../nodes/tunnel.ts';
+import { inBatches, type Tunnels } from '../../nodes/tunnel.ts';
 import type { PolicyBundle } from '../../policy/bundle.ts';
 import { type IssuedCredential, type JoinGrant, nodeCredentials } from '../../policy/issued-credentials.ts';
 import { agentKey, type NodeAgent } from '../../policy/node-agents.ts';
@@ -18,8 +18,6 @@ const NODES = { group: '', name: 'nodes' };
 const MAX_AGENTS = 1_000;
 /** Each renewal changes the policy of the whole cluster, so a node may not repeat it at will. */
 const RENEWAL_INTERVAL_MS = 60_000;
-/** The runtime queues calls beyond six, and a queued one must not run out of time. */
-const STATUS_BATCH = 24;
 
 const putAgent = (agent: NodeAgent): Operation => ({
   type: 'put',
@@ -57,6 +55,7 @@ export async function join(
     serviceTraffic: grant.serviceTraffic,
     joinedAt: now.toISOString(),
   };
+  let gone: string[] = [];
   const before = await updatePolicy(store, async (bundle) => {
     if (!bundle.credentials.has(token.id)) throw unauthorized();
     const previous = nodeCredentials(bundle.credentials, name, now);
@@ -69,7 +68,7 @@ export async function join(
         `the name is taken: choose another with --node-name, or create a token with --node ${name}`,
       );
     // A record outlives its credentials while the Node exists, so that calls to the node fail and name the cause.
-    const gone = lapsed.filter((other, i) => other !== name && records[i + 1] === undefined);
+    gone = lapsed.filter((other, i) => other !== name && records[i + 1] === undefined);
     if (!bundle.agents.has(name) && bundle.agents.size - gone.length >= MAX_AGENTS)
       throw forbidden(
         NODES,
@@ -85,8 +84,8 @@ export async function join(
       operation,
     ];
   });
-  const replaced = before.agents.get(name);
-  if (replaced !== undefined) await store.tunnels.disconnect(replaced);
+  // Without its record, nothing could close a tunnel later.
+  await store.tunnels.disconnect([name, ...gone].flatMap((node) => before.agents.get(node) ?? []));
   return credential;
 }
 
@@ -119,10 +118,7 @@ export async function listNodes({ agents, credentials }: PolicyBundle, tunnels: 
     const { name, serviceTraffic, joinedAt } = agent;
     const expiries = nodeCredentials(credentials, name, now).map(({ expiresAt }) => expiresAt);
     const expiresAt = expiries.sort().at(-1);
-    const tunnel = expiresAt === undefined ? { connected: false, calls: 0 } : await tunnels.status(agent);
-    return { name, serviceTraffic, joinedAt, expiresAt, tunnel };
+    return { name, serviceTraffic, joinedAt, expiresAt, tunnel: await tunnels.status(agent) };
   };
-  const [all, items] = [[...agents.values()], [] as NodeInfo[]];
-  while (all.length > 0) items.push(...(await Promise.all(all.splice(0, STATUS_BATCH).map(infoOf))));
-  return { items };
+  return { items: await inBatches([...agents.values()], infoOf) };
 }

@@ -32,7 +32,9 @@ export const rotate: Subresource = {
     const supplied = wanted.keys.filter((kind) => configured || isSupplied(kind, stored));
     if (supplied.length > 0) throw notGenerated(tenant, supplied, configured);
     const result = await applyPhase(tenant, wanted, stored?.keys);
-    if (wanted.keys.includes('ca')) await publishAuthentication(tenant).catch(askToRepeat);
+    // A suspended cluster publishes its CAs when it is resumed.
+    if (wanted.keys.includes('ca') && stored?.state !== 'suspended')
+      await publishAuthentication(tenant).catch(askToRepeat);
     return respondJson(result);
   },
 };

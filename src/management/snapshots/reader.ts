@@ -56,7 +56,8 @@ export class ObjectReader {
     const shards = [...config.tenant.shards.map(prefixesOf), [REGISTRY_PREFIX]];
     const revisions = await Promise.all(shards.map(([key = '']) => revisionAt(tenant.keyspace(), key)));
     // Checked second: a restore that is not seen here has compacted any revision that shows a part of it.
-    const state = (await tenant.settings())?.state;
+    const stored = await tenant.settings();
+    const state = stored?.state === 'suspended' ? stored.interrupted : stored?.state;
     if (state !== undefined)
       throw serviceUnavailable(`cluster ${tenant.ref.name} cannot be copied while it is ${state}`);
     const ranges = shards.flatMap((prefixes, i) => prefixes.map((prefix) => ({ prefix, revision: revisions[i]! })));

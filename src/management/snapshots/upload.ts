@@ -51,6 +51,8 @@ const overLimit = ({ tenant }: Config, limit: string): Error =>
 async function begin(managed: ManagedCluster): Promise<RestoreStatus> {
   const { tenant, deployment } = managed;
   if (tenant.ref.uid === deployment.system.ref.uid) throw badRequest('cluster system cannot be restored');
+  if (managed.cluster.spec.suspended)
+    throw conflictOf(managed, 'the cluster is suspended: resume it first, or restore into a new cluster');
   const current = await RestoreRecord.read(tenant);
   if (current !== undefined && (current.value.phase === 'Verified' || isCommitted(current.value)))
     throw conflictOf(managed, 'another restore is in progress');

@@ -1,0 +1,61 @@
+/** Finds out whether a tenant is suspended without compiling its policy, which may be the reason for the suspension. */
+import type { TenantUid } from '../api/identity.ts';
+import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
+import { notePolicyRevision } from '../policy/bundle.ts';
+import { type Keyspace, SETTINGS_KEY, type StoredRecord } from '../protocol/keyspace.ts';
+
+export type SettingsSource = (
+  uid: TenantUid,
+  keyspace: KeyspaceView,
+) => Promise<{ settings: StoredRecord | undefined }>;
+
+/** A passive read is stale on a replica that is cut off, but a quorum read wakes the Raft group. */
+const CONFIRM_INTERVAL_MS = 600_000;
+
+class SuspendedError extends Error {}
+
+const readSettings: SettingsSource = async (uid, keyspace) => {
+  const { records, policyRevision } = await keyspace.get([SETTINGS_KEY], { type: 'linearizable' });
+  notePolicyRevision(uid, policyRevision);
+  return { settings: records[0] };
+};
+
+/** The source for a tenant that was suspended when last seen. */
+export function whileSuspended(): SettingsSource {
+  let confirmAt: number | undefined;
+  return (uid, keyspace) => {
+    confirmAt ??= Date.now() + CONFIRM_INTERVAL_MS;
+    if (Date.now() < confirmAt) return readSettings(uid, passiveOf(keyspace));
+    confirmAt = undefined;
+    return readSettings(uid, keyspace);
+  };
+}
+
+/** For the first load of a policy. The settings are read beside its first pages, so this adds no round trip. */
+export const unlessSuspended =
+  (source: SettingsSource, isSuspended: (record: StoredRecord) => Promise<boolean>): SettingsSource =>
+  async (uid, keyspace) => {
+    let settings: StoredRecord | undefined;
+    let checking: Promise<void> | undefined;
+    const check = async (): Promise<void> => {
+      ({ settings } = await readSettings(uid, passiveOf(keyspace)));
+      if (settings !== undefined && (await isSuspended(settings))) throw new SuspendedError();
+    };
+    const gate = (): Promise<void> => (checking ??= check());
+    try {
+      return await source(uid, { ...gated(keyspace, gate), passive: gated(passiveOf(keyspace), gate) });
+    } catch (error) {
+      if (error instanceof SuspendedError) return { settings };
+      throw error;
+    }
+  };
+
+const gated = (inner: Keyspace, gate: () => Promise<void>): Keyspace => ({
+  list: async (request) => (await Promise.all([inner.list(request), gate()]))[0],
+  get: (keys, consistency) => inner.get(keys, consistency),
+  propose: (batch, policyRevision) => inner.propose(batch, policyRevision),
+  watch: (request, signal) => inner.watch(request, signal),
+  policyRevision: () => inner.policyRevision(),
+  policyChanges: (after) => inner.policyChanges(after),
+  work: (limit) => inner.work(limit),
+});
