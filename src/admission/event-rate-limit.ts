@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { mapOf, text } from '../api/fields.ts';
 import type { Settings } from '../config/admission/configuration.ts';
@@ -5,6 +6,9 @@ import type { Attributes, Plugin } from '../context/context.ts';
 import { tooManyRequests } from '../status/status.ts';
 
 type Limit = Settings['EventRateLimit']['limits'][number];
+
+/** Longer keys are remembered by their digest, so that `cacheSize` bounds the memory. */
+const MAX_KEY_LENGTH = 128;
 
 /** What shares a limit. */
 const keys: Readonly<Record<Limit['type'], (attributes: Attributes) => string>> = {
@@ -41,9 +45,10 @@ class Buckets {
     const { type, qps, burst } = this.#limit;
     const key = keys[type](attributes);
     const now = attributes.ctx.now().getTime();
-    const known = this.#buckets.get(key) ?? { tokens: burst, at: now };
+    const id = key.length > MAX_KEY_LENGTH ? createHash('sha256').update(key).digest('base64') : key;
+    const known = this.#buckets.get(id) ?? { tokens: burst, at: now };
     const tokens = Math.min(burst, known.tokens + ((now - known.at) / 1000) * qps);
-    this.#buckets.set(key, { tokens: tokens >= 1 ? tokens - 1 : tokens, at: now });
+    this.#buckets.set(id, { tokens: tokens >= 1 ? tokens - 1 : tokens, at: now });
     return tokens >= 1 ? undefined : `limit reached on type ${type} for key ${key}`;
   }
 }

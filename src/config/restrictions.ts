@@ -14,10 +14,19 @@ export interface Limits {
   /** Writes of the built-in controllers. */
   controllerWritesPerHour: number;
   simulatedNodes: number;
+  /** Bytes of scheduled snapshots in the bucket. */
+  snapshotStorage: number;
+  snapshotsPerDay: number;
+  /** Per Worker isolate, for the operator's log and again for the webhook's durable queue. */
+  auditBytesPerHour: number;
 }
 
 export interface Restrictions {
   limits?: Limits;
+  /** In `system`: requests and watches are counted for each user, and not for `system:masters`. */
+  limitsPerUser?: boolean;
+  /** Clusters of one owner together get a share of an isolate. */
+  owner?: string | undefined;
   /** Absent: every destination is allowed. */
   egress?: EgressPolicy;
   /** Set from the cluster's first join token on. */

@@ -70,7 +70,7 @@ function requestRow(ticket: Admitted, place: number, details: boolean): string[]
   const { classification, queue, arrived, started, seats, user, info } = ticket;
   const { level, schema, flow } = classification;
   const times = [arrived, started].map((time) =>
-    time === undefined ? '0001-01-01T00:00:00Z' : new Date(time).toISOString().replace(/\.?0+Z$/, 'Z'),
+    time === undefined ? '0001-01-01T00:00:00Z' : new Date(time).toISOString().replace(/\.?0{1,3}Z$/, 'Z'),
   );
   const row = [level.name, schema.name, queue, place, flow, times[0], seats, 0, '0s', times[1]].map(String);
   if (!details) return row;

@@ -19,6 +19,10 @@ export const OWNER_ANNOTATION: string = `${TENANCY_GROUP}/owner`;
 export const OWNER_LABEL: string = `${TENANCY_GROUP}/owner-id`;
 /** The tenant uid of a clone's source. */
 export const SOURCE_ANNOTATION: string = `${TENANCY_GROUP}/source-uid`;
+/** The user with `escalate` who suspended the cluster. */
+export const SUSPENDED_BY_ANNOTATION: string = `${TENANCY_GROUP}/suspended-by`;
+/** `false`: the cluster's scheduled snapshots may be removed some time after its deletion. */
+export const KEEP_SNAPSHOTS_ANNOTATION: string = `${TENANCY_GROUP}/keep-snapshots`;
 
 /** A DNS label. */
 export const CLUSTER_NAME: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -40,6 +44,11 @@ export interface ClusterLimits {
   policySize?: string;
   controllerWritesPerHour?: number;
   simulatedNodes?: number;
+  /** A quantity. */
+  snapshotStorage?: string;
+  snapshotsPerDay?: number;
+  /** A quantity. */
+  auditBytesPerHour?: string;
 }
 
 export interface ClusterSpec extends Partial<Placement> {
@@ -84,6 +93,8 @@ export interface ClusterStatus {
   encryption?: { keyVersion: number; migrating: boolean };
   members?: number[];
   lastSnapshot?: { name: string; time: string; revision: number };
+  /** The default of `spec.limits.snapshotStorage` does not count scheduled snapshots from before this time. */
+  snapshotsCountedSince?: string;
 }
 
 export interface ClusterObject {

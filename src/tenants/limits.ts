@@ -1,22 +1,31 @@
 /** Defaults and validation of a Cluster's `spec.limits` and `spec.egress`. */
-import { QuantityError, unitsOf } from '../api/quantity.ts';
+import { formatQuantity, QuantityError, unitsOf } from '../api/quantity.ts';
+import { durationMilliseconds } from '../config/authz/configuration.ts';
 import { MAX_SIMULATED_NODES } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
 import type { Limits, Restrictions } from '../config/restrictions.ts';
 import { isDestinationRule } from '../outbound/destinations.ts';
 import { MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../protocol/replica-settings.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { ClusterLimits, ClusterSpec } from './cluster-resource.ts';
+import { type ClusterLimits, type ClusterSpec, isBuiltIn } from './cluster-resource.ts';
 
 type RestrictionSpec = Pick<ClusterSpec, 'limits' | 'egress'>;
+type LimitedSpec = Pick<ClusterSpec, 'limits' | 'settings' | 'snapshots'>;
+
+export const DAY_MS = 86_400_000;
+/** Room for the default seven snapshots of a full cluster, which encryption makes a third larger. */
+const SNAPSHOT_STORAGE_FACTOR = 10;
 
 const DEFAULTS: Limits = {
   storage: 1 << 30,
   requestsPerSecond: 200,
   watches: 2_000,
   policySize: 16 << 20,
-  controllerWritesPerHour: 50_000,
+  controllerWritesPerHour: 5_000,
   simulatedNodes: 100,
+  snapshotStorage: SNAPSHOT_STORAGE_FACTOR * 2 ** 30,
+  snapshotsPerDay: 288,
+  auditBytesPerHour: 64 << 20,
 };
 const NAMES = Object.keys(DEFAULTS) as (keyof Limits)[];
 const UNLIMITED: Limits = { ...DEFAULTS, ...Object.fromEntries(NAMES.map((name) => [name, Infinity])) };
@@ -27,11 +36,20 @@ const RANGES: Record<keyof Limits, [least: number, most: number, expected: strin
   policySize: [1 << 20, 48 << 20, 'a quantity from 1Mi to 48Mi'],
   controllerWritesPerHour: [1, 1_000_000_000, 'an integer from 1 to 1000000000'],
   simulatedNodes: [0, MAX_SIMULATED_NODES, `an integer from 0 to ${MAX_SIMULATED_NODES}`],
+  snapshotStorage: [1 << 20, 16 * 2 ** 40, 'a quantity from 1Mi to 16Ti'],
+  snapshotsPerDay: [0, 86_400, 'an integer from 0 to 86400'],
+  auditBytesPerHour: [64 << 10, 2 ** 40, 'a quantity from 64Ki to 1Ti'],
 };
 /** The rules travel in a header of every outbound call. */
 const MAX_EGRESS_RULES = 64;
 const EGRESS_RULE =
   'must be a host name, *.domain, IP address or CIDR with an optional port, such as 10.0.0.0/8:443 or [fd00::/8]:443';
+
+export const formatBytes = (bytes: number): string =>
+  formatQuantity({ unscaled: BigInt(bytes), exponent: 0, format: 'BinarySI' });
+export const limitCause = (name: keyof Limits): StatusCause[] => [
+  { reason: 'ClusterLimitExceeded', field: `spec.limits.${name}` },
+];
 
 /** NaN for text that is not a quantity. */
 function amountOf(value: string | number): number {
@@ -46,38 +64,68 @@ function amountOf(value: string | number): number {
 function resolve(given: ClusterLimits | undefined, defaults: Limits): Limits {
   const limits = { ...defaults };
   for (const name of NAMES) limits[name] = amountOf(given?.[name] ?? defaults[name]);
+  if (given?.snapshotStorage === undefined && defaults.snapshotStorage < Infinity)
+    limits.snapshotStorage = SNAPSHOT_STORAGE_FACTOR * limits.storage;
   return limits;
 }
 
-/** `default` and `system` are the operator's own clusters: they get only the restrictions that are set explicitly. */
+/** What a spec asks for, of the limits that cap another of its fields. */
+export const demandOf = ({ settings, snapshots }: LimitedSpec): Pick<Limits, 'simulatedNodes' | 'snapshotsPerDay'> => ({
+  simulatedNodes: Number(settings?.simulatedNodes ?? 0),
+  snapshotsPerDay: Math.ceil(DAY_MS / (durationMilliseconds(snapshots?.interval ?? '') ?? Infinity)),
+});
+
+/**
+ * The limits in force. The operator's own clusters have only those that are set. A default gives way to the field that it
+ * caps: admission has checked that field, or an earlier release stored it.
+ */
+export function limitsOf(spec: LimitedSpec, isOperators: boolean): Limits {
+  if (isOperators) return resolve(spec.limits, UNLIMITED);
+  const demand = demandOf(spec);
+  return resolve(spec.limits, {
+    ...DEFAULTS,
+    simulatedNodes: Math.max(DEFAULTS.simulatedNodes, demand.simulatedNodes),
+    snapshotsPerDay: Math.max(DEFAULTS.snapshotsPerDay, demand.snapshotsPerDay),
+  });
+}
+
 export function restrict(
   config: Config,
-  spec: RestrictionSpec,
-  isOperators: boolean = ['default', 'system'].includes(config.tenant.name),
+  spec: RestrictionSpec & Pick<Restrictions, 'owner'>,
+  isOperators: boolean = isBuiltIn(config.tenant.name),
 ): Config & Restrictions {
-  // Admission checks the setting against the default, so one that is stored stays in force.
-  const simulatedNodes = Math.max(DEFAULTS.simulatedNodes, config.simulatedNodes);
-  const limits = resolve(spec.limits, isOperators ? UNLIMITED : { ...DEFAULTS, simulatedNodes });
+  const settings = { simulatedNodes: config.simulatedNodes };
+  const limits = limitsOf({ limits: spec.limits ?? {}, settings }, isOperators);
   const allow = spec.egress?.allow ?? (isOperators ? undefined : []);
+  // Owners are clients of `system`, so its users always have shares. A full database would lock the operator out.
+  const isSystem = isOperators && config.tenant.name === 'system';
   return {
     ...config,
-    storageQuotaBytes: Math.min(config.storageQuotaBytes, limits.storage),
-    ...(NAMES.some((name) => limits[name] !== Infinity) && { limits }),
+    simulatedNodes: Math.min(config.simulatedNodes, limits.simulatedNodes),
+    workloadControllers: config.workloadControllers || config.simulatedNodes > limits.simulatedNodes,
+    storageQuotaBytes: Math.min(config.storageQuotaBytes, isSystem ? Infinity : limits.storage),
+    ...((isSystem || NAMES.some((name) => limits[name] !== Infinity)) && { limits }),
+    ...(isSystem && { limitsPerUser: true }),
+    ...(spec.owner !== undefined && { owner: spec.owner }),
     ...(allow && { egress: { tenant: config.tenant.uid, allow } }),
   };
 }
 
 /** Whether any limit is higher than before. A missing limit counts as its default. */
-export function raisesLimits(before: ClusterLimits | undefined, after: ClusterLimits | undefined): boolean {
-  const [from, to] = [resolve(before, DEFAULTS), resolve(after, DEFAULTS)];
+export function raisesLimits(
+  before: ClusterLimits | undefined,
+  after: ClusterLimits | undefined,
+  defaultsBefore: Limits = DEFAULTS,
+  defaultsAfter: Limits = DEFAULTS,
+): boolean {
+  const [from, to] = [resolve(before, defaultsBefore), resolve(after, defaultsAfter)];
   return NAMES.some((name) => to[name] > from[name]);
 }
 
 export function restrictionErrors({ limits, egress }: RestrictionSpec): StatusCause[] {
   const errors: StatusCause[] = [];
-  const amounts = resolve(limits, DEFAULTS);
   for (const name of NAMES) {
-    const [amount, [least, most, expected]] = [amounts[name], RANGES[name]];
+    const [amount, [least, most, expected]] = [amountOf(limits?.[name] ?? DEFAULTS[name]), RANGES[name]];
     if (!Number.isInteger(amount) || amount < least || amount > most)
       errors.push(causes.invalid(`spec.limits.${name}`, limits?.[name], `must be ${expected}`));
   }

@@ -12,8 +12,12 @@ export class WatchLease {
   renewedAt = 0;
   readonly owner: string;
 
-  constructor(owner = '') {
+  /** A second name under which it is counted, with the leases of other owners. */
+  readonly group: string | undefined;
+
+  constructor(owner = '', group?: string) {
     this.owner = owner;
+    this.group = group;
   }
 }
 
@@ -75,11 +79,13 @@ export class WatchQuota {
     if (this.#leases.delete(lease)) this.#count(lease, -1);
   }
 
-  #count({ owner, bytes }: WatchLease, sign: 1 | -1): void {
-    const held = this.heldBy(owner);
+  #count({ owner, group, bytes }: WatchLease, sign: 1 | -1): void {
     this.#bytes += sign * bytes;
-    if (held.count + sign === 0) this.#owners.delete(owner);
-    else this.#owners.set(owner, { count: held.count + sign, bytes: held.bytes + sign * bytes });
+    for (const name of group === undefined ? [owner] : [owner, group]) {
+      const held = this.heldBy(name);
+      if (held.count + sign === 0) this.#owners.delete(name);
+      else this.#owners.set(name, { count: held.count + sign, bytes: held.bytes + sign * bytes });
+    }
   }
 }
 

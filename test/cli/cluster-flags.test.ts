@@ -38,6 +38,14 @@ test.each([
   ['--snapshot-retain 9', { snapshots: { interval: '1h', retain: 9 } }],
   ['--watch-limit 7', { limits: { ...full.limits, watches: 7 } }],
   ['--watch-limit 7 --reset-limits', { limits: { watches: 7 } }],
+  [
+    '--reset-limits --controller-write-limit 9 --simulated-node-limit 0 --audit-limit 1Mi',
+    { limits: { controllerWritesPerHour: 9, simulatedNodes: 0, auditBytesPerHour: '1Mi' } },
+  ],
+  [
+    '--snapshot-storage-limit 2Gi --snapshot-rate-limit 4',
+    { limits: { ...full.limits, snapshotStorage: '2Gi', snapshotsPerDay: 4 } },
+  ],
   ['--replicas 1', { replicas: 1, locations: ['weur'] }],
   ['--no-client-certificates', { settings: { ...full.settings, edgeClientCertificates: false } }],
 ])('%s keeps the rest', (line, changed) => {

@@ -1,13 +1,16 @@
 import { describe, expect, it, vi } from 'vitest';
+import type { TenantUid } from '../../src/api/identity.ts';
 import { parseConfig } from '../../src/config/index.ts';
 import { SharedSeats } from '../../src/flowcontrol/limits/seats.ts';
+import { GroupedMemoryShare } from '../../src/flowcontrol/limits/shares.ts';
 import { Throttle } from '../../src/flowcontrol/limits/throttle.ts';
+import { leaseWatch } from '../../src/flowcontrol/limits/watches.ts';
 import type { ClusterLimits } from '../../src/tenants/cluster-resource.ts';
 import { raisesLimits, restrict, restrictionErrors } from '../../src/tenants/limits.ts';
 import { makeServiceAccountKey } from '../../src/tenants/pki.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { MemoryShare } from '../../src/util/memory-share.ts';
-import { WatchLease, WatchQuota } from '../../src/util/watch-quota.ts';
+import { WatchLease, WatchQuota, watchQuota } from '../../src/util/watch-quota.ts';
 import { testApp } from '../support/app.ts';
 
 const NAMESPACES = '/api/v1/namespaces';
@@ -132,6 +135,53 @@ describe('one tenant leaves the others', () => {
     expect([...'abcde'].map(fill)).toEqual([16, 8, 4, 4, 4]);
     times(16, () => seats.release('a'));
     expect(fill('a')).toBe(6);
+  });
+
+  it.each([1, 10, 200])('seats, when one owner has %i clusters', (clusters) => {
+    const seats = new SharedSeats(800);
+    const fill = (holder: string, group: string): number =>
+      times(800, () => seats.take(holder, group)).filter(Boolean).length;
+    const held = times(3 * clusters, (i) => fill(`a${i}`, 'a'));
+    expect(fill('b', 'b')).toBe(100);
+    held.forEach((count, i) => void times(count, () => seats.release(`a${i}`, 'a')));
+    expect(fill('c', 'c')).toBe(350);
+  });
+
+  it('health checks, while its anonymous requests hang', async () => {
+    const [busy, quiet] = [await limited({ requestsPerSecond: 1_000 }), await limited({})];
+    for (let i = 0; i < 10; i++) await busy.call('GET', '/version', undefined, '');
+    const resume = Promise.withResolvers<void>();
+    busy.sleep.mockReturnValue(resume.promise);
+    const requests = times(450, () => busy.call('GET', '/version', undefined, ''));
+    await expect.poll(() => busy.sleep.mock.calls.length, { timeout: 60_000 }).toBe(450);
+    const { status } = await quiet.call('GET', '/livez/ping', undefined, '');
+    resume.resolve();
+    await Promise.all(requests);
+    expect(status).not.toBe(429);
+  });
+
+  it('memory for watches, however many clusters its owner has', () => {
+    const leases: WatchLease[] = [];
+    const fill = (tenant: string, owner: string): number => {
+      const config = restrict(configOf(tenant), { owner });
+      const ctx = { tenant: tenant as TenantUid, user: { name: 'u', groups: [], extra: {} }, config };
+      const before = leases.length;
+      expect(() => times(100, () => leases.push(leaseWatch(ctx, 1 << 20)))).toThrow('memory for watches');
+      return leases.length - before;
+    };
+    const held = [...times(4, (i) => fill(`a${i}`, 'a')), fill('b', 'b')];
+    for (const lease of leases) watchQuota.renew(lease, 0);
+    expect(held).toEqual([24, 5, 0, 0, 5]);
+  });
+
+  it('memory, however many clusters its owner has', () => {
+    const budget = new MemoryBudget(12_000);
+    const fill = (group: string): number => {
+      const { signal } = new AbortController();
+      new GroupedMemoryShare(group).include(signal);
+      return times(50, () => budget.tryReserve(100, 'upload', signal)).filter(Boolean).length;
+    };
+    expect([...'aaaab'].map(fill)).toEqual([12, 12, 0, 0, 12]);
   });
 
   it('seats, while its requests hang', async () => {

@@ -2,23 +2,10 @@ import { expect, it, vi } from 'vitest';
 import { scheduledSnapshots } from '../../src/management/snapshots/schedule.ts';
 import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
+import { bucketOver } from './bucket.ts';
 import { CORE, runStep, TestCluster } from './support.ts';
 
 const HOUR = 3_600_000;
-
-function bucketOver(files: Map<string, Buffer>): R2Bucket {
-  return {
-    list: async () => ({
-      objects: [...files].map(([key, { length }]) => ({ key, size: length, uploaded: new Date() })),
-    }),
-    get: async (key: string) => (files.has(key) ? new Response(files.get(key)) : null),
-    delete: async (key: string) => files.delete(key),
-    createMultipartUpload: async (key: string) => ({
-      uploadPart: async (_: number, part: Buffer) => part,
-      complete: async (parts: Buffer[]) => files.set(key, Buffer.concat(parts)),
-    }),
-  } as unknown as R2Bucket;
-}
 
 it('names the missing binding', async () => {
   const managed = await TestCluster.create(await memoryDeployment());

@@ -16,6 +16,11 @@ interface SpecFlags extends Partial<Placement> {
   rateLimit?: number;
   watchLimit?: number;
   policyLimit?: string;
+  controllerWriteLimit?: number;
+  simulatedNodeLimit?: number;
+  snapshotStorageLimit?: string;
+  snapshotRateLimit?: number;
+  auditLimit?: string;
   allowEgress?: string[] | false;
   snapshotInterval?: string | false;
   snapshotRetain?: number;
@@ -39,6 +44,11 @@ export function declareSpecFlags(command: Command): SpecChange {
     .option('--rate-limit <n>', 'requests per second', count)
     .option('--watch-limit <n>', 'open watches', count)
     .option('--policy-limit <size>', 'compiled RBAC, CRDs and admission policies')
+    .option('--controller-write-limit <n>', 'writes of the built-in controllers per hour', count)
+    .option('--simulated-node-limit <n>', 'simulated nodes', countOrZero)
+    .option('--snapshot-storage-limit <size>', 'all scheduled snapshots together')
+    .option('--snapshot-rate-limit <n>', 'scheduled snapshots per day', countOrZero)
+    .option('--audit-limit <size>', "audit output to the operator's log per hour")
     .option(
       '--allow-egress <list>',
       "all destinations it may call in the operator's network: host, *.domain, IP or CIDR, with an optional :port",
@@ -89,6 +99,11 @@ function limitsOf({ limits = {} }: ClusterSpec, flags: SpecFlags): object {
     requestsPerSecond: flags.rateLimit,
     watches: flags.watchLimit,
     policySize: flags.policyLimit,
+    controllerWritesPerHour: flags.controllerWriteLimit,
+    simulatedNodes: flags.simulatedNodeLimit,
+    snapshotStorage: flags.snapshotStorageLimit,
+    snapshotsPerDay: flags.snapshotRateLimit,
+    auditBytesPerHour: flags.auditLimit,
   });
 }
 
@@ -115,3 +130,5 @@ function count(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('Expected a whole number above 0.');
 }
+
+const countOrZero = (text: string): number => (text === '0' ? 0 : count(text));

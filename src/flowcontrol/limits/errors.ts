@@ -1,39 +1,36 @@
-import { formatQuantity } from '../../api/quantity.ts';
-import type { Limits } from '../../config/restrictions.ts';
-import { forbidden, type StatusCause, type StatusError, tooManyRequests } from '../../status/status.ts';
+import { forbidden, type StatusError, tooManyRequests } from '../../status/status.ts';
+import { formatBytes, limitCause } from '../../tenants/limits.ts';
 
 const NO_SUBJECT = { group: '', name: '' };
-const size = (bytes: number): string => formatQuantity({ unscaled: BigInt(bytes), exponent: 0, format: 'BinarySI' });
-const cause = (name: keyof Limits): StatusCause[] => [{ reason: 'ClusterLimitExceeded', field: `spec.limits.${name}` }];
 
 export const storageExceeded = (limit: number): StatusError =>
   forbidden(
     NO_SUBJECT,
     '',
-    `the cluster has reached its storage limit of ${size(limit)} (spec.limits.storage): delete objects and wait for compaction, or have the operator raise the limit`,
-    cause('storage'),
+    `the cluster has reached its storage limit of ${formatBytes(limit)} (spec.limits.storage): delete objects and wait for compaction, or have the operator raise the limit`,
+    limitCause('storage'),
   );
 
 export const policySizeExceeded = (limit: number): StatusError =>
   forbidden(
     NO_SUBJECT,
     '',
-    `the cluster's compiled policy would exceed its limit of ${size(limit)} (spec.limits.policySize): delete CRDs, RBAC objects or admission policies, or have the operator raise the limit`,
-    cause('policySize'),
+    `the cluster's compiled policy would exceed its limit of ${formatBytes(limit)} (spec.limits.policySize): delete CRDs, RBAC objects or admission policies, or have the operator raise the limit`,
+    limitCause('policySize'),
   );
 
 export const rateExceeded = (limit: number): StatusError =>
   tooManyRequests(
     `the cluster has exceeded its limit of ${limit} requests per second (spec.limits.requestsPerSecond)`,
     1,
-    cause('requestsPerSecond'),
+    limitCause('requestsPerSecond'),
   );
 
 export const watchesExceeded = (limit: number): StatusError =>
   tooManyRequests(
     `the cluster has reached its limit of ${limit} open watches (spec.limits.watches)`,
     1,
-    cause('watches'),
+    limitCause('watches'),
   );
 
 export const shareExceeded = (of: string): StatusError =>

@@ -1,28 +1,43 @@
 /** Seats that a tenant gets however busy the others are. */
 const GUARANTEED = 4;
+/** The most that a group takes from the others. */
+const GROUP_SHARE = 3 / 4;
 
-/** Requests in progress, queued ones included. A tenant holds at most as many seats as remain free. */
+function add(counts: Map<string, number>, key: string, change: number): void {
+  const count = (counts.get(key) ?? 0) + change;
+  if (count > 0) counts.set(key, count);
+  else counts.delete(key);
+}
+
+/**
+ * Requests in progress, queued ones included. A holder has at most as many seats as remain free, and its group three times
+ * as many, so more holders give a group no more than their guaranteed seats.
+ */
 export class SharedSeats {
   readonly #held = new Map<string, number>();
+  readonly #groups = new Map<string, number>();
+  readonly #groupMost: number;
   #free: number;
 
   constructor(total: number) {
     this.#free = total;
+    this.#groupMost = total * GROUP_SHARE;
   }
 
-  take(owner: string): boolean {
-    const held = this.#held.get(owner) ?? 0;
-    if (held >= Math.max(GUARANTEED, this.#free)) return false;
-    this.#held.set(owner, held + 1);
-    this.#free--;
+  take(holder: string, group: string = holder): boolean {
+    const [held, ofGroup] = [this.#held.get(holder) ?? 0, this.#groups.get(group) ?? 0];
+    const hasRoom = held < this.#free && ofGroup * (1 - GROUP_SHARE) < this.#free * GROUP_SHARE;
+    if (held >= GUARANTEED && !hasRoom) return false;
+    add(this.#held, holder, 1);
+    add(this.#groups, group, 1);
+    if (ofGroup < this.#groupMost) this.#free--;
     return true;
   }
 
-  release(owner: string): void {
-    const held = this.#held.get(owner) ?? 0;
-    if (held > 1) this.#held.set(owner, held - 1);
-    else this.#held.delete(owner);
-    this.#free++;
+  release(holder: string, group: string = holder): void {
+    add(this.#held, holder, -1);
+    add(this.#groups, group, -1);
+    if ((this.#groups.get(group) ?? 0) < this.#groupMost) this.#free++;
   }
 }
 

@@ -6,10 +6,11 @@ import { endsOnce } from '../../request/ends-once.ts';
 import { type Observed, pause } from '../../request/stage.ts';
 import { afterBody } from '../../request/streamed-response.ts';
 import type { StatusError } from '../../status/status.ts';
-import { MemoryShare } from '../../util/memory-share.ts';
+import type { MemoryShare } from '../../util/memory-share.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import { rateExceeded, shareExceeded, storageExceeded } from './errors.ts';
 import { isolateSeats } from './seats.ts';
+import { GroupedMemoryShare, groupOf, holderOf } from './shares.ts';
 import { Throttle } from './throttle.ts';
 
 /** A 429 is held back this long, which slows down clients that ignore Retry-After. */
@@ -19,25 +20,31 @@ const delayedRejections = new TokenBucket(500, 1);
 /** Enough of the end of a token to tell it from others. */
 const TOKEN_SUFFIX = 24;
 
+/** Three for a cluster; in `system`, two for each recent user. */
+const MAX_ALLOWANCES = 1_024;
+
 interface Allowance {
-  owner: string;
   throttle: Throttle;
   memory: MemoryShare;
-}
-
-/** Deletions and unauthenticated requests are counted apart from the rest. */
-function allowancesOf(tenant: string, rate: number): Record<'general' | 'deletions' | 'unauthenticated', Allowance> {
-  const of = (owner: string): Allowance => ({ owner, throttle: new Throttle(rate), memory: new MemoryShare() });
-  return { general: of(tenant), deletions: of(`${tenant}/deletions`), unauthenticated: of('/unauthenticated') };
 }
 
 /** The operator's limits. They come before priority and fairness, which a cluster's own administrators configure. */
 export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now, sleep = pause }) => {
   if (config.limits === undefined || loopback !== undefined) return (_, next) => next();
   const { requestsPerSecond, storage } = config.limits;
-  const allowances = allowancesOf(config.tenant.uid, requestsPerSecond);
+  const { uid } = config.tenant;
+  // Not `max`, which allocates all entries up front.
+  const allowances = new LRUCache<string, Allowance>({ maxSize: MAX_ALLOWANCES, sizeCalculation: () => 1 });
   /** A revoked token passes this stage, and fails only with the request's read or write. */
   const revoked = new LRUCache<string, true>({ max: 64 });
+
+  function allowanceOf(holder: string, group: string): Allowance {
+    const known = allowances.get(holder);
+    if (known !== undefined) return known;
+    const made = { throttle: new Throttle(requestsPerSecond), memory: new GroupedMemoryShare(group) };
+    allowances.set(holder, made);
+    return made;
+  }
 
   async function reject(observed: Observed, error: StatusError): Promise<never> {
     observed.terminated = true;
@@ -49,13 +56,16 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
     const { method, headers, signal } = c.req.raw;
     const token = headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
     const isKnown = c.get('user').name !== ANONYMOUS && !revoked.has(token);
-    const { owner, throttle, memory } = !isKnown
-      ? allowances.unauthenticated
-      : allowances[method === 'DELETE' ? 'deletions' : 'general'];
+    const client = isKnown ? holderOf(uid, c.get('user'), config) : `${uid}/unauthenticated`;
+    if (client === undefined) return next();
+    // Deletions and unauthenticated requests are counted apart from the rest.
+    const holder = isKnown && method === 'DELETE' ? `deletions/${client}` : client;
+    const group = config.limitsPerUser ? client : groupOf(uid, config);
+    const { throttle, memory } = allowanceOf(holder, group);
     const delay = throttle.reserve(now().getTime());
     if (delay === undefined) return reject(c.get('observed'), rateExceeded(requestsPerSecond));
-    if (!isolateSeats.take(owner)) return reject(c.get('observed'), shareExceeded('concurrent requests'));
-    const release = endsOnce(signal, () => isolateSeats.release(owner));
+    if (!isolateSeats.take(holder, group)) return reject(c.get('observed'), shareExceeded('concurrent requests'));
+    const release = endsOnce(signal, () => isolateSeats.release(holder, group));
     memory.include(signal);
     if (delay >= 1) await sleep(delay);
     await next();

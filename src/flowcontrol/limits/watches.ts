@@ -3,18 +3,22 @@ import type { Restrictions } from '../../config/restrictions.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import { WatchLease, watchQuota } from '../../util/watch-quota.ts';
 import { shareExceeded, watchesExceeded } from './errors.ts';
+import { groupOf, holderOf } from './shares.ts';
 
 /** Counts a new watch against its cluster's limit and the isolate's quota. Throws what becomes a 429. */
 export function leaseWatch(
-  { tenant, user, config }: { tenant: TenantUid; user: UserInfo; config?: Restrictions },
+  { tenant, user, config = {} }: { tenant: TenantUid; user: UserInfo; config?: Restrictions },
   bytes: number,
 ): WatchLease {
   if (!watchQuota.admits(bytes)) throw new MemoryExhaustedError();
-  const lease = new WatchLease(user.name === ANONYMOUS ? `${tenant}/anonymous` : tenant);
-  if (config?.limits !== undefined) {
+  const holder = user.name === ANONYMOUS ? `${tenant}/anonymous` : holderOf(tenant, user, config);
+  const lease = new WatchLease(holder ?? tenant, `group/${config.limitsPerUser ? holder : groupOf(tenant, config)}`);
+  if (config.limits !== undefined && holder !== undefined) {
     const held = watchQuota.heldBy(lease.owner);
     if (held.count >= config.limits.watches) throw watchesExceeded(config.limits.watches);
-    if (!watchQuota.admits(bytes, held.bytes)) throw shareExceeded('memory for watches');
+    // A group must leave a quarter as much free as it holds.
+    const counted = Math.max(held.bytes, watchQuota.heldBy(lease.group!).bytes / 2);
+    if (!watchQuota.admits(bytes, counted)) throw shareExceeded('memory for watches');
   }
   watchQuota.renew(lease, bytes);
   return lease;

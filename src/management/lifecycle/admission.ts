@@ -1,30 +1,38 @@
 /** Admission in `system`: defaults, validation and permissions for Cluster objects, and protection of their definition. */
 import { refusal } from '../../admission/chain.ts';
-import { requireAny } from '../../admission/permission.ts';
 import { at, int, list } from '../../api/fields.ts';
 import type { UserInfo } from '../../api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Plugin, RequestContext } from '../../context/context.ts';
+import { storageExceeded } from '../../flowcontrol/limits/errors.ts';
+import { shardSize } from '../../keyspace/size.ts';
 import { JURISDICTIONS, LOCATIONS_WITHIN, type Placement } from '../../protocol/placement.ts';
-import { forbidden, invalid } from '../../status/status.ts';
+import { invalid } from '../../status/status.ts';
 import {
   CLUSTER_FINALIZER,
   CLUSTER_KIND,
-  CLUSTER_RESOURCE,
   type ClusterObject,
+  type ClusterSpec,
   isBuiltIn,
   OWNER_ANNOTATION,
   OWNER_LABEL,
   SOURCE_ANNOTATION,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
-import { raisesLimits } from '../../tenants/limits.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { inheritedBy, privilegedClone } from './clone-limits.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
+import { setMarks } from './marks.ts';
 import { ownerId } from './owners.ts';
+import { costlyChange, mayEscalate, objectBytes, privilegedChange, requireEscalate } from './privileges.ts';
 import { differs, nameErrors, specErrors } from './validation.ts';
+
+export { requireEscalate };
+
+/** Enough to suspend a cluster or change its TTL. */
+const SMALL_CHANGE_BYTES = 1024;
 
 const isServer = (user: UserInfo): boolean => user.name === 'system:apiserver' && isSuperuser(user);
 
@@ -40,8 +48,9 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     if (!isObject(object.spec)) return;
     if (old === undefined) await admitClone(attributes, object.spec, deployment);
     setSpecDefaults(object.spec, old, deployment.placement);
+    await setMarks(attributes.ctx, object, old);
   },
-  validate,
+  validate: (attributes) => validate(attributes, deployment),
 });
 
 /** The schema has not been checked yet, so fields may have any type. */
@@ -75,7 +84,7 @@ async function setMetadata({ metadata }: KubeObject, old: KubeObject | undefined
     metadata.finalizers = [...(metadata.finalizers ?? []), CLUSTER_FINALIZER];
 }
 
-async function validate(attributes: Attributes): Promise<void> {
+async function validate(attributes: Attributes, deployment: Deployment): Promise<void> {
   const { ctx } = attributes;
   const cluster = attributes.object as ClusterObject | undefined;
   const old = attributes.old as ClusterObject | undefined;
@@ -90,30 +99,45 @@ async function validate(attributes: Attributes): Promise<void> {
     ...(differs(cluster.spec, old?.spec) ? specErrors(cluster, old) : []),
   ];
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
-  const change = privilegedChange(cluster, old, ctx.user);
-  if (change !== undefined) await requireEscalate(ctx, name, change);
+  if (isSuperuser(ctx.user)) return;
+  const change =
+    (name === 'system' && differs(cluster.spec, old?.spec) ? 'changing "system"' : undefined) ??
+    privilegedChange(cluster, old, ctx.user.name) ??
+    (await specChange(ctx, deployment, cluster, old));
+  if (change !== undefined) return requireEscalate(ctx, name, change);
+  await requireRoom(ctx, deployment, cluster, old);
 }
 
-export function requireEscalate(ctx: RequestContext, name: string, action: string): Promise<void> {
-  return requireAny(ctx, [{ verb: 'escalate', group: TENANCY_GROUP, resource: 'clusters', name }], () =>
-    forbidden(CLUSTER_RESOURCE, name, `${action} requires the verb "escalate" on the cluster`),
-  );
-}
-
-/** Describes the first change that affects the operator or other users. */
-function privilegedChange(
-  { metadata, spec }: ClusterObject,
+/** A clone is judged with the settings that it inherits, which come into force when an override is removed. */
+async function specChange(
+  ctx: RequestContext,
+  deployment: Deployment,
+  cluster: ClusterObject,
   old: ClusterObject | undefined,
-  user: UserInfo,
-): string | undefined {
-  const before = old?.spec ?? {};
-  if (metadata.name === 'system' && differs(spec, before)) return 'changing "system"';
-  if (metadata.annotations?.[OWNER_ANNOTATION] !== (old?.metadata.annotations?.[OWNER_ANNOTATION] ?? user.name))
-    return 'setting another owner';
-  if (raisesLimits(before.limits, spec.limits)) return 'raising spec.limits';
-  if (spec.egress?.allow?.some((destination) => !before.egress?.allow?.includes(destination)))
-    return 'adding to spec.egress';
-  return undefined;
+): Promise<string | undefined> {
+  const { metadata, spec } = cluster;
+  const isSame = old !== undefined && !differs([spec.settings, spec.limits], [old.spec.settings, old.spec.limits]);
+  if (spec.from === undefined || isSame) return costlyChange(metadata.name, old?.spec ?? {}, spec);
+  // The operator must not depend on a read of the clone.
+  if (await mayEscalate(ctx, metadata.name)) return undefined;
+  const inherited = await inheritedBy(deployment, old ?? cluster);
+  const merged = (own: ClusterSpec): ClusterSpec => ({ ...own, settings: { ...inherited, ...own.settings } });
+  if (old !== undefined) return costlyChange(metadata.name, merged(old.spec), merged(spec));
+  return costlyChange(metadata.name, {}, merged(spec)) ?? privilegedClone(deployment, cluster);
+}
+
+/** The storage limit of `system` stops only owners from adding to it, so that the operator and the controller still work. */
+async function requireRoom(
+  ctx: RequestContext,
+  { env, system }: Deployment,
+  cluster: ClusterObject,
+  old: ClusterObject | undefined,
+): Promise<void> {
+  const limit = ctx.config?.limits?.storage ?? Infinity;
+  if (limit === Infinity || (old !== undefined && objectBytes(cluster) <= objectBytes(old) + SMALL_CHANGE_BYTES))
+    return;
+  if (((await shardSize(env, system.ref)) ?? 0) >= limit && !(await mayEscalate(ctx, cluster.metadata.name)))
+    throw storageExceeded(limit);
 }
 
 /** Deleting the definition would delete every cluster, and changing or shadowing it would stop the controller. */

@@ -48,6 +48,9 @@ const spec = object('The desired state. Every field is optional.', {
     policySize: string('Size of the compiled RBAC, CRD and admission policy, for example 8Mi.'),
     controllerWritesPerHour: integer('Writes of the built-in controllers, the scheduler and simulated nodes.'),
     simulatedNodes: integer('Caps settings.simulatedNodes.'),
+    snapshotStorage: string('Size of all scheduled snapshots, for example 10Gi. The newest is always kept.'),
+    snapshotsPerDay: integer('Caps how often scheduled snapshots are saved.'),
+    auditBytesPerHour: string("Audit output to the operator's log in each Worker isolate, for example 64Mi."),
   }),
   egress: object('Access to the operator\'s network. Extending it requires the verb "escalate" on the cluster.', {
     allow: array(
@@ -112,6 +115,7 @@ const status = object('The observed state. Reading it does not wake the cluster.
     time: time('When it was taken.'),
     revision: integer('The revision that it holds.', { format: 'int64' }),
   }),
+  snapshotsCountedSince: time('The default of limits.snapshotStorage does not count snapshots from before this time.'),
 });
 
 const additionalPrinterColumns: JsonObject[] = [

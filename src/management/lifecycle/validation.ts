@@ -26,6 +26,9 @@ export function specErrors(cluster: ClusterObject, old: ClusterObject | undefine
   return [
     ...ttlErrors(cluster),
     ...scheduleErrors(cluster),
+    ...(cluster.metadata.name === 'system' && spec.suspended
+      ? [causes.forbidden('spec.suspended', '"system" serves the request that would resume it')]
+      : []),
     ...locationErrors(spec),
     ...settingsErrors(cluster, old),
     ...restrictionErrors(spec),
@@ -63,7 +66,7 @@ function settingsErrors(
   { metadata, spec: { settings = {} } }: ClusterObject,
   old: ClusterObject | undefined,
 ): StatusCause[] {
-  if (Object.keys(settings).length === 0) return [];
+  if (Object.keys(settings).length === 0 || (old !== undefined && !differs(settings, old.spec.settings))) return [];
   if (metadata.name === 'default') {
     const why = 'set the settings of "default" with "gunwale deploy", the flags of "gunwale start" or GUNWALE_CONFIG';
     return [causes.forbidden('spec.settings', why)];
@@ -92,7 +95,7 @@ function changeErrors(spec: ClusterSpec, old: ClusterObject): StatusCause[] {
       .map((field) => causes.forbidden(`spec.${field}`, why));
   const errors = refuseChange(['from', 'jurisdiction'], 'field is immutable');
   if (old.metadata.name === 'system')
-    errors.push(...refuseChange(['replicas', 'locations', 'limits', 'egress'], 'cannot be changed for "system"'));
+    errors.push(...refuseChange(['replicas', 'locations', 'egress'], 'cannot be changed for "system"'));
   else if (!isReady(old) || old.metadata.deletionTimestamp !== undefined)
     errors.push(...refuseChange(['replicas', 'locations'], 'can only be changed while the cluster is ready'));
   return errors;

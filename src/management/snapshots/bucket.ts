@@ -1,8 +1,9 @@
 /** A cluster's scheduled snapshots in R2. */
 import { Buffer } from 'node:buffer';
 import { badRequest } from '../../status/status.ts';
+import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
-import type { ManagedCluster } from '../operations.ts';
 
 /** R2 needs parts of equal size, and at least this large. */
 const PART_BYTES = 5 << 20;
@@ -18,6 +19,8 @@ export interface ScheduledSnapshot {
   sizeBytes: number;
 }
 
+export type ClusterId = Pick<ClusterObject['metadata'], 'name' | 'uid'>;
+
 export const snapshotName = (time: Date, revision: number): string =>
   `${time.toISOString().replace(/[-:.]/g, '')}-${revision}`;
 
@@ -25,7 +28,7 @@ export class SnapshotBucket {
   readonly #bucket: R2Bucket;
   readonly #prefix: string;
 
-  constructor({ deployment, cluster }: ManagedCluster) {
+  constructor({ deployment, cluster }: { deployment: Deployment; cluster: { metadata: ClusterId } }) {
     const bucket = deployment.env.SNAPSHOTS;
     if (bucket === undefined)
       throw badRequest('scheduled snapshots need an R2 bucket: add the binding SNAPSHOTS to wrangler.toml and deploy');
@@ -59,8 +62,8 @@ export class SnapshotBucket {
     return NAME.test(name) ? (await this.#bucket.get(this.#prefix + name + SUFFIX))?.body : undefined;
   }
 
-  async prune(retain: number): Promise<void> {
-    for (const { key } of (await this.list()).slice(0, -retain)) await this.#bucket.delete(key);
+  async remove(snapshots: ScheduledSnapshot[]): Promise<void> {
+    for (const { key } of snapshots) await this.#bucket.delete(key);
   }
 
   /** Yields between parts. The object appears only when it is complete. */

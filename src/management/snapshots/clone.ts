@@ -36,7 +36,7 @@ const INHERITED: readonly (keyof Config)[] = [
 ];
 
 /** Authorization and admission webhooks stay without their credentials: dropping them would permit more. */
-async function inheritedSettings({ env }: Deployment, source: Tenant): Promise<Record<string, unknown>> {
+export async function inheritedSettings({ env }: Deployment, source: Tenant): Promise<Record<string, unknown>> {
   const stored = await source.settings();
   // As given, because a parsed configuration is not valid input.
   const configured = source.ref.name === 'default' && env.GUNWALE_CONFIG;

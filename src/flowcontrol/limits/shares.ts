@@ -1,0 +1,43 @@
+/** Who is counted together in the resources that all clusters of an isolate share. */
+import { LRUCache } from 'lru-cache';
+import type { UserInfo } from '../../api/identity.ts';
+import type { Restrictions } from '../../config/restrictions.ts';
+import { MemoryShare } from '../../util/memory-share.ts';
+
+/** All of an owner's clusters, or else all clients of one cluster. */
+export const groupOf = (tenant: string, { owner }: Restrictions): string =>
+  owner === undefined ? tenant : `owner/${owner}`;
+
+/** Whose limits an authenticated user's request counts against. Undefined for the operator in `system`. */
+export function holderOf(tenant: string, user: UserInfo, { limitsPerUser }: Restrictions): string | undefined {
+  if (!limitsPerUser) return tenant;
+  return user.groups.includes('system:masters') ? undefined : `${tenant}/user/${user.name}`;
+}
+
+/** Not kept with a cluster's server, which every change of its settings replaces. */
+const groupMemory = new LRUCache<string, MemoryShare>({ max: 1_024 });
+
+function memoryOf(group: string): MemoryShare {
+  const share = groupMemory.get(group) ?? new MemoryShare();
+  groupMemory.set(group, share);
+  return share;
+}
+
+/** Also waits while its group holds two shares. */
+export class GroupedMemoryShare extends MemoryShare {
+  readonly #group: MemoryShare;
+
+  constructor(group: string) {
+    super();
+    this.#group = memoryOf(group);
+  }
+
+  override held(kind: string): number {
+    return Math.max(super.held(kind), this.#group.held(kind) / 2);
+  }
+
+  override add(kind: string, bytes: number): void {
+    super.add(kind, bytes);
+    this.#group.add(kind, bytes);
+  }
+}
