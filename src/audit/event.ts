@@ -43,8 +43,8 @@ export class AuditRecord {
   readonly #received: Date;
   /** What the request has waited for. */
   readonly latency = new Latency();
-  /** Writes to blocking sinks; false fails the request. */
-  readonly blocking: Promise<boolean>[] = [];
+  /** Writes to blocking sinks; all but true fails the request. */
+  readonly blocking: Promise<boolean | StatusError>[] = [];
   #answer: { body: Uint8Array; contentType: string } | undefined;
 
   constructor(received: Received, config: AuditConfig, write: (event: AuditEvent) => void) {

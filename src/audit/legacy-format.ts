@@ -28,5 +28,5 @@ export function legacyLine(event: AuditEvent): string {
     ...(cluster && { cluster }),
   };
   const pairs = Object.entries(fields).map(([name, value]) => `${name}=${JSON.stringify(String(value))}`);
-  return `${text(event.requestReceivedTimestamp).replace(/\.?0+Z$/, 'Z')} AUDIT: ${pairs.join(' ')}`;
+  return `${text(event.requestReceivedTimestamp).replace(/\.?0{1,6}Z$/, 'Z')} AUDIT: ${pairs.join(' ')}`;
 }

@@ -1,6 +1,7 @@
 import { stringifyJson } from '../codec/json.ts';
-import { logPlatformError } from '../protocol/platform-errors.ts';
+import { logLimited, logPlatformError } from '../protocol/platform-errors.ts';
 import { within } from '../protocol/within.ts';
+import type { StatusError } from '../status/status.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import { Settlement } from '../util/settled-elsewhere.ts';
 import { shutdown } from '../util/shutdown.ts';
@@ -15,8 +16,10 @@ export interface AuditBackend {
   send(events: readonly string[]): Promise<void>;
 }
 
-/** A blocking sink returns whether the request may proceed. */
-export type EventWriter = { write(event: AuditEvent): void } | { write(event: AuditEvent): Promise<boolean> };
+/** A blocking sink returns whether the request may proceed, or the error to fail it with. */
+export type EventWriter =
+  | { write(event: AuditEvent): void }
+  | { write(event: AuditEvent): Promise<boolean | StatusError> };
 
 /** How events are put together. */
 export interface Batching {
@@ -46,6 +49,7 @@ const UNQUEUED_DELIVERY_MS = 600_000;
 const BYPASS_MS = 60_000;
 const MAX_BATCH_BYTES = 1 << 20;
 const MAX_BUFFER_BYTES = 16 << 20;
+const SHARED_BYTES = { least: 256 << 10, most: 4 << 20 };
 /** Tries for one batch. */
 export const TRIES = 3;
 
@@ -57,6 +61,14 @@ export interface SinkRuntime {
   keep(work: Promise<void>): void;
   /** Stores events durably for later delivery; absent where there is no such queue. */
   enqueue?: ((events: readonly string[]) => Promise<void>) | undefined;
+  /** Whether other clusters need the isolate's memory too. */
+  sharesMemory?: boolean;
+}
+
+/** Whether a sink in which `bytes` wait must drop further events, because its backend is slow. */
+export function exceedsShare({ sharesMemory }: SinkRuntime, bytes: number): boolean {
+  if (!sharesMemory || bytes < SHARED_BYTES.least) return false;
+  return bytes >= SHARED_BYTES.most || isolateMemory.usage.reserved > isolateMemory.limit / 4;
 }
 
 /** Told how many events were lost, and by what: upstream's name of a backend, or `buffered` where the buffer was full. */
@@ -101,7 +113,8 @@ export class AuditSink {
 
   write(event: AuditEvent): void {
     this.#recoverOverdue();
-    if (this.#size >= this.#batching.bufferSize || this.#bytes >= MAX_BUFFER_BYTES) {
+    const isFull = this.#size >= this.#batching.bufferSize || this.#bytes >= MAX_BUFFER_BYTES;
+    if (isFull || exceedsShare(this.#runtime, this.#bytes)) {
       this.#counts.auditErrors('buffered', 1);
       return;
     }
@@ -179,7 +192,7 @@ export class AuditSink {
     );
     if (!this.#finish(batch) || queued) return;
     this.#bypassUntil = 0;
-    console.error(`${batch.events.length} audit events were lost (${this.#backend.name})`);
+    logLimited('audit', `${batch.events.length} audit events were lost (${this.#backend.name})`);
     this.#counts.auditErrors(this.#backend.name, batch.events.length);
   }
 

@@ -8,7 +8,9 @@ export const audit: Filter = (deps) => async (c, next) => {
   const record = deps.auditor?.begin({ ...c.var, request: c.req.raw }, received, now);
   record?.latency.took('authentication', now.getTime() - received.getTime());
   c.set('audit', record);
-  if (record?.blocking.length && (await Promise.all(record.blocking)).includes(false)) {
+  const failure = record?.blocking.length ? (await Promise.all(record.blocking)).find((ok) => ok !== true) : undefined;
+  if (failure instanceof Error) throw failure;
+  if (failure === false) {
     const { pathname, search } = c.get('url');
     c.res = plainInternalError(pathname + search, 'failed to store audit event');
     return;

@@ -1,8 +1,10 @@
 /** The tokens in Secrets of type `kubernetes.io/service-account-token`. They have no audience and never expire. */
+
 import { mapOf, objects, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Config } from '../config/index.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
+import { logLimited } from '../protocol/platform-errors.ts';
 import { ExpiringCache } from '../util/cache.ts';
 import { signToken } from './service-account-keys.ts';
 import { keys, parseRecord } from './stored.ts';
@@ -105,7 +107,10 @@ async function recordUse(record: StoredRecord, { config, now, loopbackFetch }: T
     await response.body?.cancel();
     if (!response.ok) throw new Error(`status ${response.status}`);
   } catch (error) {
-    console.error(`Secret ${namespace}/${name} was not labelled with its last use: ${(error as Error).message}`);
+    logLimited(
+      'legacy token',
+      `Secret ${namespace}/${name} was not labelled with its last use: ${(error as Error).message}`,
+    );
   }
 }
 

@@ -3,6 +3,7 @@ import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
 import type { Config } from '../config/index.ts';
 import { ReviewError, sendReview } from '../outbound/review-client.ts';
+import { logLimited } from '../protocol/platform-errors.ts';
 import { ExpiringCache, hex } from '../util/cache.ts';
 import { apiAudiences } from './audiences.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
@@ -57,7 +58,7 @@ async function ask(token: string, audiences: readonly string[], deps: TokenDeps)
   } catch (error) {
     if (!(error instanceof ReviewError)) throw error;
     // The webhook may say again what it was sent.
-    console.warn(`webhook authenticator: ${error.message.replaceAll(token, '<token>')}`);
+    logLimited('webhook authenticator', error.message.replaceAll(token, '<token>'), 'warn');
     throw new TokenFault(error.message);
   }
 }

@@ -4,6 +4,9 @@ import { LRUCache } from 'lru-cache';
 const LOG_INTERVAL_MS = 10_000;
 const MAX_SOURCES = 256;
 const MAX_MESSAGE = 300;
+const BURST_LINES = 10;
+/** Room for a stack trace. */
+const MAX_LIMITED_MESSAGE = 2_000;
 
 const flag = (error: unknown, name: string): boolean => error instanceof Object && Reflect.get(error, name) === true;
 
@@ -31,6 +34,25 @@ export function logPlatformError(source: string, error: unknown): void {
   console.error(`${key}: ${describe(error)}${last?.suppressed ? ` (${last.suppressed} more suppressed)` : ''}`);
 }
 
+const bursts = new LRUCache<string, { startedAt: number; lines: number }>({ max: MAX_SOURCES });
+
+/**
+ * Logs a message that a cluster's users can cause or word: on one line, cut, and at most ten per source in 10 s. `source`
+ * must hold no request data.
+ */
+export function logLimited(source: string, message: string, level: 'error' | 'warn' = 'error'): void {
+  const [now, last] = [Date.now(), bursts.get(source)];
+  const burst = last && Math.abs(now - last.startedAt) < LOG_INTERVAL_MS ? last : { startedAt: now, lines: 0 };
+  bursts.set(source, burst);
+  if (++burst.lines > BURST_LINES) return;
+  const suppressed = last === undefined || last === burst ? 0 : last.lines - BURST_LINES;
+  const note = suppressed > 0 ? ` (${suppressed} more suppressed)` : '';
+  console[level](`${source}: ${oneLine(message, MAX_LIMITED_MESSAGE)}${note}`);
+}
+
+/** A line break would let the text pass for a line of the audit log. */
+const oneLine = (text: string, length: number): string => text.slice(0, length).replace(/[\s\p{Cc}]+/gu, ' ');
+
 function kindOf(error: unknown): string {
   if (isOverloaded(error)) return ' (overloaded)';
   return isRetryable(error) ? ' (retryable)' : '';
@@ -40,5 +62,5 @@ function describe(error: unknown): string {
   if (!(error instanceof Error)) return `a thrown ${typeof error}`;
   // A parser's message quotes its input.
   if (error.name === 'SyntaxError') return error.name;
-  return `${error.name}: ${error.message.slice(0, MAX_MESSAGE).replace(/\s+/g, ' ')}`;
+  return `${error.name}: ${oneLine(error.message, MAX_MESSAGE)}`;
 }

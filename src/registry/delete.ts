@@ -6,6 +6,7 @@ import { formatTime } from '../api/time.ts';
 import { writeInParallel } from '../keyspace/parallel-writes.ts';
 import { byPolicy } from '../policy/guard.ts';
 import type { Operation, StoredRecord } from '../protocol/keyspace.ts';
+import { logLimited } from '../protocol/platform-errors.ts';
 import type { DeleteOptions } from '../request/options.ts';
 import {
   deletionFinalizers,
@@ -163,7 +164,7 @@ export async function deleteEndpointsOf(scope: Scope): Promise<void> {
   };
   // The Service's deletion has succeeded, and must be reported so.
   await unlessGone(deleteObject(endpoints, options)).catch(({ message }: Error) =>
-    console.error(`Endpoints ${scope.namespace}/${scope.name} were not deleted: ${message}`),
+    logLimited('deleting a Service', `Endpoints ${scope.namespace}/${scope.name} were not deleted: ${message}`),
   );
 }
 

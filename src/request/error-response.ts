@@ -7,6 +7,7 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../protocol/keyspace.ts';
+import { logLimited } from '../protocol/platform-errors.ts';
 import {
   expired,
   internalError,
@@ -44,7 +45,7 @@ function statusOf(error: unknown): StatusError | undefined {
 export function answerError(error: unknown, request: ClientRequest, query: URLSearchParams): Response {
   let known = statusOf(error);
   if (known === undefined) {
-    console.error('request failed', error instanceof Error ? error.stack : String(error));
+    logLimited('request failed', String(error instanceof Error ? error.stack : error));
     known = internalError('the request could not be served');
   }
   const form = negotiateError(request.headers.get('accept'), wantsPretty(query, request.headers.get('user-agent')));

@@ -1,6 +1,7 @@
 import { compactVerify, importJWK, type JWK } from 'jose';
 import * as v from 'valibot';
 import type { Outbound } from '../../outbound/index.ts';
+import { logLimited } from '../../protocol/platform-errors.ts';
 import { TokenFault } from '../token.ts';
 
 const TIMEOUT_MILLISECONDS = 30_000;
@@ -114,7 +115,7 @@ export class Provider {
     } catch (error) {
       this.#failedAt = now;
       const why = error instanceof Error ? error.message : String(error);
-      console.warn(`OpenID provider ${this.#options.issuer}: ${why}`);
+      logLimited('OpenID provider', `${this.#options.issuer}: ${why}`, 'warn');
       throw new TokenFault(this.#keys === undefined ? 'oidc: authenticator not initialized' : `fetching keys ${why}`);
     }
   }

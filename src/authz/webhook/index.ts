@@ -5,6 +5,7 @@ import { compileMatchCondition, type MatchCondition, matchesReview } from '../..
 import { ReviewError, type ReviewRuntime, sendReview } from '../../outbound/review-client.ts';
 import type { Attributes, Decision, Verdict } from '../../policy/authorizer.ts';
 import type { Requirement } from '../../protocol/keyspace.ts';
+import { logLimited } from '../../protocol/platform-errors.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 
 const CACHED_ANSWERS = 8192;
@@ -103,7 +104,7 @@ export class WebhookAuthorizer {
       return verdictOf(status);
     } catch (error) {
       if (!(error instanceof ReviewError)) throw error;
-      console.warn(`webhook authorizer: ${error.message}`);
+      logLimited('webhook authorizer', error.message, 'warn');
       return this.#failed(error.message);
     }
   }
