@@ -41,3 +41,13 @@ subjects:
   - apiGroup: rbac.authorization.k8s.io
     kind: Group
     name: ci:my-org
+---
+# The quota of each owner, here each repository. Add maxTTL to require an expiry.
+apiVersion: tenancy.gunwale.dev/v1
+kind: OwnerQuota
+metadata:
+  name: default
+spec:
+  clusters: 20
+  replicas: 60
+  storage: 20Gi

@@ -28,3 +28,9 @@ export function clusterName(text: string): string {
 export function clusterPath(name: string, subresource?: string): string {
   return `${CLUSTERS_PATH}/${clusterName(name)}${subresource === undefined ? '' : `/${subresource}`}`;
 }
+
+/** An empty name, as from an unset shell variable, would address every owner. */
+export function ownerName(text: string): string {
+  if (text === '') throw new UsageError("The owner's user name is empty.");
+  return text;
+}

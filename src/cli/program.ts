@@ -10,6 +10,7 @@ import { declareDeployFlags } from './deploy/flags.ts';
 import { clusterName } from './management.ts';
 import { outputOption } from './output.ts';
 import { declareEnvtest, declareRun } from './preview-commands.ts';
+import { declareQuota } from './quota.ts';
 import { withTargetFlags } from './target.ts';
 
 type Run = (args: string[]) => Promise<number>;
@@ -25,7 +26,7 @@ export function createProgram(): Command {
     .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'gunwale: ')) });
   addLocalCommands(program);
   addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
-  for (const declare of managementCommands) declare(program);
+  for (const declare of [...managementCommands, declareQuota]) declare(program);
   addDoctor(program.command('doctor').description('check a running cluster from outside'));
   addReplicas(program.command('replicas').description('list or replace Raft replicas, or transfer leadership'));
   program

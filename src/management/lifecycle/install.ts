@@ -1,25 +1,48 @@
+import type { JsonObject } from '../../api/object.ts';
 import { shardSize } from '../../keyspace/size.ts';
-import { PLAIN_META } from '../../protocol/keyspace.ts';
+import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
 import { tenantObject } from '../../protocol/placement.ts';
 import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
-import { clusterDefinition, DEFINITION_NAME, DEFINITION_VERSION } from './definition.ts';
+import { hex } from '../../util/cache.ts';
+import { quotaDefinition } from '../quotas/definition.ts';
+import { clusterDefinition, DEFINITION_VERSION } from './definition.ts';
 import { callSystem, isConflict, readCluster } from './objects.ts';
 import { READY, RECONCILED, readyStatus, updateStatus } from './status.ts';
 
-/** Holds the installed version. Written last, so an interrupted installation is repeated. */
-const MARKER = '/gunwale/management';
-const APPLY_PATH = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${DEFINITION_NAME}?fieldManager=gunwale&force=true`;
+/** The installed `DEFINITION_VERSION`, which keeps an older release from undoing an upgrade. */
+const VERSION_KEY = '/gunwale/management';
+/** Of the installed definitions. Both records are written last, so an interrupted installation is repeated. */
+const DIGEST_KEY = '/gunwale/management-digest';
+const DEFINITIONS = [clusterDefinition, quotaDefinition];
 
-/** Gives `system` the Cluster resource and the objects of the built-in clusters. Safe to run concurrently. */
+const installed = new WeakSet<Deployment>();
+
+const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+/** Gives `system` the current definitions and the objects of the built-in clusters. Safe to run concurrently. */
 export async function installManagement(deployment: Deployment): Promise<void> {
+  if (installed.has(deployment)) return;
   const keyspace = deployment.system.keyspace();
-  const [marker] = (await keyspace.get([MARKER], { type: 'linearizable' })).records;
-  if (marker !== undefined && Number(new TextDecoder().decode(marker.value)) >= DEFINITION_VERSION) return;
-  await callSystem(deployment, 'PATCH', APPLY_PATH, clusterDefinition, 'application/apply-patch+yaml');
-  await Promise.all(BUILT_IN_CLUSTERS.map((name) => addBuiltIn(deployment, name)));
-  const value = new TextEncoder().encode(String(DEFINITION_VERSION));
-  await keyspace.propose({ conditions: [], operations: [{ type: 'put', key: MARKER, value, meta: PLAIN_META }] });
+  const { records } = await keyspace.get([VERSION_KEY, DIGEST_KEY], { type: 'linearizable' });
+  const [version = '0', digest] = records.map((record) => record && new TextDecoder().decode(record.value));
+  const wanted = hex(await crypto.subtle.digest('SHA-256', encode(JSON.stringify(DEFINITIONS))));
+  if (Number(version) <= DEFINITION_VERSION && digest !== wanted) {
+    for (const definition of DEFINITIONS) await applyDefinition(deployment, definition);
+    await Promise.all(BUILT_IN_CLUSTERS.map((name) => addBuiltIn(deployment, name)));
+    const operations: Operation[] = [
+      { type: 'put', key: VERSION_KEY, value: encode(String(DEFINITION_VERSION)), meta: PLAIN_META },
+      { type: 'put', key: DIGEST_KEY, value: encode(wanted), meta: PLAIN_META },
+    ];
+    await keyspace.propose({ conditions: [], operations });
+  }
+  installed.add(deployment);
+}
+
+async function applyDefinition(deployment: Deployment, definition: JsonObject): Promise<void> {
+  const { name } = definition.metadata as JsonObject;
+  const path = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${name}?fieldManager=gunwale&force=true`;
+  await callSystem(deployment, 'PATCH', path, definition, 'application/apply-patch+yaml');
 }
 
 /** Also sets the status, because the request that installs may be an operation on this cluster. */

@@ -2,17 +2,33 @@
 
 import type { TenantUid } from '../../api/identity.ts';
 import { decodeStored } from '../../codec/stored.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
 import { firstMembers, type Placement, tenantUidOf } from '../../protocol/placement.ts';
 import { type Status, StatusError } from '../../status/status.ts';
 import { CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant, TenantRef } from '../../tenants/tenant.ts';
+
+const PAGE_BYTES = 1 << 20;
 
 export const clusterKey = (name: string): string => `${CLUSTERS_PREFIX}${name}`;
 
 export async function readCluster(keyspace: Keyspace, name: string): Promise<ClusterObject | undefined> {
   const [record] = (await keyspace.get([clusterKey(name)], { type: 'linearizable' })).records;
   return record && (decodeStored(record) as unknown as ClusterObject);
+}
+
+/** Reads page by page, each at the current revision. */
+export async function* eachRecord(
+  keyspace: Keyspace,
+  request: Pick<ListRequest, 'prefix' | 'selector' | 'keysOnly'>,
+): AsyncGenerator<StoredRecord> {
+  const first: ListRequest = { ...request, limit: 0, maxBytes: PAGE_BYTES, consistency: { type: 'linearizable' } };
+  for (let next = first; ; ) {
+    const { records, more } = await keyspace.list(next);
+    yield* records;
+    if (!more) return;
+    next = { ...first, after: records.at(-1)!.key };
+  }
 }
 
 /** Calls the API of `system`. Throws a StatusError unless the response is 2xx. */

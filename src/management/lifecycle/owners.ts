@@ -1,5 +1,7 @@
 /** Ownership of clusters. It is part of the object, so it starts and ends with it and adds nothing to the RBAC policy. */
 
+import type { UserInfo } from '../../api/identity.ts';
+import { isSuperuser } from '../../authz/index.ts';
 import type { RequestContext } from '../../context/context.ts';
 import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
 import { parseLabelSelector } from '../../request/selectors.ts';
@@ -7,6 +9,8 @@ import { forbidden } from '../../status/status.ts';
 import { CLUSTER_RESOURCE, OWNER_LABEL } from '../../tenants/cluster-resource.ts';
 import { hex } from '../../util/cache.ts';
 import { clusterKey } from './objects.ts';
+
+export const isServer = (user: UserInfo): boolean => user.name === 'system:apiserver' && isSuperuser(user);
 
 /** A user name as a label value: 160 bits of its SHA-256. */
 export async function ownerId(userName: string): Promise<string> {

@@ -1,0 +1,89 @@
+/** `gunwale quota`: the OwnerQuota objects in `system`. */
+import { createHash } from 'node:crypto';
+import { type Command, InvalidArgumentError } from 'commander';
+import { UsageError } from '../local/usage.ts';
+import { TENANCY_VERSION } from '../tenants/cluster-resource.ts';
+import { DEFAULT_QUOTA, type OwnerQuota, type OwnerQuotaSpec, QUOTAS_PATH } from '../tenants/owner-quota.ts';
+import type { Client } from './client.ts';
+import { managementCommand, ownerName, systemClient } from './management.ts';
+import { outputOption, printJson, printTable, say } from './output.ts';
+import type { TargetFlags } from './target.ts';
+
+type SelectFlags = TargetFlags & { owner?: string; default?: boolean };
+type SetFlags = SelectFlags & { clusters?: number; replicas?: number; storage?: string; maxTtl?: string };
+
+export function declareQuota(parent: Command): void {
+  const quota = parent.command('quota').description("limit each owner's clusters");
+  managementCommand(quota, 'list', 'list the quotas')
+    .addOption(outputOption())
+    .action(async (flags: TargetFlags & { output?: 'json' }) => {
+      const items = await listQuotas(systemClient(flags));
+      if (flags.output === 'json') printJson({ apiVersion: TENANCY_VERSION, kind: 'OwnerQuotaList', items });
+      else if (items.length === 0) say('There are no quotas.');
+      else printQuotas(items);
+    });
+  withSelection(managementCommand(quota, 'set', 'create a quota, or change the limits that the flags name'))
+    .option('--clusters <count>', 'number of clusters', count)
+    .option('--replicas <count>', 'sum of their replicas', count)
+    .option('--storage <quantity>', 'sum of their storage limits, such as 20Gi')
+    .option('--max-ttl <duration>', 'longest TTL, such as 72h, or "unlimited"')
+    .action(setQuota);
+  withSelection(managementCommand(quota, 'delete', 'delete a quota')).action(deleteQuota);
+}
+
+const withSelection = (command: Command): Command =>
+  command.option('--owner <user>', "this owner's quota", ownerName).option('--default', 'the quota for all owners');
+
+function count(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError('It must be a whole number.');
+  return Number(text);
+}
+
+async function listQuotas(system: Client): Promise<OwnerQuota[]> {
+  return (await system.json<{ items: OwnerQuota[] }>('GET', QUOTAS_PATH)).items;
+}
+
+/** An owner can have several, if they were made with kubectl. */
+async function selected(flags: SelectFlags): Promise<{ system: Client; names: string[] }> {
+  if ((flags.owner === undefined) === (flags.default === undefined))
+    throw new UsageError('Pass either --owner USER or --default.');
+  const system = systemClient(flags);
+  const quotas = (await listQuotas(system)).filter(({ spec }) => spec.owner === flags.owner);
+  return { system, names: quotas.map(({ metadata }) => metadata.name) };
+}
+
+/** A user name is not a valid object name. */
+const nameFor = (owner: string | undefined): string =>
+  owner === undefined ? DEFAULT_QUOTA : `owner-${createHash('sha256').update(owner).digest('hex').slice(0, 12)}`;
+
+async function setQuota(flags: SetFlags): Promise<void> {
+  const { owner, clusters, replicas, storage, maxTtl: maxTTL } = flags;
+  if ((clusters ?? replicas ?? storage ?? maxTTL) === undefined)
+    throw new UsageError('Pass at least one of --clusters, --replicas, --storage and --max-ttl.');
+  const spec: OwnerQuotaSpec = { owner, clusters, replicas, storage, maxTTL };
+  const { system, names } = await selected(flags);
+  const quota = { apiVersion: TENANCY_VERSION, kind: 'OwnerQuota', metadata: { name: nameFor(owner) }, spec };
+  const requests =
+    names.length === 0
+      ? [system.json<OwnerQuota>('POST', QUOTAS_PATH, quota)]
+      : names.map((name) => system.json<OwnerQuota>('PATCH', `${QUOTAS_PATH}/${name}`, { spec }));
+  printQuotas(await Promise.all(requests));
+}
+
+async function deleteQuota(flags: SelectFlags): Promise<void> {
+  const { system, names } = await selected(flags);
+  if (names.length === 0) throw new UsageError('There is no such quota.');
+  for (const name of names) {
+    await system.json('DELETE', `${QUOTAS_PATH}/${name}`);
+    say(`Deleted quota ${name}.`);
+  }
+}
+
+function printQuotas(quotas: OwnerQuota[]): void {
+  const rows = quotas.map(({ metadata, spec }) => [
+    metadata.name,
+    spec.owner ?? '<all>',
+    ...[spec.clusters, spec.replicas, spec.storage, spec.maxTTL].map((limit) => String(limit ?? '-')),
+  ]);
+  printTable([['NAME', 'OWNER', 'CLUSTERS', 'REPLICAS', 'STORAGE', 'MAX TTL'], ...rows]);
+}

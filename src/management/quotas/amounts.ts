@@ -1,0 +1,49 @@
+/** What a quota allows and what a cluster takes of it, as numbers. */
+import { QuantityError, unitsOf } from '../../api/quantity.ts';
+import { durationMilliseconds } from '../../config/authz/configuration.ts';
+import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import { type OwnerQuotaSpec, UNLIMITED_TTL } from '../../tenants/owner-quota.ts';
+
+/** `spec.limits.storage` of a cluster that sets none. */
+const DEFAULT_STORAGE = '1Gi';
+const BINARY_UNITS = ['', 'Ki', 'Mi', 'Gi', 'Ti'];
+
+export const DIMENSIONS = ['clusters', 'replicas', 'storage', 'maxTTL'] as const;
+export type Dimension = (typeof DIMENSIONS)[number];
+/** Storage in bytes, the TTL in ms. */
+export type Amounts = Record<Dimension, number>;
+
+export const NOTHING: Readonly<Amounts> = { clusters: 0, replicas: 0, storage: 0, maxTTL: 0 };
+
+function bytesOf(quantity: string): number {
+  try {
+    return Number(unitsOf(quantity, 0));
+  } catch (error) {
+    if (error instanceof QuantityError) return Number.NaN;
+    throw error;
+  }
+}
+
+/** Undefined if the quota does not set it, NaN if it is invalid. */
+export function limitOf(spec: OwnerQuotaSpec, dimension: Dimension): number | undefined {
+  const value = spec[dimension];
+  if (typeof value !== 'string') return value;
+  if (dimension === 'storage') return bytesOf(value);
+  return value === UNLIMITED_TTL ? Infinity : (durationMilliseconds(value) ?? Number.NaN);
+}
+
+/** Lowering the storage limit of a full cluster frees nothing, so a larger size counts instead. */
+export function amountsOf({ spec, status }: ClusterObject): Amounts {
+  return {
+    clusters: 1,
+    replicas: spec.replicas ?? 0,
+    storage: Math.max(bytesOf(spec.limits?.storage ?? DEFAULT_STORAGE), status?.sizeBytes ?? 0),
+    maxTTL: durationMilliseconds(spec.ttl ?? '') ?? Infinity,
+  };
+}
+
+/** An exact quantity. */
+export function formatBytes(bytes: number): string {
+  const power = BINARY_UNITS.findLastIndex((_, i) => bytes % 1024 ** i === 0 && bytes >= 1024 ** i);
+  return power < 0 ? String(bytes) : `${bytes / 1024 ** power}${BINARY_UNITS[power]}`;
+}
