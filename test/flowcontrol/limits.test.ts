@@ -142,6 +142,7 @@ describe('one tenant leaves the others', () => {
     const fill = (holder: string, group: string): number =>
       times(800, () => seats.take(holder, group)).filter(Boolean).length;
     const held = times(3 * clusters, (i) => fill(`a${i}`, 'a'));
+    expect(held.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(800);
     expect(fill('b', 'b')).toBe(100);
     held.forEach((count, i) => void times(count, () => seats.release(`a${i}`, 'a')));
     expect(fill('c', 'c')).toBe(350);
@@ -162,14 +163,17 @@ describe('one tenant leaves the others', () => {
 
   it('memory for watches, however many clusters its owner has', () => {
     const leases: WatchLease[] = [];
+    const user = { name: 'u', groups: [], extra: {} };
     const fill = (tenant: string, owner: string): number => {
       const config = restrict(configOf(tenant), { owner });
-      const ctx = { tenant: tenant as TenantUid, user: { name: 'u', groups: [], extra: {} }, config };
+      const ctx = { tenant: tenant as TenantUid, user, config };
       const before = leases.length;
       expect(() => times(100, () => leases.push(leaseWatch(ctx, 1 << 20)))).toThrow('memory for watches');
       return leases.length - before;
     };
     const held = [...times(4, (i) => fill(`a${i}`, 'a')), fill('b', 'b')];
+    const sibling = restrict(configOf('a4'), { owner: 'a' });
+    leases.push(leaseWatch({ tenant: 'a4' as TenantUid, user, config: sibling }, 20_000));
     for (const lease of leases) watchQuota.renew(lease, 0);
     expect(held).toEqual([24, 5, 0, 0, 5]);
   });
@@ -181,7 +185,7 @@ describe('one tenant leaves the others', () => {
       new GroupedMemoryShare(group).include(signal);
       return times(50, () => budget.tryReserve(100, 'upload', signal)).filter(Boolean).length;
     };
-    expect([...'aaaab'].map(fill)).toEqual([12, 12, 0, 0, 12]);
+    expect([...'aaaab'].map(fill)).toEqual([12, 12, 1, 1, 12]);
   });
 
   it('seats, while its requests hang', async () => {

@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { shardSize } from '../../src/keyspace/size.ts';
 import { clusterDefinition, DEFINITION_NAME } from '../../src/management/lifecycle/definition.ts';
 import { callSystem } from '../../src/management/lifecycle/objects.ts';
+import { currentPolicy } from '../../src/policy/bundle.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
 import { CLUSTERS_PATH, OWNER_ANNOTATION, SUSPENDED_BY_ANNOTATION } from '../../src/tenants/cluster-resource.ts';
 import { MemoryDeployment } from '../support/memory-deployment.ts';
@@ -116,6 +117,16 @@ describe('a cluster stored with settings above the defaults', () => {
       await m.settle();
     }
   });
+});
+
+test('a clone may not bring more policy than the default limit', async () => {
+  await give('roomy', { limits: { policySize: '48Mi' } });
+  expect(await tryCreate({ from: 'roomy' })).toBe('allowed');
+  const source = (await m.deployment.find('roomy'))!;
+  const { compiled } = await currentPolicy(source.ref.uid, source.keyspace());
+  const [key, role] = [...compiled].find(([name]) => name.startsWith('/registry/clusterroles/'))!;
+  (compiled as Map<string, unknown>).set(key, { ...role, bytes: 47 << 20 });
+  expect(await tryCreate({ from: 'roomy' })).toContain('spec.limits.policySize');
 });
 
 test('only escalate lifts a suspension by escalate', async () => {

@@ -11,15 +11,17 @@ function add(counts: Map<string, number>, key: string, change: number): void {
 
 /**
  * Requests in progress, queued ones included. A holder has at most as many seats as remain free, and its group three times
- * as many, so more holders give a group no more than their guaranteed seats.
+ * as many, so more holders give a group no more than their guaranteed seats, and never more than the total.
  */
 export class SharedSeats {
   readonly #held = new Map<string, number>();
   readonly #groups = new Map<string, number>();
+  readonly #total: number;
   readonly #groupMost: number;
   #free: number;
 
   constructor(total: number) {
+    this.#total = total;
     this.#free = total;
     this.#groupMost = total * GROUP_SHARE;
   }
@@ -27,7 +29,7 @@ export class SharedSeats {
   take(holder: string, group: string = holder): boolean {
     const [held, ofGroup] = [this.#held.get(holder) ?? 0, this.#groups.get(group) ?? 0];
     const hasRoom = held < this.#free && ofGroup * (1 - GROUP_SHARE) < this.#free * GROUP_SHARE;
-    if (held >= GUARANTEED && !hasRoom) return false;
+    if ((held >= GUARANTEED && !hasRoom) || ofGroup >= this.#total) return false;
     add(this.#held, holder, 1);
     add(this.#groups, group, 1);
     if (ofGroup < this.#groupMost) this.#free--;

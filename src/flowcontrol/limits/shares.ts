@@ -23,8 +23,10 @@ function memoryOf(group: string): MemoryShare {
   return share;
 }
 
-/** Also waits while its group holds two shares. */
+/** While its group holds two shares, it gets one reservation at a time. */
 export class GroupedMemoryShare extends MemoryShare {
+  /** The base class's `add` would read the overridden `held`. */
+  readonly #own = new MemoryShare();
   readonly #group: MemoryShare;
 
   constructor(group: string) {
@@ -33,11 +35,12 @@ export class GroupedMemoryShare extends MemoryShare {
   }
 
   override held(kind: string): number {
-    return Math.max(super.held(kind), this.#group.held(kind) / 2);
+    const own = this.#own.held(kind);
+    return own === 0 ? 0 : Math.max(own, this.#group.held(kind) / 2);
   }
 
   override add(kind: string, bytes: number): void {
-    super.add(kind, bytes);
+    this.#own.add(kind, bytes);
     this.#group.add(kind, bytes);
   }
 }
