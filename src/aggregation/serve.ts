@@ -9,6 +9,7 @@ import { plainText } from '../request/error-response.ts';
 import { hasDotSegments, writtenPath } from '../request/url.ts';
 import { noSuchResource, StatusError } from '../status/status.ts';
 import { tenantOf } from '../tenants/resolve.ts';
+import { trim } from '../util/go-strings.ts';
 import { identityHeaders, isIdentityHeader, type Peer, peerOf } from './peer.ts';
 
 /** Discovery has to be quick: clients wait for all groups. */
@@ -17,7 +18,7 @@ const UNAVAILABLE = 'service unavailable';
 const REDIRECTED = 'the backend attempted to redirect this request, which is not permitted';
 
 const isDiscovery = ({ isResourceRequest, path }: RequestContext['info']) =>
-  !isResourceRequest && path.replace(/^\/+|\/+$/g, '').split('/').length === 3;
+  !isResourceRequest && trim(path, '/').split('/').length === 3;
 
 /**
  * Passes a request for an aggregated group version on to its server, as the user who has sent it, and the answer back.

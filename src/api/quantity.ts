@@ -1,3 +1,5 @@
+import { trimLeft, trimRight } from '../util/go-strings.ts';
+
 /** Text or number that is no quantity; the message is upstream's. */
 export class QuantityError extends Error {}
 
@@ -12,7 +14,7 @@ export interface Quantity {
   text?: string;
 }
 
-const SHAPE = /^([+-]?)0*([0-9]*)(?:\.([0-9]*))?([eEinumkKMGTP]*[-+]?[0-9]*)$/;
+const SHAPE = /^([+-]?)([0-9]*)(?:\.([0-9]*))?((?:[eEinumkKMGTP]+[-+]?|[-+])[0-9]*)?$/;
 const DECIMAL: ReadonlyMap<string, number> = new Map([
   ['n', -9],
   ['u', -6],
@@ -44,27 +46,59 @@ const THOUSANDTHS = -3;
 const MAX_INT64 = 2n ** 63n - 1n;
 /** Zeroes that arithmetic appends at most: exponents come from clients and may be in the billions. */
 const MAX_SHIFT = 4096;
+/** Significant digits that arithmetic uses, because BigInt takes more than linear time. The text keeps all. */
+const MAX_DIGITS = 1000;
+/** Decimals that decide how a binary amount rounds: a billionth divided by 2^60 has 69. */
+const BINARY_DECIMALS = 69;
 /** Digits that upstream's integer path holds. */
 const INT64_DIGITS = 18;
 const WRONG_FORMAT = `quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'`;
 
 /** Reads a quantity. Throws {@link QuantityError}. */
-export function parseQuantity(text: string): Quantity {
+export const parseQuantity = (text: string): Quantity => parse(text, FINEST);
+
+/** `finest` is the exponent to which the text of an amount with more than {@link MAX_DIGITS} is rounded. */
+function parse(text: string, finest: number): Quantity {
   const shape = text === '' ? null : SHAPE.exec(text);
   if (shape === null) throw new QuantityError(WRONG_FORMAT);
   const [, sign = '', digits = '', fraction = '', suffix = ''] = shape;
   const { format, exponent } = interpret(suffix);
-  const numerator = digits === '' ? '0' : digits;
+  const numerator = trimLeft(digits, '0') || '0';
   const shifted = numerator + fraction;
-  const magnitude = BigInt(shifted);
   const canonical = isCanonical(shifted, numerator, fraction, exponent, format) ? text : undefined;
-  let amount =
-    format === 'BinarySI'
-      ? { unscaled: magnitude << BigInt(exponent), exponent: -fraction.length, format }
-      : { unscaled: magnitude, exponent: exponent - fraction.length, format };
-  amount = bound(amount);
-  if (sign === '-') amount.unscaled = -amount.unscaled;
+  let amount: Quantity;
+  if (format === 'BinarySI') amount = bound(binaryAmount(numerator, fraction, exponent));
+  else if (shifted.length > MAX_DIGITS) amount = longAmount(shifted, exponent - fraction.length, format, finest);
+  else amount = bound({ unscaled: BigInt(shifted), exponent: exponent - fraction.length, format });
+  if (sign === '-') {
+    amount.unscaled = -amount.unscaled;
+    amount.text &&= `-${amount.text}`;
+  }
   return canonical === undefined ? amount : { ...amount, text: canonical };
+}
+
+/** Leaves out the digits that cannot change the result of {@link bound}. */
+function binaryAmount(numerator: string, fraction: string, shift: number): Quantity {
+  const decimals = fraction.slice(0, BINARY_DECIMALS) + (/[1-9]/.test(fraction.slice(BINARY_DECIMALS)) ? '1' : '');
+  const unscaled = BigInt(numerator.slice(0, INT64_DIGITS + 2) + decimals) << BigInt(shift);
+  return { unscaled, exponent: -decimals.length, format: 'BinarySI' };
+}
+
+/** `digits × 10^scale`, rounded up to `finest` by operations on the text. */
+function longAmount(digits: string, scale: number, format: Format, finest: number): Quantity {
+  const exponent = Math.max(scale, finest);
+  const length = Math.max(0, digits.length - (exponent - scale));
+  const kept = digits.slice(0, length);
+  const rounded = trimLeft(/[1-9]/.test(digits.slice(length)) ? increment(kept) : kept, '0');
+  const unscaled = BigInt(rounded.slice(0, MAX_DIGITS));
+  if (rounded.length <= MAX_DIGITS) return { unscaled, exponent, format };
+  const text = decimalText(rounded, exponent, format);
+  return { unscaled, exponent: exponent + rounded.length - MAX_DIGITS, format, text };
+}
+
+function increment(digits: string): string {
+  const head = trimRight(digits, '9');
+  return `${head.slice(0, -1)}${Number(head.slice(-1)) + 1}${'0'.repeat(digits.length - head.length)}`;
 }
 
 /** The canonical text of a quantity (`1000m` → `1`). Throws {@link QuantityError}. */
@@ -77,7 +111,7 @@ export function canonicalQuantity(value: string | number | bigint): string {
  * Throws {@link QuantityError}.
  */
 export function canonicalResource(value: string | number | bigint): string {
-  const q = parseQuantity(String(value));
+  const q = parse(String(value), THOUSANDTHS);
   if (q.exponent >= THOUSANDTHS) return formatQuantity(q);
   const magnitude = q.unscaled < 0n ? -q.unscaled : q.unscaled;
   const rounded = ceilDivide(magnitude, 10n ** BigInt(THOUSANDTHS - q.exponent));
@@ -89,7 +123,8 @@ export function formatQuantity(q: Quantity): string {
   if (q.text !== undefined) return q.text;
   if (q.unscaled === 0n) return '0';
   const whole = q.format === 'BinarySI' ? wholeUnits(q) : undefined;
-  if (whole === undefined || (whole > -1024n && whole < 1024n)) return decimalText(q);
+  if (whole === undefined || (whole > -1024n && whole < 1024n))
+    return decimalText(String(q.unscaled), q.exponent, q.format);
   let units = whole;
   let exponent = 0;
   while (units % 1024n === 0n) {
@@ -190,18 +225,14 @@ function wholeUnits(q: Quantity): bigint | undefined {
   return q.unscaled % one === 0n ? q.unscaled / one : undefined;
 }
 
-function decimalText(q: Quantity): string {
-  let { unscaled, exponent } = q;
-  while (unscaled % 10n === 0n) {
-    unscaled /= 10n;
-    exponent += 1;
-  }
-  while (exponent % 3 !== 0) {
-    unscaled *= 10n;
-    exponent -= 1;
-  }
-  if (q.format === 'DecimalExponent') return `${unscaled}${exponent === 0 ? '' : `e${exponent}`}`;
-  return `${unscaled}${DECIMAL_SUFFIXES.get(exponent) ?? ''}`;
+/** `digits × 10^scale`, which is not zero, with the largest exponent that is a multiple of three. */
+function decimalText(digits: string, scale: number, format: Format): string {
+  const significant = trimRight(digits, '0');
+  const largest = scale + digits.length - significant.length;
+  const exponent = Math.floor(largest / 3) * 3;
+  const number = significant + '0'.repeat(largest - exponent);
+  if (format === 'DecimalExponent') return `${number}${exponent === 0 ? '' : `e${exponent}`}`;
+  return `${number}${DECIMAL_SUFFIXES.get(exponent) ?? ''}`;
 }
 
 /** A quantity rounded up to whole units. Throws {@link QuantityError}. */

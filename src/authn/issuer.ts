@@ -8,6 +8,7 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { requestUrl } from '../request/url.ts';
 import { methodNotAllowed, notAcceptable } from '../status/status.ts';
 import { pathPrefixOf } from '../tenants/resolve.ts';
+import { trimRight } from '../util/go-strings.ts';
 import { verificationKeys } from './service-account-keys.ts';
 
 const JWK_SET = 'application/jwk-set+json';
@@ -59,7 +60,7 @@ const paths: Record<string, (config: Config, request: ClientRequest) => Promise<
 
 /** Answers the issuer's two paths; undefined for any other, and unless the issuer is discoverable. Throws 405 for all but GET, 406 as the two do. */
 export async function serveIssuer(config: Config, request: ClientRequest, path: string): Promise<Response | undefined> {
-  const known = path.replace(/\/+$/, '');
+  const known = trimRight(path, '/');
   const serve = Object.hasOwn(paths, known) ? paths[known] : undefined;
   if (serve === undefined || !isDiscoverable(config.serviceAccountIssuer)) return undefined;
   if (request.method !== 'GET') throw methodNotAllowed();

@@ -1,6 +1,7 @@
 import type { UserInfo } from '../api/identity.ts';
 import type { AbacPolicy } from '../config/authz/abac.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
+import { trimRight } from '../util/go-strings.ts';
 
 /** Whether a policy is about a user: both its user and its group are, as far as it names them. */
 export function isAbout(policy: AbacPolicy, user: UserInfo): boolean {
@@ -15,7 +16,7 @@ const READING = /^(impersonate-on:[^:]+:)?(get|list|watch)$/;
 
 function pathMatches(pattern: string, path: string): boolean {
   if (pattern === '*' || pattern === path) return true;
-  return pattern.endsWith('*') && path.startsWith(pattern.replace(/\*+$/, ''));
+  return pattern.endsWith('*') && path.startsWith(trimRight(pattern, '*'));
 }
 
 const matches = (pattern: string, value: string) => pattern === '*' || pattern === value;

@@ -1,6 +1,7 @@
 import type { UserInfo } from '../api/identity.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { type Binding, matchingSubject, type PolicyRule, type RbacIndex, type Subject } from '../policy/rbac-index.ts';
+import { trimRight } from '../util/go-strings.ts';
 
 const includes = (list: readonly string[], value: string) => list.includes('*') || list.includes(value);
 
@@ -12,7 +13,7 @@ function resourceMatches(rule: PolicyRule, resource: string, subresource: string
 
 function pathMatches(pattern: string, path: string): boolean {
   if (pattern === '*' || pattern === path) return true;
-  return pattern.endsWith('*') && path.startsWith(pattern.replace(/\*+$/, ''));
+  return pattern.endsWith('*') && path.startsWith(trimRight(pattern, '*'));
 }
 
 /** Whether one rule allows what the attributes describe. */

@@ -6,6 +6,7 @@ import { policyRules } from '../policy/rbac-index.ts';
 import { uncoveredRules } from '../registry/auth/escalation.ts';
 import { AUTO_UPDATE_SPEC } from '../resources/controlled.ts';
 import { parseBool } from '../util/go-strings.ts';
+import { pemCertificates } from '../util/pem.ts';
 
 /** `edit`: a client changed an object. `start`: the server started. `settings`: it started with other addresses or CAs. */
 export type Cause = 'edit' | 'start' | 'settings';
@@ -68,9 +69,6 @@ const flowControl: Revision = (current, wanted) => {
   return { ...annotated, spec: { ...mapOf(wanted.spec), ...(exempt !== undefined && { exempt }) } };
 };
 
-const certificatesIn = (pem: string): string[] =>
-  pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-
 function namesIn(json: string): string[] {
   try {
     return texts(JSON.parse(json) as JsonValue);
@@ -81,7 +79,7 @@ function namesIn(json: string): string[] {
 
 function combined(key: string, current: string, wanted: string): string {
   const isBundle = key.endsWith('ca-file');
-  const read = isBundle ? certificatesIn : namesIn;
+  const read = isBundle ? pemCertificates : namesIn;
   const all = [...new Set([...read(current), ...read(wanted)])];
   if (all.length === new Set(read(wanted)).size) return wanted;
   return isBundle ? `${all.join('\n')}\n` : JSON.stringify(all);

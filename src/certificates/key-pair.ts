@@ -1,14 +1,18 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
+import { pemBlocks } from '../util/pem.ts';
 
 interface Block {
   type: string;
   text: string;
 }
 
-/** The PEM blocks of a text, in order. */
+/** The PEM blocks whose markers have a line of their own, as Go requires. */
 function blocksOf(text: string): Block[] {
-  const found = text.matchAll(/^-----BEGIN ([^\n]*?)-----\s*\n[\s\S]*?^-----END \1-----/gm);
-  return [...found].map((match) => ({ type: match[1]!, text: match[0] }));
+  return pemBlocks(text)
+    .filter(
+      ({ start, body }) => (start === 0 || text[start - 1] === '\n') && /^[ \t\r]*\n/.test(body) && body.endsWith('\n'),
+    )
+    .map(({ label, text }) => ({ type: label, text }));
 }
 
 function certificateFault(blocks: readonly Block[]): string {

@@ -59,7 +59,7 @@ export function answerStatusz(request: DiscoveryRequest, deps: DiscoveryDeps, pa
   const shown = [...new Set(folders)].sort().map((folder) => `/${folder}`);
   const goVersion = String(versionInfo.goVersion);
   const emulationVersion = `${versionInfo.emulationMajor}.${versionInfo.emulationMinor}`;
-  const binaryVersion = /\d+\.\d+\.\d+/.exec(String(versionInfo.gitVersion))?.[0] ?? '';
+  const binaryVersion = /^v(\d+\.\d+\.\d+)/.exec(String(versionInfo.gitVersion))?.[1] ?? '';
   const startTime = startedAt.toISOString().replace(/\.\d+/, '');
   return answerPage(request, 'statusz', {
     fields: { startTime, uptimeSeconds: up, goVersion, binaryVersion, emulationVersion, paths: shown },

@@ -94,7 +94,7 @@ function parseSubscript(text: string): Step {
 function parseFilter(rest: string): [Step, number] {
   const end = filterEnd(rest);
   const text = rest.slice(3, end);
-  const comparison = /^([^!<>=]+)([!<>=]+)(.+?)$/.exec(text);
+  const comparison = /^([^!<>=]+)([!<>=]+)(.+)$/s.exec(text);
   if (comparison === null) return [filter(parse(text)), end + 2];
   const [, left = '', operator = '', right = ''] = comparison;
   const holds = comparisons[operator];

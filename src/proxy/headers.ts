@@ -21,7 +21,12 @@ const WEBSOCKET = 'sec-websocket-';
 
 /** The headers of a request that its backend gets. */
 export function forwardedHeaders(headers: ClientHeaders): Record<string, string> {
-  const named = new Set((headers.get('connection') ?? '').toLowerCase().split(/\s*,\s*/));
+  const named = new Set(
+    (headers.get('connection') ?? '')
+      .toLowerCase()
+      .split(',')
+      .map((name) => name.trim()),
+  );
   const out: Record<string, string> = {};
   for (const [name, value] of headers) {
     const own = WITHHELD.has(name) || named.has(name) || name.startsWith('impersonate-') || name.startsWith(WEBSOCKET);

@@ -104,18 +104,20 @@ const kinds = {
 /** The resources that requests are passed on to. */
 export const isProxied = (resource: string): resource is keyof typeof kinds => resource in kinds;
 
-const PATH = /^(.*?\/api\/v1\/(?:namespaces\/[^/]+\/)?(?:pods|services|nodes)\/[^/]+\/proxy)(\/.*)?$/;
+const PATH = /\/api\/v1\/(?:namespaces\/[^/]+\/)?(?:pods|services|nodes)\/[^/]+\/proxy(\/.*|$)/s;
 
 /** Any request below `proxy` of a node, pod or service: passed on with its method, query and body. */
 export async function serveProxy(ctx: RequestContext, resource: Resource): Promise<Response> {
   const { name: id, resource: plural } = ctx.info;
   if (!isProxied(plural)) throw new TypeError(`no proxy of ${plural}`);
   const kind = kinds[plural];
-  const [, prefix = '', path = ''] = PATH.exec(writtenPath(ctx.request.url)) ?? [];
-  await admitConnect(ctx, resource, kind.options, path === '' ? {} : { path });
+  const written = writtenPath(ctx.request.url);
+  const path = PATH.exec(written)?.[1];
+  const prefix = path === undefined ? '' : written.slice(0, written.length - path.length);
+  await admitConnect(ctx, resource, kind.options, path ? { path } : {});
   const target = parseTarget(id);
   if (target === undefined) throw badRequest(`invalid ${kind.word} request ${JSON.stringify(id)}`);
   const found = await kind.locate(ctx, target, id);
   const landed = ctx.longRunning(resource);
-  return passOn(ctx, { ...found, path, prefix }).finally(landed);
+  return passOn(ctx, { ...found, path: path ?? '', prefix }).finally(landed);
 }

@@ -26,7 +26,7 @@ export function encodeContinue(prefix: string, token: ContinueToken, tenant = 'd
   const bytes = new TextEncoder().encode(json);
   let binary = '';
   for (const b of bytes) binary += String.fromCharCode(b);
-  return btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
+  return btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 }
 
 const refused = (why: string) => badRequest(`invalid continue token: ${why}`);

@@ -2,6 +2,7 @@ import type { KubeObject } from '../api/object.ts';
 import { each, has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { trimRight } from '../util/go-strings.ts';
 import type { Validator } from './validator.ts';
 
 const PORT_RULE = 'port is not valid: must be between 1 and 65535, inclusive';
@@ -20,7 +21,7 @@ function validatePriority(value: number, limit: number, at: string): StatusCause
   return value > 0 && value <= limit ? [] : [causes.invalid(at, value, `must be positive and less than ${limit}`)];
 }
 
-const byteLength = (base64: string) => Math.floor((base64.replace(/=+$/, '').length * 3) / 4);
+const byteLength = (base64: string) => Math.floor((trimRight(base64, '=').length * 3) / 4);
 
 function validateService(object: KubeObject): StatusCause[] {
   const spec = part(object, 'spec');

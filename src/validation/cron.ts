@@ -90,11 +90,15 @@ function parseRange(expression: string, bounds: Bounds): { values: number[]; sta
 }
 
 function parseField(field: string, bounds: Bounds): CronField {
-  const ranges = field
-    .split(',')
-    .filter((range) => range !== '')
-    .map((range) => parseRange(range, bounds));
-  return { values: new Set(ranges.flatMap(({ values }) => values)), star: ranges.some(({ star }) => star) };
+  const values = new Set<number>();
+  let star = false;
+  for (const expression of new Set(field.split(','))) {
+    if (expression === '') continue;
+    const range = parseRange(expression, bounds);
+    for (const value of range.values) values.add(value);
+    star ||= range.star;
+  }
+  return { values, star };
 }
 
 /** Whole seconds, and at least one. */
@@ -104,9 +108,9 @@ function parseInterval(schedule: string): number {
   const nanoseconds = parseDuration(duration);
   if (nanoseconds !== undefined) return Math.max(1, Number(nanoseconds / 1_000_000_000n)) * 1000;
   const quoted = JSON.stringify(duration);
-  const [, rest = ''] = /^[-+]?\d+\.?\d*(\D*)/.exec(duration) ?? [];
+  const [, rest = ''] = /^[-+]?\d+(?:\.\d*)?(\D*)/.exec(duration) ?? [];
   const fault = (why: string) => new ScheduleError(`failed to parse duration ${schedule}: time: ${why}`);
-  if (/^[-+]?\d+\.?\d*$/.test(duration)) throw fault(`missing unit in duration ${quoted}`);
+  if (/^[-+]?\d+(?:\.\d*)?$/.test(duration)) throw fault(`missing unit in duration ${quoted}`);
   if (rest !== '' && !UNITS.includes(rest)) throw fault(`unknown unit ${JSON.stringify(rest)} in duration ${quoted}`);
   throw fault(`invalid duration ${quoted}`);
 }

@@ -15,18 +15,25 @@ const byteFaults = (value: JsonValue | undefined, at: string, least: number): St
   return [causes.invalid(at, number, `must be between ${least} and 255, inclusive`)];
 };
 
+/** Whether a name ends in `iqn.YYYY-MM.AUTHORITY:NAME`. As upstream, anything may precede that. */
+function isIqn(name: string): boolean {
+  const tail = name.split(/[,;*&$|\s]/).at(-1)!;
+  const beforeColons = tail.slice(0, -1).split(':').slice(0, -1);
+  return beforeColons.some((one) => /iqn\.\d{4}-\d{2}\../.test(one.split(/[^A-Za-z0-9.-]/).at(-1)!));
+}
+
 /** Forms of the names of iSCSI initiators and targets. */
-const ISCSI_NAMES: Readonly<Record<string, RegExp>> = {
-  iqn: /iqn\.\d{4}-\d{2}\.([A-Za-z0-9\-.]+)(:[^,;*&$|\s]+)$/,
-  eui: /^eui.[A-Za-z0-9]{16}$/,
-  naa: /^naa.[A-Za-z0-9]{32}$/,
+const ISCSI_NAMES: Readonly<Record<string, (name: string) => boolean>> = {
+  iqn: isIqn,
+  eui: (name) => /^eui.[A-Za-z0-9]{16}$/.test(name),
+  naa: (name) => /^naa.[A-Za-z0-9]{32}$/.test(name),
 };
 
 function iscsiNameFaults(name: string, at: string, brief: boolean): StatusCause[] {
   const form = ISCSI_NAMES[name.slice(0, 3)];
   const rule = brief ? 'must be valid format' : 'must be valid format starting with iqn, eui, or naa';
   if (form === undefined) return [causes.invalid(at, name, rule)];
-  return form.test(name) ? [] : [causes.invalid(at, name, 'must be valid format')];
+  return form(name) ? [] : [causes.invalid(at, name, 'must be valid format')];
 }
 
 /** Causes in an iSCSI volume; a persistent one needs the name of its secret. */

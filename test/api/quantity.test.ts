@@ -5,6 +5,7 @@ import {
   canonicalResource,
   compareQuantities,
   formatQuantity,
+  parseQuantity,
   QuantityError,
   subtractQuantities,
 } from '../../src/api/quantity.ts';
@@ -83,4 +84,31 @@ test('sums keep the format of the first amount that is not zero', () => {
   expect(formatQuantity(addQuantities('512Mi', '512Mi'))).toBe('1Gi');
   expect(formatQuantity(addQuantities('100m', '0.25'))).toBe('350m');
   expect(formatQuantity(subtractQuantities('1Gi', '512Mi'))).toBe('512Mi');
+});
+
+describe('a million digits', () => {
+  const many = (digit: string): string => digit.repeat(1_000_000);
+
+  test('are rejected with a wrong suffix', () => {
+    expect(() => canonicalQuantity(`${many('0')}x`)).toThrow(QuantityError);
+  });
+
+  test.each([
+    ['leading zeroes', `${many('0')}1024Ki`, '1Mi', '1Mi'],
+    ['trailing zeroes', `1${many('0')}e-1000000`, '1', '1'],
+    ['decimals', `-0.${many('3')}`, '-333333334n', '-334m'],
+    ['a carry', `0.${many('9')}`, '1', '1'],
+    ['binary decimals', `1.${many('0')}1Ki`, '1024000000001n', '1024001m'],
+    ['a binary amount over the cap', `${many('7')}Ki`, '9223372036854775807', '9223372036854775807'],
+    ['significant digits', `${many('7')}.0001`, `${many('7')}000100u`, `${many('7')}001m`],
+  ])('keep their canonical form: %s', (_, text, canonical, resource) => {
+    expect(canonicalQuantity(text)).toBe(canonical);
+    expect(canonicalResource(text)).toBe(resource);
+  });
+
+  test('take no more than a thousand in arithmetic', () => {
+    expect(String(parseQuantity(many('7')).unscaled)).toHaveLength(1000);
+    expect(compareQuantities(many('7'), many('8'))).toBe(-1);
+    expect(compareQuantities(many('7'), '1e999999')).toBe(1);
+  });
 });

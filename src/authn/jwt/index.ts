@@ -22,7 +22,7 @@ const unverified = (why: string) => new TokenFault(`oidc: verify token: oidc: ${
 /** A time as Go prints it; the zero time where there is none. */
 function goTime(seconds: number | undefined): string {
   if (seconds === undefined) return '0001-01-01 00:00:00 +0000 UTC';
-  return new Date(Math.floor(seconds) * 1000).toISOString().replace(/T(.*)\.000Z/, ' $1 +0000 UTC');
+  return new Date(Math.floor(seconds) * 1000).toISOString().replace('T', ' ').replace('.000Z', ' +0000 UTC');
 }
 
 /** Google's tokens leave out the scheme, whatever its own documents say. */

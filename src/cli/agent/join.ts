@@ -7,6 +7,7 @@ import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { AGENT_PATH } from '../../protocol/tunnel.ts';
 import type { NodeCredential } from '../../tenants/nodes.ts';
 import { makeAuthority } from '../../tenants/pki.ts';
+import { trimRight } from '../../util/go-strings.ts';
 import { Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';
 import type { AgentFlags } from './flags.ts';
@@ -57,7 +58,7 @@ async function exchange(server: Server, token: string, name: string): Promise<No
 
 /** The stored CA and name apply only to the stored URL. */
 function serverOf(flags: AgentFlags, stored: Server | undefined): Server {
-  const server = flags.server?.replace(/\/+$/, '') ?? stored?.server;
+  const server = flags.server === undefined ? stored?.server : trimRight(flags.server, '/');
   if (server === undefined) throw new UsageError(`--server is missing: ${NEW_TOKEN}.`);
   if (!/^https:\/\/[^?#@]+$/.test(server) || !URL.canParse(server))
     throw new UsageError('--server must be the https URL of a cluster, without a query or a user.');

@@ -14,7 +14,7 @@ export const consolePage: Check = async ({ client, timeoutMs }) => {
     throw error;
   });
   if (response === undefined) return { skipped: `${CONSOLE_PATH} is not served: deploy again to add it` };
-  const script = /<script type="module">(.*?)<\/script>/s.exec(await text(response.body))?.[1] ?? '';
+  const script = (await text(response.body)).split('<script type="module">')[1]?.split('</script>')[0] ?? '';
   const policy = String(response.headers['content-security-policy']);
   if (!policy.includes(createHash('sha256').update(script).digest('base64')))
     throw new Error('the page or its Content-Security-Policy was changed on the way: turn off what rewrites HTML');

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { trimRight } from '../../util/go-strings.ts';
 import { certificatesOfPem } from './certificates.ts';
 import { compileClaims, compileUser, mentionsClaim } from './jwt-expressions.ts';
 
@@ -116,7 +117,7 @@ function urlFaults(faults: Faults, path: string, value: string): void {
   if (url.hash !== '') faults.invalid(path, value, 'URL must not contain a fragment');
 }
 
-const trimmed = (url: string) => url.replace(/\/+$/, '');
+const trimmed = (url: string) => trimRight(url, '/');
 
 function issuerFaults(faults: Faults, path: string, issuer: JwtConfiguration['issuer'], disallowed: string): void {
   const { url, discoveryURL, audiences, audienceMatchPolicy: policy, certificateAuthority } = issuer;

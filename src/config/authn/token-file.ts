@@ -2,7 +2,7 @@ import type { UserInfo } from '../../api/identity.ts';
 import { normalizeLines } from '../text.ts';
 
 /** A field and what ends it; quoted ones may hold commas, line ends and doubled quotes. */
-const FIELD = /(?:"((?:[^"]|"")*)"|([^",\n]*))(,|\n|$)/y;
+const FIELD = /(?:"([^"]*(?:""[^"]*)*)"|([^",\n]*))(,|\n|$)/y;
 
 interface CsvRecord {
   line: number;

@@ -28,7 +28,7 @@ const UNIT_SECONDS: Record<string, number> = { s: 1, m: 60, h: 3600, d: 86_400, 
 function dateColumn(title: string, text: (row: Row) => string): TableColumn<Row> {
   const timeOf = (row: Row): number =>
     /^(\d{1,4}[smhdy]){1,2}$/.test(text(row))
-      ? [...text(row).matchAll(/(\d+)(\D)/g)].reduce(
+      ? [...text(row).matchAll(/(\d{1,4})(\D)/g)].reduce(
           (time, [, n, unit]) => time - Number(n) * UNIT_SECONDS[unit!]! * 1000,
           row.printedAt!,
         )

@@ -8,7 +8,7 @@ import { decodedValue, isSecret, redacted } from './redact.ts';
 
 /** Longer documents are shown without colors, which take three nodes a line. */
 const MAX_COLORED_LINES = 2_000;
-const KEY = /^([ -]*[\w./-]+:)( .*)?$/;
+const KEY = /^([ -]*(?:-|[\w./][\w./-]*):)( .*)?$/;
 
 function colored(text: string): (VNode | string)[] | string {
   const lines = text.split('\n');

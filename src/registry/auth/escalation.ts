@@ -9,6 +9,7 @@ import type { PolicyBundle } from '../../policy/bundle.ts';
 import { type PolicyRule, policyRules } from '../../policy/rbac-index.ts';
 import { requireName } from '../../resources/keys.ts';
 import { badRequest, forbidden, notFound, plainError } from '../../status/status.ts';
+import { trimRight } from '../../util/go-strings.ts';
 
 const GROUP = 'rbac.authorization.k8s.io';
 const everything: PolicyRule[] = [
@@ -52,7 +53,7 @@ function coversResources(owned: readonly string[], wanted: readonly string[]): b
 
 function coversUrls(owned: readonly string[], wanted: readonly string[]): boolean {
   return wanted.every((path) =>
-    owned.some((o) => o === path || (o.endsWith('*') && path.startsWith(o.replace(/\*+$/, '')))),
+    owned.some((o) => o === path || (o.endsWith('*') && path.startsWith(trimRight(o, '*')))),
   );
 }
 

@@ -1,5 +1,6 @@
 import { objectAt, objectsAt, size, text } from '../../api/fields.ts';
 import type { JsonObject } from '../../api/object.ts';
+import { trimRight } from '../../util/go-strings.ts';
 import { claimWarnings } from './resources.ts';
 
 /** Volumes of old drivers by the name that upstream gives them, which is not always the field's, and what it says. */
@@ -42,7 +43,14 @@ export function volumeWarnings(spec: JsonObject, at: string): string[] {
       ...saidOf(volume, path, ['cephfs', 'rbd']),
     ];
   });
-  return [...drivers, ...volumes.flatMap(overlapWarnings)];
+  let room = MAX_OVERLAP_CHARACTERS;
+  const overlaps: string[] = [];
+  for (const warning of volumes.values().flatMap(overlapWarnings)) {
+    overlaps.push(warning);
+    room -= warning.length;
+    if (room < 0) break;
+  }
+  return [...drivers, ...overlaps];
 }
 
 /** A path in a volume, and the source that puts a file there where there may be several. */
@@ -55,31 +63,40 @@ const show = ({ path, source }: Placed) => JSON.stringify(path) + (source === ''
 const itemsOf = (source: JsonObject, label: string): Placed[] =>
   objectsAt(source, 'items').map((item) => ({ path: text(item.path), source: label }));
 
-/** Descriptions of the places that collide with earlier ones: the same path, or a folder above or below. */
-function collisions(places: readonly Placed[]): string[] {
-  const trimmed = places.map(({ path, source }) => ({ path: path.replace(/\/+$/, ''), source }));
-  const below = (a: string, b: string) => `${a}/`.startsWith(`${b}/`);
-  return trimmed.flatMap((place, i) =>
-    trimmed
-      .slice(0, i)
-      .filter((o) => place.path !== '' && o.path !== '' && (below(o.path, place.path) || below(place.path, o.path)))
-      .map((other) => `${show(place)} with ${show(other)}`),
-  );
+/** The number of colliding pairs can be the square of the number of paths. */
+const MAX_PAIRS = 1000;
+/** Far more than the warnings of a response hold. */
+const MAX_OVERLAP_CHARACTERS = 64 * 1024;
+
+/** The places that collide with earlier ones: the same path, or a folder above or below. */
+function collisions(places: readonly Placed[]): [later: Placed, earlier: Placed][] {
+  const trimmed = places.map(({ path, source }) => ({ path: trimRight(path, '/'), source }));
+  // In this order, all that lies below a folder follows it directly.
+  const sorted = trimmed
+    .map(({ path }, index) => ({ folder: `${path}/`, index }))
+    .filter(({ folder }) => folder !== '/')
+    .sort((a, b) => (a.folder < b.folder ? -1 : Number(a.folder > b.folder)));
+  const pairs: [number, number][] = [];
+  for (const [i, { folder, index }] of sorted.entries()) {
+    for (let j = i + 1; pairs.length < MAX_PAIRS && sorted[j]?.folder.startsWith(folder); j++)
+      pairs.push([Math.max(index, sorted[j]!.index), Math.min(index, sorted[j]!.index)]);
+  }
+  return pairs.sort((a, b) => a[0] - b[0] || a[1] - b[1]).map(([i, j]) => [trimmed[i]!, trimmed[j]!]);
 }
 
-function overlapWarnings(volume: JsonObject): string[] {
+function* overlapWarnings(volume: JsonObject): Generator<string> {
   const name = JSON.stringify(text(volume.name));
-  const found = (kind: string, places: Placed[]) =>
-    collisions(places).map((what) => `volume ${name} (${kind}): overlapping paths: ${what}`);
+  function* found(kind: string, places: Placed[]): Generator<string> {
+    for (const [place, other] of collisions(places))
+      yield `volume ${name} (${kind}): overlapping paths: ${show(place)} with ${show(other)}`;
+  }
   const [map, secret] = [objectAt(volume, 'configMap'), objectAt(volume, 'secret')];
   const sources = objectsAt(objectAt(volume, 'projected'), 'sources');
-  return [
-    ...found(`ConfigMap ${JSON.stringify(text(map.name))}`, itemsOf(map, '')),
-    ...found(`Secret ${JSON.stringify(text(secret.secretName))}`, itemsOf(secret, '')),
-    ...found('DownwardAPI', itemsOf(objectAt(volume, 'downwardAPI'), '')),
-    ...sources.filter((s) => size(s) === 0).map(() => `volume ${name} (Projected) has no sources provided`),
-    ...found('Projected', sources.flatMap(projected)),
-  ];
+  yield* found(`ConfigMap ${JSON.stringify(text(map.name))}`, itemsOf(map, ''));
+  yield* found(`Secret ${JSON.stringify(text(secret.secretName))}`, itemsOf(secret, ''));
+  yield* found('DownwardAPI', itemsOf(objectAt(volume, 'downwardAPI'), ''));
+  if (sources.some((source) => size(source) === 0)) yield `volume ${name} (Projected) has no sources provided`;
+  yield* found('Projected', sources.flatMap(projected));
 }
 
 function projected(source: JsonObject): Placed[] {
