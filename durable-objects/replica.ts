@@ -34,6 +34,7 @@ import { SqlStorage } from './replica/sql-storage.ts';
 import { countsOf, statsOf } from './replica/stats.ts';
 import { nextTombstone, purgeStorage, refusalResponse, tombstoneResponse } from './replica/tombstone.ts';
 import type { Transport } from './replica/transport.ts';
+import { WriteCount } from './replica/write-count.ts';
 
 /** How long a peer may take for one chunk of its state. */
 const STATE_TIMEOUT_MS = 5_000;
@@ -73,6 +74,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     () => this.#running?.driver.isLeader === true,
     () => this.ctx.storage.sync().catch((error) => logPlatformError("syncing a replica's storage", error)),
   );
+  readonly #writeCount = new WriteCount(this.ctx.storage.kv);
   readonly #alarm = new Alarm(this.ctx);
   readonly #depth = new CallDepth(() => this.#alarm.immediately());
   readonly #notifier = new LoopNotifier(this.env, () => this.#alarm.immediately(), this.#bytes);
@@ -150,7 +152,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (name === 'status') return this.#status(this.#running);
     try {
       if (name === 'peekstats')
-        return jsonResponse(statsOf(this.#running, this.#bytes(), this.#dormant !== undefined), driver.leader);
+        return jsonResponse(
+          statsOf({ ...this.#running, writeCount: this.#writeCount }, this.#bytes(), this.#dormant !== undefined),
+          driver.leader,
+        );
       if (name === 'peekcounts')
         return jsonResponse(await countsOf(driver.readServer, this.ctx.storage.kv, fromJson(body)), driver.leader);
       const serve = OPERATIONS.get(name!);
@@ -334,6 +339,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       id,
       checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
       memory: isolateMemory,
+      writeCount: this.#writeCount,
       defersCompaction: () => this.#running?.size?.isSmall === true,
       prefers: (member) => placement !== undefined && isInFirstLocation(placement, member),
       now: () => Date.now(),

@@ -73,6 +73,8 @@ export class StateMachine {
   #wroteWork = false;
   /** Where the revision last jumped to since this replica started. No watch continues across it. */
   advancedTo: Revision = 0;
+  /** Where that jump began. */
+  advancedFrom: Revision = 0;
   /** Whether a snapshot has read a page since housekeeping last looked. */
   exporting = false;
 
@@ -452,6 +454,7 @@ export class StateMachine {
   }
 
   #compactAll({ advanceTo }: Compaction): void {
+    if (advanceTo) this.advancedFrom = this.#scalars.revision;
     if (advanceTo) this.advancedTo = this.#scalars.revision = Math.max(advanceTo, this.#scalars.revision + 1);
     this.#compact(this.#scalars.revision, 0);
   }

@@ -12,6 +12,7 @@ import { checksum } from '../keyspace/checksum.ts';
 import type { Answered } from '../keyspace/outcomes.ts';
 import type { Scalars, Version, WorkRow } from '../keyspace/storage.ts';
 import type { Index, Membership, NodeId, Term } from '../raft/types.ts';
+import type { Skips } from './write-count.ts';
 
 const FORMAT = 1;
 
@@ -23,6 +24,8 @@ export interface StateHead {
   /** The highest id that was a member's by then. */
   highestId: NodeId;
   scalars: Scalars;
+  /** Absent in older releases. */
+  skips?: Skips | undefined;
 }
 
 /**

@@ -8,6 +8,7 @@
  * six failures, so waking is idempotent and any request does what a lost alarm would have done.
  */
 import { encodeEntry, FORMAT, type Format, KIND } from '../../src/protocol/commands.ts';
+import { SUSPENDED_KEY } from '../../src/protocol/suspension.ts';
 import type { RetentionLimits } from '../keyspace/retention.ts';
 import { type Outcome, StateMachine } from '../keyspace/state.ts';
 import type { Storage } from '../keyspace/storage.ts';
@@ -359,7 +360,8 @@ export class Driver {
         const { membership, highestId } = this.#log;
         const scalars = { ...this.state.scalars };
         const index = scalars.applied;
-        return { index, term: this.#log.term(index)!, membership, highestId, scalars };
+        const skips = this.#host.writeCount?.skips;
+        return { index, term: this.#log.term(index)!, membership, highestId, scalars, skips };
       },
       idle: async () => {
         while (this.#busy && !this.#stopped) await this.#running;
@@ -393,6 +395,7 @@ export class Driver {
     this.#host.transaction(() => {
       this.#storage = install();
       this.#log.install(head, head.highestId);
+      if (head.skips !== undefined) this.#host.writeCount?.inherit(head.skips);
     });
     this.state = this.#stateOf(this.#storage);
     this.hub = new Hub(this.state, this.#sink);
@@ -419,8 +422,12 @@ export class Driver {
   #apply(entries: readonly Entry[], membership: Members | undefined): void {
     if (entries.length === 0) return;
     const compacted = this.state.scalars.compacted;
-    for (const entry of entries)
-      this.#proposals.applied(entry, this.state.apply(entry.index, entry.type === 'normal' ? entry.data : NO_DATA));
+    const { state } = this;
+    for (const entry of entries) {
+      const { advancedTo } = state;
+      this.#proposals.applied(entry, state.apply(entry.index, entry.type === 'normal' ? entry.data : NO_DATA));
+      if (state.advancedTo !== advancedTo) this.#host.writeCount?.skipped(state.advancedFrom, state.advancedTo);
+    }
     if (membership !== undefined) {
       this.#host.transaction(() => {
         this.#log.setMembership(membership);
@@ -499,8 +506,13 @@ export class Driver {
     this.hub.catchUp(now, this.#asleep);
     if (next !== undefined) return;
     this.#log.cache.clear();
-    if (!this.#node.isLeader) this.#host.sleep(undefined);
-    else this.#host.sleep(this.#host.defersCompaction?.() ? this.state.nextExpiry : this.#housekeeping.alarm);
+    this.#host.sleep(this.#node.isLeader ? this.#leaderAlarm() : undefined);
+  }
+
+  /** A suspended cluster catches up when it is resumed. */
+  #leaderAlarm(): number | undefined {
+    const at = this.#host.defersCompaction?.() ? this.state.nextExpiry : this.#housekeeping.alarm;
+    return at === undefined || this.state.get(SUSPENDED_KEY)?.record !== undefined ? undefined : at;
   }
 }
 

@@ -2,12 +2,14 @@ import type { Format } from '../../src/protocol/commands.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { StateMachine } from '../keyspace/state.ts';
 import type { Message } from '../raft/types.ts';
+import type { WriteCount } from './write-count.ts';
 
 /** What the driver needs of the Durable Object. */
 export interface Host {
   id: number;
   /** The isolate's budget. Absent: memory is bounded but not counted. */
   memory?: MemoryBudget;
+  writeCount?: WriteCount;
   now(): number;
   random(): number;
   /** Passes messages on to their receivers. */

@@ -5,11 +5,12 @@ import type { KeyCounts } from '../keyspace/counts.ts';
 import type { Driver } from './driver.ts';
 import type { ReadServer } from './read-server.ts';
 import type { Settings } from './settings.ts';
+import type { WriteCount } from './write-count.ts';
 
 const COUNTS_KEY = 'key-counts';
 
 export function statsOf(
-  { driver, settings }: { driver: Driver; settings: Settings },
+  { driver, settings, writeCount }: { driver: Driver; settings: Settings; writeCount: WriteCount },
   databaseBytes: number,
   dormant: boolean,
 ): ReplicaStats {
@@ -27,6 +28,7 @@ export function statsOf(
     idle: dormant || quiescent,
     revision: scalars.revision,
     compacted: scalars.compacted,
+    writes: writeCount.at(scalars.revision),
     databaseBytes,
     quotaBytes: settings.limits(driver.state).storageQuotaBytes,
   };

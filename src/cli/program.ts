@@ -12,6 +12,7 @@ import { outputOption } from './output.ts';
 import { declareEnvtest, declareRun } from './preview-commands.ts';
 import { declareQuota } from './quota.ts';
 import { withTargetFlags } from './target.ts';
+import { declareUsage } from './usage.ts';
 
 type Run = (args: string[]) => Promise<number>;
 
@@ -26,7 +27,7 @@ export function createProgram(): Command {
     .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'gunwale: ')) });
   addLocalCommands(program);
   addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
-  for (const declare of [...managementCommands, declareQuota]) declare(program);
+  for (const declare of [...managementCommands, declareQuota, declareUsage]) declare(program);
   addDoctor(program.command('doctor').description('check a running cluster from outside'));
   addReplicas(program.command('replicas').description('list or replace Raft replicas, or transfer leadership'));
   program

@@ -5,6 +5,7 @@ import type { RequestContext } from '../context/context.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
+import { ALL_CLUSTERS } from '../tenants/usage.ts';
 import { clusterAdmission, definitionProtection } from './lifecycle/admission.ts';
 import { installManagement } from './lifecycle/install.ts';
 import { isServer, limitToOwned } from './lifecycle/owners.ts';
@@ -25,6 +26,8 @@ export async function serveManagement(
     await installManagement(deployment).catch((error: unknown) => logPlatformError('upgrading "system"', error));
   const ctx = isLimitedToOwned(authorized.policy) ? await limitToOwned(authorized) : authorized;
   const { info } = ctx;
+  if (isClusterRequest(info) && info.parts.join('/') === `clusters/${ALL_CLUSTERS}/usage`)
+    return (await import('./usage/report.ts')).serveUsage(ctx, deployment, isLimitedToOwned(ctx.policy));
   if (isClusterRequest(info) && info.parts.length === 3 && isOperation(info.subresource))
     return serveOperation(ctx, deployment);
   // Last, so that no webhook or policy can undo what they set.

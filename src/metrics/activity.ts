@@ -6,7 +6,7 @@ const WRITE_VERBS: ReadonlySet<string> = new Set(['create', 'update', 'patch', '
 /** Their resources are reviews, which are not stored. */
 const REVIEW_GROUPS: ReadonlySet<string> = new Set(['authentication.k8s.io', 'authorization.k8s.io']);
 
-const isWrite = ({ info, code, dryRun = [] }: RequestOutcome): boolean =>
+export const isWrite = ({ info, code, dryRun = [] }: RequestOutcome): boolean =>
   info.isResourceRequest &&
   code < 300 &&
   WRITE_VERBS.has(info.verb) &&

@@ -1,5 +1,6 @@
 /** What Cloudflare would bill for a cluster, estimated from its counted requests. docs/console.md gives the method. */
 import { type Activity, HISTORY_SECONDS, INTERVAL_SECONDS } from '../protocol/activity.ts';
+import type { UsageTotals } from '../protocol/usage.ts';
 
 /**
  * Workers Paid, in millions a month and dollars per million.
@@ -15,6 +16,8 @@ export const PRICES = {
 export const OBJECT_GIGABYTES = 0.128;
 export const SECONDS_PER_MONTH: number = 30 * 86_400;
 const DOLLARS_PER_STORED_GIGABYTE = 0.2;
+/** https://developers.cloudflare.com/r2/pricing/ */
+const DOLLARS_PER_SNAPSHOT_GIGABYTE = 0.015;
 /** `npm run bench:cost` counts 2.4 to 4 per replica. */
 const ROWS_PER_WRITE = 3;
 /** The first seconds of a cluster say little about a month. */
@@ -45,17 +48,38 @@ export function estimateCost(
   const sum = (field: 'requests' | 'writes'): number => intervals.reduce((total, one) => total + one[field], 0);
   const [requests, writes] = [sum('requests'), sum('writes')];
   const activeSeconds = Math.min(intervals.length * INTERVAL_SECONDS, seconds);
-  const monthly = (item: Exclude<CostItem['item'], 'storedGigabytes'>, count: number): CostItem => {
-    const amount = (count * SECONDS_PER_MONTH) / seconds;
-    return { item, amount, dollars: (amount / 1e6) * PRICES[item].dollars };
-  };
-  const items: CostItem[] = [
-    monthly('rowsWritten', writes * replicas * ROWS_PER_WRITE),
-    monthly('gigabyteSeconds', activeSeconds * replicas * OBJECT_GIGABYTES),
-    monthly('billedRequests', requests + writes * (replicas - 1)),
-    monthly('workerRequests', requests),
-    { item: 'storedGigabytes', amount: storedBytes / 1e9, dollars: (storedBytes / 1e9) * DOLLARS_PER_STORED_GIGABYTE },
+  const monthly = SECONDS_PER_MONTH / seconds;
+  const items = costItems({
+    requests: requests * monthly,
+    writes: writes * monthly,
+    replicaWrites: writes * replicas * monthly,
+    activeSeconds: activeSeconds * replicas * monthly,
+    storedByteSeconds: storedBytes * SECONDS_PER_MONTH,
+  });
+  return { usage: { seconds, requests, writes, activeSeconds }, items, dollars: sumOf(items) };
+}
+
+export const gigabyteMonths = (byteSeconds: number): number => byteSeconds / SECONDS_PER_MONTH / 1e9;
+
+/** In dollars, without the plan's fee and allowances. */
+export const priceUsage = (totals: UsageTotals): number =>
+  sumOf(costItems(totals)) + gigabyteMonths(totals.snapshotByteSeconds) * DOLLARS_PER_SNAPSHOT_GIGABYTE;
+
+const sumOf = (items: CostItem[]): number => items.reduce((total, item) => total + item.dollars, 0);
+
+function costItems(totals: Omit<UsageTotals, 'snapshotByteSeconds'>): CostItem[] {
+  const { requests, writes, replicaWrites, activeSeconds } = totals;
+  const counted = (item: Exclude<CostItem['item'], 'storedGigabytes'>, amount: number): CostItem => ({
+    item,
+    amount,
+    dollars: (amount / 1e6) * PRICES[item].dollars,
+  });
+  const stored = gigabyteMonths(totals.storedByteSeconds);
+  return [
+    counted('rowsWritten', replicaWrites * ROWS_PER_WRITE),
+    counted('gigabyteSeconds', activeSeconds * OBJECT_GIGABYTES),
+    counted('billedRequests', requests + replicaWrites - writes),
+    counted('workerRequests', requests),
+    { item: 'storedGigabytes', amount: stored, dollars: stored * DOLLARS_PER_STORED_GIGABYTE },
   ];
-  const dollars = items.reduce((total, item) => total + item.dollars, 0);
-  return { usage: { seconds, requests, writes, activeSeconds }, items, dollars };
 }

@@ -9,6 +9,7 @@ import { FlowMetrics } from './flow-metrics.ts';
 import { LoopMetrics } from './loop-metrics.ts';
 import { type Family, Histogram, type Kind, renderFamilies, Series } from './prometheus.ts';
 import { RequestMetrics, type RequestOutcome } from './request-metrics.ts';
+import { UsageLog } from './usage-log.ts';
 
 const EXPIRY_HOURS = [0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 8640];
 
@@ -55,6 +56,7 @@ export class Metrics {
   readonly admission = new AdmissionMetrics();
   readonly requests: RequestMetrics = new RequestMetrics();
   readonly activity: ActivityLog = new ActivityLog();
+  readonly usage: UsageLog = new UsageLog();
   readonly loops: LoopMetrics = new LoopMetrics();
   /** Served at `/metrics/slis`. */
   readonly healthChecks: Series = new Series('counter', 'kubernetes_healthchecks_total', 'Health checks by result.', [

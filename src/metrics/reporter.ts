@@ -7,7 +7,9 @@ import {
   type Sample,
   type TelemetryClient,
 } from '../protocol/telemetry.ts';
+import type { ShardMap } from '../protocol/usage.ts';
 import { serviceUnavailable } from '../status/status.ts';
+import { shutdown } from '../util/shutdown.ts';
 import type { Metrics } from './metrics.ts';
 
 /** Must end well within the 30 s of `waitUntil`. */
@@ -23,12 +25,14 @@ export interface ReporterRuntime {
 }
 
 type Client = Pick<TelemetryClient, 'report' | 'scrape' | 'activity'>;
+type Source = Pick<Metrics, 'samples' | 'usage'> & { activity: Pick<Metrics['activity'], 'take'> };
 
 const nonZero = (samples: Sample[]): Sample[] => samples.filter(([, , values]) => values.some((value) => value !== 0));
 
 /** Sends an isolate's metrics to the Telemetry object, where those of all isolates are summed. */
 export class MetricsReporter {
-  readonly #metrics: Metrics;
+  readonly #metrics: Source;
+  readonly #map: ShardMap | undefined;
   readonly #client: Client;
   readonly #runtime: ReporterRuntime;
   readonly #isolate = crypto.randomUUID();
@@ -39,7 +43,9 @@ export class MetricsReporter {
   /** Time of the next report or the last. A time, not a flag: the request that holds the timer can be cancelled. */
   #dueAt: number;
 
-  constructor(metrics: Metrics, client: Client, runtime: ReporterRuntime) {
+  /** Usage is reported only with `map`. */
+  constructor(metrics: Source, client: Client, runtime: ReporterRuntime, map?: ShardMap) {
+    this.#map = map;
     this.#metrics = metrics;
     this.#client = client;
     this.#runtime = runtime;
@@ -86,8 +92,10 @@ export class MetricsReporter {
     const { now, sleep, keep } = this.#runtime;
     if (now() < this.#dueAt + quietMs) return;
     this.#dueAt = now() + REPORT_MS;
-    const sent = sleep(REPORT_MS).then(() => this.#flush(this.#client.report));
-    keep(sent.catch((error: unknown) => logPlatformError('metrics report', error)));
+    const send = (): Promise<void> =>
+      this.#flush(this.#client.report).catch((error: unknown) => logPlatformError('metrics report', error));
+    const unregister = shutdown.onFlush(send);
+    keep(sleep(REPORT_MS).then(send).finally(unregister));
   }
 
   async #flush<T>(send: (report: MetricsReport) => Promise<T>): Promise<T> {
@@ -108,6 +116,8 @@ export class MetricsReporter {
     const increments = this.#growth(counters);
     this.#reported = counters;
     const [gauges, activity] = [this.#metrics.samples('gauge'), this.#metrics.activity.take()];
-    return { isolate: this.#isolate, sequence: ++this.#sequence, increments, gauges, activity };
+    const served = this.#metrics.usage.take();
+    const usage = served && this.#map && { ...served, ...this.#map };
+    return { isolate: this.#isolate, sequence: ++this.#sequence, increments, gauges, activity, usage };
   }
 }

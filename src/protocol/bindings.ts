@@ -29,6 +29,8 @@ export interface Bindings {
   LOOPS?: DurableObjectNamespace;
   /** Sums the metrics of all isolates and queues audit events; absent where there is one isolate. */
   TELEMETRY?: DurableObjectNamespace;
+  /** The same class where `TELEMETRY` is absent, for usage alone. */
+  USAGE?: DurableObjectNamespace;
   /** The server's ends of the agents' tunnels. */
   TUNNEL?: DurableObjectNamespace;
   /** Under `gunwale start`: the launcher's measurements of the local processes. */

@@ -10,6 +10,8 @@ export interface ReplicaStats
   idle: boolean;
   revision: number;
   compacted: number;
+  /** Puts and deletes since the shard was created. Absent in older releases. */
+  writes?: number;
   databaseBytes: number;
   quotaBytes: number;
 }

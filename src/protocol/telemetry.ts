@@ -3,6 +3,7 @@ import type { Activity, Interval } from './activity.ts';
 import type { Bindings } from './bindings.ts';
 import { type Placement, tenantObject } from './placement.ts';
 import { isRetryable } from './platform-errors.ts';
+import type { UsageReport } from './usage.ts';
 import { within } from './within.ts';
 
 /** Two attempts must fit into the last third of `waitUntil`. */
@@ -23,6 +24,7 @@ export interface MetricsReport {
   gauges: Sample[];
   /** Requests since the previous report. */
   activity?: Interval[];
+  usage?: UsageReport | undefined;
 }
 
 export interface MetricsTotals {
@@ -55,8 +57,12 @@ export function addSamples(base: readonly Sample[], other: readonly Sample[], fa
 }
 
 /** Undefined without the `TELEMETRY` binding, which a server with one isolate does not need. */
-export function telemetryClient(env: Bindings, tenant: string, placement?: Placement): TelemetryClient | undefined {
-  const namespace = env.TELEMETRY;
+export function telemetryClient(
+  env: Bindings,
+  tenant: string,
+  placement?: Placement,
+  namespace: DurableObjectNamespace | undefined = env.TELEMETRY,
+): TelemetryClient | undefined {
   if (namespace === undefined) return undefined;
   const attempt = async (operation: string, body: string): Promise<string> => {
     const stub = tenantObject(env, namespace, tenant, `${tenant}/telemetry`, placement?.locations[0]);

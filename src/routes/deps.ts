@@ -5,22 +5,20 @@ import type { FanOut } from '../context/fan-out.ts';
 import type { FlowControl } from '../flowcontrol/index.ts';
 import type { ShardMembers } from '../keyspace/members.ts';
 import type { Metrics } from '../metrics/metrics.ts';
-import type { MetricsReporter } from '../metrics/reporter.ts';
+import type { Reporters } from '../metrics/reporters.ts';
 import type { MetricSources } from '../metrics/sources.ts';
 import type { Tunnels } from '../nodes/tunnel.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 
 /** What the pipeline is made of; functions and values, so that tests give their own. */
-export interface AppDeps extends FilterDeps {
+export interface AppDeps extends FilterDeps, Reporters {
   /** Revision of the stored settings that `config` was read from; 0 if none are stored, absent if none can be. */
   settingsRevision?: number;
   keyspace: (tenant: TenantUid) => Keyspace;
   /** The replicas of a tenant's shard, for its operator; absent where there are none. */
   members?: (tenant: TenantUid, shard: string) => ShardMembers | undefined;
   metrics: Metrics;
-  /** Absent where this isolate is the only one. */
-  reporter?: MetricsReporter;
   sources?: MetricSources;
   flowControl: FlowControl;
   /** Discovery and OpenAPI of aggregated API servers, as they were answered last; absent: they are left out. */

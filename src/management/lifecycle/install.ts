@@ -1,13 +1,13 @@
 import type { JsonObject } from '../../api/object.ts';
 import { shardSize } from '../../keyspace/size.ts';
-import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META, type WorkItem } from '../../protocol/keyspace.ts';
 import { tenantObject } from '../../protocol/placement.ts';
-import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, CLUSTERS_PREFIX, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import { hex } from '../../util/cache.ts';
 import { quotaDefinition } from '../quotas/definition.ts';
 import { clusterDefinition, DEFINITION_VERSION } from './definition.ts';
-import { callSystem, isConflict, readCluster } from './objects.ts';
+import { callSystem, eachRecord, isConflict, readCluster } from './objects.ts';
 import { READY, RECONCILED, readyStatus, updateStatus } from './status.ts';
 
 /** The installed `DEFINITION_VERSION`, which keeps an older release from undoing an upgrade. */
@@ -30,13 +30,20 @@ export async function installManagement(deployment: Deployment): Promise<void> {
   if (Number(version) <= DEFINITION_VERSION && digest !== wanted) {
     for (const definition of DEFINITIONS) await applyDefinition(deployment, definition);
     await Promise.all(BUILT_IN_CLUSTERS.map((name) => addBuiltIn(deployment, name)));
+    // The controller opens an account in the usage ledger for each cluster that has none.
+    const work = digest === undefined ? await workForAllClusters(keyspace) : [];
     const operations: Operation[] = [
       { type: 'put', key: VERSION_KEY, value: encode(String(DEFINITION_VERSION)), meta: PLAIN_META },
-      { type: 'put', key: DIGEST_KEY, value: encode(wanted), meta: PLAIN_META },
+      { type: 'put', key: DIGEST_KEY, value: encode(wanted), meta: PLAIN_META, work },
     ];
     await keyspace.propose({ conditions: [], operations });
   }
   installed.add(deployment);
+}
+
+async function workForAllClusters(keyspace: Keyspace): Promise<WorkItem[]> {
+  const records = await Array.fromAsync(eachRecord(keyspace, { prefix: CLUSTERS_PREFIX, keysOnly: true }));
+  return records.map(({ key }) => ({ loop: 'cluster', item: key.slice(CLUSTERS_PREFIX.length) }));
 }
 
 async function applyDefinition(deployment: Deployment, definition: JsonObject): Promise<void> {

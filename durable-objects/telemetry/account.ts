@@ -1,0 +1,98 @@
+/** A cluster's account in the ledger: the latest value of each counter, from which a reading's growth follows. */
+import {
+  type ClusterIdentity,
+  type Footprint,
+  monthOf,
+  monthStart,
+  RETAINED_MONTHS,
+  type Reading,
+  type Traffic,
+  type UsageTotals,
+} from '../../src/protocol/usage.ts';
+
+/** No cluster writes more than this at once, plus the rate. */
+const MAX_WRITES = 1_000_000;
+const MAX_WRITES_PER_MS = 10;
+
+export interface Account {
+  uid: string;
+  /** Absent until the Cluster controller has named it. */
+  identity?: ClusterIdentity | undefined;
+  deletedAt?: string;
+  traffic: Traffic;
+  footprint?: (Footprint & { at: number }) | undefined;
+  snapshotBytes: number;
+  /** Storage has been charged up to here. */
+  chargedAt: number;
+}
+
+export const NO_USAGE: Readonly<UsageTotals> = {
+  requests: 0,
+  writes: 0,
+  replicaWrites: 0,
+  activeSeconds: 0,
+  storedByteSeconds: 0,
+  snapshotByteSeconds: 0,
+};
+
+export function addTotals(totals: UsageTotals, more: Partial<UsageTotals>): UsageTotals {
+  const sum = { ...totals };
+  for (const [name, value] of Object.entries(more)) sum[name as keyof UsageTotals] += value;
+  return sum;
+}
+
+export const newAccount = (uid: string, now: number): Account => ({
+  uid,
+  traffic: { requests: 0, writes: 0, activeSeconds: 0 },
+  snapshotBytes: 0,
+  chargedAt: now,
+});
+
+/** The storage that has not been charged yet, at its last known size, by month. */
+export function storageSince(account: Account, now: number): Map<string, Partial<UsageTotals>> {
+  const months = new Map<string, Partial<UsageTotals>>();
+  if (account.deletedAt !== undefined) return months;
+  for (let from = Math.max(account.chargedAt, monthStart(now, 1 - RETAINED_MONTHS)); from < now; ) {
+    const to = Math.min(now, monthStart(from, 1));
+    const seconds = (to - from) / 1000;
+    months.set(monthOf(from), {
+      storedByteSeconds: (account.footprint?.storedBytes ?? 0) * seconds,
+      snapshotByteSeconds: account.snapshotBytes * seconds,
+    });
+    from = to;
+  }
+  return months;
+}
+
+/** Moves the counters forward, and returns by how much. */
+export function advance(account: Account, reading: Reading, now: number): Partial<UsageTotals> {
+  const [before, { traffic = before }] = [account.traffic, reading];
+  account.traffic = {
+    requests: Math.max(before.requests, traffic.requests),
+    writes: Math.max(before.writes, traffic.writes),
+    activeSeconds: Math.max(before.activeSeconds, traffic.activeSeconds),
+  };
+  account.snapshotBytes = reading.snapshotBytes ?? account.snapshotBytes;
+  const writes = advanceFootprint(account, reading, now);
+  const replicas = account.footprint?.replicas ?? 1;
+  return {
+    requests: account.traffic.requests - before.requests,
+    writes,
+    replicaWrites: writes * replicas,
+    activeSeconds: (account.traffic.activeSeconds - before.activeSeconds) * replicas,
+  };
+}
+
+function advanceFootprint(account: Account, { footprint, isNew }: Reading, now: number): number {
+  if (footprint === undefined) return 0;
+  const last = account.footprint;
+  account.footprint = { ...footprint, at: now };
+  // An older cluster's count includes writes of months that were not metered.
+  if (last === undefined && !isNew) return account.traffic.writes;
+  const growth = footprint.writes - (last?.writes ?? 0);
+  // The count jumps if a release that does not note skipped revisions has restored a snapshot.
+  if (growth < -MAX_WRITES || growth > MAX_WRITES + (now - (last?.at ?? now)) * MAX_WRITES_PER_MS) return 0;
+  if (growth >= 0) return growth;
+  account.footprint = last;
+  return 0;
+}

@@ -1,0 +1,26 @@
+import type { Bindings } from '../protocol/bindings.ts';
+import type { Footprint, ShardMap } from '../protocol/usage.ts';
+import { replicaReports } from './replica-stats.ts';
+import { routeTo } from './route.ts';
+import { MAIN } from './shards.ts';
+import { ShardDeletedError } from './tombstone.ts';
+
+/** Reads a tenant's writes and size without waking its Raft groups. Undefined unless a replica of each responds. */
+export async function readFootprint(env: Bindings, uid: string, map: ShardMap): Promise<Footprint | undefined> {
+  const shards = [{ name: MAIN, replicas: map.replicas }, ...map.shards];
+  const footprint: Footprint = { writes: 0, replicas: 0, storedBytes: 0 };
+  for (const { name, replicas } of shards) {
+    const route = routeTo(env, uid, name, replicas, { placement: map.placement, create: false });
+    const reports = await replicaReports(route).catch((error: unknown) => {
+      if (error instanceof ShardDeletedError) return [];
+      throw error;
+    });
+    const known = reports.flatMap(({ stats }) => (stats?.writes === undefined ? [] : [stats]));
+    if (known.length === 0) return undefined;
+    const bytes = known.reduce((sum, { databaseBytes }) => sum + databaseBytes, 0);
+    footprint.writes += Math.max(...known.map(({ writes }) => writes!));
+    footprint.replicas ||= reports.length;
+    footprint.storedBytes += Math.round((bytes / known.length) * reports.length);
+  }
+  return footprint;
+}
