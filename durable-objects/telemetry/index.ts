@@ -1,3 +1,4 @@
+import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { AUDIT_ERRORS, type MetricsReport } from '../../src/protocol/telemetry.ts';
 import { LEDGER_NAME } from '../../src/protocol/usage.ts';
 import { AuditQueue, type AuditTarget } from './audit-queue.ts';
@@ -40,7 +41,7 @@ export class TelemetryObject {
       put: (_, value) => kv.put(PURGED, value),
     });
     this.#queue = new AuditQueue(documents, (plugin, count) => {
-      console.error(`${count} audit events were lost (${plugin})`);
+      logLimited('audit', `${count} audit events were lost (${plugin})`);
       this.#metrics.increment([AUDIT_ERRORS, plugin, [count]], Date.now());
     });
   }

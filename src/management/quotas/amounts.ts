@@ -2,10 +2,9 @@
 import { QuantityError, unitsOf } from '../../api/quantity.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import { limitsOf } from '../../tenants/limits.ts';
 import { type OwnerQuotaSpec, UNLIMITED_TTL } from '../../tenants/owner-quota.ts';
 
-/** `spec.limits.storage` of a cluster that sets none. */
-const DEFAULT_STORAGE = '1Gi';
 const BINARY_UNITS = ['', 'Ki', 'Mi', 'Gi', 'Ti'];
 
 export const DIMENSIONS = ['clusters', 'replicas', 'storage', 'maxTTL'] as const;
@@ -37,7 +36,7 @@ export function amountsOf({ spec, status }: ClusterObject): Amounts {
   return {
     clusters: 1,
     replicas: spec.replicas ?? 0,
-    storage: Math.max(bytesOf(spec.limits?.storage ?? DEFAULT_STORAGE), status?.sizeBytes ?? 0),
+    storage: Math.max(limitsOf(spec, false).storage, status?.sizeBytes ?? 0),
     maxTTL: durationMilliseconds(spec.ttl ?? '') ?? Infinity,
   };
 }
