@@ -1,0 +1,97 @@
+/** The child's side: runs steps against a target and measures them. */
+import { Session } from 'node:inspector/promises';
+import { GCProfiler, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { Worker } from 'node:worker_threads';
+import type { Command, Cost, Mode, Target } from '../protocol.ts';
+import { hotSpot } from './hot-spot.ts';
+
+type Run = ReturnType<Target['prepare']>;
+
+const [, bundle = '', watchdog = ''] = process.argv;
+const deadline = new Int32Array(new SharedArrayBuffer(4));
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
+function usedBytes(): number {
+  const { used_heap_size, external_memory } = getHeapStatistics();
+  return used_heap_size + external_memory;
+}
+
+/** The peak is the most that any garbage collection left. When screening, the final heap counts as well. */
+async function measure(run: Run, exact: boolean): Promise<Cost> {
+  const profiler = new GCProfiler();
+  const before = usedBytes();
+  profiler.start();
+  const start = cpuMs();
+  const outcome = await run();
+  const spent = cpuMs() - start;
+  if (exact) gc!();
+  const left = profiler
+    .stop()
+    .statistics.filter(({ gcType }) => !exact || gcType === 'MarkSweepCompact')
+    .map(({ afterGC: { heapStatistics: heap } }) => heap.usedHeapSize + heap.externalMemory);
+  // A collection during the step may free what earlier steps left.
+  let [lowest, bytes] = [before, 0];
+  for (const used of [...left, usedBytes()]) {
+    if (!exact) lowest = Math.min(lowest, used);
+    bytes = Math.max(bytes, used - lowest);
+  }
+  return { ...outcome, cpuMs: spent, bytes };
+}
+
+const modes: Record<Mode, (run: Run) => Promise<Cost>> = {
+  screen: (run) => measure(run, false),
+  async memory(run) {
+    setFlagsFromString('--heap-growing-percent=5');
+    gc!();
+    gc!();
+    return measure(run, true).finally(() => setFlagsFromString('--heap-growing-percent=0'));
+  },
+  async profile(run) {
+    const session = new Session();
+    session.connect();
+    await session.post('Profiler.enable');
+    await session.post('Profiler.start');
+    const cost = await measure(run, false);
+    const { profile } = await session.post('Profiler.stop');
+    session.disconnect();
+    return { ...cost, hotSpot: hotSpot(profile, bundle) };
+  },
+};
+
+/** CPU time of a fixed workload that resembles a request: it builds, writes and parses a tree. */
+function calibrate(): number {
+  const times = [0, 1, 2].map(() => {
+    const start = cpuMs();
+    const items = Array.from({ length: 30_000 }, (_, i) => ({ name: `item-${i}`, values: [i, `${i}`] }));
+    const parsed = JSON.parse(JSON.stringify(items)) as typeof items;
+    return new Set(parsed.map(({ name }) => name.toUpperCase())).size > 0 ? cpuMs() - start : 0;
+  });
+  return Math.min(...times);
+}
+
+async function execute(target: Target, command: Command): Promise<unknown> {
+  if (command.type === 'calibrate') return calibrate();
+  if (command.type === 'facts') return target.facts?.();
+  if (command.type === 'reset') return target.reset().then(usedBytes);
+  const run = target.prepare(command.step);
+  return modes[command.mode](() => {
+    Atomics.store(deadline, 0, cpuMs() + command.stopAfterMs);
+    return run().finally(() => Atomics.store(deadline, 0, 0));
+  });
+}
+
+export function serve(target: Target): void {
+  new Worker(watchdog, { workerData: { deadline, bundle }, execArgv: [] }).unref();
+  process.on('disconnect', () => process.exit());
+  process.on('message', (command: Command) =>
+    execute(target, command).then(
+      (value) => process.send!({ value }),
+      (error: Error) => process.send!({ error: error.stack }),
+    ),
+  );
+  process.send!({});
+}

@@ -1,0 +1,91 @@
+/** The growth search. See README.md. */
+import { join, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { finish, result } from '../runner/result.ts';
+import { plan } from './plan.ts';
+import type { Cost, Step } from './protocol.ts';
+import { sample } from './random.ts';
+import { type Case, grow, MIB, sizeOf } from './search.ts';
+import { OWN_CHECKOUT, Subject } from './subject.ts';
+
+/** Cases of each family in the short form. */
+const SHORT: Record<string, number> = { objects: 40, strings: 300, http: 60, syntax: 15, cel: 30, settings: 60 };
+
+const { values: flags } = parseArgs({
+  options: {
+    seed: { type: 'string', default: '1' },
+    short: { type: 'boolean' },
+    family: { type: 'string', multiple: true },
+    filter: { type: 'string', default: '' },
+    case: { type: 'string', multiple: true },
+    checkout: { type: 'string' },
+    'max-bytes': { type: 'string', default: 'Infinity' },
+    hasty: { type: 'boolean' },
+    from: { type: 'string', default: '1' },
+    list: { type: 'boolean' },
+    verbose: { type: 'boolean' },
+  },
+});
+
+const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
+const placeOf = ({ id }: Case): string => id.split(' | ')[0]!;
+
+function printTrial(n: number, steps: readonly Step[], costs: readonly Cost[]): void {
+  console.log(`  n=${n}, ${sizeOf(steps)} bytes`);
+  for (const [i, { status, cpuMs, bytes, error = '' }] of costs.entries()) {
+    const message = /"message": ?"(.*)/.exec(error)?.[1] ?? error;
+    console.log(`    ${steps[i]!.name}: ${status}, ${cpuMs.toFixed(1)} ms, ${(bytes / MIB).toFixed(1)} MiB ${message}`);
+  }
+}
+
+function select(families: Record<string, Case[]>): Case[] {
+  const filter = new RegExp(flags.filter);
+  return Object.entries(families).flatMap(([family, all]) => {
+    if (flags.family && !flags.family.includes(family)) return [];
+    const cases = all.filter(({ id }) => filter.test(id) && (flags.case?.includes(id) ?? true));
+    return flags.short ? sample(cases, SHORT[family]!, flags.seed, ({ id }) => id) : cases;
+  });
+}
+
+async function main(): Promise<void> {
+  const checkout = resolve(flags.checkout ?? OWN_CHECKOUT);
+  using subject = await Subject.build(join(import.meta.dirname, 'child/server.ts'), checkout);
+  const { families, seeds } = await plan(await subject.facts(), checkout, flags.seed);
+  const cases = select(families);
+  if (flags.list) return console.log(cases.map(({ id }) => id).join('\n'));
+  const outcome = result();
+  const fail = (name: string): void => {
+    outcome.failed++;
+    outcome.failures.push(name);
+  };
+  for (const step of seeds) {
+    const [cost] = await subject.trial([step], 60_000);
+    if (cost!.status >= 300) fail(`the seed of ${step.name} is refused: ${cost!.error}`);
+  }
+  const options = {
+    hasty: flags.hasty,
+    maxBytes: Number(flags['max-bytes']),
+    onTrial: flags.verbose ? printTrial : undefined,
+  };
+  const replay = `npm run test:growth -- --seed ${flags.seed}${flags.checkout ? ` --checkout ${quoted(checkout)}` : ''}`;
+  const reported = new Set<string>();
+  for (const [i, grown] of cases.entries()) {
+    if (i + 1 < Number(flags.from)) continue;
+    if (i % 100 === 0) console.log(`case ${i + 1} of ${cases.length}`);
+    // The other fillers of a string mostly find the same fault again.
+    if (grown.screened && reported.has(placeOf(grown))) continue;
+    if (flags.verbose) console.log(grown.id);
+    const finding = await grow(subject, grown, options);
+    if (finding === undefined) {
+      outcome.passed++;
+      continue;
+    }
+    if (grown.screened) reported.add(placeOf(grown));
+    const title = `${grown.id}: ${finding.resource} ${finding.kind} in "${finding.step}"`;
+    console.log(`${title}\n  ${finding.detail}\n  ${replay} --verbose --case ${quoted(grown.id)}`);
+    fail(title);
+  }
+  finish(cases.length > 0 ? outcome : result({ failures: ['no case matches'] }));
+}
+
+await main();

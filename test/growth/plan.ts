@@ -1,0 +1,42 @@
+/** All cases, by family. */
+import { celCases } from './cases/cel.ts';
+import { headerCases, queryCases } from './cases/http.ts';
+import { objectCases, subresourceCases } from './cases/objects.ts';
+import { settingsCases, snapshotFileCases } from './cases/settings.ts';
+import { syntaxCases } from './cases/syntax.ts';
+import { readCorpus } from './corpus.ts';
+import { readKinds } from './kinds.ts';
+import { Places } from './places.ts';
+import type { Facts, Step } from './protocol.ts';
+import { write } from './routes.ts';
+import type { Case } from './search.ts';
+import { SETTINGS_SEEDS } from './seeds.ts';
+
+export interface Plan {
+  families: Record<string, Case[]>;
+  /** Must be accepted, or the cases that grow them would only exercise an early refusal. */
+  seeds: Step[];
+}
+
+export async function plan(facts: Facts, checkout: string, seed: string): Promise<Plan> {
+  const corpus = await readCorpus();
+  const places = new Places();
+  const kinds = readKinds(corpus, facts, places);
+  const objects = [...objectCases(kinds, places, seed), ...subresourceCases(kinds, corpus, places)];
+  return {
+    families: {
+      objects: objects.filter(({ screened }) => !screened),
+      strings: objects.filter(({ screened }) => screened),
+      http: [...headerCases(corpus, checkout), ...queryCases(corpus, checkout)],
+      syntax: syntaxCases(),
+      cel: [...celCases(facts.functions)],
+      settings: [...settingsCases(facts.settings, places), ...snapshotFileCases(places)],
+    },
+    seeds: [
+      ...kinds.map(({ id, collection, seeds }) => write(id, 'POST', collection, seeds[0])),
+      ...SETTINGS_SEEDS.map((settings): Step => {
+        return { name: `settings ${Object.keys(settings)}`, action: 'settings', body: JSON.stringify(settings) };
+      }),
+    ],
+  };
+}
