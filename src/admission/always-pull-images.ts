@@ -12,8 +12,8 @@ const imagesOf = (spec: JsonObject) => containersOf(spec).map(({ image }) => ima
 /** Updates that bring no image of their own are left alone. */
 function concerns({ object, old }: Attributes): boolean {
   if (old === undefined) return true;
-  const known = imagesOf(mapOf(old.spec));
-  return imagesOf(mapOf(object?.spec)).some((image) => !known.includes(image));
+  const known = new Set(imagesOf(mapOf(old.spec)));
+  return imagesOf(mapOf(object?.spec)).some((image) => !known.has(image));
 }
 
 /** Makes every image be pulled, so that a pull secret is asked for even where a node has the image already. */

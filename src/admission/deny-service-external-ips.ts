@@ -8,8 +8,8 @@ export const denyServiceExternalIPs: Plugin = {
   resources: ['/services'],
   operations: ['CREATE', 'UPDATE'],
   validate: (attributes) => {
-    const known = texts(mapOf(attributes.old?.spec).externalIPs);
-    if (texts(mapOf(attributes.object?.spec).externalIPs).every((ip) => known.includes(ip))) return;
+    const known = new Set(texts(mapOf(attributes.old?.spec).externalIPs));
+    if (texts(mapOf(attributes.object?.spec).externalIPs).every((ip) => known.has(ip))) return;
     throw refusal(attributes, 'Use of external IPs is denied by admission control');
   },
 };

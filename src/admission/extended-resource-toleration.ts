@@ -12,9 +12,11 @@ export const extendedResourceToleration: Plugin = {
     const spec = mapOf(object!.spec);
     const asked = lastingContainersOf(spec).flatMap(({ resources }) => Object.keys(mapOf(mapOf(resources).requests)));
     const tolerations = objects(spec.tolerations);
+    const known = new Set(
+      tolerations.filter((t) => t.operator === 'Exists' && t.effect === 'NoSchedule').map((t) => t.key),
+    );
     for (const key of [...new Set(asked.filter(isExtendedResource))].sort()) {
-      const known = tolerations.some((t) => t.key === key && t.operator === 'Exists' && t.effect === 'NoSchedule');
-      if (!known) tolerations.push({ key, operator: 'Exists', effect: 'NoSchedule' });
+      if (!known.has(key)) tolerations.push({ key, operator: 'Exists', effect: 'NoSchedule' });
     }
     if (tolerations.length > 0) spec.tolerations = tolerations;
   },

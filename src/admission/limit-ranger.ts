@@ -1,14 +1,18 @@
-import { mapOf, objects, text } from '../api/fields.ts';
+import { mapOf, objects, size, text } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { podResources } from '../api/pod-resources.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
+import { MAX_CAUSES } from '../status/cause-limit.ts';
 import { refusal } from './chain.ts';
 import { limitFaults } from './limits.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
 
 const limitRanges = builtinRow('v1', 'limitranges');
 const ANNOTATION = 'kubernetes.io/limit-ranger';
+/** The containers of a pod times the entries of its namespace's LimitRanges, which are compared or copied. */
+const MAX_PAIRS = 50_000;
+const MAX_DEFAULTS_LENGTH = 1 << 20;
 
 const sameItems = (a: readonly KubeObject[], b: readonly KubeObject[]): boolean =>
   a.length === b.length && a.every((item, i) => item.metadata.uid === b[i]?.metadata.uid && sameSpec(item, b[i]!));
@@ -45,8 +49,7 @@ function fill(resources: JsonObject, part: 'requests' | 'limits', defaults: Json
   return missing.sort();
 }
 
-function setDefaults(pod: KubeObject, limits: readonly JsonObject[]): void {
-  const defaults = defaultsOf(limits);
+function setDefaults(pod: KubeObject, defaults: ReturnType<typeof defaultsOf>): void {
   const told: string[] = [];
   const spec = mapOf(pod.spec);
   for (const [list, kind] of [
@@ -102,8 +105,22 @@ function claimFaults(claim: KubeObject, limits: readonly JsonObject[]): string[]
 }
 
 /** Several faults of one range as one sentence. */
+function refuseProduct(attributes: Attributes, ranges: readonly JsonObject[][], defaults: readonly object[]): void {
+  const spec = mapOf(attributes.object!.spec);
+  const containers = size(spec.containers) + size(spec.initContainers);
+  const entries = ranges
+    .flat()
+    .flatMap(Object.values)
+    .reduce((sum, bounds) => sum + size(bounds), ranges.length);
+  if (containers * entries <= MAX_PAIRS && containers * JSON.stringify(defaults).length <= MAX_DEFAULTS_LENGTH) return;
+  throw refusal(
+    attributes,
+    `${containers} containers are too many for the ${entries} entries of this namespace's LimitRanges`,
+  );
+}
+
 const aggregate = (faults: readonly string[]): string => {
-  const all = [...new Set(faults)];
+  const all = [...new Set(faults)].slice(0, MAX_CAUSES);
   return all.length === 1 ? all[0]! : `[${all.join(', ')}]`;
 };
 
@@ -114,12 +131,17 @@ export const limitRanger: Plugin = {
   operations: ['CREATE', 'UPDATE'],
   admit: async (attributes) => {
     if (!applies(attributes) || attributes.resource.resource !== 'pods') return;
-    for (const limits of await limitsOf(attributes)) setDefaults(attributes.object!, limits);
+    const ranges = await limitsOf(attributes);
+    const defaults = ranges.map(defaultsOf);
+    refuseProduct(attributes, ranges, defaults);
+    for (const one of defaults) setDefaults(attributes.object!, one);
   },
   validate: async (attributes) => {
     if (!applies(attributes)) return;
     const faultsOf = attributes.resource.resource === 'pods' ? podFaults : claimFaults;
-    for (const limits of await limitsOf(attributes)) {
+    const ranges = await limitsOf(attributes);
+    refuseProduct(attributes, ranges, []);
+    for (const limits of ranges) {
       const faults = faultsOf(attributes.object!, limits);
       if (faults.length > 0) throw refusal(attributes, aggregate(faults));
     }

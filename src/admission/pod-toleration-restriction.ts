@@ -6,7 +6,7 @@ import type { Attributes, Plugin } from '../context/context.ts';
 import { notFound, plainError } from '../status/status.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { settingsOf } from './settings.ts';
-import { covers, mergeTolerations } from './tolerations.ts';
+import { mergeTolerations, TolerationIndex } from './tolerations.ts';
 
 const namespaces = builtinRow('v1', 'namespaces');
 const DEFAULTS = 'scheduler.alpha.kubernetes.io/defaultTolerations';
@@ -37,7 +37,8 @@ async function requireAllowed(attributes: Attributes): Promise<void> {
   const own = listed(await namespaceOf(attributes), ALLOWED);
   const allowed = own ?? settingsOf(attributes.ctx.config).PodTolerationRestriction.whitelist;
   if (allowed.length === 0) return;
-  if (tolerations.every((toleration) => allowed.some((wide) => covers(wide, toleration)))) return;
+  const index = new TolerationIndex(allowed);
+  if (tolerations.every((toleration) => index.covers(toleration))) return;
   const whose = own === undefined ? 'cluster' : 'namespace';
   throw plainError(
     `pod tolerations (possibly merged with namespace default tolerations) conflict with its ${whose} whitelist`,

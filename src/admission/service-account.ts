@@ -90,7 +90,7 @@ function refuseMirror(attributes: Attributes, spec: JsonObject): void {
 const ENFORCED = 'kubernetes.io/enforce-mountable-secrets';
 const isEnforced = ({ metadata }: KubeObject) => parseBool(metadata.annotations?.[ENFORCED] ?? '') === true;
 
-const namesIn = (account: KubeObject, list: string) => objectsAt(account, list).map(({ name }) => name ?? '');
+const namesIn = (account: KubeObject, list: string) => new Set(objectsAt(account, list).map(({ name }) => name ?? ''));
 
 /** Lists of containers whose secrets are looked at, with what their members are called. */
 const LASTING = { initContainers: 'init container', containers: 'container' };
@@ -108,8 +108,7 @@ function foreignInContainers(spec: JsonObject, account: KubeObject, lists: Reado
       const all = objectsAt(container, 'envFrom').map((from) => ['envFrom', from.secretRef] as const);
       for (const [how, reference] of [...keyed, ...all]) {
         const name = mapOf(reference).name ?? '';
-        if (isObject(reference) && !known.includes(name))
-          return `${whole} ${how} referencing secret.secretName="${name}"`;
+        if (isObject(reference) && !known.has(name)) return `${whole} ${how} referencing secret.secretName="${name}"`;
       }
     }
   }
@@ -124,12 +123,13 @@ function foreignSecret(spec: JsonObject, account: KubeObject): string | undefine
   const mountable = namesIn(account, 'secrets');
   const volumes = objectsAt(spec, 'volumes').filter(({ secret }) => isObject(secret));
   const secrets = volumes.map(({ secret }) => mapOf(secret).secretName ?? '');
-  const volume = secrets.find((secret) => !mountable.includes(secret));
+  const volume = secrets.find((secret) => !mountable.has(secret));
   if (volume !== undefined) return why(`volume with secret.secretName="${volume}"`);
   const inContainers = foreignInContainers(spec, account, LASTING);
   if (inContainers !== undefined) return why(inContainers);
   const pulls = objectsAt(spec, 'imagePullSecrets').map((secret) => secret.name ?? '');
-  const index = pulls.findIndex((pull) => !namesIn(account, 'imagePullSecrets').includes(pull));
+  const pullable = namesIn(account, 'imagePullSecrets');
+  const index = pulls.findIndex((pull) => !pullable.has(pull));
   return index < 0 ? undefined : why(`imagePullSecrets[${index}].name="${pulls[index]}"`, 'imagePullSecret');
 }
 

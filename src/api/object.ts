@@ -199,6 +199,14 @@ export function deepEqual(a: JsonValue | undefined, b: JsonValue | undefined): b
   return keys.every((k) => Object.hasOwn(b, k) && deepEqual(a[k], b[k]));
 }
 
+/** The same for two objects of scalar fields if, and only if, they are {@link deepEqual}. */
+export const flatKey = (object: JsonObject): string =>
+  JSON.stringify(
+    keysOf(object)
+      .sort()
+      .map((key) => [key, typeof object[key], String(object[key])]),
+  );
+
 const keysOf = (object: JsonObject) =>
   Object.keys(object).filter((k) => object[k] !== undefined && !isOmitted(object[k]));
 

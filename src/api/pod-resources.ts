@@ -1,7 +1,7 @@
 import { mapOf, objects, text } from './fields.ts';
 import type { JsonObject, JsonValue } from './object.ts';
 import { compareQuantities } from './quantity.ts';
-import { add, listOf, max, type ResourceList } from './resource-lists.ts';
+import { add, addInto, listOf, max, maxInto, only, type ResourceList } from './resource-lists.ts';
 
 type Part = 'requests' | 'limits';
 
@@ -21,12 +21,12 @@ const isInfeasible = (status: JsonObject): boolean =>
   objects(status.conditions).some(({ type, reason }) => type === 'PodResizePending' && reason === 'Infeasible');
 
 /** What a container counts for: what it asks for, or what it was given where that is more. */
-function effective(part: Part, asked: ResourceList, given: JsonObject | undefined, status: JsonObject): ResourceList {
+function effective(part: Part, asked: ResourceList, given: JsonObject | undefined, infeasible: boolean): ResourceList {
   if (given === undefined || given.resources === undefined) return asked;
   const actual = listOf(mapOf(given.resources)[part]);
   const allocated = part === 'requests' ? listOf(given.allocatedResources) : {};
   const held = max(actual, allocated);
-  return isInfeasible(status) ? held : max(asked, held);
+  return infeasible ? held : max(asked, held);
 }
 
 function statusesOf(status: JsonObject): Map<string, JsonObject> {
@@ -36,25 +36,22 @@ function statusesOf(status: JsonObject): Map<string, JsonObject> {
 
 /** All containers together; init containers count while they run, those that go on running from then on. */
 function ofContainers(spec: JsonObject, part: Part, { status = {} }: Counting): ResourceList {
-  const statuses = statusesOf(status);
+  const [statuses, infeasible] = [statusesOf(status), isInfeasible(status)];
   const ofOne = (container: JsonObject, counts: boolean) => {
     const asked = listOf(mapOf(container.resources)[part]);
-    return effective(part, asked, counts ? statuses.get(text(container.name)) : undefined, status);
+    return effective(part, asked, counts ? statuses.get(text(container.name)) : undefined, infeasible);
   };
-  let total: ResourceList = {};
-  for (const container of objects(spec.containers)) total = add(total, ofOne(container, true));
-  let sidecars: ResourceList = {};
-  let peak: ResourceList = {};
+  const [total, sidecars, peak]: [ResourceList, ResourceList, ResourceList] = [{}, {}, {}];
+  for (const container of objects(spec.containers)) addInto(total, ofOne(container, true));
   for (const container of objects(spec.initContainers)) {
     const stays = container.restartPolicy === 'Always';
     const own = ofOne(container, stays);
-    if (stays) {
-      total = add(total, own);
-      sidecars = add(sidecars, own);
-    }
-    peak = max(peak, stays ? sidecars : add(own, sidecars));
+    if (stays) for (const sum of [total, sidecars]) addInto(sum, own);
+    // The peak already holds what the sidecars use of other resources.
+    const beside = only(sidecars, Object.keys(own));
+    maxInto(peak, stays ? beside : add(own, beside));
   }
-  return max(total, peak);
+  return maxInto(total, peak);
 }
 
 const podLevel = (value: JsonValue | undefined, counting: Counting): ResourceList =>

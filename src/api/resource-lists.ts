@@ -9,21 +9,24 @@ export type ResourceList = Record<string, string>;
 export const listOf = (value: JsonValue | undefined): ResourceList =>
   Object.fromEntries(Object.entries(mapOf(value)).map(([name, amount]) => [name, String(amount)]));
 
-const combine = (a: ResourceList, b: ResourceList, choose: (x: string, y: string) => string): ResourceList => {
-  const out = { ...a };
+const combineInto = (out: ResourceList, b: ResourceList, choose: (x: string, y: string) => string): ResourceList => {
   for (const [name, amount] of Object.entries(b)) {
     out[name] = Object.hasOwn(out, name) ? choose(out[name]!, amount) : amount;
   }
   return out;
 };
 
+/** As {@link add} and {@link max}, but change `total`, so that a sum over many lists does not copy it each time. */
+export const addInto = (total: ResourceList, more: ResourceList): ResourceList =>
+  combineInto(total, more, (x, y) => formatQuantity(addQuantities(x, y)));
+export const maxInto = (total: ResourceList, more: ResourceList): ResourceList =>
+  combineInto(total, more, (x, y) => (compareQuantities(y, x) > 0 ? y : x));
+
 /** What both hold together. */
-export const add = (a: ResourceList, b: ResourceList): ResourceList =>
-  combine(a, b, (x, y) => formatQuantity(addQuantities(x, y)));
+export const add = (a: ResourceList, b: ResourceList): ResourceList => addInto({ ...a }, b);
 
 /** The greater amount of each resource. */
-export const max = (a: ResourceList, b: ResourceList): ResourceList =>
-  combine(a, b, (x, y) => (compareQuantities(y, x) > 0 ? y : x));
+export const max = (a: ResourceList, b: ResourceList): ResourceList => maxInto({ ...a }, b);
 
 /** How much more the first holds than the second, nothing where it holds less. */
 export function growth(a: ResourceList, b: ResourceList): ResourceList {
@@ -37,7 +40,7 @@ export function growth(a: ResourceList, b: ResourceList): ResourceList {
 
 /** The resources of that name. */
 export const only = (list: ResourceList, names: readonly string[]): ResourceList =>
-  Object.fromEntries(Object.entries(list).filter(([name]) => names.includes(name)));
+  Object.fromEntries(names.filter((name) => Object.hasOwn(list, name)).map((name) => [name, list[name]!]));
 
 export const withoutZeros = (list: ResourceList): ResourceList =>
   Object.fromEntries(Object.entries(list).filter(([, amount]) => compareQuantities(amount, '0') !== 0));

@@ -24,9 +24,19 @@ function addAbac(rules: Rules, user: UserInfo, namespace: string, { chain }: Aut
   }
 }
 
+/** Each binding lists its role again, so the result is not bounded by the size of the policy. */
+const MAX_LENGTH = 3 << 20;
+
 function addRbac(rules: Rules, user: UserInfo, namespace: string, { bundle }: AuthorizationData): void {
+  let length = 0;
   for (const grant of grantsFor(bundle.rbac, user, namespace)) {
     if (grant.rules === undefined) rules.faults.push(missingRole(grant.binding));
+    for (const rule of grant.rules ?? []) length += JSON.stringify(rule).length;
+    if (length > MAX_LENGTH) {
+      rules.faults.push('too many rules to list');
+      rules.incomplete = true;
+      return;
+    }
     for (const { verbs, apiGroups, resources, resourceNames, nonResourceURLs } of grant.rules ?? []) {
       const names = resourceNames.length === 0 ? {} : { resourceNames };
       if (resources.length > 0) rules.resourceRules.push({ verbs, apiGroups, resources, ...names });

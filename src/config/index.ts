@@ -125,7 +125,8 @@ const schema = v.pipe(
     const portError = nodePortError(dataset.value.serviceNodePortRange, dataset.value.kubernetesServiceNodePort);
     if (portError !== undefined) addIssue({ message: `kubernetesServiceNodePort: ${portError}` });
     const { jwt, anonymous } = authentication;
-    const ownIssuer = issuersOf(dataset.value).find((own) => jwt.some(({ issuer }) => issuer.url === own));
+    const issuers = new Set(jwt.map(({ issuer }) => issuer.url));
+    const ownIssuer = issuersOf(dataset.value).find((own) => issuers.has(own));
     for (const fault of authenticationFaults(jwt, anonymous, ownIssuer ?? dataset.value.serviceAccountIssuer))
       addIssue({ message: `authentication.${fault}` });
     for (const fault of authorizationFaults(authorization.authorizers)) addIssue({ message: `authorization.${fault}` });

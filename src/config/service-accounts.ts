@@ -1,5 +1,7 @@
 /** Rules for the issuers and keys of service account tokens. */
+
 import { createHash, createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
+import { repeatedIndexes } from '../util/lists.ts';
 
 const CURVES: readonly string[] = ['prime256v1', 'secp384r1', 'secp521r1'];
 /** RS256 needs the lower limit. The upper one bounds the CPU time that a cluster's key can take from an isolate. */
@@ -45,7 +47,7 @@ export function issuersError(issuers: readonly string[]): string | undefined {
   if (issuers.includes('')) return 'must not be empty';
   const invalid = issuers.find((issuer) => issuer.includes(':') && !isUrl(issuer));
   if (invalid !== undefined) return `${JSON.stringify(invalid)} contains a ':' but is not a valid URL`;
-  const repeated = issuers.find((issuer, index) => issuers.indexOf(issuer) < index);
+  const [repeated] = [...repeatedIndexes(issuers)].map((i) => issuers[i]);
   return repeated && `${JSON.stringify(repeated)} is already specified`;
 }
 

@@ -1,7 +1,9 @@
 import { objectAt, objectsAt, text } from '../api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue } from '../api/object.ts';
+import { counted } from '../status/cause-limit.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { isNumeric } from '../util/go-numbers.ts';
+import { firstByKey, repeatedIndexes } from '../util/lists.ts';
 import { dnsSubdomainErrors } from './names.ts';
 import { structure } from './structures.ts';
 
@@ -39,9 +41,17 @@ export function oneOf(
   return [causes.notSupported(at, text(value), sorted ? [...known].sort() : known)];
 }
 
+/** The first object of each name. */
+export const byName = (items: readonly JsonObject[]): Map<JsonValue | undefined, JsonObject> =>
+  firstByKey(items, ({ name }) => name);
+
+/** The texts that the objects of a list have at a key. */
+export const textsAt = (items: readonly JsonObject[], key: string): Set<string> =>
+  new Set(items.map((item) => text(item[key])));
+
 /** A cause for each name that comes twice. */
 export function repeated(names: readonly string[], at: (index: number) => string): StatusCause[] {
-  return names.flatMap((name, i) => (name !== '' && names.indexOf(name) < i ? [causes.duplicate(at(i), name)] : []));
+  return [...repeatedIndexes(names)].filter((i) => names[i] !== '').map((i) => causes.duplicate(at(i), names[i]));
 }
 
 /** The texts of the list at a key. */
@@ -72,17 +82,14 @@ export const missing = (object: JsonObject, at: string, keys: readonly string[])
 
 /** A cause for each value of a set that comes again. */
 export const duplicates = (values: readonly string[], at: (index: number) => string): StatusCause[] =>
-  values.flatMap((value, i) => (values.indexOf(value) < i ? [causes.duplicate(at(i), value)] : []));
+  [...repeatedIndexes(values)].map((i) => causes.duplicate(at(i), values[i]));
 
 /** A value that upstream keeps behind a pointer: a text among them is shown as JSON, not as Go quotes it. */
 export const pointer = (value: JsonValue): JsonValue => ({ toJSON: () => value }) as unknown as JsonValue;
 
 /** A cause that does not show the value (field.OmitValueType upstream). */
-export const withoutValue = (at: string, why: string): StatusCause => ({
-  reason: 'FieldValueInvalid',
-  message: `Invalid value: ${why}`,
-  field: at,
-});
+export const withoutValue = (at: string, why: string): StatusCause =>
+  counted({ reason: 'FieldValueInvalid', message: `Invalid value: ${why}`, field: at });
 
 /** Gives an object those fields of another, absent ones included. */
 export function copyFields(from: JsonObject, to: JsonObject, keys: readonly string[]): void {

@@ -8,6 +8,7 @@ import {
   type ObjectMeta,
 } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { limitingCauses } from '../status/cause-limit.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { labelValueErrors, qualifiedNameErrors } from './labels.ts';
 import { dnsLabelErrors, type NameRule, nameRule, pathSegment, trustBundleName } from './names.ts';
@@ -160,7 +161,8 @@ export function validateFieldManager(manager: string, field: string): StatusCaus
   if (isPlainManager(manager)) return out;
   if (byteLength(manager) > MANAGER_LIMIT) out.push(causes.tooLong(field, MANAGER_LIMIT));
   let position = 0;
-  for (const char of manager) {
+  // Each error quotes the name, which a query can make long.
+  for (const char of manager.slice(0, 2 * MANAGER_LIMIT)) {
     const code = char.codePointAt(0) ?? 0;
     const point = `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
     if (/[\p{C}\p{Z}]/u.test(char) && char !== ' ') {
@@ -275,7 +277,7 @@ function validateAsNew(resource: Resource, { metadata: meta, spec }: KubeObject)
 
 /** Causes in the metadata of a new object, as the resource's own validation finds them; empty when it is valid. */
 export function validateMetadata(resource: Resource, object: KubeObject): StatusCause[] {
-  return repeatsOf(resource).length === 0 ? [] : validateAsNew(resource, object);
+  return repeatsOf(resource).length === 0 ? [] : limitingCauses(() => validateAsNew(resource, object));
 }
 
 /** The checks that every resource gets after its own have passed: names that no URL could hold, and the rest again. */
@@ -293,6 +295,10 @@ export function validateMetadataUpdate(
   old: KubeObject,
   subresource = '',
 ): StatusCause[] {
+  return limitingCauses(() => validateUpdated(resource, object, old, subresource));
+}
+
+function validateUpdated(resource: Resource, object: KubeObject, old: KubeObject, subresource: string): StatusCause[] {
   const { metadata: meta } = object;
   const out = [...validateNew(meta, resource.namespaced, pathSegment), ...validateChange(meta, old.metadata)];
   // The rule for a trust bundle's name depends on its spec.

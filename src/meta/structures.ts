@@ -11,6 +11,11 @@ import { unifiedDiff } from './unified-diff.ts';
 const types = table as unknown as Readonly<Record<string, Readonly<Record<string, JsonValue>>>>;
 
 /** The name of a field in the API: `SELinuxOptions` is `seLinuxOptions`. */
+/** Every item shows all of its fields, which can make the text many times as long. Larger values are not expanded. */
+const MAX_EXPANDED = 64 << 10;
+
+const isLarge = (value: JsonValue): boolean => goJson(value).length > MAX_EXPANDED;
+
 const keyOf = (name: string) => name.replace(/^([A-Z]+(?=[A-Z][a-z]|$)|[A-Z])/, (start) => start.toLowerCase());
 
 /** Parts of a pod's spec that the internal type keeps in its security context. */
@@ -24,8 +29,8 @@ function podSpec(spec: JsonObject): JsonObject {
 
 function field(form: JsonValue, value: JsonValue | undefined): JsonValue {
   const isNothing = value === undefined || value === null;
-  if (Array.isArray(form)) return isNothing ? null : structure(String(form[0]), value);
-  if (isObject(form)) return structure(String(form.is), value ?? {});
+  if (Array.isArray(form)) return isNothing ? null : expanded(String(form[0]), value);
+  if (isObject(form)) return expanded(String(form.is), value ?? {});
   if (isNothing) return form;
   // an internal type shows what is empty
   return isObject(value) && size(value) === 0 ? {} : Array.isArray(value) && value.length === 0 ? [] : value;
@@ -33,7 +38,11 @@ function field(form: JsonValue, value: JsonValue | undefined): JsonValue {
 
 /** A value, or each of a list, as Go marshals upstream's internal type of that name. */
 export function structure(type: string, value: JsonValue | undefined): JsonValue {
-  if (Array.isArray(value)) return value.map((one) => structure(type, one));
+  return value !== undefined && isLarge(value) ? value : expanded(type, value);
+}
+
+function expanded(type: string, value: JsonValue | undefined): JsonValue {
+  if (Array.isArray(value)) return value.map((one) => expanded(type, one));
   if (!isObject(value)) return null;
   const object = type === 'PodSpec' ? podSpec(value) : value;
   const out: JsonObject = {};
@@ -47,6 +56,7 @@ export function structure(type: string, value: JsonValue | undefined): JsonValue
 
 /** How two values of an internal type differ, as messages of upstream show it. */
 export function structureDiff(type: string, before: JsonValue, after: JsonValue): string {
+  if (isLarge(before) || isLarge(after)) return '(too large to show the difference)';
   const [old, now] = [before, after].map((value) => goJson(omitEmpty(structure(type, value)), 1));
   return unifiedDiff(old!, now!);
 }

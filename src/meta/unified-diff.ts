@@ -1,6 +1,10 @@
 const CONTEXT = 3;
 /** From this many lines on, those that come again and again do not begin a match. */
 const MANY_LINES = 200;
+/** The search takes quadratic time or more. After this many steps, what is left counts as changed. */
+const MAX_STEPS = 200_000;
+/** More than an error message shows. */
+const MAX_LINES = 5_000;
 
 interface Match {
   a: number;
@@ -10,8 +14,7 @@ interface Match {
 
 /** Where lines stand, without those that are too common to say anything. */
 function positions(lines: readonly string[]): Map<string, number[]> {
-  const out = new Map<string, number[]>();
-  for (const [i, line] of lines.entries()) out.set(line, [...(out.get(line) ?? []), i]);
+  const out = Map.groupBy(lines.keys(), (i) => lines[i]!);
   if (lines.length < MANY_LINES) return out;
   const most = Math.floor(lines.length / 100) + 1;
   for (const [line, found] of out) if (found.length > most) out.delete(line);
@@ -24,12 +27,14 @@ function positions(lines: readonly string[]): Map<string, number[]> {
  */
 function matches(a: readonly string[], b: readonly string[]): Match[] {
   const places = positions(b);
+  let steps = 0;
   const longest = (fromA: number, toA: number, fromB: number, toB: number): Match => {
     let best: Match = { a: fromA, b: fromB, size: 0 };
     let lengths = new Map<number, number>();
-    for (let i = fromA; i < toA; i++) {
+    for (let i = fromA; i < toA && ++steps < MAX_STEPS; i++) {
       const next = new Map<number, number>();
       for (const j of places.get(a[i]!) ?? []) {
+        steps++;
         if (j < fromB) continue;
         if (j >= toB) break;
         const size = (lengths.get(j - 1) ?? 0) + 1;
@@ -82,13 +87,17 @@ function hunk(group: readonly Change[], a: readonly string[], b: readonly string
   const lead = Math.min(CONTEXT, first.fromA);
   const tail = Math.min(CONTEXT, a.length - last.toA);
   const lines: string[] = [];
+  const add = (mark: string, from: readonly string[], start: number, end: number): void => {
+    for (let i = start; i < end && lines.length < MAX_LINES; i++) lines.push(mark + from[i]);
+  };
   let at = first.fromA - lead;
   for (const { fromA, toA, fromB, toB } of group) {
-    lines.push(...a.slice(at, fromA).map((line) => ` ${line}`));
-    lines.push(...a.slice(fromA, toA).map((line) => `-${line}`), ...b.slice(fromB, toB).map((line) => `+${line}`));
+    add(' ', a, at, fromA);
+    add('-', a, fromA, toA);
+    add('+', b, fromB, toB);
     at = toA;
   }
-  lines.push(...a.slice(at, at + tail).map((line) => ` ${line}`));
+  add(' ', a, at, at + tail);
   const [rangeA, rangeB] = [range(first.fromA - lead, last.toA + tail), range(first.fromB - lead, last.toB + tail)];
   return `@@ -${rangeA} +${rangeB} @@\n${lines.join('\n')}\n`;
 }

@@ -1,5 +1,6 @@
 import { at, int, objects, present, quantity, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { firstByKey } from '../util/lists.ts';
 import { age, firstFew, nameOf } from './format.ts';
 import type { Printers } from './printer.ts';
 
@@ -77,7 +78,8 @@ function legacyMetrics(o: KubeObject): [JsonObject[], (JsonObject | undefined)[]
   if (current.length === 0) {
     current.push(...cpu('currentAverageUtilization', at(o.status, 'currentCPUUtilizationPercentage')));
   }
-  return [specs, specs.map((spec) => current.find((status) => subject(status) === subject(spec)))];
+  const bySubject = firstByKey(current, subject);
+  return [specs, specs.map((spec) => bySubject.get(subject(spec)))];
 }
 
 /** What a metric of autoscaling/v1 is about; there the order of specs and statuses may differ. */

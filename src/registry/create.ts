@@ -29,6 +29,7 @@ import {
 import { defaultName, prepareForCreate } from '../resources/strategy.ts';
 import { alreadyExists, forbidden, invalid, plainError, StatusError } from '../status/status.ts';
 import { validateCreate } from '../validation/index.ts';
+import { limitingOwnCauses } from '../validation/limit.ts';
 import { privilegeErrors } from '../validation/privileged.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
@@ -134,7 +135,9 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   prepareForCreate(resource, object, { now, gates, user: ctx.user, warnings: ctx.warnings });
   const own = [
     ...(await deviceAccessFaults(ctx, resource, '', object)),
-    ...withFloats(ctx.literals, object, undefined, () => withGates(gates, () => validateCreate(resource, object))),
+    ...withFloats(ctx.literals, object, undefined, () =>
+      withGates(gates, () => limitingOwnCauses(resource, () => validateCreate(resource, object))),
+    ),
   ];
   if (ctx.config?.allowPrivileged === false) own.push(...privilegeErrors(resource, '', object));
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);

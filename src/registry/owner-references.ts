@@ -1,4 +1,5 @@
-import { deepEqual, type KubeObject, type OwnerReference } from '../api/object.ts';
+import { flatKey, type KubeObject } from '../api/object.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 
 const ADVICE =
   'API server dedups owner references in 1.20+, and may reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: ';
@@ -7,12 +8,9 @@ const ADVICE =
 export function dedupOwnerReferences(object: KubeObject, warnings: string[], afterAdmission: boolean): void {
   const references = object.metadata.ownerReferences;
   if (references === undefined || references.length < 2) return;
-  const kept: OwnerReference[] = [];
-  const repeated: string[] = [];
-  for (const reference of references) {
-    if (kept.some((other) => deepEqual(other, reference))) repeated.push(reference.uid);
-    else kept.push(reference);
-  }
+  const again = repeatedIndexes(references.map(flatKey));
+  const kept = references.filter((_, i) => !again.has(i));
+  const repeated = [...again].map((i) => references[i]!.uid);
   if (repeated.length === 0) return;
   object.metadata.ownerReferences = kept;
   const where = afterAdmission ? ' after mutating admission happens' : '';

@@ -31,6 +31,7 @@ import { prepareForUpdate, strategyOf } from '../resources/strategy.ts';
 import { causes, conflict, invalid, notFound, plainError, StatusError } from '../status/status.ts';
 import { gatesForUpdate } from '../validation/features-in-use.ts';
 import { validateUpdate } from '../validation/index.ts';
+import { limitingOwnCauses } from '../validation/limit.ts';
 import { privilegeErrors } from '../validation/privileged.ts';
 import { releasesOf } from './allocation.ts';
 import { checkEscalation } from './auth/escalation.ts';
@@ -271,7 +272,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
     ...(update.internal ? [] : await deviceAccessFaults(ctx, resource, subresource, object, old)),
     ...withFloats(ctx.literals, object, old, () =>
       withGates(gatesForUpdate(resource, old, gates), () =>
-        validateUpdate(resource, subresource, object, old, ctx.warnings),
+        limitingOwnCauses(resource, () => validateUpdate(resource, subresource, object, old, ctx.warnings)),
       ),
     ),
   ];

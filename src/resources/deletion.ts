@@ -84,7 +84,7 @@ export function deletionFinalizers(resource: Resource, object: KubeObject, optio
   const wanted = dependentsFinalizer(resource, object, options);
   const out = existing.filter((name) => name !== ORPHAN && name !== FOREGROUND);
   if (wanted !== undefined) out.push(wanted);
-  const same = out.length === existing.length && out.every((name) => existing.includes(name));
+  const same = out.length === existing.length && (wanted === undefined || existing.includes(wanted));
   return same ? existing : out;
 }
 

@@ -1,5 +1,6 @@
 import { type JsonObject, type JsonValue, omitEmpty, rawJSON, WrittenNumber } from '../api/object.ts';
 import { type Numeric, numberText } from '../util/go-numbers.ts';
+import { counted, countText, reportedCauses, shortened } from './cause-limit.ts';
 
 /** One entry of `details.causes`. */
 export interface StatusCause extends JsonObject {
@@ -143,13 +144,19 @@ export const unknownBodyFormat = (accepted: string[]) =>
     `the body of the request was in an unknown format - accepted media types include: ${accepted.join(', ')}`,
   );
 /** 422: `kind` is the kind's name; the message joins the causes as upstream does. */
-export const invalid = (kind: Subject, name: string, causes: StatusCause[]) => {
+export const invalid = (kind: Subject, name: string, found: StatusCause[]) => {
+  const causes = reportedCauses(found);
   const all = causes.map((c) =>
     c.field === undefined || c.field === '' ? `${c.message}` : `${c.field}: ${c.message}`,
   );
   const lines = [...new Set(all)];
   const text = lines.length === 1 ? lines[0] : `[${lines.join(', ')}]`;
-  return make(422, 'Invalid', `${qualified(kind)} ${quote(name)} is invalid: ${text}`, about(kind, name, { causes }));
+  return make(
+    422,
+    'Invalid',
+    `${qualified(kind)} ${quote(shortened(name))} is invalid: ${text}`,
+    about(kind, name, { causes }),
+  );
 };
 /** 422 with a message of its own and no subject, as JSON patch failures have. */
 export const unprocessable = (message: string) => make(422, 'Invalid', message, {});
@@ -210,57 +217,67 @@ export const resourceVersionTooLarge = (requested: number, current: number) =>
 
 /** Constructors of field causes (field.Error upstream). `value` is shown as upstream formats it: JSON. */
 export const causes = {
-  required: (field: string, detail = ''): StatusCause => ({
-    reason: 'FieldValueRequired',
-    message: detail === '' ? 'Required value' : `Required value: ${detail}`,
-    field,
-  }),
-  invalid: (field: string, value: unknown, detail: string): StatusCause => ({
-    reason: 'FieldValueInvalid',
-    message: detail === '' ? `Invalid value: ${show(value)}` : `Invalid value: ${show(value)}: ${detail}`,
-    field,
-  }),
-  internal: (field: string, detail: string): StatusCause => ({
-    reason: 'InternalError',
-    message: `Internal error: ${detail}`,
-    field,
-  }),
-  typeInvalid: (field: string, value: unknown, detail: string): StatusCause => ({
-    reason: 'FieldValueTypeInvalid',
-    message: `Invalid value: ${show(value)}: ${detail}`,
-    field,
-  }),
+  required: (field: string, detail = ''): StatusCause =>
+    counted({
+      reason: 'FieldValueRequired',
+      message: detail === '' ? 'Required value' : `Required value: ${detail}`,
+      field,
+    }),
+  invalid: (field: string, value: unknown, detail: string): StatusCause =>
+    counted({
+      reason: 'FieldValueInvalid',
+      message: detail === '' ? `Invalid value: ${show(value)}` : `Invalid value: ${show(value)}: ${detail}`,
+      field,
+    }),
+  internal: (field: string, detail: string): StatusCause =>
+    counted({
+      reason: 'InternalError',
+      message: `Internal error: ${detail}`,
+      field,
+    }),
+  typeInvalid: (field: string, value: unknown, detail: string): StatusCause =>
+    counted({
+      reason: 'FieldValueTypeInvalid',
+      message: `Invalid value: ${show(value)}: ${detail}`,
+      field,
+    }),
   /** The supported values are listed as they are given: upstream sorts only those that it keeps in sets. */
-  notSupported: (field: string, value: unknown, supported: readonly string[]): StatusCause => ({
-    reason: 'FieldValueNotSupported',
-    message: `Unsupported value: ${show(value)}: supported values: ${supported.map(quote).join(', ')}`,
-    field,
-  }),
-  duplicate: (field: string, value: unknown): StatusCause => ({
-    reason: 'FieldValueDuplicate',
-    message: `Duplicate value: ${show(value)}`,
-    field,
-  }),
-  forbidden: (field: string, detail: string): StatusCause => ({
-    reason: 'FieldValueForbidden',
-    message: `Forbidden: ${detail}`,
-    field,
-  }),
-  notFound: (field: string, value: unknown): StatusCause => ({
-    reason: 'FieldValueNotFound',
-    message: `Not found: ${show(value)}`,
-    field,
-  }),
-  tooLong: (field: string, max: number): StatusCause => ({
-    reason: 'FieldValueTooLong',
-    message: `Too long: may not be more than ${max} byte${max === 1 ? '' : 's'}`,
-    field,
-  }),
-  tooMany: (field: string, actual: number, max: number): StatusCause => ({
-    reason: 'FieldValueTooMany',
-    message: `Too many: ${actual}: must have at most ${max} item${max === 1 ? '' : 's'}`,
-    field,
-  }),
+  notSupported: (field: string, value: unknown, supported: readonly string[]): StatusCause =>
+    counted({
+      reason: 'FieldValueNotSupported',
+      message: `Unsupported value: ${show(value)}: supported values: ${supported.map(quote).join(', ')}`,
+      field,
+    }),
+  duplicate: (field: string, value: unknown): StatusCause =>
+    counted({
+      reason: 'FieldValueDuplicate',
+      message: `Duplicate value: ${show(value)}`,
+      field,
+    }),
+  forbidden: (field: string, detail: string): StatusCause =>
+    counted({
+      reason: 'FieldValueForbidden',
+      message: `Forbidden: ${detail}`,
+      field,
+    }),
+  notFound: (field: string, value: unknown): StatusCause =>
+    counted({
+      reason: 'FieldValueNotFound',
+      message: `Not found: ${show(value)}`,
+      field,
+    }),
+  tooLong: (field: string, max: number): StatusCause =>
+    counted({
+      reason: 'FieldValueTooLong',
+      message: `Too long: may not be more than ${max} byte${max === 1 ? '' : 's'}`,
+      field,
+    }),
+  tooMany: (field: string, actual: number, max: number): StatusCause =>
+    counted({
+      reason: 'FieldValueTooMany',
+      message: `Too many: ${actual}: must have at most ${max} item${max === 1 ? '' : 's'}`,
+      field,
+    }),
 };
 
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -288,12 +305,17 @@ export function quote(text: string): string {
 export const shownNumber = (value: Numeric, isFloat: boolean): WrittenNumber =>
   new WrittenNumber(numberText(value, isFloat));
 
+/** Leaves room in a message for what is wrong with the value. */
+const MAX_SHOWN = 8 << 10;
+
 function show(value: unknown): string {
   if (value === undefined) return 'null';
-  if (typeof value === 'string') return quote(value);
+  if (typeof value === 'string') return quote(shortened(value, MAX_SHOWN));
   if (typeof value === 'number') return numberText(value);
   if (value instanceof WrittenNumber) return value.literal;
-  return goJson(omitEmpty(value as JsonValue));
+  const json = goJson(omitEmpty(value as JsonValue));
+  countText(json);
+  return shortened(json, 4 * MAX_SHOWN);
 }
 
 /** JSON as Go writes it: what HTML would take for its own is escaped; `indent`: spaces for each level. */

@@ -4,6 +4,7 @@ import { each, has, part, parts, requiredText, text, texts } from '../meta/check
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import {
   expressionFaults,
   failurePolicyFaults,
@@ -136,9 +137,10 @@ function annotationsFaults(object: KubeObject, annotations: readonly JsonObject[
       ? [causes.invalid(at, annotations, `must not have more than ${MAX_ANNOTATIONS} auditAnnotations`)]
       : [];
   const keys = annotations.map(({ key }) => text(key));
+  const again = repeatedIndexes(keys);
   for (const [i, annotation] of annotations.entries()) {
     out.push(...annotationFaults(object.metadata.name ?? '', annotation, `${at}[${i}]`, compiler));
-    if (keys.indexOf(keys[i]!) < i) out.push(causes.duplicate(`${at}[${i}].key`, keys[i]));
+    if (again.has(i)) out.push(causes.duplicate(`${at}[${i}].key`, keys[i]));
   }
   return out;
 }
@@ -242,9 +244,10 @@ const ACTIONS = ['Audit', 'Deny', 'Warn'];
 
 function actionFaults(actions: readonly string[], at: string): StatusCause[] {
   if (actions.length === 0) return [causes.required(at, 'at least one validation action is required')];
+  const again = repeatedIndexes(actions);
   const out = actions.flatMap((action, i) => [
     ...(ACTIONS.includes(action) ? [] : [causes.notSupported(`${at}[${i}]`, action, ACTIONS)]),
-    ...(actions.indexOf(action) < i ? [causes.duplicate(`${at}[${i}]`, action)] : []),
+    ...(again.has(i) ? [causes.duplicate(`${at}[${i}]`, action)] : []),
   ]);
   if (!actions.includes('Deny') || !actions.includes('Warn')) return out;
   const why =

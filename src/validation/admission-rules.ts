@@ -4,6 +4,7 @@ import { each, has, oneOf, parts, text, texts } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 
 /** What webhooks and policies ask for: rules, selectors, match conditions (pkg/apis/admissionregistration/validation). */
@@ -92,11 +93,12 @@ export function ruleFaults(rule: JsonObject, at: string): StatusCause[] {
 
 function namedRuleFaults(rule: JsonObject, at: string): StatusCause[] {
   const names = texts(rule, 'resourceNames');
+  const again = repeatedIndexes(names);
   const where = (i: number) => `${at}.resourceNames[${i}]`;
   return [
     ...names.flatMap((name, i) => [
       ...each(where(i), name, pathSegment(name, false)),
-      ...(names.indexOf(name) < i ? [causes.duplicate(where(i), name)] : []),
+      ...(again.has(i) ? [causes.duplicate(where(i), name)] : []),
     ]),
     ...ruleFaults(rule, at),
   ];
@@ -132,7 +134,7 @@ export function matchConditionFaults(
   at: string,
   compiler: ExpressionCompiler,
 ): StatusCause[] {
-  const names = conditions.map(({ name }) => text(name));
+  const again = repeatedIndexes(conditions.map(({ name }) => text(name)));
   const out = conditions.length > MAX_CONDITIONS ? [causes.tooMany(at, conditions.length, MAX_CONDITIONS)] : [];
   for (const [i, { name, expression }] of conditions.entries()) {
     const source = text(expression).trim();
@@ -140,7 +142,7 @@ export function matchConditionFaults(
     else out.push(...expressionFaults(source, `${at}[${i}].expression`, (s) => compiler.compile(s, ['bool'], true)));
     if (text(name) === '') out.push(causes.required(`${at}[${i}].name`));
     else out.push(...each(`${at}[${i}].name`, text(name), qualifiedNameErrors(text(name))));
-    if (text(name) !== '' && names.indexOf(text(name)) < i) out.push(causes.duplicate(`${at}[${i}].name`, text(name)));
+    if (text(name) !== '' && again.has(i)) out.push(causes.duplicate(`${at}[${i}].name`, text(name)));
   }
   return out;
 }

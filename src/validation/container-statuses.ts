@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
-import { has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
+import { byName, has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { idFaults } from './security.ts';
 
@@ -41,12 +41,12 @@ const LISTS: readonly [statuses: string, containers: string | undefined][] = [
 export function transitionFaults(status: JsonObject, old: JsonObject, spec: JsonObject): StatusCause[] {
   return LISTS.flatMap(([list, containers]) => {
     if (containers !== undefined && restartsAll(spec)) return [];
-    const now = parts(status, list);
+    const [now, declared] = [byName(parts(status, list)), byName(parts(spec, containers ?? ''))];
     return parts(old, list).flatMap((before, i) => {
       const exitCode = exitCodeOf(before);
-      const after = now.find(({ name }) => name === before.name);
+      const after = now.get(before.name);
       if (exitCode === undefined || after === undefined || exitCodeOf(after) !== undefined) return [];
-      const container = parts(spec, containers ?? '').find(({ name }) => name === before.name);
+      const container = declared.get(before.name);
       if (container !== undefined && mayRestart(container, spec, exitCode)) return [];
       return [causes.forbidden(`status.${list}[${i}].state`, 'may not be transitioned to non-terminated state')];
     });
@@ -81,17 +81,26 @@ const CLAIM_RULE =
   "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty";
 
 /** A cause where a container has something that it did not ask for. */
-function allocationFaults(name: string, container: JsonObject | undefined, at: string): StatusCause[] {
+const claimNames = (container: JsonObject): Set<string> =>
+  new Set(
+    parts(part(container, 'resources'), 'claims').map(
+      ({ name, request }) => `claim:${text(name)}${text(request) === '' ? '' : `/${text(request)}`}`,
+    ),
+  );
+
+function allocationFaults(
+  name: string,
+  container: JsonObject | undefined,
+  claims: ReadonlySet<string> | undefined,
+  at: string,
+): StatusCause[] {
   if (container === undefined) return [];
   const resources = part(container, 'resources');
   if (!name.startsWith('claim:')) {
     if (Object.hasOwn(part(resources, 'requests'), name)) return [];
     return [causes.invalid(at, name, "must match one of the container's resource requests")];
   }
-  const claims = parts(resources, 'claims').map((claim) =>
-    text(claim.request) === '' ? `claim:${text(claim.name)}` : `claim:${text(claim.name)}/${text(claim.request)}`,
-  );
-  return claims.includes(name) ? [] : [causes.invalid(at, name, CLAIM_RULE)];
+  return claims?.has(name) ? [] : [causes.invalid(at, name, CLAIM_RULE)];
 }
 
 function healthFaults(devices: readonly JsonObject[], path: string): StatusCause[] {
@@ -112,18 +121,20 @@ function healthFaults(devices: readonly JsonObject[], path: string): StatusCause
 
 /** Causes in the health of the devices that containers have. */
 export function allocatedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
-  return LISTS.flatMap(([list, containers]) =>
-    parts(status, list).flatMap((container, i) => {
+  return LISTS.flatMap(([list, containers]) => {
+    const declared = byName(parts(spec, containers ?? ''));
+    const claims = new Map([...declared].map(([name, container]) => [name, claimNames(container)]));
+    return parts(status, list).flatMap((container, i) => {
       const at = `status.${list}[${i}].allocatedResourcesStatus`;
       const allocated = parts(container, 'allocatedResourcesStatus');
       if (containers === undefined) {
         return allocated.length === 0 ? [] : [causes.forbidden(at, 'must not be specified in container status')];
       }
-      const own = parts(spec, containers).find(({ name }) => name === container.name);
+      const own = declared.get(container.name);
       return allocated.flatMap((resource, j) => [
-        ...allocationFaults(text(resource.name), own, `${at}[${j}].name`),
+        ...allocationFaults(text(resource.name), own, claims.get(container.name), `${at}[${j}].name`),
         ...healthFaults(parts(resource, 'resources'), `${at}[${j}]`),
       ]);
-    }),
-  );
+    });
+  });
 }

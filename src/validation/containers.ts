@@ -1,9 +1,10 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { each, has, oneOf, part, parts, text } from '../meta/checks.ts';
+import { each, has, oneOf, part, parts, text, textsAt } from '../meta/checks.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import { counted } from '../status/cause-limit.ts';
+import { causes, quote, type StatusCause } from '../status/status.ts';
 import { environmentFaults } from './environment.ts';
 import { handlersFaults, LASTING_FIELDS } from './handlers.ts';
 import { deviceFaults, mountFaults, type Volumes } from './mounts.ts';
@@ -68,10 +69,9 @@ export function resourceFaults(
 }
 
 /** Causes in the claims that a container uses: of all of one, or of one request, and each only once. */
-export function claimFaults(resources: JsonObject, pod: JsonObject, path: string): StatusCause[] {
-  const known = parts(pod, 'resourceClaims').flatMap(({ name }) => (text(name) === '' ? [] : [text(name)]));
-  const where = known.length === 0 ? ' which is empty' : `: ${[...new Set(known)].sort().join(', ')}`;
+export function claimFaults(resources: JsonObject, known: ReadonlySet<string>, path: string): StatusCause[] {
   const used = new Set<string>();
+  const requestCounts = new Map<string, number>();
   return parts(resources, 'claims').flatMap((claim, i) => {
     const at = `${path}.claims[${i}]`;
     const [name, request] = [text(claim.name), text(claim.request)];
@@ -83,16 +83,28 @@ export function claimFaults(resources: JsonObject, pod: JsonObject, path: string
       if (request !== '') out.push(...each(`${at}.request`, request, dnsLabelErrors(request)));
       if (used.has(key)) out.push(causes.duplicate(at, key));
       else if (request === '') {
-        out.push(...[...used].filter((one) => one.startsWith(`${name}/`)).map(() => causes.duplicate(at, name)));
-      }
+        out.push(...Array.from({ length: requestCounts.get(name) ?? 0 }, () => causes.duplicate(at, name)));
+      } else requestCounts.set(name, (requestCounts.get(name) ?? 0) + 1);
       used.add(key);
     }
-    if (known.includes(name)) return out;
-    const missing = causes.notFound(at, name);
-    const message = `${missing.message}: must be one of the names in pod.spec.resourceClaims${where}`;
-    return [...out, { ...missing, message }];
+    if (known.has(name)) return out;
+    const where = known.size === 0 ? ' which is empty' : `: ${[...known].sort().join(', ')}`;
+    const message = `Not found: ${quote(name)}: must be one of the names in pod.spec.resourceClaims${where}`;
+    return [...out, counted({ reason: 'FieldValueNotFound', message, field: at })];
   });
 }
+
+/** What containers may refer to. */
+interface Declared {
+  volumes: Volumes;
+  claims: ReadonlySet<string>;
+}
+
+export const claimsOf = (pod: JsonObject): Set<string> =>
+  textsAt(
+    parts(pod, 'resourceClaims').filter(({ name }) => text(name) !== ''),
+    'name',
+  );
 
 function resizeFaults(container: JsonObject, pod: JsonObject, path: string): StatusCause[] {
   const at = `${path}.resizePolicy`;
@@ -142,7 +154,12 @@ function restartFaults(container: JsonObject, at: string, isInit = false): Statu
   return out;
 }
 
-function commonFaults(container: JsonObject, pod: JsonObject, volumes: Volumes, at: string): StatusCause[] {
+function commonFaults(
+  container: JsonObject,
+  pod: JsonObject,
+  { volumes, claims }: Declared,
+  at: string,
+): StatusCause[] {
   const [name, image] = [text(container.name), text(container.image)];
   const out = name === '' ? [causes.required(`${at}.name`)] : each(`${at}.name`, name, dnsLabelErrors(name));
   if (image === '') out.push(causes.required(`${at}.image`));
@@ -156,20 +173,20 @@ function commonFaults(container: JsonObject, pod: JsonObject, volumes: Volumes, 
     ...deviceFaults(container, volumes, at),
     ...oneOf(container.imagePullPolicy, `${at}.imagePullPolicy`, PULL_POLICIES),
     ...resourceFaults(part(container, 'resources'), `${at}.resources`),
-    ...claimFaults(part(container, 'resources'), pod, `${at}.resources`),
+    ...claimFaults(part(container, 'resources'), claims, `${at}.resources`),
     ...resizeFaults(container, pod, at),
     ...containerSecurityFaults(container, pod, at),
   ];
 }
 
-function mainFaults(pod: JsonObject, volumes: Volumes, path: string): StatusCause[] {
+function mainFaults(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
   const containers = parts(pod, 'containers');
   if (containers.length === 0) return [causes.required(path)];
   const at = (i: number) => `${path}[${i}]`;
   const names = new Set<string>();
   const own = containers.flatMap((container, i) => {
     const name = text(container.name);
-    const out = commonFaults(container, pod, volumes, at(i));
+    const out = commonFaults(container, pod, declared, at(i));
     if (names.has(name)) out.push(causes.duplicate(`${at(i)}.name`, name));
     names.add(name);
     return [...out, ...handlersFaults(container, pod, at(i)), ...restartFaults(container, at(i))];
@@ -177,12 +194,12 @@ function mainFaults(pod: JsonObject, volumes: Volumes, path: string): StatusCaus
   return [...own, ...hostPortFaults(containers, at)];
 }
 
-function initFaults(pod: JsonObject, volumes: Volumes, path: string): StatusCause[] {
+function initFaults(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
   const names = new Set(parts(pod, 'containers').map(({ name }) => text(name)));
   return parts(pod, 'initContainers').flatMap((container, i) => {
     const at = `${path}[${i}]`;
     const name = text(container.name);
-    const out = [...commonFaults(container, pod, volumes, at), ...restartFaults(container, at, true)];
+    const out = [...commonFaults(container, pod, declared, at), ...restartFaults(container, at, true)];
     if (names.has(name)) out.push(causes.duplicate(`${at}.name`, name));
     else if (name !== '') names.add(name);
     out.push(...hostPortFaults([container], () => `${path}[0]`));
@@ -206,16 +223,16 @@ const EPHEMERAL_FORBIDDEN = [
   ...['livenessProbe', 'readinessProbe', 'startupProbe', 'lifecycle'],
 ];
 
-function ephemeralFaults(pod: JsonObject, volumes: Volumes, path: string): StatusCause[] {
-  const others = [...parts(pod, 'containers'), ...parts(pod, 'initContainers')].map(({ name }) => text(name));
+function ephemeralFaults(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
+  const others = textsAt([...parts(pod, 'containers'), ...parts(pod, 'initContainers')], 'name');
   const names = new Set(others);
   return parts(pod, 'ephemeralContainers').flatMap((container, i) => {
     const at = `${path}[${i}]`;
     const [name, target] = [text(container.name), text(container.targetContainerName)];
-    const out = [...commonFaults(container, pod, volumes, at), ...imageSpaceFaults(container, at)];
+    const out = [...commonFaults(container, pod, declared, at), ...imageSpaceFaults(container, at)];
     if (names.has(name)) out.push(causes.duplicate(`${at}.name`, name));
     names.add(name);
-    if (target !== '' && !others.includes(target)) out.push(causes.notFound(`${at}.targetContainerName`, target));
+    if (target !== '' && !others.has(target)) out.push(causes.notFound(`${at}.targetContainerName`, target));
     const why = 'cannot be set for an Ephemeral Container';
     for (const key of EPHEMERAL_FORBIDDEN) {
       const value = container[key];
@@ -240,9 +257,10 @@ export function imageSpaceFaults(container: JsonObject, at: string): StatusCause
 
 /** Causes in all containers of a pod, whose spec is at a path; `volumes` are those that can be mounted. */
 export function containerFaults(pod: JsonObject, volumes: Volumes, at: string): StatusCause[] {
+  const declared = { volumes, claims: claimsOf(pod) };
   return [
-    ...mainFaults(pod, volumes, `${at}.containers`),
-    ...initFaults(pod, volumes, `${at}.initContainers`),
-    ...ephemeralFaults(pod, volumes, `${at}.ephemeralContainers`),
+    ...mainFaults(pod, declared, `${at}.containers`),
+    ...initFaults(pod, declared, `${at}.initContainers`),
+    ...ephemeralFaults(pod, declared, `${at}.ephemeralContainers`),
   ];
 }

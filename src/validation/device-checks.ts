@@ -4,10 +4,11 @@ import { deviceEnvironment, deviceSelectorCost } from '../cel/device-selectors.t
 import { CompileError } from '../cel/environment.ts';
 import { shownType } from '../cel/expressions.ts';
 import { ANY, BOOL } from '../cel/types.ts';
-import { each, has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { duplicates, each, has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { driverNameFaults } from './persistent-sources.ts';
 
 /** What the kinds of resource.k8s.io have in common (pkg/apis/resource/validation). */
@@ -181,9 +182,6 @@ export function deviceTolerationFaults(toleration: JsonObject, at: string): Stat
   return [...out, ...effectFaults(text(toleration.effect), `${at}.effect`)];
 }
 
-const conditionKeyFaults = (names: readonly string[], at: string) =>
-  names.flatMap((name, i) => (names.indexOf(name) < i ? [causes.duplicate(`${at}[${i}]`, name)] : []));
-
 /** Causes in the conditions that a device is bound by, or by which binding fails. */
 export function bindingConditionFaults(device: JsonObject, path: string): StatusCause[] {
   const [good, bad] = ['bindingConditions', 'bindingFailureConditions'] as const;
@@ -192,11 +190,12 @@ export function bindingConditionFaults(device: JsonObject, path: string): Status
   const out = [
     ...listFaults(conditions, atGood, labelNameFaults, { max: MAX_CONDITIONS }),
     ...listFaults(failures, atBad, labelNameFaults, { max: MAX_CONDITIONS }),
-    ...conditionKeyFaults(conditions, atGood),
+    ...duplicates(conditions, (i) => `${atGood}[${i}]`),
   ];
+  const [again, known] = [repeatedIndexes(failures), new Set(conditions)];
   for (const [i, name] of failures.entries()) {
-    if (failures.indexOf(name) < i) out.push(causes.duplicate(`${atBad}[${i}]`, name));
-    if (!conditions.includes(name)) continue;
+    if (again.has(i)) out.push(causes.duplicate(`${atBad}[${i}]`, name));
+    if (!known.has(name)) continue;
     out.push(causes.invalid(`${atBad}[${i}]`, name, `${bad} must not overlap with ${good}`));
   }
   if (conditions.length === 0 && failures.length > 0) {

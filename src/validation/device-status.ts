@@ -1,4 +1,4 @@
-import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
+import { deepEqual, flatKey, type JsonObject, type KubeObject } from '../api/object.ts';
 import { has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { addressText, parseCidr } from '../meta/cidr.ts';
 import { structure } from '../meta/structures.ts';
@@ -139,7 +139,8 @@ function reservationFaults(status: JsonObject, before: JsonObject, deleted: bool
   const [consumers, consumersBefore] = [parts(status, 'reservedFor'), parts(before, 'reservedFor')];
   if (consumers.length === 0) return [];
   if (!has(status, 'allocation')) return [causes.forbidden(at, 'may not be specified when `allocated` is not set')];
-  if (!deleted || consumers.every((one) => consumersBefore.some((old) => deepEqual(one, old)))) return [];
+  const known = new Set(consumersBefore.map(flatKey));
+  if (!deleted || consumers.every((one) => known.has(flatKey(one)))) return [];
   const why = 'new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set';
   return [causes.forbidden(at, why)];
 }

@@ -5,6 +5,7 @@ import { isIPv4 } from '../meta/ip.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { endpointAddressFaults } from './endpoints.ts';
 import type { Validator } from './validator.ts';
 
@@ -85,13 +86,14 @@ function portsFaults(slice: KubeObject): StatusCause[] {
   const ports = parts(slice, 'ports');
   if (ports.length > MAX_PORTS) return [causes.tooMany('ports', ports.length, MAX_PORTS)];
   const names = ports.map(({ name }) => text(name));
+  const again = repeatedIndexes(names);
   return ports.flatMap((port, i) => {
     const at = `ports[${i}]`;
     const name = names[i]!;
     const protocol = text(port.appProtocol);
     return [
       ...(name === '' ? [] : each(`${at}.name`, name, dnsLabelErrors(name))),
-      ...(names.indexOf(name) < i ? [causes.duplicate(`${at}.name`, name)] : []),
+      ...(again.has(i) ? [causes.duplicate(`${at}.name`, name)] : []),
       ...oneOf(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']),
       ...(has(port, 'appProtocol') ? each(`${at}.appProtocol`, protocol, qualifiedNameErrors(protocol)) : []),
     ];

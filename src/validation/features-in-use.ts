@@ -6,12 +6,12 @@ import { POD_SPEC_PATHS } from '../api/pod-spec-paths.ts';
 import type { Resource } from '../api/resource.ts';
 import { has, part, parts, text, texts } from '../meta/checks.ts';
 import { restartsAll } from './container-statuses.ts';
-import { isComparison, selectsByKey } from './pod-scheduling.ts';
+import { isComparison, selectedKeys } from './pod-scheduling.ts';
 
 type Uses = readonly (readonly [Gate, (spec: JsonObject) => boolean])[];
 
 const hasMergedKeys = (constraint: JsonObject): boolean =>
-  texts(constraint, 'matchLabelKeys').some((key) => selectsByKey(constraint, key));
+  !selectedKeys(constraint).isDisjointFrom(new Set(texts(constraint, 'matchLabelKeys')));
 
 const POD_SPEC: Uses = [
   [

@@ -1,8 +1,20 @@
 import type { JsonObject } from '../api/object.ts';
-import { domainPathFaults, each, has, integer, nonNegative, part, parts, text, withoutValue } from '../meta/checks.ts';
+import {
+  domainPathFaults,
+  each,
+  has,
+  integer,
+  nonNegative,
+  part,
+  parts,
+  text,
+  textsAt,
+  withoutValue,
+} from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { indexCount } from './indexes.ts';
 import { validatePodTemplate } from './pod-template.ts';
 
@@ -86,21 +98,22 @@ function validateMode(spec: JsonObject, at: string): StatusCause[] {
   return out;
 }
 
-function validateExitCodes(codes: JsonObject, names: readonly string[], at: string): StatusCause[] {
+function validateExitCodes(codes: JsonObject, names: ReadonlySet<string>, at: string): StatusCause[] {
   const out = choice(codes.operator, `${at}.operator`, OPERATORS);
-  if (has(codes, 'containerName') && !names.includes(text(codes.containerName))) {
+  if (has(codes, 'containerName') && !names.has(text(codes.containerName))) {
     const why = 'must be one of the container or initContainer names in the pod template';
     out.push(causes.invalid(`${at}.containerName`, codes.containerName, why));
   }
   const values = Array.isArray(codes.values) ? codes.values.map(integer) : [];
   const here = `${at}.values`;
+  const again = repeatedIndexes(values);
   if (values.length === 0) out.push(causes.invalid(here, codes.values, 'at least one value is required'));
   else if (values.length > MAX_EXIT_CODES) out.push(causes.tooMany(here, values.length, MAX_EXIT_CODES));
   for (const [i, value] of values.entries()) {
     if (codes.operator === 'In' && value === 0) {
       out.push(causes.invalid(`${here}[${i}]`, value, 'must not be 0 for the In operator'));
     }
-    if (values.indexOf(value) < i) out.push(causes.duplicate(`${here}[${i}]`, value));
+    if (again.has(i)) out.push(causes.duplicate(`${here}[${i}]`, value));
   }
   if (values.some((value, i) => i > 0 && values[i - 1]! > value)) {
     out.push(causes.invalid(here, values, 'must be ordered'));
@@ -118,7 +131,12 @@ function validateConditionPatterns(rule: JsonObject, at: string): StatusCause[] 
   return out;
 }
 
-function validateFailureRule(rule: JsonObject, spec: JsonObject, names: readonly string[], at: string): StatusCause[] {
+function validateFailureRule(
+  rule: JsonObject,
+  spec: JsonObject,
+  names: ReadonlySet<string>,
+  at: string,
+): StatusCause[] {
   const out = choice(rule.action, `${at}.action`, ACTIONS);
   if (rule.action === 'FailIndex' && !has(spec, 'backoffLimitPerIndex')) {
     out.push(causes.invalid(`${at}.action`, rule.action, 'requires the backoffLimitPerIndex to be set'));
@@ -139,7 +157,7 @@ function validateFailurePolicy(spec: JsonObject, at: string): StatusCause[] {
   if (!has(spec, 'podFailurePolicy')) return [];
   const rules = parts(part(spec, 'podFailurePolicy'), 'rules');
   const pod = part(part(spec, 'template'), 'spec');
-  const names = [...parts(pod, 'containers'), ...parts(pod, 'initContainers')].map(({ name }) => text(name));
+  const names = textsAt([...parts(pod, 'containers'), ...parts(pod, 'initContainers')], 'name');
   const out = rules.length > MAX_RULES ? [causes.tooMany(`${at}.rules`, rules.length, MAX_RULES)] : [];
   return [...out, ...rules.flatMap((rule, i) => validateFailureRule(rule, spec, names, `${at}.rules[${i}]`))];
 }

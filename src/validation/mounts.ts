@@ -1,5 +1,5 @@
 import type { JsonObject } from '../api/object.ts';
-import { has, oneOf, part, parts, text } from '../meta/checks.ts';
+import { has, oneOf, part, parts, text, textsAt } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { backstepFaults, descendingPathFaults } from './paths.ts';
 
@@ -47,6 +47,7 @@ export function mountFaults(container: JsonObject, volumes: Volumes, path: strin
   const at = `${path}.volumeMounts`;
   const paths = new Set<string>();
   const devices = parts(container, 'volumeDevices');
+  const [deviceNames, devicePaths] = [textsAt(devices, 'name'), textsAt(devices, 'devicePath')];
   return parts(container, 'volumeMounts').flatMap((mount, i) => {
     const here = `${at}[${i}]`;
     const [name, target] = [text(mount.name), text(mount.mountPath)];
@@ -56,10 +57,10 @@ export function mountFaults(container: JsonObject, volumes: Volumes, path: strin
     if (target === '') out.push(causes.required(`${here}.mountPath`));
     if (paths.has(target)) out.push(causes.invalid(`${here}.mountPath`, target, 'must be unique'));
     paths.add(target);
-    if (devices.some((device) => text(device.name) === name)) {
+    if (deviceNames.has(name)) {
       out.push(causes.invalid(`${here}.name`, name, 'must not already exist in volumeDevices'));
     }
-    if (devices.some((device) => text(device.devicePath) === target)) {
+    if (devicePaths.has(target)) {
       out.push(causes.invalid(`${here}.mountPath`, target, 'must not already exist as a path in volumeDevices'));
     }
     return [...out, ...validateSubPath(mount, at, here), ...validateOptions(mount, container, at)];
@@ -70,6 +71,7 @@ export function mountFaults(container: JsonObject, volumes: Volumes, path: strin
 export function deviceFaults(container: JsonObject, volumes: Volumes, path: string): StatusCause[] {
   const at = `${path}.volumeDevices`;
   const mounts = parts(container, 'volumeMounts');
+  const [mountNames, mountPaths] = [textsAt(mounts, 'name'), textsAt(mounts, 'mountPath')];
   const [names, paths] = [new Set<string>(), new Set<string>()];
   return parts(container, 'volumeDevices').flatMap((device, i) => {
     const [name, target] = [text(device.name), text(device.devicePath)];
@@ -88,10 +90,10 @@ export function deviceFaults(container: JsonObject, volumes: Volumes, path: stri
     if (backstepFaults(target, pathAt).length > 0) {
       out.push(causes.invalid(pathAt, target, "can not contain backsteps ('..')"));
     } else paths.add(target);
-    if (mounts.some((mount) => text(mount.name) === name)) {
+    if (mountNames.has(name)) {
       out.push(causes.invalid(nameAt, name, 'must not already exist in volumeMounts'));
     }
-    if (mounts.some((mount) => text(mount.mountPath) === target)) {
+    if (mountPaths.has(target)) {
       out.push(causes.invalid(pathAt, target, 'must not already exist as a path in volumeMounts'));
     }
     if (name !== '') names.add(name);

@@ -43,9 +43,9 @@ function seccompFaults(profile: string, at: string): StatusCause[] {
   return [causes.invalid(at, profile, 'must be a valid seccomp profile')];
 }
 
-function appArmorFaults(key: string, profile: string, names: readonly string[], at: string): StatusCause[] {
+function appArmorFaults(key: string, profile: string, names: ReadonlySet<string>, at: string): StatusCause[] {
   const container = key.slice(APP_ARMOR.length);
-  const out = names.includes(container) ? [] : [causes.invalid(`${at}[${key}]`, container, 'container not found')];
+  const out = names.has(container) ? [] : [causes.invalid(`${at}[${key}]`, container, 'container not found')];
   if (['', 'runtime/default', 'unconfined'].includes(profile) || profile.startsWith(LOCALHOST)) return out;
   return [
     ...out,
@@ -58,7 +58,7 @@ export function podAnnotationFaults(metadata: JsonObject, spec: JsonObject, at: 
   const annotations = annotationsOf(metadata);
   const keys = Object.keys(annotations);
   if (keys.length === 0) return [];
-  const names = containersOf(spec, '').map(([{ name }]) => text(name));
+  const names = new Set(containersOf(spec, '').map(([{ name }]) => text(name)));
   const under = (prefix: string) => keys.filter((key) => key.startsWith(prefix));
   const out: StatusCause[] = [];
   if (isMirror(metadata) && text(spec.nodeName) === '') {

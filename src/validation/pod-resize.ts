@@ -21,8 +21,7 @@ const resourcesOf = (owner: JsonObject | undefined) => part(owner ?? {}, 'resour
 
 /** Whether resources that were set are not there any more. */
 function removed(now: JsonObject, before: JsonObject, use: string): boolean {
-  const names = Object.keys(part(now, use));
-  return Object.keys(part(before, use)).some((name) => !names.includes(name));
+  return Object.keys(part(before, use)).some((name) => !Object.hasOwn(part(now, use), name));
 }
 
 /** Resources without what a resize may change. */
@@ -72,15 +71,15 @@ const isResizable = (initContainer: JsonObject): boolean =>
   initContainer.restartPolicy === 'Always' || isOn('InPlacePodVerticalScalingInitContainers');
 
 function removalFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
-  return (['initContainers', 'containers'] as const).flatMap((list) =>
-    parts(old, list).flatMap((before, i) =>
+  return (['initContainers', 'containers'] as const).flatMap((list) => {
+    const now = parts(spec, list);
+    return parts(old, list).flatMap((before, i) =>
       USES.filter(
         (use) =>
-          (list === 'containers' || isResizable(before)) &&
-          removed(resourcesOf(parts(spec, list)[i]), resourcesOf(before), use),
+          (list === 'containers' || isResizable(before)) && removed(resourcesOf(now[i]), resourcesOf(before), use),
       ).map((use) => causes.forbidden(`spec.${list}[${i}].resources.${use}`, `resource ${use} cannot be removed`)),
-    ),
-  );
+    );
+  });
 }
 
 function initFaults(now: JsonObject, before: JsonObject, at: string): StatusCause[] {

@@ -3,7 +3,7 @@ import { podResources } from '../api/pod-resources.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import { has, part, parts, text } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { claimFaults, resourceFaults } from './containers.ts';
+import { claimFaults, claimsOf, resourceFaults } from './containers.ts';
 import { podResourceNameFaults } from './resource-names.ts';
 
 /** Causes where the containers of a pod together have more than the pod as a whole. */
@@ -44,7 +44,7 @@ export function podResourceFaults(spec: JsonObject, path: string): StatusCause[]
   return [
     ...(has(resources, 'claims') ? [causes.forbidden(`${at}.claims`, why)] : []),
     ...resourceFaults(resources, at, podResourceNameFaults),
-    ...claimFaults(resources, spec, at),
+    ...claimFaults(resources, claimsOf(spec), at),
     ...aggregateFaults(spec, at),
     ...limitFaults(spec, at),
   ];

@@ -1,10 +1,11 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
-import { each, has, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { each, has, integer, oneOf, part, parts, text, texts, textsAt } from '../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { integerFault } from '../util/go-numbers.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { nodeSelectorFaults, nodeSelectorTermFaults } from './node-selector.ts';
 
@@ -40,15 +41,16 @@ function labelKeyFaults(term: JsonObject, at: string): StatusCause[] {
   });
   const keys = texts(term, 'matchLabelKeys');
   const seen = new Set(Object.keys(part(selector ?? {}, 'matchLabels')));
+  const lastIndexes = new Map(keys.map((key, i) => [key, i]));
   for (const expression of parts(selector ?? {}, 'matchExpressions')) {
     const key = text(expression.key);
-    const index = keys.lastIndexOf(key);
+    const index = lastIndexes.get(key) ?? -1;
     if (index >= 0 && seen.has(key)) out.push(causes.invalid(`${at}[${index}]`, key, `${BOTH} labelSelector`));
     seen.add(key);
   }
-  const others = texts(term, 'mismatchLabelKeys');
+  const others = new Set(texts(term, 'mismatchLabelKeys'));
   for (const [i, key] of keys.entries()) {
-    if (!others.includes(key)) continue;
+    if (!others.has(key)) continue;
     out.push(causes.invalid(`${at}.matchLabelKeys[${i}]`, key, `${BOTH} mismatchLabelKeys`));
   }
   return out;
@@ -136,22 +138,23 @@ const positive = (value: number, at: string) =>
   value > 0 ? [] : [causes.invalid(at, value, 'must be greater than zero')];
 
 /** Whether the selector of a spread constraint names a label. */
-export function selectsByKey(constraint: JsonObject, key: string): boolean {
+export function selectedKeys(constraint: JsonObject): Set<string> {
   const selector = part(constraint, 'labelSelector');
-  return has(part(selector, 'matchLabels'), key) || parts(selector, 'matchExpressions').some((one) => one.key === key);
+  return new Set([
+    ...Object.keys(part(selector, 'matchLabels')),
+    ...textsAt(parts(selector, 'matchExpressions'), 'key'),
+  ]);
 }
 
 /** Where `matchLabelKeys` are not merged into the selector, it must not name them at all. */
 function unmergedKeyErrors(constraint: JsonObject, path: string): StatusCause[] {
   const [keys, at] = [texts(constraint, 'matchLabelKeys'), `${path}.matchLabelKeys`];
+  const selected = selectedKeys(constraint);
   const lacksSelector = keys.length > 0 && !has(constraint, 'labelSelector');
   return [
     ...(lacksSelector ? [causes.forbidden(at, 'must not be specified when labelSelector is not set')] : []),
     ...keys.flatMap((key, i) =>
-      each(`${at}[${i}]`, key, [
-        ...qualifiedNameErrors(key),
-        ...(selectsByKey(constraint, key) ? [`${BOTH} labelSelector`] : []),
-      ]),
+      each(`${at}[${i}]`, key, [...qualifiedNameErrors(key), ...(selected.has(key) ? [`${BOTH} labelSelector`] : [])]),
     ),
   ];
 }
@@ -159,14 +162,15 @@ function unmergedKeyErrors(constraint: JsonObject, path: string): StatusCause[] 
 /** Causes in the spread constraints of a pod, whose spec is at a path. */
 export function spreadFaults(spec: JsonObject, path: string): StatusCause[] {
   const constraints = parts(spec, 'topologySpreadConstraints');
+  const pairs = constraints.map((one) => JSON.stringify([one.topologyKey, one.whenUnsatisfiable]));
+  const lastIndexes = new Map(pairs.map((pair, i) => [pair, i]));
   return constraints.flatMap((constraint, i) => {
     const at = `${path}.topologySpreadConstraints[${i}]`;
     const { topologyKey, whenUnsatisfiable: action, minDomains } = constraint;
     const out = positive(integer(constraint.maxSkew), `${at}.maxSkew`);
     if (text(topologyKey) === '') out.push(causes.required(`${at}.topologyKey`, 'can not be empty'));
     out.push(...oneOf(action, `${at}.whenUnsatisfiable`, ['DoNotSchedule', 'ScheduleAnyway']));
-    const same = (one: JsonObject) => one.topologyKey === topologyKey && one.whenUnsatisfiable === action;
-    if (constraints.slice(i + 1).some(same)) {
+    if (lastIndexes.get(pairs[i]!) !== i) {
       out.push(causes.duplicate(`${at}.{topologyKey, whenUnsatisfiable}`, `{${text(topologyKey)}, ${text(action)}}`));
     }
     if (typeof minDomains === 'number') {
@@ -191,6 +195,7 @@ export function spreadFaults(spec: JsonObject, path: string): StatusCause[] {
 export function gateFaults(spec: JsonObject, path: string): StatusCause[] {
   const readiness = parts(spec, 'readinessGates').map(({ conditionType }) => text(conditionType));
   const scheduling = parts(spec, 'schedulingGates').map(({ name }) => text(name));
+  const again = repeatedIndexes(scheduling);
   const at = (i: number) => `${path}.schedulingGates[${i}]`;
   return [
     ...readiness.flatMap((type, i) =>
@@ -198,7 +203,7 @@ export function gateFaults(spec: JsonObject, path: string): StatusCause[] {
     ),
     ...scheduling.flatMap((name, i) => [
       ...each(at(i), name, qualifiedNameErrors(name)),
-      ...(scheduling.indexOf(name) < i ? [causes.duplicate(at(i), name)] : []),
+      ...(again.has(i) ? [causes.duplicate(at(i), name)] : []),
     ]),
   ];
 }

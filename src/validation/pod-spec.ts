@@ -158,14 +158,14 @@ function classFaults(spec: JsonObject, at: string): StatusCause[] {
 
 /** Variables come from files of volumes that are made for the pod. */
 function fileVolumeFaults(spec: JsonObject, at: string): StatusCause[] {
-  const volumes = parts(spec, 'volumes');
+  const volumes = new Map(parts(spec, 'volumes').map((volume) => [text(volume.name), volume]));
   return containersOf(spec, at).flatMap(([container, here]) =>
     parts(container, 'env').flatMap((env, i) => {
       const from = part(env, 'valueFrom');
       if (!has(from, 'fileKeyRef')) return [];
       const name = text(part(from, 'fileKeyRef').volumeName);
       const field = `${here}.env[${i}].valueFrom.fileKeyRef.volumeName`;
-      const volume = volumes.findLast((one) => text(one.name) === name);
+      const volume = volumes.get(name);
       if (volume === undefined) return [causes.notFound(field, name)];
       return has(volume, 'emptyDir') ? [] : [causes.invalid(field, name, 'referenced volume must be of type emptyDir')];
     }),

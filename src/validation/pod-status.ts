@@ -1,12 +1,25 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
-import { each, has, integer, part, parts, pointer, requiredText, text, unchanged } from '../meta/checks.ts';
+import {
+  byName,
+  each,
+  has,
+  integer,
+  part,
+  parts,
+  pointer,
+  requiredText,
+  text,
+  textsAt,
+  unchanged,
+} from '../meta/checks.ts';
 import { addressErrors } from '../meta/cidr.ts';
 import { isIPv4 } from '../meta/ip.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { allocatedFaults, transitionFaults, userFaults } from './container-statuses.ts';
 import { podAnnotationChanges, podAnnotationFaults } from './pod-annotations.ts';
 
@@ -52,18 +65,19 @@ function validateNomination(pod: KubeObject, old: KubeObject): StatusCause[] {
 
 /** Claims that were made for a pod are named after those that it asks for. */
 function validateClaims(status: JsonObject, spec: JsonObject): StatusCause[] {
-  const known = parts(spec, 'resourceClaims').map(({ name }) => text(name));
+  const known = textsAt(parts(spec, 'resourceClaims'), 'name');
   const statuses = parts(status, 'resourceClaimStatuses');
   const names = statuses.map(({ name }) => text(name));
+  const again = repeatedIndexes(names);
   return statuses.flatMap((claim, i) => {
     const at = `status.resourceClaimStatuses[${i}]`;
     const name = names[i]!;
     const made = text(claim.resourceClaimName);
     return [
-      ...(known.includes(name)
+      ...(known.has(name)
         ? []
         : [causes.invalid(`${at}.name`, name, 'must match the name of an entry in `spec.resourceClaims`')]),
-      ...(names.indexOf(name) < i ? [causes.duplicate(`${at}.name`, name)] : []),
+      ...(again.has(i) ? [causes.duplicate(`${at}.name`, name)] : []),
       ...(has(claim, 'resourceClaimName')
         ? each(`${at}.resourceClaimName`, pointer(made), dnsSubdomainErrors(made))
         : []),
@@ -78,7 +92,7 @@ function validateExtendedClaim(status: JsonObject, spec: JsonObject): StatusCaus
   if (!has(status, 'extendedResourceClaimStatus')) return [];
   const at = 'status.extendedResourceClaimStatus';
   const claim = part(status, 'extendedResourceClaimStatus');
-  const containers = [...parts(spec, 'containers'), ...parts(spec, 'initContainers')];
+  const containers = byName([...parts(spec, 'containers'), ...parts(spec, 'initContainers')]);
   const mappings = parts(claim, 'requestMappings');
   const out: StatusCause[] = [];
   if (mappings.length === 0)
@@ -88,7 +102,7 @@ function validateExtendedClaim(status: JsonObject, spec: JsonObject): StatusCaus
     const here = `${at}.requestMappings[${i}]`;
     const keys = ['containerName', 'resourceName', 'requestName'] as const;
     const [container, resource, request] = keys.map((key) => text(mapping[key])) as [string, string, string];
-    const own = containers.find(({ name }) => name === container);
+    const own = containers.get(container);
     if (own === undefined) {
       const why = 'must match the name of an entry in spec.initContainers.name or spec.containers.name';
       out.push(causes.invalid(`${here}.containerName`, container, why));
@@ -108,8 +122,8 @@ function validateExtendedClaim(status: JsonObject, spec: JsonObject): StatusCaus
 function validateIPs(status: JsonObject, old: JsonObject, key: string): StatusCause[] {
   const at = `status.${key}`;
   const ips = parts(status, key).map(({ ip }) => text(ip));
-  const before = parts(old, key).map(({ ip }) => text(ip));
-  const out = ips.flatMap((ip, i) => (before.includes(ip) ? [] : each(`${at}[${i}]`, ip, addressErrors(ip))));
+  const before = textsAt(parts(old, key), 'ip');
+  const out = ips.flatMap((ip, i) => (before.has(ip) ? [] : each(`${at}[${i}]`, ip, addressErrors(ip))));
   if (ips.length < 2) return out;
   const bad = ips.findIndex((ip) => addressErrors(ip).length > 0);
   if (bad >= 0) {

@@ -1,6 +1,6 @@
 import type { JsonObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { each, has, missing, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { each, has, missing, oneOf, part, parts, text, texts, textsAt } from '../meta/checks.ts';
 import { templateMetadataFaults } from '../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -253,7 +253,10 @@ export function podVolumes(
   const good = new Map<string, JsonObject>();
   const out: StatusCause[] = [];
   const volumes = parts(spec, 'volumes');
-  const created = volumes.filter((volume) => has(volume, 'ephemeral')).map(({ name }) => `${pod}-${text(name)}`);
+  const created = textsAt(
+    volumes.filter((volume) => has(volume, 'ephemeral')),
+    'name',
+  );
   for (const [i, volume] of volumes.entries()) {
     const at = `${path}.volumes[${i}]`;
     const name = text(volume.name);
@@ -264,7 +267,7 @@ export function podVolumes(
     if (faults.length === 0) good.set(name, volume);
     out.push(...faults);
     const claim = text(part(volume, 'persistentVolumeClaim').claimName);
-    if (pod === '' || !created.includes(claim)) continue;
+    if (pod === '' || !claim.startsWith(`${pod}-`) || !created.has(claim.slice(pod.length + 1))) continue;
     const why = 'must not reference a PVC that gets created for an ephemeral volume';
     out.push(causes.invalid(`${at}.persistentVolumeClaim.claimName`, claim, why));
   }

@@ -1,5 +1,5 @@
-import { deepCopy, deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
-import { copyFields, has, part, parts, text } from '../meta/checks.ts';
+import { deepCopy, deepEqual, flatKey, type JsonObject, type KubeObject } from '../api/object.ts';
+import { byName, copyFields, has, part, parts, text } from '../meta/checks.ts';
 import { structure, structureDiff } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { isNumeric } from '../util/go-numbers.ts';
@@ -65,18 +65,17 @@ function validateAgain(pod: KubeObject, old: KubeObject): StatusCause[] {
 }
 
 function validateTolerations(spec: JsonObject, old: JsonObject): StatusCause[] {
-  const now = parts(spec, 'tolerations').map(({ tolerationSeconds: _, ...toleration }) => toleration);
-  const kept = parts(old, 'tolerations').every(({ tolerationSeconds: _, ...before }) =>
-    now.some((t) => deepEqual(t, before)),
-  );
+  const keyOf = ({ tolerationSeconds: _, ...toleration }: JsonObject): string => flatKey(toleration);
+  const now = new Set(parts(spec, 'tolerations').map(keyOf));
+  const kept = parts(old, 'tolerations').every((before) => now.has(keyOf(before)));
   if (kept) return tolerationFaults(parts(spec, 'tolerations'), 'spec.tolerations');
   return [causes.forbidden('spec.tolerations', 'existing toleration can not be modified except its tolerationSeconds')];
 }
 
 function validateGates(spec: JsonObject, old: JsonObject): StatusCause[] {
-  const before = parts(old, 'schedulingGates').map(({ name }) => name);
+  const before = byName(parts(old, 'schedulingGates'));
   return parts(spec, 'schedulingGates').flatMap(({ name }, i) => {
-    if (before.includes(name)) return [];
+    if (before.has(name)) return [];
     const why = `only deletion is allowed, but found new scheduling gate '${text(name)}'`;
     return [causes.forbidden(`spec.schedulingGates[${i}].name`, why)];
   });
@@ -190,9 +189,9 @@ function validatePodUpdate(pod: KubeObject, old: KubeObject): StatusCause[] {
 function validateEphemeralUpdate(pod: KubeObject, old: KubeObject): StatusCause[] {
   if (isMirror(old.metadata)) return [causes.forbidden(NO_PATH, 'static pods do not support ephemeral containers')];
   const out = validateAgain(pod, old);
-  const now = parts(part(pod, 'spec'), 'ephemeralContainers');
+  const now = byName(parts(part(pod, 'spec'), 'ephemeralContainers'));
   for (const before of parts(part(old, 'spec'), 'ephemeralContainers')) {
-    const container = now.find(({ name }) => name === before.name);
+    const container = now.get(before.name);
     if (container !== undefined && deepEqual(container, before)) continue;
     const what =
       container === undefined ? 'removed\n' : `changed\n${structureDiff('EphemeralContainer', before, container)}`;

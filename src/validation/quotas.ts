@@ -155,20 +155,25 @@ const BARE_RULE =
   "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity";
 
 /** Names of the resources that a scope cannot bound. */
-const misfits = (scope: string, hard: readonly string[]) =>
-  hard.filter((name) => isQuotaName(name) && scopes.get(scope)?.includes(name) === false);
+type Misfits = ReadonlyMap<string, readonly string[]>;
+
+/** For each scope, the resources that it cannot be applied to. */
+const misfitsOf = (hard: readonly string[]): Misfits =>
+  new Map(
+    [...scopes].map(([scope, names]) => [scope, hard.filter((name) => isQuotaName(name) && !names.includes(name))]),
+  );
 
 function conflictFaults(used: readonly string[], spec: JsonObject, at: string): StatusCause[] {
   const conflicts = CONFLICTS.filter((pair) => pair.every((scope) => used.includes(scope)));
   return conflicts.map(() => causes.invalid(at, spec.scopes ?? null, 'conflicting scopes'));
 }
 
-function scopeFaults(spec: JsonObject, hard: readonly string[]): StatusCause[] {
+function scopeFaults(spec: JsonObject, misfits: Misfits): StatusCause[] {
   const used = texts(spec, 'scopes');
   const fault = (why: string) => causes.invalid('spec.scopes', used, why);
   const out = used.flatMap((scope) => [
     ...(scopes.has(scope) ? [] : [fault('unsupported scope')]),
-    ...misfits(scope, hard).map(() => fault('unsupported scope applied to resource')),
+    ...(misfits.get(scope) ?? []).map(() => fault('unsupported scope applied to resource')),
   ]);
   return [...out, ...conflictFaults(used, spec, 'spec.scopes')];
 }
@@ -191,7 +196,7 @@ function operatorFaults(expression: JsonObject, at: string): StatusCause[] {
   return [...out, causes.invalid(`${at}.operator`, operator, 'not a valid selector operator')];
 }
 
-function selectorFaults(spec: JsonObject, hard: readonly string[]): StatusCause[] {
+function selectorFaults(spec: JsonObject, misfits: Misfits): StatusCause[] {
   if (!has(spec, 'scopeSelector')) return [];
   const at = 'spec.scopeSelector.matchExpressions';
   const expressions = parts(part(spec, 'scopeSelector'), 'matchExpressions');
@@ -200,7 +205,7 @@ function selectorFaults(spec: JsonObject, hard: readonly string[]): StatusCause[
     const why = 'unsupported scope applied to resource';
     return [
       ...(scopes.has(scope) ? [] : [causes.invalid(`${at}.scopeName`, scope, 'unsupported scope')]),
-      ...misfits(scope, hard).map(() => causes.invalid(at, structure('ScopeSelector', spec.scopeSelector), why)),
+      ...(misfits.get(scope) ?? []).map(() => causes.invalid(at, structure('ScopeSelector', spec.scopeSelector), why)),
       ...operatorFaults(expression, at),
     ];
   });
@@ -222,8 +227,12 @@ const amountsFaults = (amounts: JsonObject, at: string) =>
 
 function validateQuota(object: KubeObject): StatusCause[] {
   const spec = part(object, 'spec');
-  const hard = Object.keys(part(spec, 'hard')).sort();
-  return [...amountsFaults(part(spec, 'hard'), 'spec.hard'), ...scopeFaults(spec, hard), ...selectorFaults(spec, hard)];
+  const misfits = misfitsOf(Object.keys(part(spec, 'hard')));
+  return [
+    ...amountsFaults(part(spec, 'hard'), 'spec.hard'),
+    ...scopeFaults(spec, misfits),
+    ...selectorFaults(spec, misfits),
+  ];
 }
 
 function validateQuotaStatus(object: KubeObject): StatusCause[] {

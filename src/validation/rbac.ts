@@ -8,11 +8,6 @@ import type { Validator } from './validator.ts';
 const GROUP = 'rbac.authorization.k8s.io';
 
 /** An unsupported value, with the supported ones in their own order. */
-const unsupported = (field: string, value: string, supported: readonly string[]): StatusCause => ({
-  reason: 'FieldValueNotSupported',
-  message: `Unsupported value: ${JSON.stringify(value)}: supported values: ${supported.map((s) => JSON.stringify(s)).join(', ')}`,
-  field,
-});
 
 function ruleFaults(rule: JsonObject, namespaced: boolean, path: string): StatusCause[] {
   const [urls, groups, resources] = [list(rule.nonResourceURLs), list(rule.apiGroups), list(rule.resources)];
@@ -56,15 +51,15 @@ function subjectFaults(subject: JsonObject, namespaced: boolean, path: string): 
     case 'ServiceAccount':
       for (const fault of name === '' ? [] : dnsSubdomainErrors(name))
         faults.push(causes.invalid(`${path}.name`, name, fault));
-      if (apiGroup !== '') faults.push(unsupported(`${path}.apiGroup`, apiGroup, ['']));
+      if (apiGroup !== '') faults.push(causes.notSupported(`${path}.apiGroup`, apiGroup, ['']));
       if (!namespaced && text(subject.namespace) === '') faults.push(causes.required(`${path}.namespace`));
       return faults;
     case 'User':
     case 'Group':
-      if (apiGroup !== GROUP) faults.push(unsupported(`${path}.apiGroup`, apiGroup, [GROUP]));
+      if (apiGroup !== GROUP) faults.push(causes.notSupported(`${path}.apiGroup`, apiGroup, [GROUP]));
       return faults;
     default:
-      return [...faults, unsupported(`${path}.kind`, kind, ['ServiceAccount', 'User', 'Group'])];
+      return [...faults, causes.notSupported(`${path}.kind`, kind, ['ServiceAccount', 'User', 'Group'])];
   }
 }
 
@@ -73,8 +68,8 @@ function bindingFaults(binding: KubeObject, namespaced: boolean): StatusCause[] 
   const [kind, name, apiGroup] = [text(ref.kind), text(ref.name), text(ref.apiGroup)];
   const kinds = namespaced ? ['Role', 'ClusterRole'] : ['ClusterRole'];
   const faults: StatusCause[] = [];
-  if (apiGroup !== GROUP) faults.push(unsupported('roleRef.apiGroup', apiGroup, [GROUP]));
-  if (!kinds.includes(kind)) faults.push(unsupported('roleRef.kind', kind, kinds));
+  if (apiGroup !== GROUP) faults.push(causes.notSupported('roleRef.apiGroup', apiGroup, [GROUP]));
+  if (!kinds.includes(kind)) faults.push(causes.notSupported('roleRef.kind', kind, kinds));
   if (name === '') faults.push(causes.required('roleRef.name'));
   for (const fault of pathSegment(name, false)) faults.push(causes.invalid('roleRef.name', name, fault));
   const subjects = list(binding.subjects).map((s) => (isObject(s) ? s : {}));

@@ -4,6 +4,7 @@ import { validateLabels } from '../meta/metadata.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { resourceFaults } from './containers.ts';
 import { tolerationFaults } from './pod-scheduling.ts';
 import type { Validator } from './validator.ts';
@@ -19,14 +20,13 @@ function validateClass(object: KubeObject): StatusCause[] {
   const keys = parts(scheduling, 'tolerations').map((toleration) =>
     JSON.stringify(LIST_KEYS.map((key) => text(toleration[key]))),
   );
+  const again = repeatedIndexes(keys);
   return [
     ...out,
     ...validateLabels(scheduling.nodeSelector, 'scheduling.nodeSelector'),
     ...tolerationFaults(parts(scheduling, 'tolerations'), 'scheduling.tolerations', false),
     ...parts(scheduling, 'tolerations').flatMap((toleration, i) =>
-      keys.indexOf(keys[i]!) < i
-        ? [causes.duplicate(`scheduling.tolerations[${i}]`, structure('Toleration', toleration))]
-        : [],
+      again.has(i) ? [causes.duplicate(`scheduling.tolerations[${i}]`, structure('Toleration', toleration))] : [],
     ),
   ];
 }

@@ -118,10 +118,10 @@ function validateType(spec: JsonObject): StatusCause[] {
 
 /** Addresses that a Service had before are not checked again. */
 function validateExternalIPs(spec: JsonObject, old: JsonObject): StatusCause[] {
-  const before = texts(old, 'externalIPs');
+  const before = new Set(texts(old, 'externalIPs'));
   return texts(spec, 'externalIPs').flatMap((ip, i) => {
     const at = `spec.externalIPs[${i}]`;
-    const faults = before.includes(ip) ? [] : each(at, ip, addressErrors(ip));
+    const faults = before.has(ip) ? [] : each(at, ip, addressErrors(ip));
     return faults.length > 0 ? faults : endpointAddressFaults(ip, at);
   });
 }
@@ -133,10 +133,10 @@ function validateSourceRanges(service: KubeObject, old: KubeObject | undefined):
   const forbidden = (at: string) => (isBalancer(spec) ? [] : [causes.forbidden(at, FOR_BALANCERS)]);
   if (own.length > 0) {
     const at = 'spec.LoadBalancerSourceRanges';
-    const before = texts(part(old ?? {}, 'spec'), 'loadBalancerSourceRanges').map((range) => range.trim());
+    const before = new Set(texts(part(old ?? {}, 'spec'), 'loadBalancerSourceRanges').map((range) => range.trim()));
     const faults = own.flatMap((padded, i) => {
       const range = padded.trim();
-      return before.includes(range) ? [] : each(`${at}[${i}]`, range, cidrErrors(range));
+      return before.has(range) ? [] : each(`${at}[${i}]`, range, cidrErrors(range));
     });
     return [...forbidden(at), ...faults];
   }

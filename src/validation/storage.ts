@@ -1,4 +1,4 @@
-import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { deepEqual, inKeyOrder, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import {
   duplicates,
@@ -17,6 +17,7 @@ import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { isNumeric } from '../util/go-numbers.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { driverNameFaults } from './persistent-sources.ts';
 import type { Validator } from './validator.ts';
@@ -75,13 +76,16 @@ const bagOf = (term: JsonObject): JsonObject =>
 function topologyFaults(object: KubeObject): StatusCause[] {
   const terms = parts(object, 'allowedTopologies');
   // Upstream compares each term with as many empty ones as there are terms, and with those before.
-  const bags = terms.map((): JsonObject => ({}));
+  const counts = new Map([['{}', terms.length]]);
   return terms.flatMap((term, i) => {
     const at = `allowedTopologies[${i}]`;
-    const bag = bagOf(term);
-    const twins = bags.filter((other) => deepEqual(other, bag));
-    bags.push(bag);
-    return [...termFaults(term, at), ...twins.map(() => causes.duplicate(`${at}.matchLabelExpressions`, ''))];
+    const bag = JSON.stringify(inKeyOrder(bagOf(term)));
+    const twins = counts.get(bag) ?? 0;
+    counts.set(bag, twins + 1);
+    return [
+      ...termFaults(term, at),
+      ...Array.from({ length: twins }, () => causes.duplicate(`${at}.matchLabelExpressions`, '')),
+    ];
   });
 }
 
@@ -152,11 +156,12 @@ function driverFaults(driver: JsonObject, at: string): StatusCause[] {
   }
   out.push(...nonNegative(part(driver, 'allocatable'), `${at}.allocatable`, ['count']));
   const keys = texts(driver, 'topologyKeys');
+  const again = repeatedIndexes(keys);
   return [
     ...out,
     ...keys.flatMap((key, i) => [
       ...(key === '' ? [causes.required(at)] : []),
-      ...(keys.indexOf(key) < i ? [causes.duplicate(at, key)] : []),
+      ...(again.has(i) ? [causes.duplicate(at, key)] : []),
       ...each(at, key, qualifiedNameErrors(key)),
     ]),
   ];

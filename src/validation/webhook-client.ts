@@ -3,6 +3,7 @@ import { urlError } from '../cel/library/url.ts';
 import { each, has, integer, part, text } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 
 /** Where a webhook is called (k8s.io/apiserver, pkg/util/webhook/validation.go). */
 
@@ -69,8 +70,9 @@ export const hasKnownReview = (versions: readonly string[]): boolean => versions
 /** Causes in the versions of reviews that a webhook takes; one of them has to be known. `why`: what to tell if there are none. */
 export function reviewVersionFaults(versions: readonly string[], at: string, why: string, known = true): StatusCause[] {
   if (versions.length === 0) return [causes.required(at, why)];
+  const again = repeatedIndexes(versions);
   const out = versions.flatMap((version, i) => {
-    if (versions.indexOf(version) < i) return [causes.invalid(`${at}[${i}]`, version, 'duplicate version')];
+    if (again.has(i)) return [causes.invalid(`${at}[${i}]`, version, 'duplicate version')];
     return each(`${at}[${i}]`, version, dns1035LabelErrors(version));
   });
   if (!known || hasKnownReview(versions)) return out;

@@ -3,6 +3,7 @@ import { ExpressionCompiler } from '../cel/expressions.ts';
 import { has, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { repeatedIndexes } from '../util/lists.ts';
 import {
   choiceFaults,
   failurePolicyFaults,
@@ -95,11 +96,11 @@ function hookFaults(hook: JsonObject, at: string, lenient: Leniency, isMutating:
 
 function configurationFaults(object: KubeObject, lenient: Leniency, isMutating: boolean): StatusCause[] {
   const hooks = parts(object, 'webhooks');
-  const names = namesOf(hooks);
+  const again = repeatedIndexes(namesOf(hooks));
   return hooks.flatMap((hook, i) => {
     const at = `webhooks[${i}]`;
     const name = text(hook.name);
-    const isRepeated = !lenient.names && name !== '' && names.indexOf(name) < i;
+    const isRepeated = !lenient.names && name !== '' && again.has(i);
     return [
       ...hookFaults(hook, at, lenient, isMutating),
       ...reviewVersionFaults(

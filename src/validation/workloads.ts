@@ -208,9 +208,9 @@ function validateRetention(spec: JsonObject): StatusCause[] {
 function withClaims(spec: JsonObject): JsonObject {
   const template = part(spec, 'template');
   const { hostname: _, subdomain: __, ...pod } = part(template, 'spec');
-  const claims = parts(spec, 'volumeClaimTemplates').map((claim) => text(part(claim, 'metadata').name));
-  const added = [...new Set(claims)].map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
-  const own = parts(pod, 'volumes').filter(({ name }) => !claims.includes(text(name)));
+  const claims = new Set(parts(spec, 'volumeClaimTemplates').map((claim) => text(part(claim, 'metadata').name)));
+  const added = [...claims].map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
+  const own = parts(pod, 'volumes').filter(({ name }) => !claims.has(text(name)));
   return { ...template, spec: { ...pod, volumes: [...added, ...own] } };
 }
 

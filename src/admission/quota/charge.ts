@@ -11,6 +11,7 @@ import {
   showList,
   withoutZeros,
 } from '../../api/resource-lists.ts';
+import { firstByKey } from '../../util/lists.ts';
 import type { Evaluator, ScopeRequirement, Write } from './evaluator.ts';
 
 /** The requirements that a quota's scopes are. */
@@ -27,8 +28,11 @@ export function scopesOf({ spec }: KubeObject): ScopeRequirement[] {
 }
 
 /** Whether an object is in every scope of a quota. */
-export const isInScopes = (evaluator: Evaluator, quota: KubeObject, object: KubeObject): boolean =>
-  scopesOf(quota).every((requirement) => evaluator.inScope(requirement, object));
+export const isInScopes = (evaluator: Evaluator, quota: KubeObject, object: KubeObject): boolean => {
+  // Without values, a scope has the same result each time it is named, and may take a pass over the object.
+  const distinct = firstByKey(scopesOf(quota), (one) => (one.values.length === 0 ? one.scopeName + one.operator : one));
+  return [...distinct.values()].every((requirement) => evaluator.inScope(requirement, object));
+};
 
 /** The limits of a quota that are in force. */
 const hardOf = (quota: KubeObject): ResourceList => listOf(mapOf(quota.status).hard);
@@ -103,14 +107,19 @@ function uncovered(
     .filter((one) => one.apiGroup === resource.group && one.resource === resource.resource)
     .flatMap(({ matchContains }) => matchContains);
   const used = Object.keys(withoutZeros(usage)).filter((name) => parts.some((part) => name.includes(part)));
-  const counted = concerned.flatMap((quota) => countedBy(evaluator, quota));
-  const missing = used.filter((name) => !counted.includes(name)).sort();
+  const counted = new Set(concerned.flatMap((quota) => countedBy(evaluator, quota)));
+  const missing = used.filter((name) => !counted.has(name)).sort();
   if (missing.length > 0) return { refusal: `insufficient quota to consume: ${missing.join(',')}` };
   const inScope = (requirement: ScopeRequirement) => evaluator.inScope(requirement, object);
-  const covered = quotas.flatMap(scopesOf).filter(inScope);
+  const covered = new Set(
+    quotas
+      .flatMap(scopesOf)
+      .filter(inScope)
+      .map(({ scopeName }) => scopeName),
+  );
   const scopes = limited
     .flatMap(({ matchScopes }) => matchScopes)
-    .filter((scope) => inScope(scope) && !covered.some(({ scopeName }) => scopeName === scope.scopeName));
+    .filter((scope) => inScope(scope) && !covered.has(scope.scopeName));
   if (scopes.length === 0) return undefined;
   return { refusal: `insufficient quota to match these scopes: [${scopes.map(showScope).join(' ')}]`, isFault: true };
 }

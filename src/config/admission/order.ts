@@ -78,7 +78,7 @@ export function choiceFault({ enable, disable }: PluginChoice): string | undefin
   }
   const asked = order.find(({ name }) => enable.includes(name) && absent[name] !== undefined)?.name;
   if (asked !== undefined) return `--enable-admission-plugins names ${asked}, which ${absent[asked]}.`;
-  const both = enable.find((name) => disable.includes(name));
+  const both = [...new Set(enable)].find((name) => disable.includes(name));
   if (both === undefined) return undefined;
   return `${both} is in both --enable-admission-plugins and --disable-admission-plugins.`;
 }

@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { connectionSchema } from '../../outbound/connection.ts';
 import { parseDuration } from '../../request/numbers.ts';
+import { repeatedIndexes } from '../../util/lists.ts';
 import { textReadBy } from '../text.ts';
 import { parseAbacPolicy } from './abac.ts';
 import { compileMatchCondition } from './webhook-match.ts';
@@ -140,17 +141,19 @@ function webhookFaults(path: string, rules: Rules): string[] {
 export function authorizationFaults(authorizers: readonly { type: string; name: string; webhook?: Rules }[]): string[] {
   if (authorizers.length === 0) return [required('authorizers', 'at least one authorization mode must be defined')];
   const [faults, misnamed]: [string[], string[]] = [[], []];
+  const repeatedTypes = repeatedIndexes(authorizers.map(({ type }) => type));
+  const repeatedNames = repeatedIndexes(authorizers.map(({ name }) => name));
   for (const [i, { type, name, webhook: rules }] of authorizers.entries()) {
     const path = `authorizers[${i}]`;
-    const before = authorizers.slice(0, i);
+
     const wrongType = oneOf(`${path}.type`, type, AUTHORIZER_TYPES);
     if (wrongType.length > 0) {
       faults.push(...wrongType);
       continue;
     }
-    if (type !== 'Webhook' && before.some((other) => other.type === type)) faults.push(duplicate(`${path}.type`, type));
+    if (type !== 'Webhook' && repeatedTypes.has(i)) faults.push(duplicate(`${path}.type`, type));
     if (name === '') faults.push(required(`${path}.name`));
-    else if (before.some((other) => other.name === name)) faults.push(duplicate(`${path}.name`, name));
+    else if (repeatedNames.has(i)) faults.push(duplicate(`${path}.name`, name));
     else if (!SUBDOMAIN.test(name) || name.length > 253)
       faults.push(invalid(`${path}.name`, name, 'authorizer name is invalid: must be a lowercase RFC 1123 subdomain'));
     else if (type !== 'Webhook' && name !== type.toLowerCase())

@@ -163,7 +163,7 @@ export async function issueServiceAccountToken(
 
   const issuedAt = Math.floor(now / 1000);
   const granted = shortened(ctx, seconds, config);
-  const forServer = audiences.every((audience) => own.includes(audience));
+  const forServer = new Set(audiences).isSubsetOf(new Set(own));
   const extended =
     config.serviceAccountExtendTokens && bound?.isPod === true && granted === WARN_ONLY_SECONDS && forServer;
   const jti = crypto.randomUUID();

@@ -51,8 +51,8 @@ async function identityOf(
     if (token === '') return { user: anonymous({ config, path: '' }).user, audiences };
     const identity = await authenticateToken(token, audiences, deps);
     if (identity === undefined) return { error: reasonOf() };
-    const own = apiAudiences(deps);
-    return { user: identity.user, audiences: identity.audiences ?? audiences.filter((a) => own.includes(a)) };
+    const own = new Set(apiAudiences(deps));
+    return { user: identity.user, audiences: identity.audiences ?? audiences.filter((a) => own.has(a)) };
   } catch (error) {
     if (error instanceof TokenFault) return { error: reasonOf(error) };
     throw error;

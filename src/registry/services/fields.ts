@@ -1,7 +1,9 @@
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { addressErrors } from '../../meta/cidr.ts';
+import { limitingCauses } from '../../status/cause-limit.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
+import { repeatedIndexes } from '../../util/lists.ts';
 import { familyOf } from './ranges.ts';
 
 /** The parts of a service's spec that allocation reads and fills in. */
@@ -81,6 +83,10 @@ const POLICIES = ['PreferDualStack', 'RequireDualStack', 'SingleStack'];
 
 /** Causes in the fields that say which addresses a service gets. */
 export function validateClusterIPs(spec: ServiceSpec): StatusCause[] {
+  return limitingCauses(() => clusterIPErrors(spec));
+}
+
+function clusterIPErrors(spec: ServiceSpec): StatusCause[] {
   if (!needsClusterIP(spec)) return [];
   const out: StatusCause[] = [];
   const ips = spec.clusterIPs ?? [];
@@ -89,10 +95,11 @@ export function validateClusterIPs(spec: ServiceSpec): StatusCause[] {
     if (ips.length === 0) out.push(causes.required(field));
     else if (ips[0] !== spec.clusterIP) out.push(causes.invalid(field, ips, 'first value must match `clusterIP`'));
   } else if (ips.length > 0) out.push(causes.invalid(field, ips, 'must be empty when `clusterIP` is not specified'));
+  const again = repeatedIndexes(spec.ipFamilies ?? []);
   for (const [i, family] of (spec.ipFamilies ?? []).entries()) {
     const at = `spec.ipFamilies[${i}]`;
     if (family !== 'IPv4' && family !== 'IPv6') out.push(causes.notSupported(at, family, ['IPv4', 'IPv6']));
-    if (spec.ipFamilies!.indexOf(family) < i) out.push(causes.duplicate(at, family));
+    if (again.has(i)) out.push(causes.duplicate(at, family));
   }
   if (spec.ipFamilyPolicy !== undefined && !POLICIES.includes(spec.ipFamilyPolicy)) {
     out.push(causes.notSupported('spec.ipFamilyPolicy', spec.ipFamilyPolicy, POLICIES));

@@ -3,6 +3,7 @@ import { mapOf, objectAt, objectsAt, text as textOf, texts, at as valueAt } from
 import { deepEqual, type JsonObject } from '../../api/object.ts';
 import { APP_ARMOR_ADVICE, appArmorOf } from '../../resources/strategies/app-armor.ts';
 import { isNumeric } from '../../util/go-numbers.ts';
+import { repeatedIndexes } from '../../util/lists.ts';
 import { addressWarnings, eachAddress } from './addresses.ts';
 import { placementWarnings, podAffinityWarnings } from './node-labels.ts';
 import { containerResourceWarnings, fractionWarnings } from './resources.ts';
@@ -106,9 +107,7 @@ function specWarnings(spec: JsonObject, at: string, annotated: AnnotationWarning
 /** Index and quoted value of each object whose `key` an earlier one has. */
 function repeated(objects: JsonObject[], key: string): [number, string][] {
   const values = objects.map((object) => object[key] ?? '');
-  return values.flatMap((value, i): [number, string][] =>
-    values.indexOf(value) < i ? [[i, JSON.stringify(value)]] : [],
-  );
+  return [...repeatedIndexes(values)].map((i) => [i, JSON.stringify(values[i])]);
 }
 
 /** A variable defined again is meant only where it builds on what it hides. */
@@ -133,8 +132,13 @@ function overlap(port: JsonObject, other: JsonObject): string | undefined {
   return samePort && oneIsOpen ? 'dangerously ambiguous' : undefined;
 }
 
+/** Pairs of ports that are compared. The response has room for a few dozen warnings. */
+const MAX_PAIRS = 10_000;
+
 function portWarnings(ports: PortAt[]): string[] {
-  return ports.flatMap(({ port, at }, i) => {
+  const earlier = new Map<string, PortAt[]>();
+  let room = MAX_PAIRS;
+  return ports.flatMap(({ port, at }) => {
     const warnings = [];
     if (text(port, 'hostIP') !== '' && hostPort(port) === 0) {
       const shown = ['Name', 'HostPort', 'ContainerPort', 'Protocol', 'HostIP'].map((name) => {
@@ -143,11 +147,15 @@ function portWarnings(ports: PortAt[]): string[] {
       });
       warnings.push(`${at}: hostIP set without hostPort: {${shown.join(' ')}}`);
     }
-    for (const other of ports.slice(0, i)) {
-      if (other.port.containerPort !== port.containerPort || other.port.protocol !== port.protocol) continue;
+    const key = `${port.containerPort}/${port.protocol}`;
+    const others = earlier.get(key) ?? [];
+    earlier.set(key, others);
+    for (const other of others) {
+      if (--room < 0) break;
       const kind = overlap(port, other.port);
       if (kind !== undefined) warnings.push(`${at}: ${kind} port definition with ${other.at}`);
     }
+    others.push({ port, at });
     return warnings;
   });
 }

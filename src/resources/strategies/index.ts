@@ -3,6 +3,7 @@ import { isEnabled } from '../../api/features.ts';
 import { objectAt, objectsAt } from '../../api/fields.ts';
 import { deepCopy, deepEqual, EmptyMap, isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { formatTime } from '../../api/time.ts';
+import { firstByKey } from '../../util/lists.ts';
 import { LOCAL, withAvailability } from '../api-service-availability.ts';
 import { labelsOfTemplate } from '../defaults.ts';
 import { daemonSetHooks, daemonSetStatusHooks } from './daemon-set.ts';
@@ -89,9 +90,9 @@ const deviceTaintRule: StrategyHooks = {
 
 const conditionTimes: StrategyHooks = {
   prepareForUpdate: (object, old, { now }) => {
-    const before = objectsAt(objectAt(old, 'status'), 'conditions');
+    const before = firstByKey(objectsAt(objectAt(old, 'status'), 'conditions'), ({ type }) => type);
     for (const condition of objectsAt(objectAt(object, 'status'), 'conditions')) {
-      const earlier = before.find((c) => c.type === condition.type);
+      const earlier = before.get(condition.type);
       if (!condition.lastUpdateTime) condition.lastUpdateTime = formatTime(now);
       if (condition.lastTransitionTime) continue;
       const same = earlier !== undefined && earlier.status === condition.status && earlier.lastTransitionTime;
@@ -106,10 +107,10 @@ const signing: StrategyHooks = {
     const status = objectAt(object, 'status');
     const before = objectsAt(objectAt(old, 'status'), 'conditions');
     for (const type of ['Approved', 'Denied']) {
-      const decided = before.filter((c) => c.type === type);
+      const decided = before.filter((c) => c.type === type).reverse();
       const now = objectsAt(status, 'conditions');
       if (now.filter((c) => c.type === type).length !== decided.length) continue;
-      if (decided.length > 0) status.conditions = now.map((c) => (c.type === type ? deepCopy(decided.shift()!) : c));
+      if (decided.length > 0) status.conditions = now.map((c) => (c.type === type ? deepCopy(decided.pop()!) : c));
     }
     conditionTimes.prepareForUpdate?.(object, old, context);
   },

@@ -33,12 +33,9 @@ function keepObservedGenerations(pod: KubeObject, old: KubeObject): void {
   const status = objectAt(pod, 'status');
   const before = objectAt(old, 'status');
   if (!status.observedGeneration) assign(status, 'observedGeneration', before.observedGeneration);
-  const known = new Map<unknown, JsonObject[]>();
-  for (const condition of objectsAt(before, 'conditions')) {
-    known.set(condition.type, [...(known.get(condition.type) ?? []), condition]);
-  }
+  const known = Map.groupBy(objectsAt(before, 'conditions').reverse(), ({ type }) => type);
   for (const condition of objectsAt(status, 'conditions')) {
-    const earlier = known.get(condition.type)?.shift();
+    const earlier = known.get(condition.type)?.pop();
     if (!condition.observedGeneration) assign(condition, 'observedGeneration', earlier?.observedGeneration);
   }
 }
