@@ -5,13 +5,17 @@ import { builtins, type Resource } from '../../api/resource.ts';
 import { formatTime } from '../../api/time.ts';
 import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
+import { validateAnnotations, validateLabels } from '../../meta/metadata.ts';
 import { writeOptions } from '../../request/options.ts';
 import { ensureNamespace, OPTIMISTIC_LOCK, type Scope, subject } from '../../resources/scope.ts';
-import { badRequest, conflict, plainError } from '../../status/status.ts';
+import { badRequest, causes, conflict, invalid, plainError } from '../../status/status.ts';
+import { podAnnotationChanges, podAnnotationFaults } from '../../validation/pod-annotations.ts';
 import { formOf, respondObject } from '../present.ts';
 import { updateObject } from '../update.ts';
-import { admitCall } from './admitted.ts';
+import { admitAndFill } from './admitted.ts';
 import { success } from './success.ts';
+
+const ANNOTATIONS = 'metadata.annotations';
 
 /** Sets a condition of a pod, in place; the time of its last transition changes with its status only. */
 export function setPodCondition(pod: KubeObject, condition: JsonObject, now: Date): void {
@@ -28,7 +32,7 @@ export function setPodCondition(pod: KubeObject, condition: JsonObject, now: Dat
 
 const refused = (name: string, why: string) => conflict({ group: '', name: 'pods/binding' }, name, why);
 
-/** The pod as bound to a node. Throws 409 for one that cannot be bound. */
+/** The pod as bound to a node. Throws 409 for one that cannot be bound, 422 for annotations that it may not get. */
 function bound(pod: KubeObject, binding: KubeObject, node: string, ctx: RequestContext): KubeObject {
   const gates = ctx.config?.featureGates;
   const name = pod.metadata.name ?? '';
@@ -49,6 +53,7 @@ function bound(pod: KubeObject, binding: KubeObject, node: string, ctx: RequestC
   if (labels !== undefined && Object.keys(labels).length > 0 && isEnabled(gates, 'PodTopologyLabelsAdmission'))
     out.metadata.labels = { ...out.metadata.labels, ...labels };
   setPodCondition(out, { type: 'PodScheduled', status: 'True' }, ctx.now());
+  if (Object.keys(annotations ?? {}).length > 0) validateMergedAnnotations(out, pod);
   return out;
 }
 
@@ -70,19 +75,44 @@ export async function serveBinding(ctx: RequestContext, resource: Resource): Pro
   }
   const pods = builtins.get('v1')!.get('pods')!;
   const scope: Scope = { ctx, resource: pods, subresource: '', namespace, name, options };
-  await admitCall({ ...scope, resource, subresource: ctx.info.subresource }, binding, () => bind(scope, binding));
+  await admitAndFill({ ...scope, resource, subresource: ctx.info.subresource }, binding, async (validated) => {
+    validateBinding(binding);
+    await validated(binding);
+    await bind(scope, binding);
+  });
   return respondObject(ctx, resource, success(201), 201);
+}
+
+/** Throws 500, as upstream does for a Binding that is invalid by itself. */
+function validateBinding(binding: KubeObject): void {
+  const target = objectAt(binding, 'target');
+  const faults = [
+    ...(target.kind && target.kind !== 'Node'
+      ? [causes.notSupported('target.kind', target.kind, ['Node', '<empty>'])]
+      : []),
+    ...(target.name ? [] : [causes.required('target.name')]),
+    ...validateAnnotations(binding.metadata.annotations, ANNOTATIONS),
+    ...validateLabels(binding.metadata.labels, 'metadata.labels'),
+  ];
+  const lines = [...new Set(faults.map(({ field, message }) => `${field}: ${message}`))];
+  if (lines.length > 0) throw plainError(lines.length === 1 ? lines[0]! : `[${lines.join(', ')}]`);
+}
+
+/** Admission does not see the bound pod, so a Binding may change only the annotations that an update may. Throws 422. */
+function validateMergedAnnotations(pod: KubeObject, old: KubeObject): void {
+  const faults = [
+    ...podAnnotationChanges(pod.metadata, old.metadata, ANNOTATIONS),
+    ...podAnnotationFaults(pod.metadata, objectAt(pod, 'spec'), ANNOTATIONS),
+    ...validateAnnotations(pod.metadata.annotations, ANNOTATIONS).filter(
+      ({ reason }) => reason === 'FieldValueTooLong',
+    ),
+  ];
+  if (faults.length > 0) throw invalid({ group: '', name: 'Binding' }, '', faults);
 }
 
 async function bind(scope: Scope, binding: KubeObject): Promise<void> {
   const { uid, resourceVersion } = binding.metadata;
   const target = objectAt(binding, 'target');
-  const faults: string[] = [];
-  if (target.kind && target.kind !== 'Node') {
-    faults.push(`target.kind: Unsupported value: ${JSON.stringify(target.kind)}: supported values: "Node", "<empty>"`);
-  }
-  if (!target.name) faults.push('target.name: Required value');
-  if (faults.length > 0) throw plainError(faults.length === 1 ? faults[0]! : `[${faults.join(', ')}]`);
   await updateObject(scope, {
     raw: true,
     ...(uid === undefined ? {} : { uid }),
