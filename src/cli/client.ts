@@ -7,6 +7,7 @@ import { createGunzip } from 'node:zlib';
 import * as v from 'valibot';
 import { UsageError } from '../local/usage.ts';
 import type { Connection } from '../outbound/connection.ts';
+import { oneLine } from './terminal.ts';
 
 const REQUEST_MS = 30_000;
 /** workerd closes a connection that was idle for 5 s. */
@@ -38,7 +39,7 @@ export class RequestError extends UsageError {
   readonly status: number | undefined;
 
   constructor(status: number | undefined, reason: string) {
-    super(`${status ?? 'The cluster cannot be reached'}: ${reason}`);
+    super(`${status ?? 'The cluster cannot be reached'}: ${oneLine(reason)}`);
     this.status = status;
   }
 }

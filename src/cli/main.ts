@@ -1,5 +1,8 @@
 import { UsageError } from '../local/usage.ts';
 import { createProgram } from './program.ts';
+import { escapeControls } from './terminal.ts';
+
+for (const stream of [process.stdout, process.stderr]) escapeControls(stream);
 
 try {
   await createProgram().parseAsync();

@@ -1,10 +1,14 @@
 /** Data goes to stdout, progress to stderr. */
 import { Option } from 'commander';
+import { trim } from '../util/go-strings.ts';
+import { oneLine } from './terminal.ts';
 
 export const outputOption = (): Option => new Option('-o, --output <format>', 'output format').choices(['json']);
 
+/** Prints one line, with the blank lines around it. */
 export function say(line: string): void {
-  process.stderr.write(`${line}\n`);
+  const text = trim(line, '\n');
+  process.stderr.write(`${line.replace(text, oneLine)}\n`);
 }
 
 /** A reader such as `head` may close the pipe early. */

@@ -1,6 +1,7 @@
 /** `gunwale doctor`: checks a running cluster as a client sees it. */
 import { duration } from '../../local/options.ts';
 import type { TargetFlags } from '../target.ts';
+import { oneLine } from '../terminal.ts';
 import { openSession } from './connect.ts';
 import { consolePage } from './console.ts';
 import { authentication, clientCertificates, clientCertificatesIfEnabled } from './identity.ts';
@@ -34,7 +35,7 @@ export async function doctor(flags: DoctorFlags): Promise<number> {
   for await (const result of runChecks(session, checksOf(flags), interruption())) {
     results.push(result);
     if (flags.output !== 'json')
-      process.stdout.write(`${result.status.padEnd(9)}${result.name.padEnd(21)}${result.detail}\n`);
+      process.stdout.write(`${result.status.padEnd(9)}${result.name.padEnd(21)}${oneLine(result.detail)}\n`);
   }
   if (flags.output === 'json') process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
   return results.some(({ status }) => status === 'failed') ? 1 : 0;
