@@ -50,7 +50,7 @@ function addressAt(ctx: RequestContext, origin: string): string {
 
 const ownHeaders = (ctx: RequestContext, { origin }: Peer): Record<string, string> => ({
   ...Object.fromEntries(
-    Object.entries(forwardedHeaders(ctx.request.headers)).filter(([name]) => !isIdentityHeader(name)),
+    Object.entries(forwardedHeaders(ctx.request, ctx.user)).filter(([name]) => !isIdentityHeader(name)),
   ),
   'audit-id': ctx.auditId,
   'x-forwarded-host': new URL(origin).host,

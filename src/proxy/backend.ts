@@ -6,7 +6,7 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { WRAPPED_RESPONSE_HEADER } from '../request/wrapped-upgrade.ts';
 import { badRequest, plainError, serviceUnavailable } from '../status/status.ts';
 import { openBridge, switchingProtocols } from './bridge.ts';
-import { answeredHeaders, forwardedHeaders } from './headers.ts';
+import { answeredHeaders, answeredUpgradeLines, forwardedHeaders } from './headers.ts';
 import { rewriteLinks } from './links.ts';
 import { revocableOutbound } from './revocable.ts';
 
@@ -46,7 +46,7 @@ export async function passOn(ctx: RequestContext, location: Location): Promise<R
     ...location.peer,
     url: `${location.origin}${location.path}${url.search}`,
     method: request.method,
-    headers: { ...forwardedHeaders(request.headers), 'x-forwarded-uri': url.pathname },
+    headers: { ...forwardedHeaders(request, ctx.user), 'x-forwarded-uri': url.pathname },
     ...(request.body && { body: request.body }),
     signal: request.signal,
   });
@@ -74,7 +74,7 @@ export async function passUpgradeOn(
   ctx: RequestContext,
   url: string,
   peer?: Location['peer'],
-  passed = forwardedHeaders(ctx.request.headers),
+  passed = forwardedHeaders(ctx.request, ctx.user),
 ): Promise<Response> {
   try {
     const answer = await upgradeAt(ctx, url, peer, passed);
@@ -97,7 +97,7 @@ export async function upgradeAt(
   ctx: RequestContext,
   url: string,
   peer?: Location['peer'],
-  passed = forwardedHeaders(ctx.request.headers),
+  passed = forwardedHeaders(ctx.request, ctx.user),
 ): Promise<Response> {
   const { request } = ctx;
   const outbound = revocableOutbound(ctx);
@@ -122,8 +122,10 @@ async function otherUpgradeAt(
   if (request.isWrapped) {
     const bridge = { type: 'upgrade', method, protocol: request.headers.get('upgrade') ?? '' } as const;
     const answer = await openBridge(outbound, { ...backend, headers, signal }, bridge);
-    if (answer?.webSocket)
-      return switchingProtocols(answer, { [WRAPPED_RESPONSE_HEADER]: answer.headers.get(BRIDGED_HEADER) ?? '' });
+    if (answer?.webSocket) {
+      const lines = answeredUpgradeLines(answer.headers.get(BRIDGED_HEADER) ?? '');
+      return switchingProtocols(answer, { [WRAPPED_RESPONSE_HEADER]: lines });
+    }
     if (answer !== undefined) return answer;
   } else {
     // kubectl tries these after a WebSocket that failed, and shows only this answer: a backend out of reach is the cause.

@@ -68,6 +68,12 @@ describe('requests for a group version of another server', () => {
     expect(request?.headers).not.toHaveProperty('authorization');
   });
 
+  test('carry no cookie in either direction', async () => {
+    const { call, sent } = await garden(() => new Response('', { headers: { 'set-cookie': 'a=b; Path=/' } }));
+    const { status, headers } = await call('GET', FLOWERS, undefined, { cookie: 'session=1' });
+    expect([status, headers.get('set-cookie'), sent[0]?.headers?.cookie]).toEqual([200, null, undefined]);
+  });
+
   test('have the impersonated user in the headers, with what names of headers cannot hold escaped', async () => {
     const { call, sent } = await garden(rose);
     const as = { 'Impersonate-User': 'ann', 'Impersonate-Group': 'system:masters', 'Impersonate-Extra-A%2fb': 'c' };

@@ -160,6 +160,36 @@ describe('logs and streams', () => {
   });
 });
 
+describe('cookies', () => {
+  const setting = () => new Response('no', { status: 400, headers: { 'set-cookie': 'a=b', [BRIDGED_HEADER]: 'true' } });
+  const browser = { cookie: 'CF_Authorization=secret; own=1', 'cf-access-jwt-assertion': 'secret' };
+  const webSocket = { upgrade: 'websocket' };
+  const spdy = { ...webSocket, [WRAPPED_UPGRADE_HEADER]: 'SPDY/3.1', [WRAPPED_METHOD_HEADER]: 'POST' };
+
+  test.each([
+    [`${ns}/pods/p/proxy/`, {}],
+    [`${ns}/services/s:web/proxy/`, {}],
+    ['/api/v1/nodes/n/proxy/', {}],
+    [`${ns}/pods/p/proxy/`, webSocket],
+    [`${ns}/pods/p/proxy/`, spdy],
+    [`${ns}/pods/p/exec`, { ...webSocket, 'sec-websocket-protocol': 'v4.channel.k8s.io' }],
+    [`${ns}/pods/p/portforward`, spdy],
+    [`${ns}/pods/p/log`, {}],
+  ])('do not pass %s with %j', async (path, headers) => {
+    const { call, sent } = await cluster(setting);
+    const answer = await call('GET', path, undefined, { ...browser, ...headers });
+    expect([answer.status, answer.headers.get('set-cookie'), sent.length]).toEqual([400, null, 1]);
+    expect(JSON.stringify(sent)).not.toMatch(/cookie|secret/);
+  });
+
+  test("pass through kubectl proxy, except a gateway's", async () => {
+    const { call, sent } = await cluster(setting);
+    const answer = await call('GET', `${ns}/pods/p/proxy/`, undefined, { ...browser, 'x-forwarded-for': '127.0.0.1' });
+    expect([answer.headers.get('set-cookie'), sent[0]?.headers?.cookie]).toEqual(['a=b', 'own=1']);
+    expect(JSON.stringify(sent)).not.toContain('secret');
+  });
+});
+
 describe('bridges of the egress service', () => {
   const webSocket = (protocol: string) => ({ upgrade: 'websocket', 'sec-websocket-protocol': protocol });
   const wrapped = (method: string) => ({

@@ -1,8 +1,13 @@
 import { expect, test } from 'vitest';
 import { ANONYMOUS } from '../../src/api/identity.ts';
-import { answeredHeaders } from '../../src/proxy/headers.ts';
+import { answeredHeaders, answeredUpgradeLines } from '../../src/proxy/headers.ts';
 
-const BACKEND = { 'content-security-policy': "img-src 'none'", 'service-worker-allowed': '/', etag: '"1"' };
+const BACKEND = {
+  'content-security-policy': "img-src 'none'",
+  'service-worker-allowed': '/',
+  'set-cookie': 'a=b; Path=/',
+  etag: '"1"',
+};
 
 function headersFor(name: string, forwardedFor?: string): Record<string, string> {
   const request = new Request('https://test/', { headers: forwardedFor ? { 'x-forwarded-for': forwardedFor } : {} });
@@ -28,3 +33,8 @@ test.each(['127.0.0.1', '::1', '127.0.0.1, 203.0.113.7'])(
     expect(headersFor('ann', forwardedFor)).toEqual(BACKEND);
   },
 );
+
+test("a backend's 101 sets no cookie", () => {
+  const lines = btoa('Upgrade: SPDY/3.1\r\nSet-Cookie: a=b\r\nX-Stream-Protocol-Version: v4\r\n');
+  expect(atob(answeredUpgradeLines(lines))).toBe('Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: v4\r\n');
+});
