@@ -29,6 +29,10 @@ const label = (text: string): string => JSON.stringify(text.length > 24 ? `${tex
 /** Strings of one shape take the same path through a parser. */
 export const shapeOf = (text: string): string => text.replace(/[A-Za-z]+/g, 'a').replace(/\d+/g, '1');
 
+/** How a string begins often selects its parser. */
+export const startOf = (text: string): string =>
+  /^[a-z0-9]/i.test(text) ? shapeOf(text).slice(0, 2) : shapeOf(text).slice(0, 3);
+
 const pump = (before: string, unit: string, after: string): TextFiller => ({
   name: `${label(before)}+${label(unit)}*n+${label(after)}`,
   text: (n) => before + unit.repeat(n) + after,
@@ -44,7 +48,7 @@ function tokenPumps(sample: string): [key: string, filler: TextFiller][] {
     const pair = (/^\d$/.test(token) ? token + token : token) + (tokens[i + 1] ?? '');
     const units = [...new Set([token[0]!, pair])];
     return units.map((unit): [string, TextFiller] => [
-      `${sample[0] === '@' ? '@' : ''}${previous} ${shapeOf(unit)}`,
+      `${startOf(sample)} ${previous} ${shapeOf(unit)}`,
       pump(before, unit, after + BAD_SUFFIX),
     ]);
   });

@@ -1,5 +1,5 @@
 /** The growth search. See README.md. */
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { finish, result } from '../runner/result.ts';
 import { plan } from './plan.ts';
@@ -49,7 +49,7 @@ function select(families: Record<string, Case[]>): Case[] {
 
 async function main(): Promise<void> {
   const checkout = resolve(flags.checkout ?? OWN_CHECKOUT);
-  using subject = await Subject.build(join(import.meta.dirname, 'child/server.ts'), checkout);
+  using subject = await Subject.build(checkout);
   const { families, seeds } = await plan(await subject.facts(), checkout, flags.seed);
   const cases = select(families);
   if (flags.list) return console.log(cases.map(({ id }) => id).join('\n'));
@@ -75,14 +75,15 @@ async function main(): Promise<void> {
     // The other fillers of a string mostly find the same fault again.
     if (grown.screened && reported.has(placeOf(grown))) continue;
     if (flags.verbose) console.log(grown.id);
-    const finding = await grow(subject, grown, options);
-    if (finding === undefined) {
+    const findings = await grow(subject, grown, options);
+    if (findings.length === 0) {
       outcome.passed++;
       continue;
     }
     if (grown.screened) reported.add(placeOf(grown));
-    const title = `${grown.id}: ${finding.resource} ${finding.kind} in "${finding.step}"`;
-    console.log(`${title}\n  ${finding.detail}\n  ${replay} --verbose --case ${quoted(grown.id)}`);
+    const title = `${grown.id}: ${findings.map(({ resource, kind }) => `${resource} ${kind}`).join(', ')} in "${findings[0]!.step}"`;
+    const lines = [title, ...findings.map(({ detail }) => detail), `${replay} --verbose --case ${quoted(grown.id)}`];
+    console.log(lines.join('\n  '));
     fail(title);
   }
   finish(cases.length > 0 ? outcome : result({ failures: ['no case matches'] }));

@@ -13,6 +13,7 @@ import {
   listFillers,
   mapFillers,
   shapeOf,
+  startOf,
   textFillers,
 } from './fillers.ts';
 
@@ -21,7 +22,7 @@ export const table = <T>(name: string): T =>
 
 export const { definitions } = table<{ definitions: Record<string, Schema> }>('types');
 
-const MAX_SHAPES = 6;
+const MAX_SHAPES = 12;
 const MARK = '@grown@';
 /** Values of the types that the tables describe only as strings or leave open. */
 const TYPE_SAMPLES: Record<string, unknown[]> = {
@@ -110,6 +111,11 @@ export class Places {
       for (const [step, inner] of membersOf(member)) visit(child(node, step), inner);
     };
     visit(nodeOf(schema, name), value);
+  }
+
+  /** The smallest first. */
+  acceptedSamples(schema: Schema): unknown[] {
+    return this.#samples.get(nodeOf(schema, '').key)?.accepted.toSorted((a, b) => sizeOf(a) - sizeOf(b)) ?? [];
   }
 
   /** The places that no earlier call has returned. `seeds` are valid objects, the preferred one first. */
@@ -240,10 +246,13 @@ export class Places {
     const embedded = texts.map(parsedJson).find((value) => value !== undefined);
     const inner = embedded === undefined ? [] : this.#embedded(node.key, embedded);
     if (node.schema.enum) return textFillers([], false).map(asJson);
-    const shapes = [...new Map(texts.toReversed().map((text) => [shapeOf(text), text])).values()];
-    // The first sample, then those that differ most from a name.
+    // The first sample, then the one that differs most from a name among those that begin alike.
     const oddness = (text: string): number => new Set(shapeOf(text.slice(0, 40))).size;
-    const samples = [...texts.slice(0, 1), ...shapes.sort((a, b) => oddness(b) - oddness(a)).slice(0, MAX_SHAPES)];
+    const byStart = new Map(texts.toSorted((a, b) => oddness(a) - oddness(b)).map((text) => [startOf(text), text]));
+    const samples = [
+      ...texts.slice(0, 1),
+      ...[...byStart.values()].sort((a, b) => oddness(b) - oddness(a)).slice(0, MAX_SHAPES),
+    ];
     const isParsed = texts.some((text) => /[^a-z-]/i.test(text));
     return [...textFillers(samples, isParsed, /pattern|regex/i.test(field)).map(asJson), ...inner];
   }

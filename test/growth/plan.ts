@@ -2,6 +2,7 @@
 import { celCases } from './cases/cel.ts';
 import { headerCases, queryCases } from './cases/http.ts';
 import { objectCases, subresourceCases } from './cases/objects.ts';
+import { schemaCases } from './cases/schemas.ts';
 import { settingsCases, snapshotFileCases } from './cases/settings.ts';
 import { syntaxCases } from './cases/syntax.ts';
 import { readCorpus } from './corpus.ts';
@@ -22,7 +23,11 @@ export async function plan(facts: Facts, checkout: string, seed: string): Promis
   const corpus = await readCorpus();
   const places = new Places();
   const kinds = readKinds(corpus, facts, places);
-  const objects = [...objectCases(kinds, places, seed), ...subresourceCases(kinds, corpus, places)];
+  const objects = [
+    ...schemaCases(places),
+    ...objectCases(kinds, places, seed),
+    ...subresourceCases(kinds, corpus, places),
+  ];
   return {
     families: {
       objects: objects.filter(({ screened }) => !screened),

@@ -112,17 +112,12 @@ export class Grown {
     const { spec } = this.#place.document as { spec: { group: string; scope: string; names: Json; versions: Json[] } };
     const apiVersion = `${spec.group}/${spec.versions?.[0]?.name}`;
     const path = `${CLUSTER}/apis/${apiVersion}${spec.scope === 'Cluster' ? '' : '/namespaces/default'}/${spec.names?.plural}`;
-    const instance = { apiVersion, kind: spec.names?.kind, metadata: { name: 'a' }, spec: this.#instance(), a: 'a' };
+    const instance = { apiVersion, kind: spec.names?.kind, metadata: { name: 'a' }, spec: {} };
     return [
       optional(write('create an instance', 'POST', path, instance)),
       read('list instances', path, TABLE),
       read('read OpenAPI', `${CLUSTER}/openapi/v3/apis/${apiVersion}`, JSON_TYPE),
     ];
-  }
-
-  /** A value that reaches the grown part of a schema. */
-  #instance(): unknown {
-    return {};
   }
 
   reads(): Step[] {

@@ -168,8 +168,8 @@ function isFlat({ steps, costs }: Rung, below: Rung | undefined): boolean {
   );
 }
 
-/** Returns the first finding on the way up. */
-export async function grow(subject: Subject, grown: Case, options: Options = {}): Promise<Finding | undefined> {
+/** Returns the findings of the first step that has any. */
+export async function grow(subject: Subject, grown: Case, options: Options = {}): Promise<Finding[]> {
   let below: Rung | undefined;
   for (const n of ladder(grown, options.maxBytes)) {
     const steps = grown.steps(n);
@@ -178,11 +178,13 @@ export async function grow(subject: Subject, grown: Case, options: Options = {})
     options.onTrial?.(n, steps, rung.costs);
     for (const index of rung.costs.keys()) {
       const suspect = new Suspect(subject, rung, below, index);
-      const finding = (await suspect.cpu(options.hasty ?? false)) ?? (await suspect.memory());
-      if (finding !== undefined) return finding;
+      const findings = [await suspect.cpu(options.hasty ?? false), await suspect.memory()].filter(
+        (one) => one !== undefined,
+      );
+      if (findings.length > 0) return findings;
     }
     if (grown.screened && isFlat(rung, below)) break;
     below = rung;
   }
-  return undefined;
+  return [];
 }

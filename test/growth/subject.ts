@@ -1,6 +1,6 @@
 /** The process under test, as the search sees it. It is started again whenever it hangs or runs out of memory. */
 import { type ChildProcess, fork } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { build, type Plugin } from 'esbuild';
@@ -27,7 +27,11 @@ const redirect = (checkout: string): Plugin => ({
     bundler.onResolve({ filter: /^\.\./ }, ({ importer, resolveDir, path }) => {
       const file = resolve(resolveDir, path);
       if (!importer.startsWith(HERE) || file.startsWith(HERE)) return undefined;
-      return { path: join(checkout, relative(OWN_CHECKOUT, file)) };
+      const there = join(checkout, relative(OWN_CHECKOUT, file));
+      // Older commits do not freeze the prototypes.
+      return file.endsWith('freeze-prototypes.ts') && !existsSync(there)
+        ? { path: 'data:text/javascript,', external: true }
+        : { path: there };
     });
   },
 });
@@ -43,7 +47,7 @@ export class Subject implements Disposable {
   #errors = '';
 
   /** `entry` is a module that calls `serve`. */
-  static async build(entry: string, checkout: string = OWN_CHECKOUT): Promise<Subject> {
+  static async build(checkout: string = OWN_CHECKOUT, entry: string = join(HERE, 'child/server.ts')): Promise<Subject> {
     const subject = new Subject();
     await build({
       entryPoints: [entry],

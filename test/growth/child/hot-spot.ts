@@ -23,7 +23,7 @@ export function hotSpot({ nodes }: Profiler.Profile, bundle: string): string {
   let total = 0;
   for (const [{ callFrame, hitCount = 0, children = [] }, caller] of pending) {
     const source = callFrame.url.endsWith('.mjs') ? (sources[callFrame.lineNumber] ?? '') : '';
-    const own = /^(src|durable-objects|test\/growth)\//.test(source);
+    const own = /^(src|durable-objects)\/|planted/.test(source);
     const name = own ? `${source} ${callFrame.functionName}`.trim() : caller;
     if (name !== '') {
       samples.set(name, (samples.get(name) ?? 0) + hitCount);

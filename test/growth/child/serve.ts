@@ -45,10 +45,11 @@ async function measure(run: Run, exact: boolean): Promise<Cost> {
 const modes: Record<Mode, (run: Run) => Promise<Cost>> = {
   screen: (run) => measure(run, false),
   async memory(run) {
-    setFlagsFromString('--heap-growing-percent=5');
+    // Every collection is now a full one, so live memory is sampled after each few MiB of allocation.
+    setFlagsFromString('--gc-global');
     gc!();
     gc!();
-    return measure(run, true).finally(() => setFlagsFromString('--heap-growing-percent=0'));
+    return measure(run, true).finally(() => setFlagsFromString('--no-gc-global'));
   },
   async profile(run) {
     const session = new Session();

@@ -1,0 +1,17 @@
+/** A target with known costs, for the test of the detector. The path names the cost, and the body is the input. */
+import { serve } from './serve.ts';
+
+const costs: Record<string, (items: string[]) => unknown> = {
+  linear: (items) => new Set(items),
+  garbage: (items) => items.map((item) => item.padEnd(4_000, item).toUpperCase().length),
+  quadraticTime: (items) => items.filter((item, i) => items.indexOf(item) < i),
+  quadraticMemory: (items) => items.map(() => items.slice()),
+  hang: (items) => /^(\w+,?)*!$/.test(items.join()),
+};
+
+serve({
+  prepare:
+    ({ path = '', body }) =>
+    async () => ({ status: costs[path]!(String(body).split(',')) === undefined ? 500 : 200 }),
+  reset: async () => undefined,
+});
