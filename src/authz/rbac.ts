@@ -70,11 +70,13 @@ function describeGrant({ binding }: Grant, user: UserInfo): string {
 /** The RBAC authorizer: allows what some bound rule allows, and has no opinion else. */
 export function authorizeByRbac(index: RbacIndex, a: Attributes): Verdict {
   const faults: string[] = [];
+  // Many bindings may name one role.
+  const tried = new Set<PolicyRule[]>();
   for (const grant of grantsFor(index, a.user, a.namespace)) {
     if (grant.rules === undefined) faults.push(missingRole(grant.binding));
-    else if (grant.rules.some((rule) => ruleAllows(rule, a))) {
+    else if (!tried.has(grant.rules) && grant.rules.some((rule) => ruleAllows(rule, a))) {
       return { decision: 'allow', reason: `RBAC: allowed by ${describeGrant(grant, a.user)}` };
-    }
+    } else tried.add(grant.rules);
   }
   return { decision: 'noOpinion', reason: faults.length === 0 ? '' : `RBAC: ${aggregate(faults)}` };
 }

@@ -4,7 +4,6 @@ import {
   age,
   classOf,
   containerCells,
-  firstFew,
   formatLabels,
   loadBalancerAddresses,
   nameOf,
@@ -32,13 +31,17 @@ const joinHostPort = (host: string, port: number) => (host.includes(':') ? `[${h
 /** Three addresses at most; the limit counts per subset and port, as every name of a port repeats the addresses. */
 function endpointsText(subsets: JsonObject[]): string {
   if (subsets.length === 0) return '<none>';
-  const all = subsets.flatMap((subset) => {
+  const shown: string[] = [];
+  let count = 0;
+  for (const subset of subsets) {
     const addresses = objects(subset.addresses).map((a) => text(a.ip));
     const ports = objects(subset.ports);
-    if (ports.length === 0) return addresses;
-    return ports.flatMap((port) => addresses.map((ip) => joinHostPort(ip, int(port.port))));
-  });
-  return firstFew(all, 3, '');
+    const first = addresses.slice(0, 3);
+    count += addresses.length * Math.max(ports.length, 1);
+    if (ports.length === 0) shown.push(...first);
+    for (const port of ports.slice(0, 3)) shown.push(...first.map((ip) => joinHostPort(ip, int(port.port))));
+  }
+  return shown.slice(0, 3).join(',') + (count > 3 ? ` + ${count - 3} more...` : '');
 }
 
 function event(o: KubeObject, now: number): JsonValue[] {

@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { trimRight } from '../../util/go-strings.ts';
+import { repeatedIndexes } from '../../util/lists.ts';
 import { certificatesOfPem } from './certificates.ts';
 import { compileClaims, compileUser, mentionsClaim } from './jwt-expressions.ts';
 
@@ -86,10 +87,8 @@ class Faults {
   }
 
   duplicates(items: readonly string[], path: (index: number) => string): void {
-    for (const [i, item] of items.entries()) {
-      if (item !== '' && items.indexOf(item) < i)
-        this.list.push(`${path(i)}: Duplicate value: ${JSON.stringify(item)}`);
-    }
+    for (const i of repeatedIndexes(items))
+      if (items[i] !== '') this.list.push(`${path(i)}: Duplicate value: ${JSON.stringify(items[i])}`);
   }
 
   /** `compile` throws with the reason. */

@@ -1,5 +1,7 @@
 /** Which of the permissions that RBAC rules grant are not among those of other rules. */
+
 import type { PolicyRule } from '../../policy/rbac-index.ts';
+import { trimRight } from '../../util/go-strings.ts';
 
 /** A rule grants the product of its lists, so a small one can stand for billions of permissions. */
 export const MAX_COMPARISONS = 10_000_000;
@@ -17,19 +19,13 @@ type Test = (rule: HeldRule) => boolean;
 
 class LimitReached extends Error {}
 
-function withoutStars(pattern: string): string {
-  let end = pattern.length;
-  while (pattern[end - 1] === '*') end--;
-  return pattern.slice(0, end);
-}
-
 const heldRule = (rule: PolicyRule): HeldRule => ({
   verbs: new Set(rule.verbs),
   apiGroups: new Set(rule.apiGroups),
   resources: new Set(rule.resources),
   resourceNames: new Set(rule.resourceNames),
   nonResourceURLs: new Set(rule.nonResourceURLs),
-  urlPrefixes: rule.nonResourceURLs.filter((url) => url.endsWith('*')).map(withoutStars),
+  urlPrefixes: rule.nonResourceURLs.filter((url) => url.endsWith('*')).map((url) => trimRight(url, '*')),
 });
 
 const has = (values: ReadonlySet<string>, value: string): boolean => values.has('*') || values.has(value);

@@ -8,8 +8,9 @@ import type { RequestContext } from '../../context/context.ts';
 import type { PolicyBundle } from '../../policy/bundle.ts';
 import { type PolicyRule, policyRules } from '../../policy/rbac-index.ts';
 import { requireName } from '../../resources/keys.ts';
+import { shortened } from '../../status/cause-limit.ts';
 import { badRequest, forbidden, notFound, plainError } from '../../status/status.ts';
-import { trimRight } from '../../util/go-strings.ts';
+import { coverage } from './coverage.ts';
 
 const GROUP = 'rbac.authorization.k8s.io';
 const everything: PolicyRule[] = [
@@ -19,59 +20,9 @@ const everything: PolicyRule[] = [
 
 const text = (value: unknown): string => (typeof value === 'string' ? value : '');
 
-/** A rule as single combinations of group, resource, verb and name, or of URL and verb. */
-function breakDown(rule: PolicyRule): PolicyRule[] {
-  const out: PolicyRule[] = [];
-  const names = rule.resourceNames.length === 0 ? [[]] : rule.resourceNames.map((n) => [n]);
-  for (const group of rule.apiGroups) {
-    for (const resource of rule.resources) {
-      for (const verb of rule.verbs) {
-        for (const resourceNames of names) {
-          out.push({ apiGroups: [group], resources: [resource], verbs: [verb], resourceNames, nonResourceURLs: [] });
-        }
-      }
-    }
-  }
-  for (const url of rule.nonResourceURLs) {
-    for (const verb of rule.verbs) {
-      out.push({ apiGroups: [], resources: [], verbs: [verb], resourceNames: [], nonResourceURLs: [url] });
-    }
-  }
-  return out;
-}
-
-const hasAll = (set: readonly string[], wanted: readonly string[]) => wanted.every((w) => set.includes(w));
-
-function coversResources(owned: readonly string[], wanted: readonly string[]): boolean {
-  if (owned.includes('*')) return true;
-  return wanted.every((path) => {
-    if (owned.includes(path)) return true;
-    const slash = path.indexOf('/');
-    return slash >= 0 && owned.includes(`*/${path.slice(slash + 1)}`);
-  });
-}
-
-function coversUrls(owned: readonly string[], wanted: readonly string[]): boolean {
-  return wanted.every((path) =>
-    owned.some((o) => o === path || (o.endsWith('*') && path.startsWith(trimRight(o, '*')))),
-  );
-}
-
-/** Whether an owned rule covers a broken-down one. */
-function covers(owned: PolicyRule, wanted: PolicyRule): boolean {
-  return (
-    (owned.verbs.includes('*') || hasAll(owned.verbs, wanted.verbs)) &&
-    (owned.apiGroups.includes('*') || hasAll(owned.apiGroups, wanted.apiGroups)) &&
-    coversResources(owned.resources, wanted.resources) &&
-    coversUrls(owned.nonResourceURLs, wanted.nonResourceURLs) &&
-    (owned.resourceNames.length === 0 ||
-      (wanted.resourceNames.length > 0 && hasAll(owned.resourceNames, wanted.resourceNames)))
-  );
-}
-
-/** The parts of the wanted rules that no owned rule covers. */
+/** Released at this path. */
 export const uncoveredRules = (owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] =>
-  wanted.flatMap(breakDown).filter((w) => !owned.some((o) => covers(o, w)));
+  coverage(owned, wanted).uncovered;
 
 /** Joins the verbs of broken-down rules that differ in nothing else. */
 function compact(rules: readonly PolicyRule[]): PolicyRule[] {
@@ -96,6 +47,18 @@ function compact(rules: readonly PolicyRule[]): PolicyRule[] {
 
 const list = (values: readonly string[]) => `[${values.map((v) => JSON.stringify(v)).join(' ')}]`;
 
+const TOO_MANY =
+  'the rules combine into too many permissions to compare with those of the user: split the role, or use the verb "escalate" or "bind"';
+
+/** One long name may appear in every line. */
+const abbreviated = (rule: PolicyRule): PolicyRule =>
+  Object.fromEntries(
+    Object.entries(rule).map(([key, values]: [string, string[]]) => [
+      key,
+      values.map((value) => shortened(value, 256)),
+    ]),
+  ) as unknown as PolicyRule;
+
 function describeRule(rule: PolicyRule): string {
   const parts: [string, string[]][] = [
     ['APIGroups', rule.apiGroups],
@@ -116,15 +79,18 @@ function missingRights(
   bundle: PolicyBundle,
   resource: string,
 ): string | undefined {
-  const owned: PolicyRule[] = [];
+  // Many bindings may name one role.
+  const roles = new Set<PolicyRule[]>();
   const faults: string[] = [];
   for (const { binding, rules } of grantsFor(bundle.rbac, user, namespace)) {
     if (rules === undefined) faults.push(`${resource}.${GROUP} ${JSON.stringify(binding.roleRef.name)} not found`);
-    else owned.push(...rules);
+    else roles.add(rules);
   }
-  const missing = uncoveredRules(owned, wanted);
-  if (missing.length === 0) return undefined;
+  const { uncovered, complete } = coverage([...roles].flat(), wanted);
+  if (uncovered.length === 0) return complete ? undefined : TOO_MANY;
+  const missing = uncovered.map(abbreviated);
   const lines = [...new Set(compact(missing).map(describeRule))].sort();
+  if (!complete) lines.push('...');
   const who = `user ${JSON.stringify(user.name)} (groups=${list(user.groups)})`;
   const resolution = faults.length === 0 ? '' : `; resolution errors: [${aggregate(faults)}]`;
   return `${who} is attempting to grant RBAC permissions not currently held:\n${lines.join('\n')}${resolution}`;

@@ -1,6 +1,7 @@
 import type { KubeObject } from '../../api/object.ts';
 import { includesPort, type PortRange, portRangeText } from '../../config/fields/network.ts';
 import { internalError, plainError, type StatusError } from '../../status/status.ts';
+import { firstByKey } from '../../util/lists.ts';
 import { type Allocation, portKey } from './allocation.ts';
 import {
   allocatesNodePorts,
@@ -15,10 +16,17 @@ import { fromRandomStart, staticBand } from './ranges.ts';
 
 /** A dry run counts up from here, whatever the range. */
 const DRY_RUN_BASE = 32768;
+/** Ports that are tried from a random start before the whole range is swept. */
+const NEARBY = 8;
 const TAKEN = 'provided port is already allocated';
 
 /** Makes the error for what stands in the way of a port. */
 type Refuse = (why: string) => StatusError;
+
+function* bothBands(first: bigint, dynamic: bigint, last: bigint): Generator<bigint> {
+  yield* fromRandomStart(dynamic, last);
+  yield* fromRandomStart(first, dynamic - 1n);
+}
 
 /** Takes node ports for one write, none of them twice. */
 export class PortAllocator {
@@ -26,6 +34,9 @@ export class PortAllocator {
   readonly #range: PortRange;
   readonly #chosen = new Set<number>();
   #taken: Set<string> | undefined;
+  #highest: number | undefined;
+  /** Continues from call to call, so that a write passes each port once. */
+  #sweep: Iterator<bigint> | undefined;
 
   constructor(allocation: Allocation, range: PortRange) {
     this.#range = range;
@@ -45,24 +56,31 @@ export class PortAllocator {
         `provided port is not in the valid range. The range of valid ports is ${portRangeText(this.#range)}`,
       );
     if (this.#chosen.has(port) || (await this.#allocation.isTaken(portKey(port)))) throw refuse(TAKEN);
-    this.#chosen.add(port);
+    this.#choose(port);
     this.#allocation.takePort(port, refuse(TAKEN));
   }
 
   /** Takes a port that no one has; a dry run makes up the one after those of this write, or one beyond the range. */
   async next(purpose = 'nodePort'): Promise<number> {
-    const last = this.#chosen.size === 0 ? DRY_RUN_BASE : Math.max(...this.#chosen);
-    const port = this.#allocation.dryRun ? last + 1 : await this.#free(purpose);
-    this.#chosen.add(port);
+    const port = this.#allocation.dryRun ? (this.#highest ?? DRY_RUN_BASE) + 1 : await this.#free(purpose);
+    this.#choose(port);
     this.#allocation.takePort(port, undefined);
     return port;
+  }
+
+  #choose(port: number): void {
+    this.#chosen.add(port);
+    this.#highest = Math.max(this.#highest ?? port, port);
   }
 
   async #free(purpose: string): Promise<number> {
     const { first, last } = this.#range;
     const dynamic = BigInt(first + staticBand(last - first + 1, 32, 128));
-    for (const band of [fromRandomStart(dynamic, BigInt(last)), fromRandomStart(BigInt(first), dynamic - 1n)])
-      for (const port of band) if (port > 0n && !(await this.#isTaken(Number(port)))) return Number(port);
+    const nearby = fromRandomStart(dynamic, BigInt(last)).take(NEARBY);
+    this.#sweep ??= bothBands(BigInt(first), dynamic, BigInt(last));
+    for (const ports of [nearby, this.#sweep])
+      for (let next = ports.next(); !next.done; next = ports.next())
+        if (next.value > 0n && !(await this.#isTaken(Number(next.value)))) return Number(next.value);
     throw internalError(`failed to allocate a ${purpose}: range is full`);
   }
 }
@@ -70,6 +88,10 @@ export class PortAllocator {
 /** Ports of the same number, for TCP and UDP for example, get the same node port. */
 async function takeNew(ports: PortAllocator, spec: ServiceSpec, refuse: (index: number, port: number) => Refuse) {
   const given = new Map<unknown, number>();
+  const requested = firstByKey(
+    portsOf(spec).filter((port) => nodePortOf(port) !== 0),
+    ({ port }) => port,
+  );
   for (const [i, port] of portsOf(spec).entries()) {
     const own = nodePortOf(port);
     if (own === 0 && !allocatesNodePorts(spec)) continue;
@@ -79,7 +101,7 @@ async function takeNew(ports: PortAllocator, spec: ServiceSpec, refuse: (index: 
       else if (own !== before) await ports.take(own, refuse(i, own));
       continue;
     }
-    const asked = portsOf(spec).find((other) => other.port === port.port && nodePortOf(other) !== 0);
+    const asked = requested.get(port.port);
     if (asked !== undefined) {
       port.nodePort = nodePortOf(asked);
       await ports.take(nodePortOf(port), refuse(i, nodePortOf(port)));

@@ -203,6 +203,9 @@ const podStatus: Warn = (object) =>
     ),
   );
 
+/** More than the headers of a response hold. */
+const MAX_WARNINGS = 1_000;
+
 const STATIC_SUFFIX = '.static.k8s.io';
 /** Names that are kept for what comes from files. */
 const staticName: Warn = ({ metadata }) =>
@@ -259,5 +262,5 @@ const rows: ReadonlyMap<string, Warn> = new Map<string, Warn>([
 export function warningsAbout(resource: Resource, subresource: string, object: KubeObject, old?: KubeObject): string[] {
   const key = `${resource.group}/${resource.resource}`;
   const found = rows.get(subresource === '' ? key : `${key}/${subresource}`)?.(object, old) ?? [];
-  return [...writeWarnings(resource, object, old), ...found];
+  return [...writeWarnings(resource, object, old), ...found].slice(0, MAX_WARNINGS);
 }
