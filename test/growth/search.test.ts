@@ -16,7 +16,7 @@ const planted = (path: string, most?: number): Case => ({
 it('grows tenfold, up to just below the request limit', () => {
   const grown = planted('linear');
   const rungs = ladder(grown);
-  expect(rungs.slice(1).map((n, i) => Math.round(n / rungs[i]!))).toEqual([10, 10, 10]);
+  expect(rungs.slice(1).map((n, i) => Math.round(n / rungs[i]!))).toEqual([10, 10, 10, 10]);
   expect(sizeOf(grown.steps(rungs.at(-1)!)) / BODY_LIMIT).toBeCloseTo(0.98);
 });
 

@@ -14,7 +14,7 @@ const MEMORY_FLOOR = 24 * MIB;
 const STOP_AFTER_MS = 1_500;
 /** The calibration workload on a machine for which the CPU limit holds as it is. Slower ones get more. */
 const REFERENCE_MS = 20;
-const SMALLEST_BYTES = 2_000;
+const SMALLEST_BYTES = 200;
 /** A screened case ends at this size unless it has begun to cost more than an empty request. */
 const SCREEN_BYTES = 20_000;
 const SCREEN_MS = 2;
@@ -28,8 +28,12 @@ export interface Case {
   limit?: number;
   /** The most repetitions, if the limit does not bound them. */
   most?: number;
+  /** The fewest bytes worth trying. */
+  smallest?: number;
   /** Whether it may end early. Another case takes its place to the limit. */
   screened?: boolean;
+  /** The input is a program, whose work need not be linear. Only the limits apply. */
+  isProgram?: boolean;
 }
 
 export interface Finding {
@@ -59,12 +63,15 @@ const sizeOfStep = ({ body = '', path = '', headers = {} }: Step): number =>
 export const sizeOf = (steps: readonly Step[]): number => Math.max(...steps.map(sizeOfStep));
 
 /** Repetitions that rise tenfold and end just below the limit. */
-export function ladder({ steps, limit = BODY_LIMIT, most = Infinity }: Case, maxBytes = Infinity): number[] {
+export function ladder(
+  { steps, limit = BODY_LIMIT, most = Infinity, smallest = SMALLEST_BYTES }: Case,
+  maxBytes = Infinity,
+): number[] {
   const [small, large] = [sizeOf(steps(100)), sizeOf(steps(200))];
   const unit = (large - small) / 100;
   const top = Math.min(most, Math.floor((0.98 * Math.min(limit, maxBytes) - small) / Math.max(unit, 1e-9)));
   const rungs = [Math.max(top, 1)];
-  const goesOn = (n: number): boolean => n >= 10 && (top === most || (n / 10) * unit >= SMALLEST_BYTES);
+  const goesOn = (n: number): boolean => n >= 10 && (top === most || (n / 10) * unit >= smallest);
   while (goesOn(rungs[0]!)) rungs.unshift(Math.floor(rungs[0]! / 10));
   return rungs;
 }
@@ -177,7 +184,7 @@ export async function grow(subject: Subject, grown: Case, options: Options = {})
     const rung = { n, steps, costs: await subject.trial(steps, STOP_AFTER_MS) };
     options.onTrial?.(n, steps, rung.costs);
     for (const index of rung.costs.keys()) {
-      const suspect = new Suspect(subject, rung, below, index);
+      const suspect = new Suspect(subject, rung, grown.isProgram ? undefined : below, index);
       const findings = [await suspect.cpu(options.hasty ?? false), await suspect.memory()].filter(
         (one) => one !== undefined,
       );

@@ -95,9 +95,15 @@ export function* celCases(functions: readonly CelSignature[]): Generator<Case> {
         ...size,
         ...(most && { most }),
         screened: i > 0,
+        isProgram: true,
         steps: (n) => steps(once(n), usesText ? text(n) : ''),
       };
     const loopText = (n: number): string => (parsed ? SAMPLES[parsed]! : usesText ? 'a'.repeat(n) : '');
-    yield { id: `cel ${id} | n calls | loop`, most: 200_000, steps: (n) => steps(looped(n), loopText(n)) };
+    yield {
+      id: `cel ${id} | n calls | loop`,
+      most: 200_000,
+      isProgram: true,
+      steps: (n) => steps(looped(n), loopText(n)),
+    };
   }
 }

@@ -62,6 +62,7 @@ export function* headerCases(corpus: readonly Sample[], checkout: string): Gener
         id: `header ${name} | ${filler} | all`,
         limit: HEADER_LIMIT,
         most,
+        smallest: HEADER_LIMIT / 100,
         steps: (n) => withHeaders({ [name]: text(n) }),
       };
     }
@@ -94,6 +95,7 @@ export function* queryCases(corpus: readonly Sample[], checkout: string): Genera
         id: `query ${name} | ${filler} | all`,
         limit: URL_LIMIT,
         most,
+        smallest: URL_LIMIT / 100,
         steps: (n) => withQuery(`${name}=${escaped(text(n))}`),
       };
     const pair = `${name}=${escaped(values[0] ?? 'a')}&`;

@@ -22,6 +22,7 @@ const ERROR_LENGTH = 300;
 /** A watch or a queued request is abandoned after this long without work. */
 const IDLE_MS = 1_000;
 
+Object.assign(globalThis, { IdentityTransformStream: TransformStream });
 globalThis.fetch = () => Promise.reject(new Error('the growth search has no network'));
 // Audit events and errors are still formatted, but not printed.
 for (const level of ['log', 'info', 'warn', 'error'] as const) console[level] = () => undefined;
@@ -95,7 +96,8 @@ async function receive(request: Request): Promise<Outcome> {
 function prepareRequest(step: Step): () => Promise<Outcome> {
   const { method = 'GET', path = '' } = step;
   const token = path.startsWith(SYSTEM) ? deployment.operatorToken : TOKENS.admin;
-  const headers = { authorization: `Bearer ${token}`, 'user-agent': 'growth/1', ...step.headers };
+  const headers = new Headers({ authorization: `Bearer ${token}`, 'user-agent': 'growth/1', ...step.headers });
+  if (headers.get('authorization') === '') headers.delete('authorization');
   const abort = new AbortController();
   const request = new Request(`https://test${path}`, { method, headers, body: bodyOf(step), signal: abort.signal });
   return () =>
