@@ -1,12 +1,14 @@
 /** Decodes a JSON tree field by field into a Go type, as encoding/json does. */
 import type { JsonObject, JsonValue } from '../api/object.ts';
-import { EmptyList, EmptyMap, setKey, sortedMap, withPlainNumbers } from '../api/object.ts';
+import { EmptyList, EmptyMap, membersInOrder, setKey, withPlainNumbers } from '../api/object.ts';
 import { quote } from '../status/status.ts';
-import { base64Fault } from '../util/base64.ts';
+import { base64Fault, toBase64 } from '../util/base64.ts';
 import { isNumeric, throughJson } from '../util/go-numbers.ts';
 import { RAW_EXTENSION, Refused, readers, readResource, schemaUnions, WrongType } from './custom.ts';
 import type { ParsedValue } from './json.ts';
 import { asWritten, plainValue } from './json.ts';
+import { MAX_FINDINGS, MAX_SHOWN_PATH, ValueBudget } from './limits.ts';
+import { LiteralCursor } from './literals.ts';
 import type { Field, Message, Scalar } from './plan.ts';
 import { assemble, goType, message, zeroElement } from './plan.ts';
 import { restoredInteger, restoreFault } from './restore.ts';
@@ -14,16 +16,25 @@ import { restoredInteger, restoreFault } from './restore.ts';
 /** A value of the wrong type; the message is Go's (`json: cannot unmarshal string into Go struct field …`). */
 export class DecodeError extends Error {}
 
-/** Findings that upstream keeps at most. */
-export const MAX_FINDINGS = 100;
 /** Only the schemas of CRDs nest this far. Each level takes six stack frames here. */
 const MAX_TYPED_DEPTH = 500;
+
+interface Options {
+  /** The top-level field that is decoded, if not the whole object. */
+  at?: string;
+  restoring?: boolean;
+  zeroes?: ValueBudget;
+}
 
 /** Findings of one decoding; paths are kept as pushed pieces and joined only when one is needed. */
 export class Decoder {
   readonly #parsed: ParsedValue;
   readonly findings: string[] = [];
-  readonly #path: string[];
+  readonly #path: (string | number)[] = [];
+  /** One for the root and for each step of the path. */
+  readonly #literals: (LiteralCursor | undefined)[];
+  /** Fields that are always written can make `{}` a dozen values. */
+  readonly #zeroes: ValueBudget;
   /** Fields on the way down with the message that holds each, for Go's error texts. */
   readonly #fields: { owner: Message; field: Field }[] = [];
 
@@ -32,17 +43,39 @@ export class Decoder {
   /** Depth of the value at which `#path` starts. */
   #outerDepth = 0;
 
-  constructor(parsed: ParsedValue, path: string[] = [], restoring = false) {
+  /** Within an occurrence of a repeated key, which is decoded only for its errors and findings. */
+  #checking = false;
+
+  constructor(parsed: ParsedValue, { at, restoring = false, zeroes = new ValueBudget(DecodeError) }: Options = {}) {
     this.#parsed = parsed;
-    this.#path = path;
+    this.#literals = [LiteralCursor.of(parsed.literals)];
     this.#restoring = restoring;
+    this.#zeroes = zeroes;
+    if (at !== undefined) this.#enter(at);
+  }
+
+  #enter(step: string | number): void {
+    this.#literals.push(this.#literals[this.#path.length]?.child(step));
+    this.#path.push(step);
+  }
+
+  #leave(): void {
+    this.#literals.pop();
+    this.#path.pop();
+  }
+
+  /** A decoder whose findings are dropped. */
+  #quiet(): Decoder {
+    const quiet = new Decoder(plainValue(null), { zeroes: this.#zeroes });
+    quiet.#outerDepth = this.#outerDepth + this.#path.length;
+    return quiet;
   }
 
   /** A JSON value as a message that is an object in JSON. Null gives the zero struct. */
   struct(plan: Message, value: JsonValue): JsonObject {
     if (this.#outerDepth + this.#path.length > MAX_TYPED_DEPTH)
       throw new DecodeError(`exceeded max depth of ${MAX_TYPED_DEPTH}`);
-    if (value === null) return assemble(plan, []);
+    if (value === null) return assemble(plan, [], this.#zeroes);
     if (typeof value !== 'object' || Array.isArray(value)) return this.#wrongType(value, plan.goType);
     const values: (JsonValue | undefined)[] = new Array(plan.fields.length);
     const entries = this.#parsed.entries.size === 0 ? undefined : this.#parsed.entries.get(value);
@@ -55,7 +88,7 @@ export class Decoder {
         if (inner !== undefined) this.#member(plan, key, inner, values);
       }
     }
-    return assemble(plan, values);
+    return assemble(plan, values, this.#zeroes);
   }
 
   #member(plan: Message, key: string, value: JsonValue, values: (JsonValue | undefined)[]): void {
@@ -65,11 +98,11 @@ export class Decoder {
       return;
     }
     const field = plan.fields[position] as Field;
-    this.#path.push(key);
+    this.#enter(key);
     this.#fields.push({ owner: plan, field });
     values[position] = this.#field(field, value);
     this.#fields.pop();
-    this.#path.pop();
+    this.#leave();
   }
 
   /** Go decodes each occurrence of a repeated key into the same place: structs and maps merge, the rest is replaced. */
@@ -78,16 +111,25 @@ export class Decoder {
     entries: readonly (readonly [string, JsonValue])[],
     values: (JsonValue | undefined)[],
   ): void {
-    const merged = new Map<string, JsonValue>();
-    for (const [key, value] of entries) {
-      const field = plan.fields[plan.positions.get(key) ?? -1];
-      const before = merged.get(key);
-      if (before !== undefined && field !== undefined) this.#report('duplicate', key);
+    const occurrences = Map.groupBy(entries, ([key]) => key);
+    const wasChecking = this.#checking;
+    for (const entry of entries) {
+      const [key, value] = entry;
+      const all = occurrences.get(key)!;
+      if (entry !== all[0] && plan.positions.has(key)) this.#report('duplicate', key);
+      this.#checking = wasChecking || all.length > 1;
       this.#member(plan, key, value, values);
-      if (field !== undefined) merged.set(key, before === undefined ? value : merge(before, value, field));
     }
-    const quiet = new Decoder(plainValue(null));
-    for (const [key, value] of merged) quiet.#member(plan, key, value, values);
+    this.#checking = wasChecking;
+    if (wasChecking) return;
+    const quiet = this.#quiet();
+    const copies = new Set<JsonObject>();
+    for (const [key, all] of occurrences) {
+      const field = plan.fields[plan.positions.get(key) ?? -1];
+      if (field === undefined || all.length === 1) continue;
+      const merged = all.map(([, value]) => value).reduce((before, after) => merge(before, after, field, copies));
+      quiet.#member(plan, key, merged, values);
+    }
   }
 
   #field(f: Field, value: JsonValue): JsonValue | undefined {
@@ -101,11 +143,10 @@ export class Decoder {
   #list(f: Field, value: JsonValue): JsonValue | undefined {
     if (!Array.isArray(value)) return this.#wrongType(value, goType(f));
     if (value.length === 0) return f.always ? [] : new EmptyList();
-    const depth = this.#path.length;
     const out = value.map((item, i) => {
-      this.#path.push(`[${i}]`);
-      const decoded = item === null ? zeroElement(f) : this.#element(f, item);
-      this.#path.length = depth;
+      this.#enter(i);
+      const decoded = item === null ? zeroElement(f, this.#zeroes) : this.#element(f, item);
+      this.#leave();
       return decoded;
     });
     return out;
@@ -114,24 +155,21 @@ export class Decoder {
   #map(f: Field, value: JsonValue): JsonValue | undefined {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return this.#wrongType(value, goType(f));
     const repeated = this.#parsed.entries.size === 0 ? undefined : this.#parsed.entries.get(value);
-    const seen = new Set<string>();
-    const out: [string, JsonValue][] = [];
-    for (const [key, item] of repeated ?? Object.entries(value)) {
-      if (item === undefined) continue;
-      if (repeated !== undefined && seen.has(key)) {
-        this.#report('duplicate', key);
-        out.splice(
-          out.findIndex((entry) => entry[0] === key),
-          1,
-        );
-      }
-      seen.add(key);
-      this.#path.push(key);
-      out.push([key, item === null ? zeroElement(f) : this.#element(f, item)]);
-      this.#path.pop();
+    const out: JsonObject = {};
+    if (repeated === undefined) for (const key of Object.keys(value)) this.#entry(f, key, value[key], out);
+    for (const [key, item] of repeated ?? []) {
+      if (Object.hasOwn(out, key)) this.#report('duplicate', key);
+      this.#entry(f, key, item, out);
     }
-    if (out.length === 0) return f.always ? undefined : new EmptyMap();
-    return sortedMap(out);
+    if (Object.keys(out).length === 0) return f.always ? undefined : new EmptyMap();
+    return membersInOrder(out);
+  }
+
+  #entry(f: Field, key: string, item: JsonValue | undefined, out: JsonObject): void {
+    if (item === undefined) return;
+    this.#enter(key);
+    setKey(out, key, item === null ? zeroElement(f, this.#zeroes) : this.#element(f, item));
+    this.#leave();
   }
 
   /** A value that is not null as the field's type, or as its elements' type. */
@@ -183,7 +221,7 @@ export class Decoder {
       if (!/^\d+$/.test(literal) || Number(value) > 255) throw this.#error(`number ${literal}`, 'uint8');
       return Number(value);
     });
-    return btoa(String.fromCharCode(...octets));
+    return toBase64(Uint8Array.from(octets));
   }
 
   #integer(value: JsonValue, type: 'int32' | 'int64'): JsonValue {
@@ -214,8 +252,7 @@ export class Decoder {
 
   #raw(value: JsonValue): JsonValue {
     if (this.#restoring) return withPlainNumbers(value);
-    const { literals } = this.#parsed;
-    return literals.size === 0 ? value : asWritten(value, literals, this.#pathText());
+    return asWritten(value, this.#literals[this.#path.length]);
   }
 
   /** Upstream's own decoders of these types are not strict: what is unknown inside is dropped without a word. */
@@ -224,8 +261,7 @@ export class Decoder {
     const form = union?.alternative(value);
     if (union === undefined || form === undefined) throw new DecodeError(union?.refusal ?? `no form for ${f.type}`);
     if (form === 'keep') return value;
-    const inner = new Decoder(plainValue(null));
-    inner.#outerDepth = this.#outerDepth + this.#path.length;
+    const inner = this.#quiet();
     const plan = message(union.schema);
     return form === 'schema'
       ? inner.struct(plan, value)
@@ -233,20 +269,19 @@ export class Decoder {
   }
 
   #literal(value: JsonValue): string {
-    const written = this.#parsed.literals.size === 0 ? undefined : this.#parsed.literals.get(this.#pathText());
-    return written !== undefined && Number(written) === value ? written : String(value);
-  }
-
-  #pathText(): string {
-    let text = '';
-    for (const piece of this.#path) text += text === '' || piece.startsWith('[') ? piece : `.${piece}`;
-    return text;
+    return this.#literals[this.#path.length]?.literalOf(value) ?? String(value);
   }
 
   #report(what: 'unknown' | 'duplicate', key: string): void {
-    const path = this.#pathText();
-    const finding = `${what} field ${quote(path === '' ? key : `${path}.${key}`)}`;
-    if (this.findings.length < MAX_FINDINGS && !this.findings.includes(finding)) this.findings.push(finding);
+    if (this.findings.length >= MAX_FINDINGS) return;
+    let path = '';
+    for (const step of [...this.#path, key]) {
+      if (path.length > MAX_SHOWN_PATH) break;
+      path += typeof step === 'number' ? `[${step}]` : (path === '' ? '' : '.') + step.slice(0, MAX_SHOWN_PATH + 1);
+    }
+    const isCut = path.length > MAX_SHOWN_PATH;
+    const finding = `${what} field ${quote(isCut ? `${path.slice(0, MAX_SHOWN_PATH)}...` : path)}`;
+    if (isCut || !this.findings.includes(finding)) this.findings.push(finding);
   }
 
   #wrongType(value: JsonValue, wanted: string): never {
@@ -287,20 +322,21 @@ function isOmitted(f: Field, value: JsonValue): boolean {
   return value === '' ? f.scalar !== 'bytes' || !f.always : value === false || value === 0 || value === 0n;
 }
 
-/** What Go has after decoding `before` and then `after` into the same field. */
-function merge(before: JsonValue, after: JsonValue, f: Field): JsonValue {
+/** What Go has after decoding `before` and then `after` into the same field. Maps in `copies` are changed in place. */
+function merge(before: JsonValue, after: JsonValue, f: Field, copies: Set<JsonObject>): JsonValue {
   if (after === null) return f.pointer || f.label !== 'one' || f.scalar === undefined ? after : before;
   const plan = f.scalar === undefined ? message(f.type) : undefined;
   if (f.label === 'list' || plan?.custom || plan?.wraps || !isMap(before) || !isMap(after)) return after;
   if (f.label === 'one' && plan === undefined) return after;
-  const out: JsonObject = { ...before };
+  const out: JsonObject = copies.has(before) ? before : { ...before };
+  copies.add(out);
   for (const [key, value] of Object.entries(after)) {
     const inner = f.label === 'one' ? plan?.fields[plan.positions.get(key) ?? -1] : undefined;
     const old = Object.hasOwn(before, key) ? before[key] : undefined;
     setKey(
       out,
       key,
-      inner === undefined || old === undefined ? (value as JsonValue) : merge(old, value as JsonValue, inner),
+      inner === undefined || old === undefined ? (value as JsonValue) : merge(old, value as JsonValue, inner, copies),
     );
   }
   return out;

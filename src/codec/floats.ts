@@ -3,9 +3,13 @@
  * tell them apart, so the request's literals are attached to it while it is validated.
  */
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import type { ParsedValue } from './json.ts';
+import { badRequest } from '../status/status.ts';
+import { type ParsedValue, REQUEST_LIMITS } from './json.ts';
+import { LONG_PATHS } from './limits.ts';
+import { LiteralCursor, type Literals } from './literals.ts';
 
-export type Literals = ParsedValue['literals'];
+export type { Literals };
+
 type Key = string | number;
 type Marks = Map<object, Set<Key>>;
 
@@ -25,15 +29,18 @@ export function withFloats<T>(
   old: JsonObject | undefined,
   validate: () => T,
 ): T {
-  if (literals === undefined || literals.size === 0) return validate();
+  const root = LiteralCursor.of(literals);
+  if (root === undefined) return validate();
   const found: Marks = new Map();
-  const visit = (parent: object, key: Key, value: JsonValue | undefined, path: string): void => {
-    if (Array.isArray(value)) for (const [i, item] of value.entries()) visit(value, i, item, `${path}[${i}]`);
-    else if (isObject(value)) for (const name of Object.keys(value)) visit(value, name, value[name], `${path}.${name}`);
-    else if (Number.isSafeInteger(value) && path.length <= MAX_PATH && Number(literals.get(path)) === value)
+  const visit = (parent: object, key: Key, value: JsonValue | undefined, above: LiteralCursor): void => {
+    const here = above.child(key);
+    if (here === undefined) return;
+    if (Array.isArray(value)) for (const [i, item] of value.entries()) visit(value, i, item, here);
+    else if (isObject(value)) for (const name of Object.keys(value)) visit(value, name, value[name], here);
+    else if (Number.isSafeInteger(value) && here.literalOf(value) !== undefined)
       found.set(parent, (found.get(parent) ?? new Set<Key>()).add(key));
   };
-  for (const [key, value] of Object.entries(object)) if (!deepEqual(value, old?.[key])) visit(object, key, value, key);
+  for (const [key, value] of Object.entries(object)) if (!deepEqual(value, old?.[key])) visit(object, key, value, root);
   marks = found;
   try {
     return validate();
@@ -42,9 +49,6 @@ export function withFloats<T>(
   }
 }
 
-/** Bounds the cost of look-ups in a body with many numbers under a huge key. */
-const MAX_PATH = 1024;
-
 /** The first literal that no float64 can hold. */
 export const overflowing = (literals: Literals): string | undefined =>
   [...literals.values()].find((literal) => !Number.isFinite(Number(literal)));
@@ -52,17 +56,24 @@ export const overflowing = (literals: Literals): string | undefined =>
 /** The literals of a JSON patch, by the paths that its operations write to. */
 export function jsonPatchLiterals({ value, literals }: ParsedValue): Literals {
   const moved = new Map<string, string>();
+  let characters = 0;
+  let [pointer, path] = ['', ''];
   for (const [at, literal] of literals) {
     const [, index, rest] = /^\[(\d+)\]\.value(.*)$/s.exec(at) ?? [];
     const operation = Array.isArray(value) ? value[Number(index)] : undefined;
     if (!isObject(operation) || operation.op === 'test') continue;
-    if (typeof operation.path !== 'string' || operation.path.length > MAX_PATH) continue;
-    const path = operation.path
-      .replace(/\/(\d+)(?=\/|$)/g, '[$1]')
-      .replaceAll('/', '.')
-      .replaceAll('~1', '/')
-      .replaceAll('~0', '~');
+    if (typeof operation.path !== 'string') continue;
+    characters += operation.path.length;
+    if (characters > REQUEST_LIMITS.pathCharacters) throw badRequest(`error decoding patch: ${LONG_PATHS}`);
+    if (operation.path !== pointer) [pointer, path] = [operation.path, pathOf(operation.path)];
     moved.set(`${path}${rest}`.slice(1), literal);
   }
   return moved;
 }
+
+const pathOf = (pointer: string): string =>
+  pointer
+    .replace(/\/(\d+)(?=\/|$)/g, '[$1]')
+    .replaceAll('/', '.')
+    .replaceAll('~1', '/')
+    .replaceAll('~0', '~');

@@ -1,13 +1,14 @@
 import { type JsonObject, type JsonValue, setKey } from '../api/object.ts';
-import { TOO_MANY_VALUES } from './limits.ts';
+import { LONG_PATHS, MAX_FINDINGS, TOO_MANY_VALUES } from './limits.ts';
+import type { Literals } from './literals.ts';
 
 /** A parsed body with what a plain tree cannot say. */
 export interface ParsedValue {
   value: JsonValue;
-  /** Paths of repeated keys in document order, for example `metadata.labels.a` or `spec.containers[0].name`. */
+  /** Paths of the first repeated keys in document order, for example `metadata.labels.a` or `spec.containers[0].name`. */
   duplicates: readonly string[];
   /** Number literals by path, where the value prints otherwise: `3.0`, `3e0`, `1.50`. Integer fields refuse these. */
-  literals: ReadonlyMap<string, string>;
+  literals: Literals;
   /** All entries, in document order, of the objects that repeat a key (`value` keeps the last of each). */
   entries: ReadonlyMap<JsonObject, readonly Entry[]>;
   /** Findings of a strict reading of YAML: `line 2: key "a" already set in map`. */
@@ -53,8 +54,8 @@ export class Parser {
   #values = 0;
   #at = 0;
   #depth = 0;
-  readonly #path: string[] = [];
-  readonly #duplicates: string[] = [];
+  readonly #path: (string | number)[] = [];
+  readonly #duplicates = new Set<string>();
   readonly #literals = new Map<string, string>();
   readonly #entries = new Map<JsonObject, Entry[]>();
 
@@ -69,7 +70,7 @@ export class Parser {
     if (this.#at < this.#text.length) this.#fail('after top-level value');
     return {
       value,
-      duplicates: this.#duplicates,
+      duplicates: [...this.#duplicates],
       literals: this.#literals,
       entries: this.#entries,
       strict: [],
@@ -108,8 +109,8 @@ export class Parser {
 
   #object(): JsonObject {
     const out: JsonObject = {};
-    const entries: Entry[] = [];
-    let repeated = false;
+    const keys: string[] = [];
+    let entries: Entry[] | undefined;
     this.#at++;
     this.#space();
     if (this.#text[this.#at] === '}') {
@@ -120,10 +121,11 @@ export class Parser {
       this.#space();
       if (this.#text[this.#at] !== '"') this.#fail('looking for beginning of object key string');
       const key = this.#string();
-      this.#path.push(this.#path.length === 0 ? key : `.${key}`);
+      this.#path.push(key);
       if (Object.hasOwn(out, key)) {
-        repeated = true;
-        this.#duplicates.push(this.#recordedPath());
+        entries ??= keys.map((earlier) => [earlier, out[earlier]!]);
+        const path = this.#recordedPath();
+        if (this.#duplicates.size < MAX_FINDINGS) this.#duplicates.add(path);
       }
       this.#space();
       if (this.#text[this.#at] !== ':') this.#fail('after object key');
@@ -131,14 +133,15 @@ export class Parser {
       const value = this.#value();
       this.#path.pop();
       setKey(out, key, value);
-      entries.push([key, value]);
+      if (entries === undefined) keys.push(key);
+      else entries.push([key, value]);
       this.#space();
       const c = this.#text[this.#at];
       if (c !== ',' && c !== '}') this.#fail('after object key:value pair');
       this.#at++;
       if (c === '}') break;
     }
-    if (repeated) this.#entries.set(out, entries);
+    if (entries !== undefined) this.#entries.set(out, entries);
     return out;
   }
 
@@ -151,14 +154,15 @@ export class Parser {
       return out;
     }
     for (;;) {
-      this.#path.push(`[${out.length}]`);
+      this.#path.push(out.length);
       out.push(this.#value());
       this.#path.pop();
       this.#space();
       const c = this.#text[this.#at];
       if (c !== ',' && c !== ']') this.#fail('after array element');
       this.#at++;
-      if (c === ']') return out;
+      // A copy has no spare slots, of which a short list would keep 16.
+      if (c === ']') return out.slice();
     }
   }
 
@@ -221,6 +225,8 @@ export class Parser {
     const value = Number(literal);
     if (INTEGER.test(literal)) {
       if (Number.isSafeInteger(value)) return value + 0; // An integer has no negative zero.
+      // BigInt takes more than linear time.
+      if (Math.abs(value) > 2 ** 63) return this.#keep(literal, value);
       const exact = BigInt(literal);
       return exact >= -(2n ** 63n) && exact < 2n ** 63n ? exact : this.#keep(literal, value);
     }
@@ -233,10 +239,12 @@ export class Parser {
   }
 
   #recordedPath(): string {
-    const path = this.#path.join('');
+    const path = this.#path
+      .map((step, i) => (typeof step === 'number' ? `[${step}]` : i === 0 ? step : `.${step}`))
+      .join('');
     this.#pathCharacters += path.length;
     if (this.#pathCharacters > this.#limits.pathCharacters) {
-      throw new JsonSyntaxError('too many duplicate keys or non-canonical numbers (such as 1.0) under long paths');
+      throw new JsonSyntaxError(LONG_PATHS);
     }
     return path;
   }

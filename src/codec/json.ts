@@ -1,7 +1,10 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, rawJSON, setKey, WrittenNumber } from '../api/object.ts';
+import { byteString } from '../util/base64.ts';
+import { levelsToIndent } from './indentation.ts';
 import { type Entry, endOfString, JsonSyntaxError, type Limits, type ParsedValue, Parser } from './json-parser.ts';
 import { MAX_VALUES } from './limits.ts';
+import { LiteralCursor } from './literals.ts';
 import { decodeUtf8 } from './utf8.ts';
 
 export { type Entry, JsonSyntaxError, type ParsedValue };
@@ -33,10 +36,11 @@ export function parseJson(source: string | Uint8Array, limits: Limits = REQUEST_
   try {
     return new Parser(text, limits).parse();
   } catch (error) {
-    if (!(error instanceof JsonSyntaxError) || (typeof source === 'string' && ASCII.test(source))) throw error;
+    if (!(error instanceof JsonSyntaxError) || !error.message.startsWith('invalid character') || ASCII.test(text))
+      throw error;
     // Go looks at bytes: outside ASCII it names the first one of a character.
     const bytes = typeof source === 'string' ? new TextEncoder().encode(source) : source;
-    return new Parser(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''), limits).parse();
+    return new Parser(byteString(bytes), limits).parse();
   }
 }
 
@@ -68,29 +72,41 @@ const SURROGATE = /\\u[dD]/;
 /** The tree of JSON text whose numbers are to be given back as they were written. Throws {@link JsonSyntaxError}. */
 export function parseRawJson(text: string, limits: Limits = STORED_LIMITS): JsonValue {
   const { value, literals } = parseJson(text, limits);
-  return asWritten(value, literals, '');
+  return asWritten(value, LiteralCursor.of(literals));
 }
 
-/** A part of a parsed tree, at `path`, with its numbers as they were written. */
-export function asWritten(value: JsonValue, literals: ParsedValue['literals'], path: string): JsonValue {
-  if (literals.size === 0) return value;
-  if (Array.isArray(value)) return value.map((item, i) => asWritten(item, literals, `${path}[${i}]`));
+/** A part of a parsed tree with its numbers as they were written. Shares the parts that have no literals. */
+export function asWritten(value: JsonValue, literals: LiteralCursor | undefined): JsonValue {
+  if (literals === undefined) return value;
+  if (Array.isArray(value)) return value.map((item, i) => asWritten(item, literals.child(i)));
   if (isObject(value)) {
     const out: JsonObject = {};
-    for (const key of Object.keys(value)) {
-      setKey(out, key, asWritten(value[key] ?? null, literals, path === '' ? key : `${path}.${key}`));
-    }
+    for (const key of Object.keys(value)) setKey(out, key, asWritten(value[key] ?? null, literals.child(key)));
     return out;
   }
-  const literal = typeof value === 'number' ? literals.get(path) : undefined;
-  return literal === undefined || Number(literal) !== value
-    ? value
-    : (new WrittenNumber(literal) as unknown as JsonValue);
+  const literal = literals.literalOf(value);
+  return literal === undefined ? value : (new WrittenNumber(literal) as unknown as JsonValue);
 }
 
 /** JSON text; `pretty`: two spaces, as curl and browsers get it. Neither ends in a newline. */
 export function stringifyJson(value: JsonValue, pretty = false): string {
-  return escapeHtml(jsonText(value, pretty ? 2 : undefined));
+  if (!pretty) return escapeHtml(jsonText(value));
+  const levels = levelsToIndent(value, 'json');
+  return escapeHtml(levels === Infinity ? jsonText(value, 2) : partlyIndented(value, levels, '\n'));
+}
+
+function partlyIndented(value: JsonValue, levels: number, newline: string): string {
+  if (levels === 0 || typeof value !== 'object' || value === null) return jsonText(value);
+  const inner = `${newline}  `;
+  const isList = Array.isArray(value);
+  const lines = Object.entries(value)
+    .filter(([, member]) => member !== undefined)
+    .map(
+      ([key, member]) =>
+        inner + (isList ? '' : `${JSON.stringify(key)}: `) + partlyIndented(member!, levels - 1, inner),
+    );
+  const body = lines.length === 0 ? '' : lines.join(',') + newline;
+  return isList ? `[${body}]` : `{${body}}`;
 }
 
 /** `JSON.stringify` that also writes bigint. */
@@ -105,11 +121,17 @@ export function jsonText(value: JsonValue, indent?: number): string {
 
 /** JSON text with the characters escaped that Go escapes for the sake of HTML. */
 export function escapeHtml(text: string): string {
-  return HTML.test(text) ? text.replace(EVERY_HTML, hexEscape) : text;
+  // A replacer function would allocate for each match.
+  return HTML.test(text) ? HTML_ESCAPES.reduce((out, [pattern, escaped]) => out.replace(pattern, escaped), text) : text;
 }
 const HTML = /[<>&\u2028\u2029]/;
-const EVERY_HTML = new RegExp(HTML, 'g');
-const hexEscape = (c: string): string => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`;
+const HTML_ESCAPES: readonly (readonly [RegExp, string])[] = [
+  [/</g, '\\u003c'],
+  [/>/g, '\\u003e'],
+  [/&/g, '\\u0026'],
+  [/\u2028/g, '\\u2028'],
+  [/\u2029/g, '\\u2029'],
+];
 
 function bigintAsRaw(_: string, value: unknown): unknown {
   return typeof value === 'bigint' ? rawJSON(String(value)) : value;

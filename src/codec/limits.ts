@@ -1,5 +1,6 @@
 /** Bounds on what a request may decode to. Time and memory follow the number of values, which bytes alone do not bound. */
 import type { JsonValue } from '../api/object.ts';
+import { requestEntityTooLarge, type StatusError } from '../status/status.ts';
 
 /** Twice what etcd takes, as upstream. */
 export const MAX_BODY_BYTES: number = 3 * 1024 * 1024;
@@ -7,8 +8,28 @@ export const MAX_BODY_BYTES: number = 3 * 1024 * 1024;
 export const MAX_VALUES = 200_000;
 export const TOO_MANY_VALUES = `exceeded the limit of ${MAX_VALUES} values (maps, lists and scalars)`;
 
+export const LONG_PATHS = 'too many duplicate keys or non-canonical numbers (such as 1.0) under long paths';
 /** Unknown and repeated fields that are reported, as upstream. */
 export const MAX_FINDINGS = 100;
+/** Characters of a path in such a report. */
+export const MAX_SHOWN_PATH = 1024;
+
+/** Counts the values that one decoding makes. */
+export class ValueBudget {
+  readonly #error: new (
+    message: string,
+  ) => Error;
+  #left = MAX_VALUES;
+
+  constructor(error: new (message: string) => Error) {
+    this.#error = error;
+  }
+
+  spend(values = 1): void {
+    this.#left -= values;
+    if (this.#left < 0) throw new this.#error(TOO_MANY_VALUES);
+  }
+}
 
 export interface TreeSize {
   values: number;
@@ -36,3 +57,16 @@ export function treeSize(root: JsonValue): TreeSize {
   }
   return size;
 }
+
+/** Room for a finalizer, a deletion timestamp or a manager on an object that was stored before there was a limit. */
+const SLACK = 1_000;
+
+export function gainsTooManyValues(object: JsonValue, old: JsonValue | undefined): boolean {
+  const { values } = treeSize(object);
+  if (values < MAX_VALUES) return false;
+  const before = old === undefined ? 0 : treeSize(old).values;
+  return before < MAX_VALUES || values > before + SLACK;
+}
+
+export const tooManyValues = (): StatusError =>
+  requestEntityTooLarge(`Request entity too large: the object ${TOO_MANY_VALUES}`);

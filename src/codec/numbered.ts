@@ -1,4 +1,5 @@
 import type { KubeObject } from '../api/object.ts';
+import { clampedBigInt } from '../util/go-numbers.ts';
 
 /** Annotations of apps/v1 that upstream keeps as 64-bit integers, by kind. */
 const annotations: ReadonlyMap<string, { key: string; optional: boolean }> = new Map([
@@ -20,7 +21,7 @@ export function numberFault(groupVersion: string, kind: string, { metadata }: Ku
     else delete metadata.annotations;
     return undefined;
   }
-  const value = /^[-+]?\d+$/.test(given) ? BigInt(given.replace(/^\+/, '')) : undefined;
+  const value = /^[-+]?\d+$/.test(given) ? clampedBigInt(given) : undefined;
   if (value !== undefined && BigInt.asIntN(64, value) === value) {
     metadata.annotations = { ...metadata.annotations, [found.key]: String(value) };
     return undefined;

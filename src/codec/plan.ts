@@ -9,6 +9,7 @@ import { definition, definitionName } from '../api/schema.ts';
 import { isCustom, RAW_EXTENSION } from './custom.ts';
 import fieldOrder from './fieldorder.json';
 import goTypes from './gotypes.json';
+import type { ValueBudget } from './limits.ts';
 
 export type Scalar = 'string' | 'bool' | 'int32' | 'int64' | 'double' | 'bytes';
 
@@ -259,16 +260,16 @@ export function goType(f: Field, element = false): string {
 
 /**
  * Builds the JSON object of a message from its values by position in `fields`; what is always written and absent
- * gets its zero.
+ * gets its zero, which counts against `budget`.
  */
-export function assemble(plan: Message, values: readonly (JsonValue | undefined)[]): JsonObject {
+export function assemble(plan: Message, values: readonly (JsonValue | undefined)[], budget?: ValueBudget): JsonObject {
   const out: JsonObject = {};
   const { fields } = plan;
   for (let i = 0; i < fields.length; i++) {
     const f = fields[i] as Field;
     const value = values[i];
     if (value !== undefined) out[f.name] = value;
-    else if (f.always) out[f.name] = zero(f);
+    else if (f.always) out[f.name] = zero(f, budget);
   }
   return out;
 }
@@ -280,15 +281,16 @@ const CUSTOM_ZEROES: ReadonlyMap<string, JsonValue> = new Map<string, JsonValue>
 ]);
 
 /** JSON of a field's Go zero value. */
-export function zero(f: Field): JsonValue {
+export function zero(f: Field, budget?: ValueBudget): JsonValue {
+  budget?.spend();
   if (f.pointer || f.label !== 'one' || f.scalar === 'bytes') return null;
-  return zeroElement(f);
+  return zeroElement(f, budget);
 }
 
 /** JSON of the zero value of a field's element type. */
-export function zeroElement(f: Field): JsonValue {
+export function zeroElement(f: Field, budget?: ValueBudget): JsonValue {
   if (f.scalar !== undefined) return SCALAR_ZEROES[f.scalar];
   const plan = message(f.type);
   if (plan.custom) return CUSTOM_ZEROES.get(f.type) ?? null;
-  return plan.wraps ? null : assemble(plan, []);
+  return plan.wraps ? null : assemble(plan, [], budget);
 }

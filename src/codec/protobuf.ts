@@ -4,6 +4,7 @@ import { fromBase64, toBase64 } from '../util/base64.ts';
 import { throughJson } from '../util/go-numbers.ts';
 import { RAW_EXTENSION } from './custom.ts';
 import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from './json.ts';
+import { treeSize } from './limits.ts';
 import type { Field, Message } from './plan.ts';
 import { assemble, message, messageName, zeroElement } from './plan.ts';
 import { MAGIC, writeEnvelope, writeWatchFrame } from './protobuf-envelope.ts';
@@ -64,12 +65,12 @@ export function messageOf(groupVersion: string, kind: string): Message {
 
 /**
  * Opens the envelope and decodes the message; what the envelope leaves out of its type is as in `expected`. Throws
- * {@link ProtobufError}. `depth`: how many messages enclose an embedded envelope.
+ * {@link ProtobufError}. `outer`: the message that encloses an embedded envelope.
  */
 export function decodeProtobuf(
   bytes: Uint8Array,
   expected: TypeName = { groupVersion: '', kind: '' },
-  depth = 0,
+  outer?: Reader,
 ): ProtobufObject {
   if (bytes.length === 0) throw new ProtobufError('empty data');
   if (MAGIC.some((b, i) => bytes[i] !== b)) {
@@ -78,20 +79,23 @@ export function decodeProtobuf(
     );
   }
   if (bytes.length === MAGIC.length) throw new ProtobufError('empty body');
-  const envelope = refusing(undefined, () => open(new Reader(bytes, MAGIC.length, bytes.length, depth)));
+  const envelope = refusing(undefined, () =>
+    open(new Reader(bytes, MAGIC.length, bytes.length, outer && outer.depth + 1, outer?.values)),
+  );
   const { groupVersion, kind } = typeWithin(envelope, expected);
   const name = messageName(groupVersion, kind);
   if (name === undefined) {
     const why = `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(groupVersion)} in scheme "pkg/runtime/scheme.go:111"`;
     throw new ProtobufError(why, { groupVersion, kind });
   }
-  const read = () => assemble(message(name), readMessage(envelope.raw, message(name)));
+  const read = () => assemble(message(name), readMessage(envelope.raw, message(name)), envelope.raw.values);
   const object = refusing({ groupVersion, kind }, read) as KubeObject;
   return { groupVersion, kind, object: { kind, apiVersion: groupVersion, ...object } };
 }
 
 function typeWithin({ groupVersion, kind }: TypeName, expected: TypeName): TypeName {
-  const named = /^[^/]*\/?[^/]+$/.test(groupVersion);
+  const slash = groupVersion.indexOf('/');
+  const named = slash < groupVersion.length - 1 && slash === groupVersion.lastIndexOf('/');
   return { groupVersion: named ? groupVersion : expected.groupVersion, kind: kind || expected.kind };
 }
 
@@ -231,13 +235,17 @@ function readMessage(reader: Reader, plan: Message): (JsonValue | undefined)[] {
       const entries = maps.get(position) ?? [];
       maps.set(position, entries);
       entries.push(readEntry(reader, f));
-    } else values[position] = present(f, readElement(reader, f));
+    } else {
+      values[position] = present(f, readElement(reader, f));
+      if (f.scalar !== undefined && values[position] !== undefined) reader.values.spend();
+    }
   }
   for (const [position, entries] of maps) values[position] = sortedMap(entries);
   return values;
 }
 
 function readInline(reader: Reader, f: Field, position: number, values: (JsonValue | undefined)[]): void {
+  reader.values.spend();
   const inner = readMessage(reader.message(), message(f.type));
   for (let i = 0; i < inner.length; i++) if (inner[i] !== undefined) values[position + i] = inner[i];
 }
@@ -284,10 +292,13 @@ function readEntry(reader: Reader, f: Field): [string, JsonValue] {
     else entry.skip(tag % 8);
   }
   if (f.resources && typeof value === 'string') value = canonicalResource(value);
-  return [key, value ?? zeroElement(f)];
+  if (value === undefined) reader.values.spend();
+  return [key, value ?? zeroElement(f, reader.values)];
 }
 
 function readElement(reader: Reader, f: Field): JsonValue {
+  // Go writes all the scalar fields of a struct, also the empty ones, which JSON leaves out.
+  if (f.label !== 'one' || f.scalar === undefined) reader.values.spend();
   switch (f.scalar) {
     case 'string':
       return reader.string();
@@ -309,7 +320,7 @@ function readElement(reader: Reader, f: Field): JsonValue {
 function readContent(reader: Reader, plan: Message): JsonValue {
   const custom = customs.get(plan.name);
   if (custom !== undefined) return custom.read(reader, plan);
-  if (!plan.wraps) return assemble(plan, readMessage(reader, plan));
+  if (!plan.wraps) return assemble(plan, readMessage(reader, plan), reader.values);
   const items: JsonValue[] = [];
   while (!reader.done) {
     reader.varint();
@@ -330,8 +341,11 @@ const rawJsonWire = (parse: (text: string) => JsonValue): CustomWire => ({
     fieldsOf(reader, {
       1: () => {
         const bytes = reader.bytes();
-        if (MAGIC.every((b, i) => bytes[i] === b)) value = decodeProtobuf(bytes, undefined, reader.depth + 1).object;
-        else if (bytes.length > 0) value = parse(decoder.decode(bytes));
+        if (MAGIC.every((b, i) => bytes[i] === b)) value = decodeProtobuf(bytes, undefined, reader).object;
+        else if (bytes.length > 0) {
+          value = parse(decoder.decode(bytes));
+          reader.values.spend(treeSize(value).values);
+        }
       },
     });
     return value;

@@ -1,10 +1,11 @@
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { EmptyList, omitEmpty } from '../api/object.ts';
 import { quote } from '../status/status.ts';
-import { DecodeError, Decoder, MAX_FINDINGS } from './decoder.ts';
+import { DecodeError, Decoder } from './decoder.ts';
 import { type Literals, overflowing } from './floats.ts';
 import type { ParsedValue } from './json.ts';
 import { plainValue } from './json.ts';
+import { MAX_FINDINGS } from './limits.ts';
 import { numberFault } from './numbered.ts';
 import { message, messageName } from './plan.ts';
 
@@ -45,7 +46,7 @@ export function decodeTyped(parsed: ParsedValue, groupVersion: string, kind: str
 export function restoreTyped(value: JsonObject, groupVersion: string, kind: string): Decoded {
   const name = messageName(groupVersion, kind);
   if (name === undefined) throw new TypeError(`no type for ${groupVersion} ${kind}`);
-  const decoder = new Decoder(plainValue(null), [], true);
+  const decoder = new Decoder(plainValue(null), { restoring: true });
   const object = decoder.struct(message(name), value) as KubeObject;
   return { object: { ...object, apiVersion: groupVersion, kind }, strict: decoder.findings.sort() };
 }
@@ -62,7 +63,7 @@ export function isTyped(groupVersion: string, kind: string): boolean {
 export function decodeUntyped(parsed: ParsedValue): Decoded {
   const value = parsed.value as JsonObject;
   refuseOverflow(parsed);
-  const decoder = new Decoder({ ...parsed, entries: new Map() }, ['metadata']);
+  const decoder = new Decoder({ ...parsed, entries: new Map() }, { at: 'metadata' });
   const metadata = omitEmpty(decoder.struct(message(OBJECT_META), value.metadata ?? {}));
   const duplicates = parsed.duplicates.map((path) => `duplicate field ${quote(path)}`);
   const strict = [...new Set([...parsed.strict, ...duplicates, ...decoder.findings])].slice(0, MAX_FINDINGS);

@@ -1,4 +1,5 @@
 /** Protocol buffers wire format: a writer that fills its buffer from the end, and a reader. */
+import { ValueBudget } from './limits.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
@@ -166,10 +167,13 @@ export class Reader {
   readonly end: number;
   /** How many messages enclose this one. */
   readonly depth: number;
+  /** Shared with the enclosing messages. */
+  readonly values: ValueBudget;
 
-  constructor(bytes: Uint8Array, start = 0, end = bytes.length, depth = 0) {
+  constructor(bytes: Uint8Array, start = 0, end = bytes.length, depth = 0, values = new ValueBudget(WireError)) {
     if (depth > MAX_MESSAGE_DEPTH) throw new WireError(`proto: exceeded max depth of ${MAX_MESSAGE_DEPTH}`);
     this.depth = depth;
+    this.values = values;
     this.#bytes = bytes;
     this.#at = start;
     this.end = end;
@@ -220,7 +224,7 @@ export class Reader {
   message(): Reader {
     const length = this.varint();
     const at = this.#take(length);
-    return new Reader(this.#bytes, at, at + length, this.depth + 1);
+    return new Reader(this.#bytes, at, at + length, this.depth + 1, this.values);
   }
 
   string(): string {

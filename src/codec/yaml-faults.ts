@@ -1,17 +1,12 @@
 import type { JsonValue } from '../api/object.ts';
+import { goSyntaxStyle, render } from './render.ts';
 import { sequenceAt } from './utf8.ts';
 
 /** Malformed YAML; the message is of upstream's form (`yaml: line 2: …`). */
 export class YamlSyntaxError extends Error {}
 
 /** A value as Go writes it in its own syntax, where what YAML gave is untyped. */
-export function goSyntax(value: JsonValue): string {
-  if (value === null) return 'interface {}(nil)';
-  if (Array.isArray(value)) return `[]interface {}{${value.map(goSyntax).join(', ')}}`;
-  if (typeof value !== 'object') return typeof value === 'string' ? JSON.stringify(value) : String(value);
-  const members = Object.entries(value).map(([key, member]) => `${JSON.stringify(key)}:${goSyntax(member ?? null)}`);
-  return `map[interface {}]interface {}{${members.join(', ')}}`;
-}
+export const goSyntax = (value: JsonValue): string => render(value, goSyntaxStyle('interface {}'));
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it looks for
 const UNPRINTABLE = /[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ufffe\uffff]/;

@@ -1,47 +1,61 @@
 import { isObject, type JsonObject, type JsonValue, WrittenNumber } from '../api/object.ts';
 import { floatText } from '../util/go-numbers.ts';
+import { levelsToIndent, YAML_WIDTH as WIDTH } from './indentation.ts';
+import { render, type Style } from './render.ts';
+import { TextBuilder } from './text-builder.ts';
+import { utf8Length } from './utf8.ts';
 import { readsAsText } from './yaml-scalars.ts';
 
-const WIDTH = 80;
 /** Longer keys are written as complex ones. */
 const MAX_SIMPLE_KEY_BYTES = 128;
 
 /** YAML with sorted keys, as sigs.k8s.io/yaml prints it: two spaces, lists not indented, text folded at 80 columns. */
 export function stringifyYaml(value: JsonValue): string {
-  const lines: string[] = [];
-  block(value, 0, '', lines);
-  return `${lines.join('\n')}\n`;
+  const out = new TextBuilder();
+  block(value, 0, '', levelsToIndent(value, 'yaml'), out);
+  return out.toString();
 }
 
-/** Appends a value whose first line begins with `lead`; what follows it is indented by `indent`. */
-function block(value: JsonValue, indent: number, lead: string, lines: string[]): void {
-  if (Array.isArray(value) && value.length > 0) {
-    for (const [i, item] of value.entries()) block(item, indent + 2, `${i === 0 ? lead : pad(indent)}- `, lines);
-  } else if (isMap(value) && Object.keys(value).length > 0) {
-    let first = true;
-    for (const key of Object.keys(value).sort(compareKeys)) {
-      const item = value[key];
-      if (item === undefined) continue;
-      member(key, item, indent, first ? lead : pad(indent), lines);
-      first = false;
-    }
-  } else lines.push(`${lead}${scalar(value, indent, width(lead))}`);
+const FLOW: Style = {
+  list: ['[', ']'],
+  map: ['{', '}'],
+  separator: ', ',
+  key: (name) => `${utf8Length(name) > MAX_SIMPLE_KEY_BYTES ? '? ' : ''}${doubleQuoted(name, 0, 0, false)}: `,
+  scalar: (value) => (typeof value === 'string' ? doubleQuoted(value, 0, 0, false) : scalar(value, 0, 0)),
+};
+
+/** Appends a value whose first line begins with `lead`; what follows it is indented by `indent`, for `levels` more levels. */
+function block(value: JsonValue, indent: number, lead: string, levels: number, out: TextBuilder): void {
+  const keys = isMap(value) ? Object.keys(value).filter((key) => value[key] !== undefined) : [];
+  if (!(keys.length > 0 || (Array.isArray(value) && value.length > 0)))
+    out.add(`${lead}${scalar(value, indent, lead.length)}\n`);
+  else if (levels === 0) out.add(`${lead}${render(value, FLOW)}\n`);
+  else if (Array.isArray(value)) {
+    const dash = `${pad(indent)}- `;
+    for (let i = 0; i < value.length; i++) block(value[i]!, indent + 2, i === 0 ? `${lead}- ` : dash, levels - 1, out);
+  } else {
+    const spaces = pad(indent);
+    for (const [i, key] of keys.sort(compareKeys).entries())
+      member(key, (value as JsonObject)[key]!, indent, i === 0 ? lead : spaces, levels - 1, out);
+  }
 }
 
-function member(key: string, value: JsonValue, indent: number, lead: string, lines: string[]): void {
+function member(key: string, value: JsonValue, indent: number, lead: string, levels: number, out: TextBuilder): void {
   const name = text(key, 0, 0, true);
   let start = `${lead}${name}:`;
   if (key.includes('\n') || utf8Length(key) > MAX_SIMPLE_KEY_BYTES) {
-    lines.push(`${lead}? ${name}`);
+    out.add(`${lead}? ${name}\n`);
     start = `${pad(indent)}:`;
   }
-  if (Array.isArray(value) && value.length > 0) {
-    lines.push(start);
-    block(value, indent, pad(indent), lines);
-  } else if (isMap(value) && Object.keys(value).length > 0) {
-    lines.push(start);
-    block(value, indent + 2, pad(indent + 2), lines);
-  } else lines.push(`${start} ${scalar(value, indent + 2, width(start) + 1)}`);
+  const isList = Array.isArray(value) && value.length > 0;
+  if (!isList && !(isMap(value) && Object.keys(value).length > 0))
+    out.add(`${start} ${scalar(value, indent + 2, start.length + 1)}\n`);
+  else if (levels === 0) out.add(`${start} ${render(value, FLOW)}\n`);
+  else {
+    const inner = isList ? indent : indent + 2;
+    out.add(`${start}\n`);
+    block(value, inner, pad(inner), levels, out);
+  }
 }
 
 /** A scalar or empty collection that begins at `column`; further lines are indented by `indent`. */
@@ -79,28 +93,32 @@ function text(value: string, indent: number, column: number, key: boolean): stri
 /** Breaks at single spaces past the width; quoted text never at its first or last character. */
 function fold(value: string, indent: number, column: number, allowed: boolean, quoted: boolean): string {
   if (!allowed || column + value.length <= WIDTH || !value.includes(' ')) return value;
-  let out = '';
-  let at = column;
-  const characters = [...value];
-  for (const [i, c] of characters.entries()) {
-    const lone = c === ' ' && characters[i - 1] !== ' ' && characters[i + 1] !== ' ';
-    if (lone && at > WIDTH && (!quoted || (i > 0 && i < characters.length - 1))) {
-      out += `\n${pad(indent)}`;
+  const out = new TextBuilder();
+  let from = 0;
+  for (let i = 0, at = column; i < value.length; i++) {
+    const lone = value[i] === ' ' && value[i - 1] !== ' ' && value[i + 1] !== ' ';
+    if (lone && at > WIDTH && (!quoted || (i > 0 && i < value.length - 1))) {
+      out.add(`${value.slice(from, i)}\n${pad(indent)}`);
+      from = i + 1;
       at = indent;
-    } else {
-      out += c;
-      at++;
-    }
+    } else at++;
   }
-  return out;
+  return out.toString() + value.slice(from);
 }
 
 function literal(value: string, indent: number): string {
   const hint = /^[ \n]/.test(value) ? '2' : '';
   const chomp = !value.endsWith('\n') ? '-' : value === '\n' || value.endsWith('\n\n') ? '+' : '';
   const body = value.endsWith('\n') ? value.slice(0, -1) : value;
-  const lines = body.split('\n').map((line) => (line === '' ? '' : pad(indent) + line));
-  return [`|${hint}${chomp}`, ...lines].join('\n');
+  const out = new TextBuilder();
+  const newline = `\n${pad(indent)}`;
+  for (let from = 0; from <= body.length; ) {
+    const found = body.indexOf('\n', from);
+    const end = found < 0 ? body.length : found;
+    out.add(end === from ? '\n' : newline + body.slice(from, end));
+    from = end + 1;
+  }
+  return `|${hint}${chomp}${out}`;
 }
 
 const ESCAPES: ReadonlyMap<number, string> = new Map([
@@ -121,23 +139,25 @@ const ESCAPES: ReadonlyMap<number, string> = new Map([
 ]);
 
 function doubleQuoted(value: string, indent: number, column: number, allowed: boolean): string {
-  let out = '"';
-  let at = column + 1;
-  let spaces = false;
-  const characters = [...value];
-  for (const [i, c] of characters.entries()) {
-    if (allowed && c === ' ' && !spaces && at > WIDTH && i > 0 && i < characters.length - 1) {
-      out += `\n${pad(indent)}${characters[i + 1] === ' ' ? '\\' : ''}`;
-      at = indent + (characters[i + 1] === ' ' ? 1 : 0);
-    } else {
-      const shown =
-        c === '"' || c === '\\' || c === '\n' || UNPRINTABLE.test(c) ? escaped(c.codePointAt(0) as number) : c;
-      out += shown;
-      at += shown.length;
+  const out = new TextBuilder();
+  let from = 0;
+  for (let i = 0, at = column + 1; i < value.length; i++) {
+    const code = value.codePointAt(i)!;
+    const isBreak = allowed && code === 0x20 && at > WIDTH && i > 0 && i < value.length - 1 && value[i - 1] !== ' ';
+    const isPlain =
+      code >= 0x20 && code < 0x7f ? code !== 0x22 && code !== 0x5c : code !== 0x0a && !UNPRINTABLE.test(value[i]!);
+    if (!isBreak && isPlain) {
+      at++;
+      continue;
     }
-    spaces = c === ' ';
+    const shown = isBreak ? `\n${pad(indent)}${value[i + 1] === ' ' ? '\\' : ''}` : escaped(code);
+    out.add(value.slice(from, i));
+    out.add(shown);
+    at = isBreak ? shown.length - 1 : at + shown.length;
+    if (code > 0xffff) i++;
+    from = i + 1;
   }
-  return `${out}"`;
+  return `"${out}${value.slice(from)}"`;
 }
 
 function escaped(code: number): string {
@@ -152,49 +172,44 @@ function pad(indent: number): string {
   return ' '.repeat(indent);
 }
 
-function width(line: string): number {
-  return [...line].length;
-}
-
-function utf8Length(value: string): number {
-  return new TextEncoder().encode(value).length;
-}
-
 function isMap(value: JsonValue): value is JsonObject {
   return isObject(value) && !(value instanceof WrittenNumber);
 }
 
-const LETTER = /\p{L}/u;
-const DIGIT = /\p{Nd}/u;
+const LETTER = /\p{L}/uy;
+const DIGIT = /\p{Nd}/uy;
+const DIGITS = /[0-9]{0,64}/y;
+
+function matchesAt(pattern: RegExp, text: string, at: number): boolean {
+  pattern.lastIndex = at;
+  return pattern.test(text);
+}
 
 /** go-yaml's order of keys: letters after everything else, runs of digits by their value. */
 function compareKeys(a: string, b: string): number {
-  const [x, y] = [[...a], [...b]];
-  for (let i = 0; i < x.length && i < y.length; i++) {
-    const [p, q] = [x[i] as string, y[i] as string];
-    if (p === q) continue;
-    const [pLetter, qLetter] = [LETTER.test(p), LETTER.test(q)];
-    if (pLetter !== qLetter) return qLetter ? -1 : 1;
-    return (pLetter ? 0 : compareNumbers(x, y, i)) || (p.codePointAt(0) as number) - (q.codePointAt(0) as number);
-  }
-  return x.length - y.length;
+  const length = Math.min(a.length, b.length);
+  let i = 0;
+  while (i < length && a.charCodeAt(i) === b.charCodeAt(i)) i++;
+  if (i === length) return a.length - b.length;
+  if (i > 0 && a.codePointAt(i - 1)! > 0xffff) i--;
+  const isLetter = matchesAt(LETTER, a, i);
+  if (isLetter !== matchesAt(LETTER, b, i)) return isLetter ? 1 : -1;
+  return (isLetter ? 0 : compareNumbers(a, b, i)) || a.codePointAt(i)! - b.codePointAt(i)!;
 }
 
-function compareNumbers(x: string[], y: string[], at: number): number {
+function compareNumbers(a: string, b: string, at: number): number {
   // A zero inside a number counts by its place: 10 and 1 differ there, 01 and 1 do not.
   let inside = false;
-  if (x[at] === '0' || y[at] === '0') {
-    for (let j = at - 1; j >= 0 && DIGIT.test(x[j] as string); j--) inside ||= x[j] !== '0';
+  if (a[at] === '0' || b[at] === '0') {
+    for (let j = at - 1; j >= 0 && !inside && matchesAt(DIGIT, a, j); j--) inside = a[j] !== '0';
   }
-  const [p, q] = [digitsFrom(x, at), digitsFrom(y, at)];
-  const lead = inside ? '1' : '0';
-  const difference = BigInt(lead + p) - BigInt(lead + q);
-  if (difference !== 0n) return difference < 0n ? -1 : 1;
-  return p.length - q.length;
+  const [p, q] = [digitsFrom(a, at), digitsFrom(b, at)];
+  const [x, y] = inside ? [p, q] : [p.replace(/^0+/, ''), q.replace(/^0+/, '')];
+  return x.length - y.length || (x < y ? -1 : x > y ? 1 : p.length - q.length);
 }
 
-function digitsFrom(characters: string[], at: number): string {
-  let end = at;
-  while (end < characters.length && /[0-9]/.test(characters[end] as string)) end++;
-  return characters.slice(at, end).join('');
+/** Go's sum overflows at 19 digits. Stopping soon after keeps one long key from slowing each comparison. */
+function digitsFrom(text: string, at: number): string {
+  matchesAt(DIGITS, text, at);
+  return text.slice(at, DIGITS.lastIndex);
 }

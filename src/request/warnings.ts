@@ -7,14 +7,16 @@ const ITEM = 256;
 const CONTROLS = /[\u0000-\u001f\u007f]/g;
 const quoted = (text: string) => `299 - "${text.replace(/["\\]/g, '\\$&').replace(CONTROLS, '')}"`;
 
+const characters = (text: string, most: number): string[] => [...text.slice(0, 2 * most)].slice(0, most);
+
 /** The values of the Warning headers that tell these texts (RFC 7234): each once, cut when they are too long together. */
 export function warningHeaders(texts: readonly string[]): string[] {
   const unique = [...new Set(texts)].filter((text) => text !== '');
-  const total = unique.reduce((sum, text) => sum + [...text].length, 0);
+  const total = unique.reduce((sum, text) => (sum > TOTAL ? sum : sum + characters(text, TOTAL + 1).length), 0);
   const shown: string[] = [];
   let written = 0;
   for (const text of unique) {
-    const cut = total > TOTAL ? [...text].slice(0, ITEM).join('') : text;
+    const cut = total > TOTAL ? characters(text, ITEM).join('') : text;
     if (written >= TOTAL) break;
     written += [...cut].length;
     shown.push(quoted(cut));

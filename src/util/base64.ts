@@ -1,11 +1,16 @@
 const CHUNK = 0x8000;
 
-/** Standard base64 with padding. */
-export function toBase64(bytes: Uint8Array): string {
+/** A character for each byte. */
+export function byteString(bytes: Uint8Array): string {
   let binary = '';
-  for (let i = 0; i < bytes.length; i += CHUNK) binary += String.fromCharCode(...bytes.subarray(i, i + CHUNK));
-  return btoa(binary);
+  // Spreading would go through an iterator.
+  for (let i = 0; i < bytes.length; i += CHUNK)
+    binary += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(i, i + CHUNK));
+  return binary;
 }
+
+/** Standard base64 with padding. */
+export const toBase64 = (bytes: Uint8Array): string => btoa(byteString(bytes));
 
 /** The bytes of valid standard base64. */
 export function fromBase64(text: string): Uint8Array {
@@ -17,7 +22,11 @@ export function fromBase64(text: string): Uint8Array {
 
 /** The first byte of padded base64 at which Go's decoder finds that it is none. */
 export function base64Fault(text: string): number {
-  const breaks = (from: number) => from + /^[\r\n]*/.exec(text.slice(from))![0].length;
+  const breaks = (from: number) => {
+    let end = from;
+    while (text[end] === '\r' || text[end] === '\n') end++;
+    return end;
+  };
   let digits = 0;
   let at = breaks(0);
   while (at < text.length && /[A-Za-z0-9+/]/.test(text[at]!)) {

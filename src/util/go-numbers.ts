@@ -32,12 +32,18 @@ export function floatText(value: number): string {
 export const numberText = (value: Numeric, isFloat = !isInt64(value)): string =>
   isFloat ? floatText(Number(value)) : String(value);
 
+/** Decimal digits with an optional sign. Beyond ±2^65 the result is that bound, since BigInt takes more than linear time. */
+export function clampedBigInt(digits: string): bigint {
+  const rough = Number(digits);
+  return Math.abs(rough) > 2 ** 65 ? BigInt(Math.sign(rough) * 2 ** 65) : BigInt(digits);
+}
+
 /** What is wrong with a text that should be an integer of so many bits, in the words of Go's strconv; undefined: nothing. */
 export function integerFault(text: string, bits: 16 | 32 | 64, unsigned = false): string | undefined {
   const name = unsigned ? 'ParseUint' : 'ParseInt';
   const fault = (why: string) => `strconv.${name}: parsing ${JSON.stringify(text)}: ${why}`;
   if (!(unsigned ? /^\d+$/ : /^[+-]?\d+$/).test(text)) return fault('invalid syntax');
   const limit = 2n ** BigInt(unsigned ? bits : bits - 1);
-  const number = BigInt(text.replace(/^\+/, ''));
+  const number = clampedBigInt(text);
   return number >= limit || (!unsigned && number < -limit) ? fault('value out of range') : undefined;
 }
