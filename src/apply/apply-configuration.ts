@@ -1,22 +1,23 @@
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { MAX_FINDINGS, MAX_SHOWN_PATH } from '../codec/limits.ts';
 import type { FieldType, KindType } from './kind-type.ts';
 import { mergeValues } from './merge-values.ts';
 import { typeErrors } from './type-errors.ts';
 
-/** Paths of atomic lists and maps that a configuration mentions. */
-function atomicPaths(type: FieldType, value: JsonValue, path: string): string[] {
-  const out: string[] = [];
+/** Adds the first paths of atomic lists and maps that a configuration mentions. */
+function atomicPaths(type: FieldType, value: JsonValue, path: string, out: string[]): string[] {
+  if (out.length >= MAX_FINDINGS) return out;
   if (isObject(value) && type.map !== undefined) {
-    if (type.map.atomic) out.push(path);
+    if (type.map.atomic) out.push(path.slice(0, MAX_SHOWN_PATH));
     for (const [key, child] of Object.entries(value)) {
       if (child === undefined) continue;
-      out.push(...atomicPaths(type.map.fields.get(key)?.type ?? type.map.element ?? {}, child, `${path}.${key}`));
+      atomicPaths(type.map.fields.get(key)?.type ?? type.map.element ?? {}, child, `${path}.${key}`, out);
     }
   }
   if (Array.isArray(value) && type.list !== undefined) {
     const { atomic, element } = type.list;
-    if (atomic) out.push(path);
-    for (const [i, item] of value.entries()) out.push(...atomicPaths(element, item, `${path}[${i}]`));
+    if (atomic) out.push(path.slice(0, MAX_SHOWN_PATH));
+    for (const [i, item] of value.entries()) atomicPaths(element, item, `${path}[${i}]`, out);
   }
   return out;
 }
@@ -31,7 +32,7 @@ export type Merged = { value: JsonObject } | { error: string };
 export function mergeConfiguration({ type }: KindType, object: KubeObject, configuration: JsonObject): Merged {
   const wrong = typeErrors(type, configuration);
   if (wrong !== undefined) return { error: `failed to convert patch object to typed object: ${wrong}` };
-  const atomic = atomicPaths(type, configuration, '');
+  const atomic = atomicPaths(type, configuration, '', []);
   if (atomic.length > 0) {
     const why = `may not mutate atomic arrays, maps or structs: ${atomic.join(', ')}`;
     return { error: `invalid ApplyConfiguration: ${why}` };

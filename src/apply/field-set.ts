@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { parseTree, stringifyJson } from '../codec/json.ts';
+import { parseJson, parseTree, REQUEST_LIMITS, stringifyJson } from '../codec/json.ts';
 import { compareText, unitRank } from '../util/go-strings.ts';
 
 /**
@@ -21,10 +21,17 @@ export const EMPTY_SET: FieldSet = Object.freeze({});
 /** A member with nothing below. The same value as {@link EMPTY_SET}, under the name of its other role. */
 export const LEAF = EMPTY_SET;
 
+/** `for…in` lists all the keys of a large object before its first turn, so the answer is kept for those. */
+const largeSets = new WeakSet<FieldSet>();
+const LARGE = 32;
+
 export function isEmptySet(set: FieldSet): boolean {
   if (set === EMPTY_SET) return true;
-  for (const _ in set) return false;
-  return true;
+  if (largeSets.has(set)) return false;
+  let size = 0;
+  for (const _ in set) if (++size === LARGE) break;
+  if (size === LARGE) largeSets.add(set);
+  return size === 0;
 }
 
 /** Whether the node of a path element says that the path itself is in the set. */
@@ -43,13 +50,7 @@ export const fieldElement = (name: string): string => `f:${name}`;
 
 /** The set of these paths, each a list of path elements. */
 export function setOf(paths: readonly (readonly string[])[]): FieldSet {
-  let out = EMPTY_SET;
-  for (const path of paths) {
-    let node = LEAF;
-    for (let i = path.length - 1; i >= 0; i--) node = { [path[i] ?? '']: node };
-    out = union(out, node);
-  }
-  return out;
+  return unionOfAll(paths.map((path) => path.reduceRight((node: FieldSet, element) => ({ [element]: node }), LEAF)));
 }
 
 /** Whether the set has the path. */
@@ -66,6 +67,25 @@ export function hasPath(set: FieldSet, path: readonly string[]): boolean {
 export function union(a: FieldSet, b: FieldSet): FieldSet {
   if (a === b || isEmptySet(b)) return a;
   return isEmptySet(a) ? b : join(a, b, false);
+}
+
+/** Paths that any set has. Repeated {@link union}s would copy the result for each set. */
+export function unionOfAll(sets: readonly FieldSet[]): FieldSet {
+  return sets.length > 2 ? joinAll(sets, false) : sets.reduce(union, EMPTY_SET);
+}
+
+function joinAll(nodes: readonly FieldSet[], member: boolean): FieldSet {
+  const out: MutableFieldSet = member ? { '.': LEAF } : {};
+  const shared = new Map<string, FieldSet[]>();
+  for (const node of nodes)
+    for (const element in node) {
+      if (element === '.') continue;
+      if (out[element] === undefined) out[element] = node[element]!;
+      else if (shared.has(element)) shared.get(element)!.push(node[element]!);
+      else shared.set(element, [out[element], node[element]!]);
+    }
+  for (const [element, below] of shared) out[element] = collapse(joinAll(below, below.some(isMember)));
+  return out;
 }
 
 function join(a: FieldSet, b: FieldSet, member: boolean): FieldSet {
@@ -142,12 +162,19 @@ function intersect(a: FieldSet, b: FieldSet, member: boolean): FieldSet | undefi
   return out ?? (member ? LEAF : undefined);
 }
 
-/** Calls `visit` with every path of the set in canonical order; members of a node come before what is below its siblings. */
+/**
+ * Calls `visit` with every path of the set in canonical order; members of a node come before what is below its siblings.
+ * The array is reused.
+ */
 export function eachPath(set: FieldSet, visit: (path: readonly string[]) => void): void {
   const path: string[] = [];
   const walk = (node: FieldSet) => {
     const elements = sortedElements(node);
-    for (const element of elements) if (isMember(node[element] as FieldSet)) visit([...path, element]);
+    for (const element of elements) {
+      path.push(element);
+      if (isMember(node[element] as FieldSet)) visit(path);
+      path.pop();
+    }
     for (const element of elements) {
       path.push(element);
       walk(node[element] as FieldSet);
@@ -157,10 +184,12 @@ export function eachPath(set: FieldSet, visit: (path: readonly string[]) => void
   walk(set);
 }
 
-const sortedElements = (node: FieldSet): string[] =>
-  Object.keys(node)
+function sortedElements(node: FieldSet): string[] {
+  const parsed: ParsedElements = new Map();
+  return Object.keys(node)
     .filter((element) => element !== '.')
-    .sort(compareElements);
+    .sort((a, b) => compareElements(a, b, parsed));
+}
 
 /** The set in the key order of `fieldsV1`: the mark, fields, keys, values, indexes. */
 export function canonical(set: FieldSet): FieldSet {
@@ -186,8 +215,21 @@ export function canonical(set: FieldSet): FieldSet {
 
 const KINDS = '.fkvi';
 
+/** The names and values of `k:` elements in turn, or the value of a `v:` element. A sort parses each once. */
+type ParsedElements = Map<string, JsonValue[]>;
+
+function partsOf(element: string, parsed: ParsedElements | undefined): JsonValue[] {
+  let parts = parsed?.get(element);
+  if (parts === undefined) {
+    const value = JSON.parse(element.slice(2)) as JsonValue;
+    parts = element.startsWith('v') ? [value] : (Object.entries(value as JsonObject).flat() as JsonValue[]);
+    parsed?.set(element, parts);
+  }
+  return parts;
+}
+
 /** Canonical order of two path elements. */
-export function compareElements(a: string, b: string): number {
+export function compareElements(a: string, b: string, parsed?: ParsedElements): number {
   if (a === b) return 0;
   const kind = a.charAt(0);
   if (kind !== b.charAt(0)) return KINDS.indexOf(kind) - KINDS.indexOf(b.charAt(0));
@@ -195,9 +237,13 @@ export function compareElements(a: string, b: string): number {
   if (kind === 'i') return Number(a.slice(2)) - Number(b.slice(2));
   const order = compareWithinString(a, b);
   if (order !== undefined) return order;
-  const left = JSON.parse(a.slice(2)) as JsonValue;
-  const right = JSON.parse(b.slice(2)) as JsonValue;
-  return kind === 'v' ? compareScalars(left, right) : compareKeys(left as JsonObject, right as JsonObject);
+  const left = partsOf(a, parsed);
+  const right = partsOf(b, parsed);
+  for (let i = 0; i < left.length && i < right.length; i++) {
+    const partOrder = compareScalars(left[i]!, right[i]!);
+    if (partOrder !== 0) return partOrder;
+  }
+  return left.length - right.length;
 }
 
 const QUOTE = 0x22;
@@ -217,26 +263,13 @@ function compareWithinString(a: string, b: string): number | undefined {
   return undefined;
 }
 
-function compareKeys(a: JsonObject, b: JsonObject): number {
-  const left = Object.keys(a);
-  const right = Object.keys(b);
-  for (let i = 0; i < left.length && i < right.length; i++) {
-    const l = left[i] as string;
-    const r = right[i] as string;
-    if (l !== r) return l < r ? -1 : 1;
-    const order = compareScalars(a[l] ?? null, b[r] ?? null);
-    if (order !== 0) return order;
-  }
-  return left.length - right.length;
-}
-
 const FORMS = ['number', 'string', 'boolean', 'object'];
 
 /** Numbers before strings before booleans, each by value. */
 function compareScalars(a: JsonValue, b: JsonValue): number {
   const form = FORMS.indexOf(typeof a) - FORMS.indexOf(typeof b);
   if (form !== 0) return form;
-  if (a === b || a === null || b === null) return 0;
+  if (a === b || typeof a === 'object' || b === null) return 0;
   return a < b ? -1 : 1;
 }
 
@@ -298,6 +331,9 @@ function collapse(node: FieldSet): FieldSet {
   return LEAF;
 }
 
+/** A key is JSON within a string, which the limits on the request do not see. */
+const ELEMENT_LIMITS: typeof REQUEST_LIMITS = { ...REQUEST_LIMITS, values: 1_000 };
+
 function parseElement(key: string): string | undefined {
   if (key.charAt(1) !== ':') throw new Error(`missing colon: ${key}`);
   const rest = key.slice(2);
@@ -308,9 +344,9 @@ function parseElement(key: string): string | undefined {
       if (!/^[+-]?\d+$/.test(rest)) throw new Error(`invalid index: ${key}`);
       return `i:${Number(rest)}`;
     case 'v':
-      return `v:${stringifyJson(JSON.parse(rest) as JsonValue)}`;
+      return `v:${stringifyJson(parseJson(rest, ELEMENT_LIMITS).value)}`;
     case 'k': {
-      const fields = JSON.parse(rest) as JsonValue;
+      const fields = parseJson(rest, ELEMENT_LIMITS).value;
       if (!isObject(fields)) throw new Error(`invalid key: ${key}`);
       return keyElement(Object.keys(fields).sort(), (name) => fields[name] ?? null);
     }

@@ -1,16 +1,16 @@
 import type { JsonValue } from '../api/object.ts';
+import { goSyntaxStyle, render, type Style } from '../codec/render.ts';
+
+const PLAIN: Style = {
+  list: ['[', ']'],
+  map: ['map[', ']'],
+  separator: ' ',
+  key: (name) => `${name}:`,
+  scalar: (value) => (value === null ? '<nil>' : typeof value === 'number' ? goNumber(value) : String(value)),
+};
 
 /** Go's `%v` of a decoded JSON value: `map[a:1 b:x]`, `[x y]`, `<nil>`. */
-export function goText(value: JsonValue | undefined): string {
-  if (value === null || value === undefined) return '<nil>';
-  if (Array.isArray(value)) return `[${value.map(goText).join(' ')}]`;
-  if (typeof value === 'number') return goNumber(value);
-  if (typeof value !== 'object') return String(value);
-  const pairs = Object.keys(value)
-    .sort()
-    .map((key) => `${key}:${goText(value[key])}`);
-  return `map[${pairs.join(' ')}]`;
-}
+export const goText = (value: JsonValue | undefined): string => render(value ?? null, PLAIN);
 
 /** Go writes exponents of two digits, and writes them from 0.0001 downwards. */
 function goNumber(value: number): string {
@@ -19,16 +19,7 @@ function goNumber(value: number): string {
 }
 
 /** Go's `%#v` of a decoded JSON value: `map[string]interface {}{"a":1}`, `[]interface {}{"x"}`. */
-export function goSyntax(value: JsonValue | undefined): string {
-  if (value === null || value === undefined) return 'interface {}(nil)';
-  if (typeof value === 'string') return JSON.stringify(value);
-  if (Array.isArray(value)) return `[]interface {}{${value.map(goSyntax).join(', ')}}`;
-  if (typeof value !== 'object') return String(value);
-  const pairs = Object.keys(value)
-    .sort()
-    .map((key) => `${JSON.stringify(key)}:${goSyntax(value[key])}`);
-  return `map[string]interface {}{${pairs.join(', ')}}`;
-}
+export const goSyntax = (value: JsonValue | undefined): string => render(value ?? null, goSyntaxStyle('string'));
 
 /** Go's `%T` of a decoded JSON value. */
 export function goType(value: JsonValue | undefined): string {

@@ -1,13 +1,20 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { deepCopy, deepEqual, isObject, membersInOrder, setKey } from '../api/object.ts';
-import { MAX_JSON_DEPTH } from '../codec/json.ts';
+import { jsonText, MAX_JSON_DEPTH } from '../codec/json.ts';
+import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES, treeSize } from '../codec/limits.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import { badRequest, requestEntityTooLarge, unprocessable } from '../status/status.ts';
 import { jsonTypeName } from './json-type.ts';
+import { Work } from './work.ts';
 
 /** Operations that one JSON patch may hold. */
 export const MAX_JSON_PATCH_OPERATIONS = 10_000;
 /** Bytes of JSON that the copy operations of one patch may add up to. */
-const MAX_COPIED_BYTES = 3 * 1024 * 1024;
+const MAX_COPIED_BYTES = MAX_BODY_BYTES;
+/** Enough for 10,000 insertions at the front of a list of 20,000 items. */
+const MAX_SHIFTED_ITEMS = 250_000_000;
+/** No stored object is deeper. */
+const MAX_POINTER_TOKENS = 10_001;
 
 const MEMBERS = ['op', 'path', 'from', 'value'];
 
@@ -27,7 +34,13 @@ export function jsonPatch(document: JsonValue, patch: JsonValue): JsonValue {
     );
   }
   if (operations.length === 0) return document;
-  const state: State = { root: deepCopy(document), copied: 0, opened: new Set() };
+  const state: State = {
+    root: deepCopy(document),
+    copied: 0,
+    copies: new Work(MAX_VALUES, 'values copied by a JSON patch'),
+    shifts: new Work(MAX_SHIFTED_ITEMS, 'list items shifted by a JSON patch'),
+    opened: new Set(),
+  };
   for (const operation of operations) {
     const name = operation?.op;
     const apply = typeof name === 'string' && Object.hasOwn(APPLY, name) ? APPLY[name] : undefined;
@@ -42,13 +55,11 @@ export function jsonPatch(document: JsonValue, patch: JsonValue): JsonValue {
 /** What strict decoding says of the patch itself: members that no JSON patch operation has. */
 export function jsonPatchUnknownFields(patch: JsonValue): string[] {
   if (!Array.isArray(patch)) return [];
-  return patch.flatMap((operation, index) =>
-    isObject(operation)
-      ? Object.keys(operation)
-          .filter((member) => !MEMBERS.includes(member))
-          .map((member) => `unknown field "[${index}].${member}"`)
-      : [],
-  );
+  const found: string[] = [];
+  for (const [index, operation] of patch.entries())
+    for (const member of isObject(operation) ? Object.keys(operation) : [])
+      if (!MEMBERS.includes(member) && found.length < MAX_FINDINGS) found.push(`unknown field "[${index}].${member}"`);
+  return found;
 }
 
 const doesNotApply = () => unprocessable('the server rejected our request due to an error in our request');
@@ -83,6 +94,8 @@ function checkShape(patch: JsonValue): void {
 interface State {
   root: JsonValue;
   copied: number;
+  copies: Work;
+  shifts: Work;
   /** Maps that an operation looked into: upstream writes their keys in order, and leaves the others as they were. */
   opened: Set<JsonObject>;
 }
@@ -97,21 +110,22 @@ function orderKeys(map: JsonObject): void {
 const APPLY: Readonly<Record<string, (state: State, operation: JsonObject) => void>> = {
   add: (state, operation) => add(state, operation.path, givenValue(operation)),
   remove: (state, operation) => {
-    remove(find(state, operation.path));
+    remove(state, find(state, operation.path));
   },
   replace,
   move: (state, operation) => {
     const place = find(state, operation.from);
     const value = get(place) ?? null;
-    remove(place);
+    remove(state, place);
     add(state, operation.path, value);
   },
   copy: (state, operation) => {
     const value = get(find(state, operation.from)) ?? null;
     find(state, operation.path);
     if (isTooDeep(value)) throw tooDeep();
-    if (value !== null) state.copied += sizeOf(value);
+    if (value !== null) state.copied += utf8Length(jsonText(value));
     if (state.copied > MAX_COPIED_BYTES) throw doesNotApply();
+    state.copies.spend(treeSize(value).values);
     add(state, operation.path, deepCopy(value));
   },
   test: (state, operation) => {
@@ -120,9 +134,6 @@ const APPLY: Readonly<Record<string, (state: State, operation: JsonObject) => vo
     if (!deepEqual(actual, expected)) throw doesNotApply();
   },
 };
-
-const sizeOf = (value: JsonValue): number =>
-  new TextEncoder().encode(JSON.stringify(value, (_, v: unknown) => (typeof v === 'bigint' ? v.toString() : v))).length;
 
 /** A value of the patch, copied: later operations may change what it becomes. */
 const givenValue = (operation: JsonObject): JsonValue => deepCopy(operation.value ?? null);
@@ -133,9 +144,9 @@ type Place = { map: JsonObject; key: string } | { list: JsonValue[]; key: string
 /** What a JSON pointer points at; its parent must exist. */
 function find(state: State, pointer: JsonValue | undefined): Place {
   if (typeof pointer !== 'string') throw doesNotApply();
-  const [, ...tokens] = pointer.split('/');
+  const [, ...tokens] = pointer.split('/', MAX_POINTER_TOKENS + 2);
   const last = tokens.pop();
-  if (last === undefined) throw doesNotApply();
+  if (last === undefined || tokens.length >= MAX_POINTER_TOKENS) throw doesNotApply();
   let parent = state.root;
   if (isObject(parent)) state.opened.add(parent);
   for (const token of tokens) {
@@ -147,7 +158,7 @@ function find(state: State, pointer: JsonValue | undefined): Place {
   return placeIn(parent, decode(last));
 }
 
-const decode = (token: string): string => token.replace(/~[01]/g, (c) => (c === '~1' ? '/' : '~'));
+const decode = (token: string): string => (token.includes('~') ? token.replace(/~1/g, '/').replace(/~0/g, '~') : token);
 
 function placeIn(parent: JsonValue, key: string): Place {
   if (Array.isArray(parent)) return { list: parent, key };
@@ -174,11 +185,17 @@ function add(state: State, pointer: JsonValue | undefined, value: JsonValue): vo
   const place = find(state, pointer);
   if ('map' in place) setKey(place.map, place.key, value);
   else if (place.key === '-') place.list.push(value);
-  else place.list.splice(indexOf(place.key, place.list.length + 1), 0, value);
+  else place.list.splice(shiftingAt(state, place.key, place.list.length + 1), 0, value);
 }
 
-function remove(place: Place): void {
-  if ('list' in place) place.list.splice(indexOf(place.key, place.list.length), 1);
+function shiftingAt(state: State, key: string, length: number): number {
+  const index = indexOf(key, length);
+  state.shifts.spend(length - 1 - index);
+  return index;
+}
+
+function remove(state: State, place: Place): void {
+  if ('list' in place) place.list.splice(shiftingAt(state, place.key, place.list.length), 1);
   else if (!Object.hasOwn(place.map, place.key)) throw doesNotApply();
   else delete place.map[place.key];
 }

@@ -1,6 +1,8 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { escapeHtml, parseJson } from '../codec/json.ts';
+import { escapeHtml, jsonText, parseJson } from '../codec/json.ts';
+import { render, type Style } from '../codec/render.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import type { FieldSet } from './field-set.ts';
 import { difference } from './field-set.ts';
 import type { Versions } from './ownership.ts';
@@ -44,16 +46,12 @@ export function withLastApplied(object: KubeObject, config: JsonObject): KubeObj
 }
 
 function bytesOf(annotations: Record<string, string>): number {
-  const encoder = new TextEncoder();
-  return Object.entries(annotations).reduce(
-    (sum, [key, value]) => sum + encoder.encode(key).length + encoder.encode(value).length,
-    0,
-  );
+  return Object.entries(annotations).reduce((sum, [key, value]) => sum + utf8Length(key) + utf8Length(value), 0);
 }
 
 /** The configuration as Go's encoder writes it: sorted keys, HTML characters escaped, a newline at the end. */
 function lastAppliedText(config: JsonObject): string {
-  return `${escapeHtml(goJson(withoutAnnotation(config)))}\n`;
+  return `${escapeHtml(render(withoutAnnotation(config), GO_JSON))}\n`;
 }
 
 function withoutAnnotation(config: JsonObject): JsonObject {
@@ -63,11 +61,10 @@ function withoutAnnotation(config: JsonObject): JsonObject {
   return { ...config, metadata: { ...metadata, annotations } };
 }
 
-function goJson(value: JsonValue): string {
-  if (Array.isArray(value)) return `[${value.map(goJson).join(',')}]`;
-  if (!isObject(value)) return typeof value === 'bigint' ? value.toString() : JSON.stringify(value);
-  const members = Object.keys(value)
-    .sort()
-    .flatMap((key) => (value[key] === undefined ? [] : [`${JSON.stringify(key)}:${goJson(value[key])}`]));
-  return `{${members.join(',')}}`;
-}
+const GO_JSON: Style = {
+  list: ['[', ']'],
+  map: ['{', '}'],
+  separator: ',',
+  key: (name) => `${JSON.stringify(name)}:`,
+  scalar: jsonText,
+};

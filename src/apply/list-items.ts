@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
 import { stringifyJson } from '../codec/json.ts';
+import { MAX_FINDINGS } from '../codec/limits.ts';
 import { keyElement } from './field-set.ts';
 import type { ListType } from './kind-type.ts';
 
@@ -18,12 +19,29 @@ export function itemElement(type: ListType, item: JsonValue): string {
 function keyedItem(type: ListType, item: JsonValue): string {
   if (item === null) throw new ItemError('associative list with keys may not have a null element');
   if (!isObject(item)) throw new ItemError('associative list with keys may not have non-map elements');
-  const element = keyElement(type.keys, (name) => keyValue(type, item, name));
+  const element = keyElement(keysToRead(type, item), (name) => keyValue(type, item, name));
   if (element !== 'k:{}') return element;
-  const keys = type.keys.map((key) => JSON.stringify(key)).join(' ');
+  const keys = type.keys
+    .slice(0, MAX_FINDINGS)
+    .map((key) => JSON.stringify(key))
+    .join(' ');
   throw new ItemError(
     `associative list with keys has an element that omits all key fields [${keys}] (and doesn't have default values for any key fields)`,
   );
+}
+
+const FEW_KEYS = 8;
+const keySets = new WeakMap<ListType, { all: Set<string>; defaulted: string[] }>();
+
+/** A CRD may declare thousands of keys, which must not cost each item that has one. */
+function keysToRead(type: ListType, item: JsonObject): readonly string[] {
+  if (type.keys.length <= FEW_KEYS) return type.keys;
+  const { all, defaulted } = keySets.get(type) ?? {
+    all: new Set(type.keys),
+    defaulted: type.keys.filter((name) => keyValue(type, {}, name) !== undefined),
+  };
+  keySets.set(type, { all, defaulted });
+  return [...new Set([...defaulted, ...Object.keys(item).filter((name) => all.has(name))])].sort();
 }
 
 function keyValue(type: ListType, item: JsonObject, name: string): JsonValue | undefined {

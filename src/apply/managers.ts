@@ -1,6 +1,6 @@
 import type { JsonObject, ManagedFieldsEntry } from '../api/object.ts';
 import type { FieldSet } from './field-set.ts';
-import { canonical, EMPTY_SET, parseFieldSet, union } from './field-set.ts';
+import { canonical, EMPTY_SET, parseFieldSet, unionOfAll } from './field-set.ts';
 
 /** One entry of `metadata.managedFields`. */
 export interface Owner {
@@ -96,8 +96,9 @@ export function capUpdateManagers(owners: Owners): void {
   if (count <= MAX_UPDATE_MANAGERS) return;
   updaters.sort(([idA, a], [idB, b]) => compareText(a.time ?? '', b.time ?? '') || compareText(idA, idB));
   const firstOf = new Map<string, string>();
+  const joined = new Map<string, FieldSet[]>();
   for (const [id, owner] of updaters) {
-    if (count <= MAX_UPDATE_MANAGERS) return;
+    if (count <= MAX_UPDATE_MANAGERS) break;
     const first = firstOf.get(owner.apiVersion);
     if (first === undefined) {
       firstOf.set(owner.apiVersion, id);
@@ -108,8 +109,12 @@ export function capUpdateManagers(owners: Owners): void {
     const bucketId = ownerId(bucket);
     const gathered = owners.get(bucketId) ?? owners.get(first);
     if (!owners.has(bucketId)) owners.delete(first);
-    owners.set(bucketId, { ...bucket, set: gathered === undefined ? owner.set : union(owner.set, gathered.set) });
+    if (!joined.has(bucketId)) joined.set(bucketId, gathered === undefined ? [] : [gathered.set]);
+    joined.get(bucketId)!.push(owner.set);
+    owners.set(bucketId, bucket);
     owners.delete(id);
+    if (id === bucketId) joined.delete(id);
     count--;
   }
+  for (const [id, sets] of joined) owners.set(id, { ...owners.get(id)!, set: unionOfAll(sets) });
 }

@@ -84,19 +84,20 @@ function interleave(live: readonly string[], config: readonly string[]): (string
   const shared = config.filter((element) => inLive.has(element));
   const merged = new Set<string>();
   const out: (string | number)[] = [];
-  let next = shared.shift();
+  let s = 0;
   let l = 0;
   let r = 0;
   while (l < live.length || r < config.length) {
     const mine = live[l];
     const theirs = config[r];
+    const next = shared[s];
     if (mine !== undefined && theirs !== undefined) {
       if (mine === theirs) {
         merged.add(theirs);
         out.push(theirs);
         l++;
         r++;
-        next = shared.shift();
+        s++;
         continue;
       }
       if (inConfig.has(mine) && next !== undefined && next !== mine) {
@@ -115,7 +116,7 @@ function interleave(live: readonly string[], config: readonly string[]): (string
       merged.add(theirs);
       out.push(theirs);
       r++;
-      if (next === theirs) next = shared.shift();
+      if (next === theirs) s++;
     }
   }
   return out;

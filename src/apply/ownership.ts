@@ -1,4 +1,5 @@
-import type { KubeObject } from '../api/object.ts';
+import type { JsonValue, KubeObject } from '../api/object.ts';
+import { MAX_VALUES, treeSize } from '../codec/limits.ts';
 import type { FieldSet } from './field-set.ts';
 import {
   difference,
@@ -100,7 +101,7 @@ export function takeChanged(
     const comparison = comparisonIn(owner.apiVersion);
     if (comparison === undefined) owners.delete(id);
     else {
-      const lost = intersection(owner.set, union(comparison.modified, comparison.added));
+      const lost = union(intersection(owner.set, comparison.modified), intersection(owner.set, comparison.added));
       if (!isEmptySet(lost)) conflicts.set(id, lost);
     }
   }
@@ -110,7 +111,10 @@ export function takeChanged(
       if (isEmptySet(owner.set)) owners.delete(id);
       continue;
     }
-    const kept = difference(owner.set, union(conflicts.get(id) ?? {}, comparisonIn(owner.apiVersion)?.removed ?? {}));
+    const kept = difference(
+      difference(owner.set, conflicts.get(id) ?? EMPTY_SET),
+      comparisonIn(owner.apiVersion)?.removed ?? EMPTY_SET,
+    );
     if (isEmptySet(kept)) owners.delete(id);
     else if (kept !== owner.set) owners.set(id, { ...owner, set: kept });
   }
@@ -145,6 +149,20 @@ function comparisonOf(
 function requireTyped(type: FieldType, object: KubeObject): void {
   const errors = typeErrors(type, object);
   if (errors !== undefined) throw new ItemError(errors);
+}
+
+/** Each other version that has owners costs a conversion and a comparison of the whole object. */
+export const MAX_CONVERTED_VALUES: number = MAX_VALUES;
+
+export function hasTooManyVersions(owners: Owners, objects: JsonValue[], versions: Versions): boolean {
+  const others = new Set<string>();
+  for (const { apiVersion } of owners.values())
+    if (apiVersion !== versions.groupVersion && typeof versions.otherVersion?.(apiVersion) === 'object')
+      others.add(apiVersion);
+  return (
+    others.size > 1 &&
+    others.size * Math.max(...objects.map((object) => treeSize(object).values)) > MAX_CONVERTED_VALUES
+  );
 }
 
 /** The owners as today's types would record them. Owners of versions that are no longer known are left out. */

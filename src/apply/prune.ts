@@ -1,6 +1,5 @@
 import { isObject, type KubeObject } from '../api/object.ts';
-import type { FieldSet } from './field-set.ts';
-import { difference, EMPTY_SET, intersection, isEmptySet, union } from './field-set.ts';
+import { difference, intersection, isEmptySet, union, unionOfAll } from './field-set.ts';
 import type { Owner, Owners } from './managers.ts';
 import type { OtherVersion, Versions } from './ownership.ts';
 import { fieldSetOf, removeItems, withNamedFields } from './typed.ts';
@@ -54,15 +53,14 @@ function keepOwned(
   prunedIn: string,
   versions: Versions,
 ): KubeObject {
-  const owned = new Map<string, FieldSet>();
-  for (const owner of owners.values())
-    owned.set(owner.apiVersion, union(owned.get(owner.apiVersion) ?? EMPTY_SET, owner.set));
+  const owned = Map.groupBy(owners.values(), (owner) => owner.apiVersion);
   const home = versionOf(prunedIn, versions) as OtherVersion;
   let kept = pruned;
   for (const groupVersion of [prunedIn, ...[...owned.keys()].filter((v) => v !== prunedIn)]) {
-    const claimed = owned.get(groupVersion);
+    const claimants = owned.get(groupVersion);
     const version = versionOf(groupVersion, versions);
-    if (claimed === undefined || version === undefined) continue;
+    if (claimants === undefined || version === undefined) continue;
+    const claimed = unionOfAll(claimants.map((owner) => owner.set));
     const to = (object: KubeObject) =>
       groupVersion === prunedIn ? object : version.convert(home.back(withMetadata(object)));
     const from = (object: KubeObject) =>

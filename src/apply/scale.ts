@@ -16,7 +16,7 @@ export function managedFieldsOfScale(
 ): ManagedFieldsEntry[] {
   const out: Owners = new Map();
   for (const [id, owner] of readOwners(parent, true)) {
-    const path = replicasPaths[owner.apiVersion];
+    const path = Object.hasOwn(replicasPaths, owner.apiVersion) ? replicasPaths[owner.apiVersion] : undefined;
     if (path === undefined || !hasPath(owner.set, elements(path))) continue;
     out.set(id, { ...owner, apiVersion: SCALE_VERSION, set: setOf([REPLICAS_OF_SCALE]) });
   }

@@ -2,7 +2,7 @@ import { text } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { deepCopy, deepEqual, isObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
-import { badRequest, plainError } from '../status/status.ts';
+import { badRequest, plainError, requestEntityTooLarge } from '../status/status.ts';
 import { conflictError } from './conflicts.ts';
 import type { FieldSet } from './field-set.ts';
 import { difference, isEmptySet } from './field-set.ts';
@@ -15,7 +15,14 @@ import type { Owner, Owners } from './managers.ts';
 import { ownerId, readOwners } from './managers.ts';
 import { mergeValues } from './merge-values.ts';
 import type { Conflicts } from './ownership.ts';
-import { reconcileOwners, recordable, takeChanged, withoutResetFields } from './ownership.ts';
+import {
+  hasTooManyVersions,
+  MAX_CONVERTED_VALUES,
+  reconcileOwners,
+  recordable,
+  takeChanged,
+  withoutResetFields,
+} from './ownership.ts';
 import { prune } from './prune.ts';
 import { withStoredBounds } from './schema-bounds.ts';
 import { typeErrors } from './type-errors.ts';
@@ -45,6 +52,10 @@ export function serverSideApply(live: KubeObject | undefined, config: JsonValue,
   const before = live === undefined ? (options.kind.empty as KubeObject) : withManagedFields(live, undefined);
   const owners = ownersBefore(live, before, options);
   checkTypes(applied, options);
+  if (hasTooManyVersions(owners, [before, applied], options))
+    throw requestEntityTooLarge(
+      `Request entity too large: converting the object to each API version in its managedFields exceeds the limit of ${MAX_CONVERTED_VALUES} values`,
+    );
   const outcome = typing(before, options, ['failed to create typed live object'], () =>
     applyOnce(before, applied, owners, options, options.force),
   );

@@ -46,14 +46,6 @@ export function keptValue(value: JsonValue): JsonValue | undefined {
   return out;
 }
 
-export const dropMatching = (list: JsonValue[], key: string, value: JsonValue | undefined): JsonValue[] =>
-  list.filter((item, index) => asMap(item, index)[key] !== value);
-
-function asMap(item: JsonValue, index: number): JsonObject {
-  if (isObject(item)) return item;
-  throw plainError(`value for key ${index} is not a map`);
-}
-
 /** What identifies an item: itself, or its merge key. Throws 500 for a map without it. */
 function identity(item: JsonValue, key: string): JsonValue | undefined {
   if (key === '') return item;
@@ -86,26 +78,30 @@ export function checkOrder(patch: JsonValue[], order: JsonValue[], key: string):
 export function inOrder(merged: JsonValue[], order: JsonValue[], original: JsonValue[], key: string): JsonValue[] {
   const named = positions(order, key);
   const old = positions(original, key);
-  const place = (at: Map<JsonValue | undefined, number>, item: JsonValue) => at.get(identity(item, key)) ?? -1;
-  const fromPatch = merged
-    .filter((item) => named.has(identity(item, key)))
-    .sort((a, b) => place(named, a) - place(named, b));
-  const others = merged.filter((item) => !named.has(identity(item, key))).sort((a, b) => place(old, a) - place(old, b));
+  const fromPatch: Placed[] = [];
+  const others: Placed[] = [];
+  for (const item of merged) {
+    const id = identity(item, key);
+    const placed = { item, named: named.get(id) ?? -1, old: old.get(id) ?? -1 };
+    (placed.named < 0 ? others : fromPatch).push(placed);
+  }
+  fromPatch.sort((a, b) => a.named - b.named);
+  others.sort((a, b) => a.old - b.old);
   const out: JsonValue[] = [];
   let i = 0;
-  for (const item of fromPatch) {
-    const at = place(old, item);
-    while (
-      i < others.length &&
-      at >= 0 &&
-      place(old, others[i] as JsonValue) >= 0 &&
-      place(old, others[i] as JsonValue) < at
-    ) {
-      out.push(others[i++] as JsonValue);
-    }
+  for (const { item, old: at } of fromPatch) {
+    while (i < others.length && others[i]!.old >= 0 && others[i]!.old < at) out.push(others[i++]!.item);
     out.push(item);
   }
-  return [...out, ...others.slice(i)];
+  while (i < others.length) out.push(others[i++]!.item);
+  return out;
+}
+
+/** An item with its index in the patch's order and in the original, or -1. */
+interface Placed {
+  item: JsonValue;
+  named: number;
+  old: number;
 }
 
 function positions(list: JsonValue[], key: string): Map<JsonValue | undefined, number> {

@@ -2,6 +2,7 @@ import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, setKey } from '../api/object.ts';
 import type { Schema } from '../api/schema.ts';
 import { definition, resolve } from '../api/schema.ts';
+import { MAX_VALUES } from '../codec/limits.ts';
 import { badRequest, plainError } from '../status/status.ts';
 import { goText } from './go-text.ts';
 import { jsonTypeName } from './json-type.ts';
@@ -10,7 +11,6 @@ import {
   checkOrder,
   DELETE_FROM_LIST,
   DIRECTIVE,
-  dropMatching,
   inOrder,
   keptValue,
   keyIn,
@@ -20,6 +20,10 @@ import {
   SET_ORDER,
   unknownDirective,
 } from './strategic-lists.ts';
+import { Work } from './work.ts';
+
+/** Patch items with the same merge key each copy what the ones before have built. Other patches stay far below this. */
+const MAX_MERGED_ENTRIES = 4 * MAX_VALUES;
 
 /**
  * Applies a strategic merge patch to an object of a built-in kind. Lists with the patch strategy `merge` merge by their key, and
@@ -35,13 +39,15 @@ export function strategicMergePatch(original: JsonObject, patch: JsonValue, kind
     throw badRequest(`json: cannot unmarshal ${jsonTypeName(patch)} into Go value of type map[string]interface {}`);
   }
   const name = kind.definition ?? '';
-  return mergeMap(original, patch, { schema: definition(name) ?? {}, name });
+  const work = new Work(MAX_MERGED_ENTRIES, 'map entries and list items visited by a strategic merge patch');
+  return mergeMap(original, patch, { schema: definition(name) ?? {}, name, work });
 }
 
 /** A schema node with the name of the definition that it came from, for errors. */
 interface Place {
   schema: Schema;
   name: string;
+  work: Work;
 }
 
 interface Field {
@@ -62,23 +68,28 @@ function fieldOf(place: Place, name: string): Field {
   }
   const strategies = (node['x-kubernetes-patch-strategy'] ?? '').split(',');
   return {
-    place: placeOf(node, place.name),
+    place: placeOf(node, place),
     strategy: strategies.find((s) => s !== 'retainKeys') ?? '',
     key: node['x-kubernetes-patch-merge-key'] ?? '',
   };
 }
 
-const placeOf = (node: Schema, name: string): Place => ({ schema: resolve(node), name: node.$ref ?? name });
+const placeOf = (node: Schema, { name, work }: Place): Place => ({
+  schema: resolve(node),
+  name: node.$ref ?? name,
+  work,
+});
 
 /** Like {@link fieldOf}, for a list: the place is that of its items. */
 function listFieldOf(place: Place, name: string): Field {
   const field = fieldOf(place, name);
   const items = field.place.schema.items;
-  return items === undefined ? field : { ...field, place: placeOf(items, field.place.name) };
+  return items === undefined ? field : { ...field, place: placeOf(items, field.place) };
 }
 
 function mergeMap(original: JsonObject, patch: JsonObject, place: Place): JsonObject {
   if (Object.hasOwn(patch, DIRECTIVE)) return directed(patch);
+  place.work.spend(Object.keys(original).length);
   const out: JsonObject = { ...retained(original, patch) };
   const rest: JsonObject = { ...patch };
   delete rest[RETAIN_KEYS];
@@ -100,13 +111,14 @@ function retained(original: JsonObject, patch: JsonObject): JsonObject {
   const keys = Object.hasOwn(patch, RETAIN_KEYS) ? patch[RETAIN_KEYS] : undefined;
   if (keys === undefined) return original;
   if (!Array.isArray(keys)) throw badRequest('invalid patch format of retainKeys');
+  const kept = new Set(keys);
   for (const member of Object.keys(patch)) {
     if (member === RETAIN_KEYS || patch[member] === null) continue;
-    if (member.startsWith(DELETE_FROM_LIST) || member.startsWith(SET_ORDER) || keys.includes(member)) continue;
+    if (member.startsWith(DELETE_FROM_LIST) || member.startsWith(SET_ORDER) || kept.has(member)) continue;
     throw badRequest('invalid patch format of retainKeys');
   }
   const out: JsonObject = {};
-  for (const key of Object.keys(original)) if (keys.includes(key)) setKey(out, key, original[key] ?? null);
+  for (const key of Object.keys(original)) if (kept.has(key)) setKey(out, key, original[key] ?? null);
   return out;
 }
 
@@ -139,6 +151,7 @@ function mergeOrdered(out: JsonObject, rest: JsonObject, member: string, place: 
   const original = current === undefined ? [] : listOf(current);
   const patch = given === undefined ? [] : listOf(given);
   const field = listFieldOf(place, key);
+  place.work.spend(original.length);
   if (given !== undefined) checkOrder(patch, order, field.key);
   if (current === undefined && given === undefined) return;
   let merged = original;
@@ -151,18 +164,22 @@ function mergeOrdered(out: JsonObject, rest: JsonObject, member: string, place: 
 
 function mergeList(original: JsonValue[], patch: JsonValue[], field: Field, deletes: boolean): JsonValue[] {
   if (original.length === 0 && patch.length === 0) return original;
+  field.place.work.spend(original.length);
   const ofMaps = sameForm([original, patch]) === 'object';
   if (!ofMaps) {
-    if (deletes) return original.filter((item) => !patch.includes(item));
-    return inOrder([...new Set([...original, ...patch])], patch, original, '');
+    const given = new Set(patch);
+    if (deletes) return original.filter((item) => !given.has(item));
+    return inOrder([...new Set([...original, ...given])], patch, original, '');
   }
   if (field.key === '') throw plainError('cannot merge lists without merge key for struct');
   const { kept, plain } = special(original, patch as JsonObject[], field.key);
   const merged = [...kept];
+  const indexes = new Map<JsonValue | undefined, number>();
+  for (let i = kept.length - 1; i >= 0; i--) indexes.set((kept[i] as JsonObject)[field.key], i);
   for (const item of plain) {
     if (!Object.hasOwn(item, field.key)) throw noMergeKey(item, field.key);
-    const index = merged.findIndex((candidate) => isObject(candidate) && candidate[field.key] === item[field.key]);
-    if (index < 0) merged.push(item);
+    const index = indexes.get(item[field.key]);
+    if (index === undefined) indexes.set(item[field.key], merged.push(item) - 1);
     else merged[index] = mergeMap(merged[index] as JsonObject, item, field.place);
   }
   return inOrder(merged, plain, kept, field.key);
@@ -171,7 +188,7 @@ function mergeList(original: JsonValue[], patch: JsonValue[], field: Field, dele
 /** Obeys the directives among the items of a patch: what stays of the original, and the items without directive. */
 function special(original: JsonValue[], patch: JsonObject[], key: string): { kept: JsonValue[]; plain: JsonObject[] } {
   const plain: JsonObject[] = [];
-  let kept = original;
+  const deleted = new Set<JsonValue | undefined>();
   let replaces = false;
   for (const item of patch) {
     const directive = item[DIRECTIVE];
@@ -180,9 +197,10 @@ function special(original: JsonValue[], patch: JsonObject[], key: string): { kep
     else if (directive === 'merge') throw plainError('merging lists cannot yet be specified in the patch');
     else if (directive !== 'delete') throw unknownDirective(directive, item);
     else if (!Object.hasOwn(item, key)) throw noMergeKey(item, key);
-    else kept = dropMatching(kept, key, item[key]);
+    else deleted.add(item[key]);
   }
-  return replaces ? { kept: plain, plain: [] } : { kept, plain };
+  if (replaces) return { kept: plain, plain: [] };
+  return { kept: original.filter((item) => !deleted.has((item as JsonObject)[key])), plain };
 }
 
 /** The form that all items have. */

@@ -2,6 +2,7 @@ import type { JsonObject } from '../api/object.ts';
 import { decodeBody, decodeObject, type Expected, type FieldValidation, typeOf } from '../codec/body.ts';
 import { type Decoded, decodeTyped } from '../codec/typed.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { reserveForTree } from '../request/memory.ts';
 import {
   type DeleteOptions,
   deleteOptionsOfQuery,
@@ -74,6 +75,7 @@ export async function readObject(
     ctx.literals = decoded.literals;
     return onStrict?.(decoded) ?? decoded.strict;
   });
+  reserveForTree(ctx.request, object);
   ctx.audit?.requestObject(object);
   return object;
 }

@@ -23,6 +23,7 @@ import {
 } from '../codec/typed.ts';
 import { parseYaml } from '../codec/yaml.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { reserveForTree } from '../request/memory.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { pruneCustom } from '../resources/custom.ts';
 import { checkName, defaulted } from '../resources/endpoint.ts';
@@ -210,6 +211,7 @@ function applied(resource: Resource, merged: KubeObject, config: JsonObject): De
 
 function applyTransform(scope: Scope, bytes: Uint8Array, options: WriteOptions): Transform {
   const { value: config, ...parsed } = parse(bytes, parseYaml, 'error decoding YAML: error converting YAML to JSON: ');
+  reserveForTree(scope.ctx.request, config);
   const repeated = duplicates({ ...parsed, value: null });
   const finish = (merged: KubeObject): KubeObject => {
     const { object } =
@@ -266,6 +268,7 @@ export function applyPatch(scope: Scope, kind: PatchKind, bytes: Uint8Array, opt
   scope.ctx.audit?.requestBytes(bytes, kind === 'apply' ? 'application/yaml' : 'application/json');
   return (existing) => {
     const object = transform(existing);
+    reserveForTree(scope.ctx.request, object);
     const { uid } = object.metadata;
     if (existing === undefined && uid !== undefined && uid !== '') {
       const why = `uid mismatch: the provided object specified uid ${uid}, and no existing object was found`;

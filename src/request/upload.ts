@@ -1,4 +1,5 @@
 /** Receives a request body under the isolate's memory budget. */
+import { MAX_BODY_BYTES } from '../codec/limits.ts';
 import { requestEntityTooLarge } from '../status/status.ts';
 import { concatBytes } from '../util/bytes.ts';
 import { isolateMemory, MemoryExhaustedError, type Reservation } from '../util/memory-budget.ts';
@@ -6,8 +7,6 @@ import type { ClientRequest } from './client-request.ts';
 import { endsOnce } from './ends-once.ts';
 import { LARGE_BYTES, reserveForBody } from './memory.ts';
 
-/** Most bytes that a request body may have: twice what etcd takes, as upstream. */
-const BODY_LIMIT = 3 * 1024 * 1024;
 /** While others wait for memory, an upload keeps its share only by sending this much within `PROGRESS_MS`. */
 const PROGRESS_BYTES = 64 << 10;
 const PROGRESS_MS = 4_000;
@@ -15,7 +14,7 @@ const PROGRESS_MS = 4_000;
 const tooLarge = (limit: number) => requestEntityTooLarge(`Request entity too large: limit is ${limit}`);
 
 /** Throws 413 as soon as the body is known to exceed `limit`, and `MemoryExhaustedError`. */
-export async function receiveBody(request: ClientRequest, limit = BODY_LIMIT): Promise<Uint8Array> {
+export async function receiveBody(request: ClientRequest, limit = MAX_BODY_BYTES): Promise<Uint8Array> {
   const declared = Number(request.headers.get('content-length') ?? Number.NaN);
   if (declared > limit) throw tooLarge(limit);
   if (!(declared >= 0 && declared <= LARGE_BYTES))

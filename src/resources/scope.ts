@@ -2,6 +2,7 @@ import { toStorage } from '../api/conversion.ts';
 import { groupOf } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
+import { gainsTooManyValues, MAX_VALUES, tooManyValues } from '../codec/limits.ts';
 import { encodeStored } from '../codec/stored.ts';
 import { runsWorkloads } from '../config/fields/workloads.ts';
 import type { Attributes, RequestContext } from '../context/context.ts';
@@ -98,14 +99,18 @@ function encode(scope: Scope, object: KubeObject) {
 
 /**
  * Encodes an object within the size that upstream stores of a custom one. Where it would fit without its managed fields,
- * it loses them, as upstream's second try does; otherwise throws 500.
+ * it loses them, as upstream's second try does; otherwise throws 500. The same goes for the limit on values, with 413,
+ * so that what is stored can be sent back.
  */
-function encodeWithinLimit(scope: Scope, object: KubeObject) {
+function encodeWithinLimit(scope: Scope, object: KubeObject, old: KubeObject | undefined) {
   const encoded = encode(scope, object);
-  if (scope.resource.custom === undefined || encoded.value.byteLength <= MAX_CUSTOM_VALUE) return encoded;
-  if (object.metadata.managedFields === undefined) throw plainError('etcdserver: request is too large');
+  const bytes = encoded.value.byteLength;
+  const isTooLong = scope.resource.custom !== undefined && bytes > MAX_CUSTOM_VALUE;
+  if (!isTooLong && !(bytes > MAX_VALUES && gainsTooManyValues(object, old))) return encoded;
+  if (object.metadata.managedFields === undefined)
+    throw isTooLong ? plainError('etcdserver: request is too large') : tooManyValues();
   delete object.metadata.managedFields;
-  return encodeWithinLimit(scope, object);
+  return encodeWithinLimit(scope, object, old);
 }
 
 /** The operation that stores an object in place of `old`, with the work that this makes. */
@@ -120,7 +125,7 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
   return {
     type: 'put',
     key,
-    ...encodeWithinLimit(scope, object),
+    ...encodeWithinLimit(scope, object, old),
     ...(ttlSeconds === undefined ? {} : { ttlSeconds }),
     ...(work.length === 0 ? {} : { work }),
   } satisfies Operation;

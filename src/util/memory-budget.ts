@@ -155,8 +155,14 @@ export class MemoryBudget {
   }
 
   /** Counts memory that is already in use, so that caches and new work give way. */
-  charge(bytes: number, kind?: WorkKind): Reservation {
-    return this.#open(bytes, kind, LEASE_MS);
+  charge(bytes: number, kind?: WorkKind, signal?: AbortSignal): Reservation {
+    return this.#open(bytes, kind, LEASE_MS, MemoryShare.of(signal));
+  }
+
+  /** Whether a running request that holds `held` bytes may have `bytes` instead. It passes the queue, which waits for it. */
+  canGrow(held: number, bytes: number): boolean {
+    const isAlone = this.#active.request - held <= this.limit * SMALL_SHARE * 4;
+    return isAlone || this.#reserved - held + bytes <= this.limit * CEILINGS.page;
   }
 
   /** Registers a cache. `evictOldest` drops at least one entry and returns the bytes that remain; it must do no I/O. */
