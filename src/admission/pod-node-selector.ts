@@ -2,6 +2,7 @@ import { mapOf, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { forbidden, notFound, plainError } from '../status/status.ts';
+import { ownValue } from '../util/own.ts';
 import { subjectOf } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { settingsOf } from './settings.ts';
@@ -44,7 +45,7 @@ async function check(attributes: Attributes): Promise<Labels> {
   const refuse = (why: string) => forbidden(subjectOf(attributes), object.metadata.name ?? '', why);
   if (conflict(wanted, own)) throw refuse('pod node label selector conflicts with its namespace node label selector');
   const merged = { ...wanted, ...own };
-  const allowed = readLabels(settingsOf(ctx.config).PodNodeSelector[namespace] ?? '');
+  const allowed = readLabels(ownValue(settingsOf(ctx.config).PodNodeSelector, namespace) ?? '');
   const strange = Object.entries(merged).some(([key, value]) => allowed[key] !== value);
   if (Object.keys(allowed).length > 0 && strange) {
     throw refuse('pod node label selector labels conflict with its namespace whitelist');

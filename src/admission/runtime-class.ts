@@ -27,7 +27,7 @@ const overheadOf = (found: KubeObject | undefined): JsonObject | undefined =>
 function schedule(attributes: Attributes, spec: JsonObject, scheduling: JsonObject): void {
   const selector = { ...objectAt(spec, 'nodeSelector') };
   for (const [key, value] of Object.entries(objectAt(scheduling, 'nodeSelector'))) {
-    if (selector[key] !== undefined && selector[key] !== value) {
+    if (Object.hasOwn(selector, key) && selector[key] !== value) {
       const parts = `runtimeClass.scheduling.nodeSelector[${key}] = ${value}; pod.spec.nodeSelector[${key}] = ${selector[key]}`;
       throw refuse(attributes, `conflict: ${parts}`);
     }

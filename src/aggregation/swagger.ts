@@ -1,5 +1,6 @@
 import type { AggregatedVersion } from '../api/api-service.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { ownValue } from '../util/own.ts';
 
 /** Parts of a Swagger document that others refer to, with the prefix of a reference to them. */
 const SHARED = { definitions: '#/definitions/', parameters: '#/parameters/' } as const;
@@ -42,7 +43,7 @@ function extract(document: JsonObject, { groupVersion }: AggregatedVersion): Jso
   for (const reference of seen) {
     const part = PARTS.find((one) => reference.startsWith(SHARED[one]));
     const name = part === undefined ? '' : reference.slice(SHARED[part].length);
-    const found = part === undefined ? undefined : mapAt(document, part)[name];
+    const found = part === undefined ? undefined : ownValue(mapAt(document, part), name);
     if (part === undefined || found === undefined) continue;
     mapAt(out, part)[name] = found;
     referencesOf(found, seen);

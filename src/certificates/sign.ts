@@ -97,7 +97,7 @@ export async function signRequest(
 }
 
 function usageExtensions(usages: readonly string[]): Extension[] {
-  const unknown = usages.filter((one) => !(one in KEY_USAGES || one in EXTENDED_KEY_USAGES));
+  const unknown = usages.filter((one) => !(Object.hasOwn(KEY_USAGES, one) || Object.hasOwn(EXTENDED_KEY_USAGES, one)));
   if (unknown.length > 0) throw new SigningError(`unrecognized usage values: ${JSON.stringify(unknown)}`);
   const flags = usages.reduce((sum, usage) => sum | (KEY_USAGES[usage] ?? 0), 0);
   const extended = Object.entries(EXTENDED_KEY_USAGES).filter(([name]) => usages.includes(name));

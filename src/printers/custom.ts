@@ -1,6 +1,7 @@
 import { isObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { CustomResource } from '../api/resource.ts';
 import { isNumeric, numberText, toInt64 } from '../util/go-numbers.ts';
+import { ownValue } from '../util/own.ts';
 import { ageColumn, type Column, nameColumn } from './columns.ts';
 import { nameOf, since } from './format.ts';
 import { compilePath, type Path, PathError } from './jsonpath.ts';
@@ -73,7 +74,7 @@ function cell(type: string, path: Path, object: KubeObject, now: number): JsonVa
   }
   if (value === undefined) return null;
   if (type === 'string') return asText(value);
-  return value === null ? null : (conversions[type]?.(value, now) ?? null);
+  return value === null ? null : (ownValue(conversions, type)?.(value, now) ?? null);
 }
 
 const conversions: Readonly<Record<string, (value: JsonValue, now: number) => JsonValue>> = {

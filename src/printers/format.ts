@@ -1,5 +1,6 @@
 import { at, mapOf, objects, present, text, texts } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
+import { ownValue } from '../util/own.ts';
 
 /**
  * A time span in milliseconds with two or three significant figures, as kubectl shows ages: `5m12s`, `3d4h`, `2y10d`.
@@ -57,7 +58,7 @@ export function selectorString(selector: JsonValue | undefined): string {
     `${key}=${text(value)}`,
   ]);
   for (const { key, operator, values } of objects(at(selector, 'matchExpressions'))) {
-    const format = operators[text(operator)];
+    const format = ownValue(operators, text(operator));
     if (format === undefined) return '<error>';
     requirements.push([text(key), format(text(key), texts(values).sort())]);
   }

@@ -2,7 +2,7 @@
 import { objects } from '../api/fields.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { addQuantities, compareQuantities, formatQuantity } from '../api/quantity.ts';
+import { addInto, maxInto } from '../api/resource-lists.ts';
 
 type Resources = Record<string, string>;
 
@@ -101,40 +101,26 @@ function isPodLevel(name: string): boolean {
 /** What all containers need at once: the sum of the running ones, or the most that start-up takes (KEP-753). */
 function aggregate(spec: JsonObject, which: 'limits' | 'requests'): Resources {
   const total: Resources = {};
-  for (const container of objects(spec.containers)) add(total, amounts(container, which));
+  for (const container of objects(spec.containers)) addInto(total, amounts(container, which));
   const sidecars: Resources = {};
   const startup: Resources = {};
   for (const container of objects(spec.initContainers)) {
     const own = amounts(container, which);
     if (container.restartPolicy === 'Always') {
-      add(total, own);
-      add(sidecars, own);
-      raise(startup, sidecars);
+      addInto(total, own);
+      addInto(sidecars, own);
+      maxInto(startup, sidecars);
     } else {
       const needed = { ...own };
-      add(needed, sidecars);
-      raise(startup, needed);
+      addInto(needed, sidecars);
+      maxInto(startup, needed);
     }
   }
-  raise(total, startup);
+  maxInto(total, startup);
   return total;
 }
 
 function amounts(container: JsonObject, which: 'limits' | 'requests'): Resources {
   const resources = isObject(container.resources) ? container.resources[which] : undefined;
   return isObject(resources) ? (resources as Resources) : {};
-}
-
-function add(total: Resources, more: Resources): void {
-  for (const [name, amount] of Object.entries(more)) {
-    const before = total[name];
-    total[name] = before === undefined ? amount : formatQuantity(addQuantities(before, amount));
-  }
-}
-
-function raise(total: Resources, least: Resources): void {
-  for (const [name, amount] of Object.entries(least)) {
-    const before = total[name];
-    if (before === undefined || compareQuantities(amount, before) > 0) total[name] = amount;
-  }
 }

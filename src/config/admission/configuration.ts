@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { connectionSchema, credentialsSchema } from '../../outbound/connection.ts';
+import { dictionary } from '../fields/dictionary.ts';
 import { isLevel, type Level, parseVersion, type Version } from './pod-security.ts';
 
 /** Configuration of the plugins that take one, in upstream's formats, by the plugin's name. */
@@ -61,7 +62,7 @@ const eventRateLimit = v.object({
 });
 
 /** Selectors of nodes, by namespace; `clusterDefaultNodeSelector` is for those that say nothing. */
-const podNodeSelector = v.record(v.string(), v.string());
+const podNodeSelector = dictionary(v.string(), v.string());
 
 const toleration = v.object({
   key: v.exactOptional(v.string()),
@@ -106,7 +107,7 @@ const resourceQuota = v.object({
 });
 
 /** What webhooks are shown by host and port, or by the last parts of their name after `*.`; `*` is for all others. */
-const webhookCredentials = v.object({ credentials: v.optional(v.record(v.string(), credentialsSchema), {}) });
+const webhookCredentials = v.object({ credentials: v.optional(dictionary(v.string(), credentialsSchema), {}) });
 
 export const settingsSchema = v.object({
   EventRateLimit: v.optional(eventRateLimit, {}),

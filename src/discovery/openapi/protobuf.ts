@@ -2,6 +2,7 @@ import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { jsonText } from '../../codec/json.ts';
 import { Writer } from '../../codec/wire.ts';
 import { isNumeric } from '../../util/go-numbers.ts';
+import { ownValue } from '../../util/own.ts';
 
 /**
  * OpenAPI documents in the protobuf form that gnostic defines (openapi.v2.Document and openapi.v3.Document), made from
@@ -168,7 +169,7 @@ const parameterForms: Readonly<Record<string, Field>> = {
 /** openapi.v2.Parameter: its message depends on where the parameter is. */
 const parameter2: Field = (writer, number, value) => {
   const where = isObject(value) ? String(value.in) : '';
-  (parameterForms[where] ?? parameterForms.query!)(writer, number, value);
+  (ownValue(parameterForms, where) ?? parameterForms.query!)(writer, number, value);
 };
 
 const parametersItem: Field = oneOf(hasRef, [2, reference], [1, parameter2]);

@@ -1,4 +1,5 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
+import { ownValue } from '../../util/own.ts';
 import { definitionInV2 } from './builtin.ts';
 import {
   type Definition,
@@ -82,7 +83,7 @@ function share(key: string, whole: JsonObject, { written }: SharedParameters): J
 
 function bodyParameter(name: string, required: boolean, shared: SharedParameters): JsonObject {
   const whole = { name: 'body', in: 'body', ...(required ? { required: true } : {}), schema: reference(name) };
-  const suffix = suffixes[name.slice(name.lastIndexOf('.') + 1)];
+  const suffix = ownValue(suffixes, name.slice(name.lastIndexOf('.') + 1));
   return suffix === undefined ? whole : share(`body-${suffix}`, whole, shared);
 }
 

@@ -8,6 +8,7 @@ import { parseRawJson, parseTree, plainValue } from '../../codec/json.ts';
 import { keepsRawJson } from '../../codec/plan.ts';
 import { encodeStored } from '../../codec/stored.ts';
 import { decodeTyped, decodeUntyped } from '../../codec/typed.ts';
+import { dictionary } from '../../config/fields/dictionary.ts';
 import { REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
 import { keyOf } from '../../resources/keys.ts';
 import { recordMeta } from '../../resources/meta.ts';
@@ -51,7 +52,7 @@ const lineSchema = v.object({
       name: identifier,
       namespace: v.optional(identifier),
       uid: identifier,
-      labels: v.optional(v.record(identifier, v.pipe(v.string(), v.maxLength(63)))),
+      labels: v.optional(dictionary(identifier, v.pipe(v.string(), v.maxLength(63)))),
       ownerReferences: v.optional(v.array(v.object({ uid: identifier }))),
     }),
   }),
