@@ -20,6 +20,7 @@ import type { Deployment, TenantRef } from '../tenants/tenant.ts';
 import { configOf } from '../tenants/tenant-config.ts';
 import { type Environment, type Platform, requireRootKey } from './environment.ts';
 import { notServing } from './not-serving.ts';
+import { observer } from './observer.ts';
 import { type SettingsSource, unlessSuspended, whileSuspended } from './suspension.ts';
 
 /** Estimated size of a tenant's server and keyspace client. Policy and record caches count themselves. */
@@ -129,7 +130,7 @@ export class TenantRuntime {
     create: this.configured !== undefined,
     placement: this.#placement,
     memory: this.#memory,
-    decorate: (client) => encryptingKeyspace(client, this.#dataKeys),
+    decorate: (client) => encryptingKeyspace(observer.keyspace?.(this.#ref.name, client) ?? client, this.#dataKeys),
   });
 
   /** `default` and `system` follow `GUNWALE_PLACEMENT`, and get no location hint without it. */

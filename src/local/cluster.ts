@@ -16,6 +16,7 @@ import { openEgress } from './egress.ts';
 import { readChecked, writePrivately } from './files.ts';
 import { flagzOf } from './flags/describe.ts';
 import { http2Flags } from './flags/lifecycle.ts';
+import { processFlags } from './flags/process.ts';
 import { servingFlags } from './flags/tls.ts';
 import { openFolderBucket } from './folder-bucket.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
@@ -93,7 +94,13 @@ export async function startCluster(
   const bucket = await openFolderBucket(join(data, 'snapshots'), socket('bucket'));
   const processStats = await openProcessStats(socket('stats'));
   const url = localUrl(options.bindAddress, front.port);
-  const variables = { GUNWALE_ROOT_KEY: rootKey, GUNWALE_URL: url };
+  const { suspend = [] } = processFlags.values(options);
+  const variables = {
+    GUNWALE_ROOT_KEY: rootKey,
+    GUNWALE_URL: url,
+    GUNWALE_MARKER: `running-${randomBytes(8).toString('hex')}:`,
+    GUNWALE_HOLD: suspend.join(),
+  };
   const wiring: ClusterWiring = {
     plans,
     config: configOf(files.value),
@@ -142,9 +149,10 @@ export async function startCluster(
     writeConfigs(wiring, runFolder, options.inspect);
     await worker.deliver({ type: 'config', config }, () => !stopped.signal.aborted);
     // The first request publishes the new CAs.
-    await worker.isReady(administrator);
+    await worker.readiness(administrator);
   };
-  const get: LocalCluster['get'] = async (path) => worker.get(path, await operatorToken(variables.GUNWALE_ROOT_KEY));
+  const get: LocalCluster['get'] = async (path) =>
+    worker.get(path, await operatorToken(variables.GUNWALE_ROOT_KEY), stopping);
   const certifyStoredService = async (): Promise<void> => {
     const addresses = await serviceAddresses(options, get, say);
     await prepareKeys(options, addresses);
@@ -169,11 +177,19 @@ export async function startCluster(
   };
   supervisor.start();
   try {
-    await ready(() => worker.isReady(administrator), join(runFolder, 'api.log'), stopping);
-    if (!stopping?.aborted)
-      await certifyStoredService().catch(({ message }: Error) =>
-        say(`The certificate may lack the address of the kubernetes Service: ${message}`),
-      );
+    const logFile = join(runFolder, 'api.log');
+    if (suspend.length > 0 && (await ready(() => worker.suspend(suspend, stopping), logFile, stopping))) {
+      // After a restart of the process, a cluster that was resumed meanwhile runs.
+      variables.GUNWALE_HOLD = '';
+      writeConfigs(wiring, runFolder, options.inspect);
+      for (const name of suspend) say(`Cluster ${name} is suspended until "gunwale cluster resume ${name}".`);
+    }
+    const state = await ready(() => worker.readiness(administrator), logFile, stopping);
+    if (state === 'suspended' && !suspend.includes('default')) say('Cluster default is suspended.');
+    if (state === 'ready')
+      await certifyStoredService().catch(({ message }: Error) => {
+        if (!stopping?.aborted) say(`The certificate may lack the address of the kubernetes Service: ${message}`);
+      });
   } catch (error) {
     await stop();
     throw error;
@@ -230,25 +246,31 @@ function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number 
     if (!existsSync(join(runFolder, bundle))) copyFileSync(join(buildFolder, bundle), join(runFolder, bundle));
     const file = join(runFolder, `${plan.role}.capnp`);
     writePrivately(file, workerdConfig(plan, wiring, bundle));
+    const client = new WorkerClient(wiring.socket(plan.role), wiring.cfBlobHeader);
     return {
       role: plan.role,
       binary,
       args: ['serve', file, ...(plan.api && inspect ? ['--inspector-addr', `127.0.0.1:${inspect}`] : [])],
       sockets: plan.api ? [wiring.socket('api'), wiring.socket('loops')] : [wiring.socket(plan.role)],
       logFile: join(runFolder, `${plan.role}.log`),
+      marker: plan.api ? wiring.variables?.GUNWALE_MARKER : undefined,
+      // A debugger may pause it.
+      probe: plan.api && inspect ? undefined : () => client.responds(),
     };
   });
 }
 
 /** Polls until the API process is ready or nobody waits. */
-async function ready(
-  isReady: () => Promise<boolean>,
+async function ready<T>(
+  poll: () => Promise<T>,
   logFile: string,
   stopping: AbortSignal | undefined,
-): Promise<void> {
+): Promise<T | undefined> {
   const deadline = performance.now() + READY_TIMEOUT_MS;
   while (performance.now() < deadline) {
-    if (stopping?.aborted || (await isReady())) return;
+    if (stopping?.aborted) return undefined;
+    const result = await poll();
+    if (result) return result;
     await sleep(READY_POLL_MS);
   }
   throw new UsageError(

@@ -13,6 +13,9 @@ const CLOSE_MS = 2_000;
 /** Covers a failing audit webhook and the hand-over to the durable queue. */
 const WORKER_STEP_MS = 15_000;
 const NOTICE_AFTER_MS = 1_000;
+/** An API process that is silent for this long will finish no request. */
+const SILENT_MS = 8_000;
+const PING_MS = 500;
 
 const SHUTTING_DOWN: Refusal = {
   status: 503,
@@ -35,6 +38,24 @@ interface Terminal {
 }
 
 export async function drain(
+  front: Front,
+  worker: WorkerClient,
+  flags: ParsedFlags,
+  { force, say }: Terminal,
+): Promise<void> {
+  const done = new AbortController();
+  const giveUp = async (): Promise<void> => {
+    const { signal } = done;
+    while (await worker.responds({ signal, timeout: SILENT_MS })) await sleep(PING_MS, undefined, { ref: false });
+    if (!signal.aborted) say('The API process does not respond, so the shutdown does not wait for requests.');
+    done.abort();
+  };
+  void giveUp();
+  await drainInOrder(front, worker, flags, { force: AbortSignal.any([force, done.signal]), say });
+  done.abort();
+}
+
+async function drainInOrder(
   front: Front,
   worker: WorkerClient,
   flags: ParsedFlags,

@@ -5,6 +5,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { promisify } from 'node:util';
 import type { ProcessStats } from '../protocol/stats.ts';
+import type { Activity } from './watchdog.ts';
 
 /** Linux's USER_HZ. */
 const TICKS_PER_SECOND = 100;
@@ -41,6 +42,18 @@ async function fromPs(pid: number): Promise<ProcessStats> {
   return parsePs((await promisify(execFile)('ps', args, { env: { ...process.env, LC_ALL: 'C' } })).stdout);
 }
 
+const measureProcess = process.platform === 'linux' ? fromProc : fromPs;
+
+/** Rejects if the process has exited. */
+export async function activityOf(pid: number): Promise<Activity> {
+  const [{ cpuSeconds }, io] = await Promise.all([
+    measureProcess(pid),
+    readFile(`/proc/${pid}/io`, 'utf8').catch(() => ''),
+  ]);
+  const count = (field: string): number => Number(new RegExp(`^${field}: (\\d+)`, 'm').exec(io)?.[1] ?? 0);
+  return { cpuSeconds, ioCalls: count('syscr') + count('syscw') };
+}
+
 /** Sums over the launcher and its children. CPU time does not fall when a child restarts. */
 export class ProcessMeter {
   children: readonly number[] = [];
@@ -48,7 +61,7 @@ export class ProcessMeter {
   readonly #counted = new Map<number, number>();
   #cpuSeconds = 0;
 
-  constructor(measure: (pid: number) => Promise<ProcessStats> = process.platform === 'linux' ? fromProc : fromPs) {
+  constructor(measure: (pid: number) => Promise<ProcessStats> = measureProcess) {
     this.#measure = measure;
   }
 

@@ -1,5 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, existsSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
+import { ProcessLog } from './process-log.ts';
+import { activityOf } from './process-stats.ts';
+import { CHECK_MS, Watchdog, type Watched } from './watchdog.ts';
 
 /** A workerd process to keep running. */
 export interface ProcessSpec {
@@ -10,6 +13,10 @@ export interface ProcessSpec {
   sockets: string[];
   /** Receives its output; the file of the start before is kept beside it as `.1`. */
   logFile: string;
+  /** See {@link ProcessLog}. */
+  marker?: string | undefined;
+  /** Without it, a hang is not noticed. */
+  probe?: Watched['probe'] | undefined;
 }
 
 /** Told when the set of running processes changes: `pids` by role. */
@@ -21,6 +28,8 @@ const MAX_BACKOFF_MS = 5000;
 const STABLE_MS = 10_000;
 /** workerd waits on SIGTERM for open streams to end; after this it is killed. */
 const STOP_GRACE_MS = 1000;
+/** How workerd ends when its heap is full or it fails by itself. */
+const CRASHES: readonly string[] = ['SIGABRT', 'SIGTRAP', 'SIGILL', 'SIGSEGV'];
 
 interface Slot {
   spec: ProcessSpec;
@@ -29,7 +38,7 @@ interface Slot {
   timer: NodeJS.Timeout | undefined;
 }
 
-/** Keeps a set of processes running, restarting with back-off each that ends by itself. */
+/** Keeps a set of processes running, restarting with back-off each that hangs or ends by itself. */
 export class Supervisor {
   readonly #slots: Slot[];
   readonly #say: (line: string) => void;
@@ -56,30 +65,39 @@ export class Supervisor {
   #launch(slot: Slot): void {
     const { spec } = slot;
     for (const path of spec.sockets) rmSync(path, { force: true });
-    if (existsSync(spec.logFile)) renameSync(spec.logFile, `${spec.logFile}.1`);
-    const log = openSync(spec.logFile, 'w', 0o600);
-    const child = spawn(spec.binary, spec.args, { stdio: ['ignore', log, log], detached: true });
-    closeSync(log);
+    const log = new ProcessLog(spec.logFile, spec.marker);
+    const child = spawn(spec.binary, spec.args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
+    for (const stream of [child.stdout, child.stderr]) log.read(stream);
     slot.child = child;
     const startedAt = performance.now();
+    let hang: string | undefined;
+    const unwatch = watch(child, spec, (seconds) => {
+      hang = `did not respond during ${Math.round(seconds)} s of CPU time and was killed`;
+      child.kill('SIGKILL');
+    });
     let ended = false;
     const onEnd = (reason: string) => {
       if (ended) return;
       ended = true;
+      unwatch();
       slot.child = undefined;
       this.#report();
-      if (!this.#stopping) this.#relaunch(slot, reason, performance.now() - startedAt);
+      if (this.#stopping) return;
+      const lines = hang === undefined ? log.lastLines() : [];
+      const details = lines.length > 0 ? `; its last words:\n  ${lines.join('\n  ')}` : '';
+      const blames = hang !== undefined || CRASHES.includes(reason);
+      const outcome = hang ?? `ended (${reason})`;
+      this.#relaunch(slot, outcome, details + (blames ? adviceOn(log.cluster) : ''), performance.now() - startedAt);
     };
     child.on('error', (error) => onEnd(error.message));
-    child.on('exit', (code, signal) => onEnd(signal ?? `exit code ${code}`));
+    // After its last output.
+    child.on('close', (code, signal) => onEnd(signal ?? `exit code ${code}`));
     this.#report();
   }
 
-  #relaunch(slot: Slot, reason: string, livedMs: number): void {
+  #relaunch(slot: Slot, outcome: string, details: string, livedMs: number): void {
     if (livedMs > STABLE_MS) slot.backoffMs = FIRST_BACKOFF_MS;
-    this.#say(
-      `${slot.spec.role} ended (${reason}), starting it again in ${slot.backoffMs} ms${lastWords(slot.spec.logFile)}`,
-    );
+    this.#say(`${slot.spec.role} ${outcome}, starting it again in ${slot.backoffMs} ms${details}`);
     slot.timer = setTimeout(() => this.#launch(slot), slot.backoffMs);
     slot.backoffMs = Math.min(slot.backoffMs * 2, MAX_BACKOFF_MS);
   }
@@ -101,9 +119,20 @@ async function end(slot: Slot): Promise<void> {
   clearTimeout(kill);
 }
 
-/** The end of its log, without the addresses that the runtime calls a stack. */
-function lastWords(logFile: string): string {
-  const lines = readFileSync(logFile, 'utf8').trim().split('\n');
-  const words = lines.filter((line) => !line.startsWith('stack: ')).slice(-3);
-  return words[0] ? `; its last words:\n  ${words.join('\n  ')}` : '';
+/** Returns a function that ends the watch. */
+function watch(child: ChildProcess, { probe }: ProcessSpec, onHang: (seconds: number) => void): () => void {
+  if (probe === undefined) return () => undefined;
+  const watchdog = new Watchdog({ probe, activity: () => activityOf(child.pid!) });
+  const timer = setInterval(async () => {
+    const seconds = await watchdog.check();
+    if (seconds !== undefined) onHang(seconds);
+  }, CHECK_MS);
+  return () => clearInterval(timer);
+}
+
+function adviceOn(cluster: string): string {
+  if (cluster === '') return '';
+  const named = `\nIt was running cluster "${cluster}".`;
+  if (cluster === 'system') return named;
+  return `${named} If this repeats, run "gunwale cluster suspend ${cluster}", or start the server with --suspend ${cluster}.`;
 }

@@ -1,11 +1,18 @@
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
-import { json } from 'node:stream/consumers';
+import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LauncherMessage } from '../protocol/launcher.ts';
+import { UsageError } from './usage.ts';
 
 const TIMEOUT_MS = 2_000;
 const READ_TIMEOUT_MS = 30_000;
 const RETRY_MS = 500;
+const LAUNCHER = '{"launcher":true}';
+
+type Limits = Pick<RequestOptions, 'signal' | 'timeout'>;
+
+const bodyOf = async (response: IncomingMessage | undefined): Promise<string> =>
+  response === undefined ? '' : text(response).catch(() => '');
 
 /** The launcher's own requests to the API process. */
 export class WorkerClient {
@@ -18,22 +25,41 @@ export class WorkerClient {
   }
 
   /** `cf` identifies the client. */
-  async isReady(cf: string): Promise<boolean> {
-    return (await this.#status({ path: '/readyz' }, cf)) === 200;
+  async readiness(cf: string): Promise<'ready' | 'suspended' | undefined> {
+    const response = await this.#request({ path: '/readyz' }, cf);
+    const body = await bodyOf(response);
+    if (response?.statusCode === 200) return 'ready';
+    return response?.statusCode === 503 && body.includes(' is suspended') ? 'suspended' : undefined;
+  }
+
+  /** Whether the process responds at all, however long that takes. A process of replicas does so with an error. */
+  async responds(limits: Limits = { timeout: 0 }): Promise<boolean> {
+    return (await this.#status({ method: 'POST', ...limits }, LAUNCHER, '{"type":"ping"}')) !== undefined;
+  }
+
+  /** Returns false if it should be repeated. Throws UsageError if a cluster cannot be suspended. */
+  async suspend(names: string[], signal?: AbortSignal): Promise<boolean> {
+    const message: LauncherMessage = { type: 'suspend', names };
+    const options = { method: 'POST', timeout: READ_TIMEOUT_MS, signal };
+    const response = await this.#request(options, LAUNCHER, JSON.stringify(message));
+    const body = await bodyOf(response);
+    if ([403, 404, 422].includes(response?.statusCode ?? 0) && body !== '')
+      throw new UsageError(`--suspend: ${JSON.parse(body).message}`);
+    return response?.statusCode === 204;
   }
 
   /** An API object, or undefined if it does not exist. */
-  async get(path: string, token: string): Promise<unknown> {
+  async get(path: string, token: string, signal?: AbortSignal): Promise<unknown> {
     const headers = { authorization: `Bearer ${token}`, 'user-agent': 'gunwale' };
-    const response = await this.#request({ path, headers, timeout: READ_TIMEOUT_MS }, '{}');
+    const response = await this.#request({ path, headers, timeout: READ_TIMEOUT_MS, signal }, '{}');
     if (response?.statusCode === 200) return json(response);
     if (response?.resume().statusCode === 404) return undefined;
     throw new Error(`GET ${path}: ${response?.statusCode ?? 'no response'}`);
   }
 
   /** Returns whether the Worker has carried the message out. */
-  async send(message: LauncherMessage, limits?: Pick<RequestOptions, 'signal' | 'timeout'>): Promise<boolean> {
-    return (await this.#status({ method: 'POST', ...limits }, '{"launcher":true}', JSON.stringify(message))) === 204;
+  async send(message: LauncherMessage, limits?: Limits): Promise<boolean> {
+    return (await this.#status({ method: 'POST', ...limits }, LAUNCHER, JSON.stringify(message))) === 204;
   }
 
   /** Retries for as long as the message is current. */

@@ -2,6 +2,19 @@
 export type LauncherMessage =
   | { type: 'rootKey'; rootKey: string }
   | { type: 'config'; config: string }
+  | { type: 'ping' }
+  | { type: 'suspend'; names: string[] }
   | { type: 'unready' }
   | { type: 'endWatches'; graceMs: number }
   | { type: 'flush' };
+
+/** Bindings that only the local entry point reads. */
+export interface LauncherBindings {
+  /** Begins each line of output that names the running cluster. Random, so that no logged text can imitate one. */
+  GUNWALE_MARKER?: string;
+  /** While set, the Worker waits for the message `suspend`. */
+  GUNWALE_HOLD?: string;
+}
+
+/** The running cluster until the Worker names another. */
+export const FIRST_RUNNING = 'default';

@@ -6,10 +6,11 @@ import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
 import { openEgress } from '../egress.ts';
 import { writePrivately } from '../files.ts';
+import { processFlags } from '../flags/process.ts';
 import { lockFolder } from '../folder-lock.ts';
 import { serverTls } from '../host-certificates.ts';
 import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
-import { parseOptions } from '../options.ts';
+import { parseOptions, UsageError } from '../options.ts';
 import { projectFolder } from '../project.ts';
 import { checkInputs } from '../setup.ts';
 import { isCheckout, portableConfig, wranglerScript } from '../wrangler.ts';
@@ -23,6 +24,8 @@ const DEFAULT_PORT = 8787;
 export async function dev(args: string[]): Promise<number> {
   const chosen = parseOptions(['--port', String(DEFAULT_PORT), ...args]);
   const options = { ...chosen, data: join(chosen.data, DEVELOPMENT) };
+  if (processFlags.values(options).suspend?.length)
+    throw new UsageError('--suspend applies only to gunwale start: omit it.');
   checkInputs(options);
   const record = openDataFolder(options, 1);
   const lock = await lockFolder(options.data);

@@ -1,8 +1,15 @@
+import { CLUSTER_NAME } from '../../tenants/cluster-resource.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { alias, flagGroup } from './group.ts';
-import { integer, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';
+import { checked, integer, list, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';
 
 const port = integer(0, 65535);
+
+const clusterName = checked(string('NAME'), (name) =>
+  name === 'system'
+    ? '"system" manages the others and cannot be suspended'
+    : !CLUSTER_NAME.test(name) && 'is not a cluster name',
+);
 
 const version: ValueType<boolean | 'raw'> = {
   placeholder: 'true|raw',
@@ -24,5 +31,9 @@ export const processFlags = flagGroup({
   },
   shards: { type: oneOf(1, 2), default: '1', help: 'shards of a new data folder; 2 gives events and leases their own' },
   inspect: { type: integer(1, 65535), help: "port of the API process's debugger on 127.0.0.1, for profiles" },
+  suspend: {
+    type: list(clusterName),
+    help: 'suspend these clusters before anything of them runs; "gunwale cluster resume" ends that',
+  },
   version: { type: version, help: 'print the Kubernetes version and exit' },
 });

@@ -2,12 +2,18 @@
 
 import '../../util/freeze-prototypes.ts';
 import { serve, useFanOut } from '../../deployment/index.ts';
+import { observer } from '../../deployment/observer.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
+import type { ClientRequest } from '../../request/client-request.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
+import { ControlLoops as DeployedLoops } from '../../worker.ts';
 import { FanOut, isForFanOut } from './fan-out.ts';
+import { launcherBindings } from './launcher-bindings.ts';
 import { handleLauncherMessage } from './launcher-messages.ts';
+import { RunningCluster } from './running.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
+import { untilReleased } from './suspend-at-start.ts';
 
 export * from '../../worker.ts';
 
@@ -17,18 +23,43 @@ useFanOut(fanOut);
 watchQuota.disable();
 shutdown.enabled = true;
 
+const { GUNWALE_MARKER: marker } = launcherBindings;
+const running = new RunningCluster((name) => marker && console.log(marker + name));
+observer.keyspace = (name, keyspace) => running.keyspace(name, keyspace);
+
+function serveClient(request: ClientRequest, env: Bindings): Promise<Response> {
+  const held = untilReleased();
+  return held ? held.then(() => serveClient(request, env)) : running.serve(request, (noting) => serve(noting, env));
+}
+
+export class ControlLoops {
+  readonly #loops: InstanceType<typeof DeployedLoops>;
+
+  constructor(ctx: DurableObjectState, env: Bindings) {
+    this.#loops = new DeployedLoops(ctx, env);
+  }
+
+  async fetch(request: Request): Promise<Response> {
+    // Creating `system` waits for this call, which runs no loop.
+    if (!request.url.endsWith('/report-sizes')) await untilReleased();
+    return this.#loops.fetch(request);
+  }
+
+  async alarm(): Promise<void> {
+    await untilReleased();
+    await this.#loops.alarm();
+  }
+}
+
 export default {
   async fetch(request, env): Promise<Response> {
     if (isForFanOut(request)) return fanOut.serve(request.signal);
     // Only the launcher can set `cf`.
-    if (request.cf?.launcher === true) {
-      await handleLauncherMessage(await request.json(), env);
-      return new Response(null, { status: 204 });
-    }
+    if (request.cf?.launcher === true) return handleLauncherMessage(await request.json(), env);
     const offer = sharedRequestsOffer(request);
-    if (offer === undefined) return serve(request, env);
+    if (offer === undefined) return serveClient(request, env);
     const { 0: proxy, 1: socket } = new WebSocketPair();
-    serveSharedRequests(socket, offer, (shared) => serve(shared, env));
+    serveSharedRequests(socket, offer, (shared) => serveClient(shared, env));
     return new Response(null, { status: 101, webSocket: proxy });
   },
 } satisfies ExportedHandler<Bindings>;

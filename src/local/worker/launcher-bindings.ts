@@ -1,0 +1,4 @@
+import { env } from 'cloudflare:workers';
+import type { LauncherBindings } from '../../protocol/launcher.ts';
+
+export const launcherBindings = env as LauncherBindings;

@@ -1,0 +1,95 @@
+/**
+ * Tells the launcher whose code is running. A process that hangs can no longer say so, so each change of cluster is written
+ * to the output beforehand: when a request begins, and when its body or a storage call returns.
+ */
+import type { Keyspace, WatchStream } from '../../protocol/keyspace.ts';
+import { FIRST_RUNNING } from '../../protocol/launcher.ts';
+import type { ClientRequest } from '../../request/client-request.ts';
+import { ReplayableRequest } from '../../request/replayable.ts';
+import { CLUSTER_NAME } from '../../tenants/cluster-resource.ts';
+import { clusterNameOf } from '../../tenants/resolve.ts';
+
+type Note = () => void;
+type Serve = (request: ClientRequest) => Promise<Response>;
+
+/** The note runs before the caller continues. */
+function noting<T>(result: Promise<T>, note: Note): Promise<T> {
+  note();
+  result.then(note, note);
+  return result;
+}
+
+export class RunningCluster {
+  readonly #report: (name: string) => void;
+  #name = FIRST_RUNNING;
+  /** The cluster of the first request in this turn of the event loop. */
+  #first: string | undefined;
+
+  constructor(report: (name: string) => void) {
+    this.#report = report;
+  }
+
+  note(name: string): void {
+    if (name === this.#name) return;
+    this.#name = name;
+    this.#report(CLUSTER_NAME.test(name) ? name : '');
+  }
+
+  serve(request: ClientRequest, serve: Serve): Promise<Response> {
+    const name = clusterNameOf(request.url, 'localhost') ?? 'default';
+    if (this.#first === undefined) queueMicrotask(this.#endTurn);
+    this.#first ??= name;
+    // The requests of one batch would advance in lockstep, and the last would be blamed.
+    if (name !== this.#first) return new Promise((next) => setTimeout(next, 0)).then(() => this.serve(request, serve));
+    this.note(name);
+    return serve(request.method === 'GET' ? request : new NotingRequest(request, () => this.note(name)));
+  }
+
+  readonly #endTurn = (): void => {
+    this.#first = undefined;
+  };
+
+  keyspace(name: string, inner: Keyspace): Keyspace {
+    const note = (): void => this.note(name);
+    const streamOf = (stream: WatchStream): WatchStream => ({
+      next: () => noting(stream.next(), note),
+      progress: () => stream.progress(),
+      close: () => stream.close(),
+    });
+    return {
+      get: (keys, consistency) => noting(inner.get(keys, consistency), note),
+      list: (request) => noting(inner.list(request), note),
+      propose: (batch, policyRevision) => noting(inner.propose(batch, policyRevision), note),
+      watch: (request, signal) => noting(inner.watch(request, signal), note).then(streamOf),
+      policyRevision: () => noting(inner.policyRevision(), note),
+      policyChanges: (after) => noting(inner.policyChanges(after), note),
+      work: (limit) => noting(inner.work(limit), note),
+    };
+  }
+}
+
+class NotingRequest extends ReplayableRequest {
+  readonly #note: Note;
+
+  constructor(request: ClientRequest, note: Note) {
+    super(request);
+    this.#note = note;
+  }
+
+  override arrayBuffer(): Promise<ArrayBuffer> {
+    return noting(super.arrayBuffer(), this.#note);
+  }
+
+  /** It stays the runtime's own stream, which a proxied upload needs to keep its length. */
+  override get body(): ClientRequest['body'] {
+    const [body, note] = [super.body, this.#note];
+    async function* chunks(this: ReadableStream): AsyncGenerator<unknown> {
+      for await (const chunk of this.values()) {
+        note();
+        yield chunk;
+      }
+      note();
+    }
+    return body && Object.defineProperty(body, Symbol.asyncIterator, { value: chunks, configurable: true });
+  }
+}

@@ -1,0 +1,118 @@
+/** A server whose bundle, in a copy, computes without end on two inputs. The copy's watchdog is quicker, too. */
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Client } from '../../src/cli/client.ts';
+import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
+import { CHECKOUT } from '../runner/execute.ts';
+import { buildCommand, gunwale } from '../support/agents.ts';
+import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+
+/** A request body that holds `hang-request`, and a control loop's call in namespace `hang-loop`. */
+const FAULT = `{
+  const { decode } = TextDecoder.prototype;
+  TextDecoder.prototype.decode = function (...input) {
+    const text = decode.apply(this, input);
+    while (text.includes('hang-' + 'request')) new Array(100).fill(text);
+    return text;
+  };
+  globalThis.Request = new Proxy(Request, {
+    construct(target, input) {
+      while (String(input[0]).includes('/hang-loop/'));
+      return new target(...input);
+    },
+  });
+}`;
+const MAPS = '/api/v1/namespaces/default/configmaps';
+const POLL = { timeout: 30_000, interval: 100 };
+
+const root = mkdtempSync(join(tmpdir(), 'gunwale-faulty-'));
+const deployment = { operatorKubeconfig: join(root, 'data/operator.kubeconfig') };
+let server: StartedCluster;
+let clients: Record<'a' | 'b', Client>;
+
+function edit(file: string, change: (text: string) => string): void {
+  const text = readFileSync(join(root, file), 'utf8');
+  if (change(text) === text) throw new Error(`${file} no longer has the text to replace`);
+  writeFileSync(join(root, file), change(text));
+}
+
+async function created(name: string): Promise<Client> {
+  await gunwale(deployment, 'cluster', 'create', name);
+  writeFileSync(join(root, name), (await gunwale(deployment, 'cluster', 'kubeconfig', name)).stdout);
+  return new Client(connectionOf('kubeconfig', join(root, name)));
+}
+
+beforeAll(async () => {
+  buildCommand();
+  for (const path of ['package.json', 'wrangler.toml', 'build', 'src/local/start.mjs', 'src/local/launch.mjs'])
+    cpSync(join(CHECKOUT, path), join(root, path), { recursive: true });
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(root, 'node_modules'));
+  edit('build/worker.js', (text) => FAULT + text);
+  edit('build/local.mjs', (text) => text.replace('SILENT_SECONDS = 15;', 'SILENT_SECONDS = 2;'));
+  edit('build/local.mjs', (text) => text.replace('CHECK_MS = 2e3;', 'CHECK_MS = 200;'));
+  server = await startLocalCluster([], root, root);
+  clients = { a: await created('a'), b: await created('b') };
+});
+afterAll(async () => {
+  await server?.stop();
+  rmSync(root, { recursive: true, force: true });
+});
+
+const blamed = (): string[] =>
+  [...server.output().matchAll(/It was running cluster "(\w+)"/g)].map(([, name]) => name!);
+const answers = (client: Client): Promise<string> => client.text('GET', MAPS).catch(String);
+
+/** Keeps cluster b busy, so that it is not enough to name the last request. */
+async function withTraffic(work: () => Promise<unknown>): Promise<void> {
+  let isDone = false;
+  const traffic = Array.from({ length: 4 }, async () => {
+    while (!isDone) await clients.b.text('GET', `${MAPS}/kube-root-ca.crt`).catch(() => undefined);
+  });
+  await work().finally(() => (isDone = true));
+  await Promise.all(traffic);
+}
+
+test.each([
+  ['small', 1],
+  ['large', 500_000],
+])('a %s request that hangs is named, and the server returns', async (_, size) => {
+  const before = blamed();
+  const body = { metadata: { name: 'x' }, data: { text: `${'x'.repeat(size)}hang-request` } };
+  await withTraffic(() => expect(clients.a.json('POST', MAPS, body)).rejects.toThrow());
+  await expect.poll(blamed, POLL).toEqual([...before, 'a']);
+  expect(server.output()).toContain('start the server with --suspend a');
+  await expect.poll(() => answers(clients.a), POLL).toContain('ConfigMapList');
+  expect(readFileSync(join(root, 'data/run/api.log.1'), 'utf8')).not.toContain('running-');
+});
+
+test('a control loop that hangs is named, SIGTERM ends the server, and --suspend keeps the loop from running', async () => {
+  const { port } = server.run();
+  const before = blamed();
+  await withTraffic(async () => {
+    await clients.a.json('POST', '/api/v1/namespaces', { metadata: { name: 'hang-loop' } }).catch(() => undefined);
+    await expect.poll(blamed, POLL).toEqual([...before, 'a']);
+  });
+  await expect.poll(() => answers(clients.b), POLL).toContain('ConfigMapList');
+  // A stopped process uses no CPU time, so only the shutdown itself can give up on it.
+  process.kill(server.run().processes.api!, 'SIGSTOP');
+  expect(await server.stop()).toBe(0);
+  expect(server.output()).toContain('the shutdown does not wait');
+
+  await expect(startLocalCluster(['--suspend', 'typo'], root, root)).rejects.toThrow('"typo" not found');
+  server = await startLocalCluster(['--port', String(port), '--suspend', 'a', '--suspend=default'], root, root);
+  expect(await answers(clients.a)).toContain('cluster "a" is suspended');
+  await expect.poll(async () => (await gunwale(deployment, 'cluster', 'get', 'a', '-o', 'json')).stdout, POLL).toContain('"Suspended"');
+  expect(await server.stop()).toBe(0);
+  expect(blamed()).toEqual([]);
+
+  server = await startLocalCluster(['--port', String(port)], root, root);
+  expect(server.output()).toContain('Cluster default is suspended');
+  expect(await answers(clients.a)).toContain('cluster "a" is suspended');
+  expect(await answers(clients.b)).toContain('ConfigMapList');
+  expect(await gunwale(deployment, 'cluster', 'resume', 'default')).toMatchObject({ code: 0 });
+  expect(await answers(new Client(connectionOf('kubeconfig', server.run().kubeconfig)))).toContain('ConfigMapList');
+  expect(await gunwale(deployment, 'cluster', 'delete', 'a')).toMatchObject({ code: 0 });
+  expect(blamed()).toEqual([]);
+});
