@@ -14,8 +14,17 @@ const TYPES = 'node_modules/kubernetes-types';
 const DEFINITIONS = 'src/api/tables/types.json';
 const INPUTS = ['package-lock.json', 'src/local/descriptions.mjs', DEFINITIONS];
 
-const DECLARED =
-  /\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\s*(?:'([^']+)'|"([^"]+)"|(\$?\w+)\??:|export (?:declare class|interface|type) (\w+))/g;
+const DECLARED = /^\s*(?:'([^']+)'|"([^"]+)"|(\$?\w+)\??:|export (?:declare class|interface|type) (\w+))/;
+
+/** Each doc comment whose following code matches `declared`, with the groups of that match. */
+function* documented(source, declared) {
+  const pieces = source.split('*/');
+  for (const [i, piece] of pieces.entries()) {
+    const start = piece.indexOf('/**');
+    const found = start < 0 ? null : declared.exec(pieces[i + 1] ?? '');
+    if (found !== null) yield [piece.slice(start + '/**'.length), ...found.slice(1)];
+  }
+}
 
 /** A comment as plain text: the client's generator escapes quotes, and both write the end of a comment otherwise. */
 const plain = (comment) =>
@@ -32,7 +41,7 @@ const textOf = (path) => (existsSync(path) ? readFileSync(path, 'utf8') : '');
 function read(declarations) {
   const found = new Map();
   let current = {};
-  for (const [, comment, single, double, bare, type] of declarations.matchAll(DECLARED)) {
+  for (const [comment, single, double, bare, type] of documented(declarations, DECLARED)) {
     if (type !== undefined) {
       current = { '': plain(comment) };
       found.set(type, current);
@@ -94,8 +103,8 @@ const entities = { '&#39;': "'", '&quot;': '"', '&lt;': '<', '&gt;': '>', '&#x3D
 /** What most of the client's methods say of a parameter; those of which they say various things are left out. */
 function parameters(root) {
   const said = new Map();
-  const declared = /\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\s*_?(\w+)\??: (?:string|boolean|number);/g;
-  for (const [, comment, name] of textOf(join(root, PARAMETERS)).matchAll(declared)) {
+  const declared = /^\s*_?(\w+)\??: (?:string|boolean|number);/;
+  for (const [comment, name] of documented(textOf(join(root, PARAMETERS)), declared)) {
     const raw = comment.replace(/\* Defaults to: [\s\S]*/, '').replace(/\\(?=&)/g, '');
     const text = plain(raw).replace(/&[#\w]+;/g, (entity) => entities[entity] ?? entity);
     const texts = said.get(name) ?? new Map();

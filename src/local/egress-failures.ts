@@ -56,7 +56,7 @@ export function failureOf(error: Error, target: EgressTarget): string {
 function tlsFailure(code: string): string {
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
     return 'tls: first record does not look like a TLS handshake';
-  const alert = /ALERT_(.*)$/.exec(code)?.[1];
+  const alert = /ALERT_(.*)/s.exec(code)?.[1];
   return `remote error: tls: ${(alert ?? code.slice('ERR_SSL_'.length)).toLowerCase().replaceAll('_', ' ')}`;
 }
 

@@ -125,7 +125,7 @@ export class Upgrade {
   }
 
   async #translateTunnel(): Promise<void> {
-    const offered = (this.#request.headers[SUBPROTOCOL_HEADER] ?? '').split(/\s*,\s*/);
+    const offered = (this.#request.headers[SUBPROTOCOL_HEADER] ?? '').split(',').map((one) => one.trim());
     const protocols = offered
       .filter((one) => one.startsWith(TUNNEL_PREFIX))
       .map((one) => one.slice(TUNNEL_PREFIX.length));

@@ -13,6 +13,7 @@ import {
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 import { parseTokenFile, tokenFileWarnings } from '../config/authn/token-file.ts';
+import { pemBlocks } from '../util/pem.ts';
 import { versionOf } from './file-versions.ts';
 import { UsageError } from './usage.ts';
 
@@ -92,7 +93,16 @@ export function readCertificates(what: string, path: string): string {
   if (!pem.includes('-----BEGIN CERTIFICATE-----'))
     throw new UsageError(`The ${what} ${path} holds no PEM certificate.`);
   // CA bundles are published in ConfigMaps.
-  return pem.replace(/-----BEGIN ([A-Z ]*PRIVATE KEY)-----.*?-----END \1-----\s*/gs, '');
+  return pem
+    .split(/(?=-----BEGIN )/)
+    .map(withoutPrivateKey)
+    .join('');
+}
+
+/** A text that may start with a PEM block. A key without its end takes all the text with it. */
+function withoutPrivateKey(text: string): string {
+  if (!/^-----BEGIN [A-Z ]*PRIVATE KEY-----/.test(text)) return text;
+  return text.slice(pemBlocks(text)[0]?.text.length ?? text.length).trimStart();
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Reads keys and certificates from the PEM files that flags name. Every function throws UsageError. */
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { KeyPair } from '../tenants/pki.ts';
+import { pemBlocks } from '../util/pem.ts';
 import { readGiven } from './files.ts';
 import { UsageError } from './usage.ts';
 
@@ -14,8 +15,7 @@ const CURVES: readonly string[] = ['prime256v1', 'secp384r1', 'secp521r1'];
 
 /** Skips text around the blocks. */
 function readBlocks(flag: string, path: string): Block[] {
-  const blocks = readGiven(flag, path).matchAll(/-----BEGIN ([A-Z\d ]+)-----((?:(?!-----).)*)-----END \1-----/gs);
-  return [...blocks].map(([, label = '', body = '']) => ({
+  return pemBlocks(readGiven(flag, path)).map(({ label, body }) => ({
     label,
     der: Buffer.from(body.replace(/^.*:.*$/gm, ''), 'base64'),
     encrypted: label.startsWith('ENCRYPTED') || body.includes('Proc-Type: 4,ENCRYPTED'),

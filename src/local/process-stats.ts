@@ -17,6 +17,7 @@ async function fromProc(pid: number): Promise<ProcessStats> {
     readdir(`/proc/${pid}/fd`),
   ]);
   const [user, system] = stat.slice(stat.lastIndexOf(')')).split(' ').slice(12, 14);
+  // regex-dynamic: the field is one of the names below.
   const bytes = (field: string) => 1024 * Number(new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(status)?.[1] ?? 0);
   return {
     cpuSeconds: (Number(user) + Number(system)) / TICKS_PER_SECOND,

@@ -2,14 +2,13 @@
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { DAY_MS } from '../tenants/pki.ts';
+import { pemCertificates } from '../util/pem.ts';
 
 /** A generated certificate with less time left is renewed, and a user's draws a warning. */
 const RENEW_BEFORE_MS = 30 * DAY_MS;
 
 export const parseBundle = (pem: string): X509Certificate[] =>
-  (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map(
-    (block) => new X509Certificate(block),
-  );
+  pemCertificates(pem).map((block) => new X509Certificate(block));
 
 /** PEM without duplicates. */
 export const bundleOf = (certificates: readonly X509Certificate[]): string =>

@@ -15,7 +15,7 @@ import { wranglerFlags } from '../wrangler-flags.ts';
 const VARIABLES = '.dev.vars';
 const HEADER = '# The next line is generated for wrangler dev';
 const GENERATED = new RegExp(`^${HEADER}\\r?\\n[^\\n]*\\n?`, 'gm');
-const OWN_CONFIGURATION = /^\s*(export\s+)?GUNWALE_(CONFIG|ROOT_KEY)\s*=/m;
+const OWN_CONFIGURATION = /^[ \t\ufeff]*(export[ \t]+)?GUNWALE_(CONFIG|ROOT_KEY)[ \t]*=/m;
 
 export async function configureWranglerDev(): Promise<number> {
   const flags = wranglerFlags();
