@@ -22,6 +22,7 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
   await deployment.purge(ref);
   await forgetRestore(deployment, ref);
   await deployment.unpublish(ref);
+  await (await import('../snapshots/leftovers.ts')).retireSnapshots(deployment, cluster);
   await removeFinalizer(deployment, cluster);
 }
 
