@@ -9,6 +9,7 @@ import type { BoundPolicy } from '../policy/admission-policies.ts';
 import { expectedOf } from '../resources/endpoint.ts';
 import { kindTypeOf } from '../resources/managers.ts';
 import type { StatusError } from '../status/status.ts';
+import { spend } from '../util/work-meter.ts';
 import { refusal } from './chain.ts';
 import { NamespaceReader } from './matching/match.ts';
 import { takePatched } from './patched.ts';
@@ -22,11 +23,19 @@ import {
   type Misconfigured,
   policiesFor,
 } from './policies/invocations.ts';
-import { type CompiledMutations, compiledMutations, MutationFault, valueMadeBy } from './policies/mutations.ts';
+import {
+  type CompiledMutations,
+  compiledMutations,
+  MutationFault,
+  mutated,
+  valueMadeBy,
+} from './policies/mutations.ts';
+import { admissionWork, INVOCATION_STEPS } from './policies/work.ts';
 import { Rounds } from './rounds.ts';
 import { type Versioned, versioned } from './versions.ts';
 
 const NAME = 'MutatingAdmissionPolicy';
+const MAX_REFUSALS = 100;
 
 /** What a policy could not do, which refuses the request unless its failure policy is Ignore. */
 interface Refusal {
@@ -82,7 +91,7 @@ class Round {
     let patched = false;
     for (const one of all) {
       if (!('params' in one)) this.#fail(one, one.message, 'Forbidden');
-      else for (const params of one.params) patched = (await this.#invoke(one, params)) || patched;
+      else for (const params of one.params) patched = (await this.#tryInvoke(one, params)) || patched;
     }
     if (patched) this.#changed();
     rounds.leave(this.#attributes.object);
@@ -94,7 +103,8 @@ class Round {
   }
 
   #fail(of: Pick<Misconfigured, 'policy' | 'binding'>, why: string, reason: Refusal['reason']): void {
-    if (!ignoresFailures(of.policy)) this.refusals.push({ message: refusalOf(of, why), reason });
+    if (ignoresFailures(of.policy) || this.refusals.length >= MAX_REFUSALS) return;
+    this.refusals.push({ message: refusalOf(of, why), reason });
   }
 
   async #objects(row: Resource): Promise<Versioned> {
@@ -107,13 +117,34 @@ class Round {
 
   /** Evaluates what may ask the authorizer. `make` is given the variables as they are now. */
   #evaluate<T>(bindings: Bindings, make: (bindings: Bindings) => T): Promise<T> {
-    return withDecisions(this.#decisions, deciderOf(this.#attributes.ctx), () => make(bindings));
+    return withDecisions(this.#decisions, deciderOf(this.#attributes.ctx), () => this.#work(() => make(bindings)));
+  }
+
+  /** Throws a {@link MutationFault} at a limit. */
+  #work<T>(work: () => T): T {
+    const counted = (): T => {
+      spend(INVOCATION_STEPS);
+      return work();
+    };
+    return admissionWork(this.#attributes, counted, (why) => {
+      throw new MutationFault(why);
+    });
+  }
+
+  async #tryInvoke(invocation: Invocation, params: KubeObject | undefined): Promise<boolean> {
+    try {
+      return await this.#invoke(invocation, params);
+    } catch (error) {
+      if (!(error instanceof MutationFault)) throw error;
+      this.#fail(invocation, error.message, 'Invalid');
+      return false;
+    }
   }
 
   /** Makes the mutations of one policy with one set of params; tells whether there were any. */
   async #invoke(invocation: Invocation, params: KubeObject | undefined): Promise<boolean> {
     const { policy, binding, row } = invocation;
-    const compiled = compiledMutations(policy);
+    const compiled = this.#work(() => compiledMutations(policy));
     const wantsNamespace = compiled.usesNamespace && hasNamespaceObject(this.#attributes);
     const namespace = wantsNamespace ? await this.#namespace.read() : undefined;
     const bindings = async () => {
@@ -157,7 +188,7 @@ class Round {
       try {
         const value = await this.#evaluate(await bindings(), (given) => valueMadeBy(mutation, compiled, given));
         const given = attributes.operation === 'CONNECT' ? omitEmpty(object) : (await this.#objects(row)).object!;
-        const patched = mutation.apply(value, given, mergeTypeOf(row, attributes.subresource));
+        const patched = this.#work(() => mutated(mutation, value, given, mergeTypeOf(row, attributes.subresource)));
         changed = (await takePatched(attributes, row, given, patched)) || changed;
         this.#versions.clear();
         made = true;

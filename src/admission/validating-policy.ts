@@ -4,6 +4,8 @@ import { stringifyJson } from '../codec/json.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import type { BoundPolicy } from '../policy/admission-policies.ts';
 import type { StatusError } from '../status/status.ts';
+import { ownValue } from '../util/own.ts';
+import { spend } from '../util/work-meter.ts';
 import { refusal } from './chain.ts';
 import { NamespaceReader } from './matching/match.ts';
 import { bindingsOf, deciderOf } from './policies/inputs.ts';
@@ -14,8 +16,17 @@ import {
   invocations,
   policiesFor,
 } from './policies/invocations.ts';
-import { actionsOf, askPolicy, compiledPolicy, type Denial, type Findings } from './policies/validating.ts';
-import { versioned } from './versions.ts';
+import {
+  actionsOf,
+  askPolicy,
+  type CompiledPolicy,
+  compiledPolicy,
+  type Denial,
+  type Findings,
+  failed,
+} from './policies/validating.ts';
+import { admissionWork, INVOCATION_STEPS } from './policies/work.ts';
+import { type Versioned, versioned } from './versions.ts';
 
 const CODES: Readonly<Record<string, number>> = {
   Forbidden: 403,
@@ -24,7 +35,6 @@ const CODES: Readonly<Record<string, number>> = {
   Invalid: 422,
 };
 const FAILURE_KEY = 'validation.policy.admission.k8s.io/validation_failure';
-const MAX_ANNOTATION = 10 * 1024;
 
 /** A refusal, as the first policy that denies tells it. */
 interface Refusal {
@@ -39,7 +49,7 @@ function denial(attributes: Attributes, { policy, binding, message, reason }: Re
   const why = `ValidatingAdmissionPolicy ${by} denied request: ${message}`;
   const error = refusal(attributes, why, [{ message: why }]);
   error.status.reason = reason;
-  error.status.code = CODES[reason] ?? 422;
+  error.status.code = ownValue(CODES, reason) ?? 422;
   return error;
 }
 
@@ -49,6 +59,7 @@ class Inquiry {
   readonly #attributes: Attributes;
   readonly #namespace: NamespaceReader;
   readonly #decisions: Decisions = new Map();
+  readonly #versions = new Map<string, Versioned>();
   /** Values of audit annotations, by policy and key. */
   readonly #annotations = new Map<string, Set<string>>();
 
@@ -59,15 +70,27 @@ class Inquiry {
 
   async ask(invocation: Invocation): Promise<void> {
     const { policy, binding, row } = invocation;
-    const compiled = compiledPolicy(policy);
-    const wantsNamespace = compiled.usesNamespace && hasNamespaceObject(this.#attributes);
+    const attributes = this.#attributes;
+    const ignores = ignoresFailures(policy);
+    const compiled = admissionWork<CompiledPolicy | string>(
+      attributes,
+      () => compiledPolicy(policy),
+      (why) => why,
+    );
+    const wantsNamespace = typeof compiled !== 'string' && compiled.usesNamespace && hasNamespaceObject(attributes);
     const namespace = wantsNamespace ? await this.#namespace.read() : undefined;
-    const objects = await versioned(this.#attributes, row);
+    const objects = this.#versions.get(row.groupVersion) ?? (await versioned(attributes, row));
+    this.#versions.set(row.groupVersion, objects);
     for (const params of invocation.params) {
       const started = Date.now();
-      const input = { attributes: this.#attributes, row, objects, params, namespace, decisions: this.#decisions };
-      const findings = await withDecisions(this.#decisions, deciderOf(this.#attributes.ctx), () =>
-        askPolicy(compiled, bindingsOf(input), ignoresFailures(policy), this.#attributes),
+      const input = { attributes, row, objects, params, namespace, decisions: this.#decisions };
+      const evaluate = (): Findings => {
+        spend(INVOCATION_STEPS);
+        if (typeof compiled === 'string') return failed(compiled, ignores);
+        return askPolicy(compiled, bindingsOf(input), ignores, attributes);
+      };
+      const findings = await withDecisions(this.#decisions, deciderOf(attributes.ctx), () =>
+        admissionWork(attributes, evaluate, (why) => failed(why, ignores)),
       );
       this.#take(invocation, findings, binding.metadata.name ?? '');
       this.#count(invocation, findings, (Date.now() - started) / 1000);
@@ -90,7 +113,7 @@ class Inquiry {
     for (const { key, value } of findings.annotations) {
       const name = `${policyName}/${key}`;
       const values = this.#annotations.get(name) ?? new Set();
-      this.#annotations.set(name, values.add(value.slice(0, MAX_ANNOTATION)));
+      this.#annotations.set(name, values.add(value));
     }
     for (const message of findings.annotationFaults) deny(message, 'Invalid');
   }

@@ -1,3 +1,4 @@
+import { spend } from '../util/work-meter.ts';
 import type { CelType } from './types.ts';
 
 /** The parsed form of an expression, as cel-spec's syntax.proto has it. The checker fills in types and overloads. */
@@ -78,12 +79,16 @@ export const isBinding = (e: Comprehension): boolean =>
 export function qualifiedName(e: Expr): string | undefined {
   let fields = '';
   let root = e;
-  for (; root.kind === 'select' && !root.test; root = root.operand) fields = `.${root.field}${fields}`;
+  for (; root.kind === 'select' && !root.test; root = root.operand) {
+    spend(10 + root.field.length);
+    fields = `.${root.field}${fields}`;
+  }
   return root.kind === 'ident' ? root.name + fields : undefined;
 }
 
 /** Direct parts of an expression. */
 export function partsOf(e: Expr): Expr[] {
+  spend(30);
   switch (e.kind) {
     case 'select':
       return [e.operand];

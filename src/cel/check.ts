@@ -1,3 +1,4 @@
+import { allocate, bounded, requireRoom, spend } from '../util/work-meter.ts';
 import type { Expr } from './ast.ts';
 import { Checker } from './checker.ts';
 import { type Checked, CompileError, type Environment } from './environment.ts';
@@ -8,6 +9,20 @@ import { parse } from './parser.ts';
 
 /** Parses and checks an expression. Throws a {@link CompileError}. */
 export function check(env: Environment, source: string): Checked {
+  return bounded(
+    () => parseAndCheck(env, source),
+    ({ message }) => {
+      throw new CompileError(message);
+    },
+  );
+}
+
+function parseAndCheck(env: Environment, source: string): Checked {
+  // A longer source is refused unread.
+  const length = Math.min(source.length, 200_000);
+  spend(2000 + 30 * length);
+  requireRoom(100 * length);
+  allocate(1000 + 2 * length);
   let expr: Expr;
   try {
     expr = parse(source, env);

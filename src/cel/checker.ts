@@ -1,3 +1,4 @@
+import { allocate, spend } from '../util/work-meter.ts';
 import {
   type Call,
   type Comprehension,
@@ -38,6 +39,8 @@ import {
   unify,
 } from './types.ts';
 
+const NODE_BYTES = 150;
+
 /**
  * The type checker of CEL (cel-spec, "Gradual Type Checking"; rules and messages as in cel-go's checker). It leaves
  * its findings on the nodes.
@@ -45,7 +48,7 @@ import {
 export class Checker {
   readonly issues: Issue[] = [];
   readonly #env: Environment;
-  #mapping: Mapping = new Map();
+  readonly #mapping: Mapping = new Map();
   #scopes: Map<string, CelType>[] = [];
   #fresh = 0;
 
@@ -69,10 +72,13 @@ export class Checker {
   }
 
   #issue(at: number, message: string): void {
+    allocate(100 + 2 * message.length);
     this.issues.push({ at, message });
   }
 
   #check(e: Expr): CelType {
+    allocate(NODE_BYTES);
+    spend(50 + this.#scopes.length);
     e.type = this.#typeOf(e);
     return e.type;
   }
@@ -206,10 +212,9 @@ export class Checker {
     const ids: string[] = [];
     for (const overload of overloads) {
       if (overload.member !== (e.target !== undefined)) continue;
+      spend(40);
       const fresh = this.#instantiate(overload);
-      const mapping = unify(this.#mapping, types, fresh.args);
-      if (mapping === undefined) continue;
-      this.#mapping = mapping;
+      if (!unify(this.#mapping, types, fresh.args)) continue;
       ids.push(overload.id);
       const own = substitute(this.#mapping, fresh.result, false);
       if (result === undefined) result = own;
@@ -264,10 +269,7 @@ export class Checker {
   }
 
   #assignable(a: CelType, b: CelType): boolean {
-    const mapping = unify(this.#mapping, [a], [b]);
-    if (mapping === undefined) return false;
-    this.#mapping = mapping;
-    return true;
+    return unify(this.#mapping, [a], [b]);
   }
 
   #join(previous: CelType | undefined, current: CelType): CelType {

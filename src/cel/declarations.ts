@@ -1,5 +1,7 @@
 import { isObject } from '../api/object.ts';
 import type { Structural } from '../meta/structural.ts';
+import { spendOnTree } from '../meta/tree-size.ts';
+import { allocate, spend } from '../util/work-meter.ts';
 import type { Range } from './cost-numbers.ts';
 import {
   BOOL,
@@ -84,8 +86,9 @@ function stringDeclaration(schema: Structural): Declaration {
     default:
   }
   if (maxLength !== undefined) return scalar(STRING, 2, atLeastZero(maxLength) * 4);
+  spendOnTree(schema.enum, 100, 1);
   const options = (schema.enum ?? []).map((v) => (typeof v === 'string' ? new TextEncoder().encode(v).length : 0));
-  return scalar(STRING, 2, options.length > 0 ? Math.max(...options) : MAX_TEXT);
+  return scalar(STRING, 2, options.length > 0 ? options.reduce((a, b) => Math.max(a, b)) : MAX_TEXT);
 }
 
 function listDeclaration(schema: Structural, name: string): Declaration | undefined {
@@ -108,13 +111,16 @@ function mapDeclaration(schema: Structural, values: Structural, name: string): D
 
 function objectDeclaration(schema: Structural, name: string): Declaration {
   const fields = new Map<string, Declaration>();
+  const required = new Set(schema.required);
+  spend(10 * required.size);
   let minSize = 2;
   for (const [key, property] of Object.entries(schema.properties ?? {})) {
     const field = declare(property, property['x-kubernetes-embedded-resource'] === true, `${name}.${key}`);
     if (field === undefined) continue;
+    spend(key.length);
     const escaped = escapeName(key);
     if (escaped !== undefined) fields.set(escaped, field);
-    if (schema.required?.includes(key) && property.default === undefined) minSize += key.length + field.minSize + 4;
+    if (required.has(key) && property.default === undefined) minSize += key.length + field.minSize + 4;
   }
   const types = new Map([...fields].map(([key, { type }]): [string, CelType] => [key, type]));
   return { type: struct(name, types), maxElements: 0, minSize, fields };
@@ -132,6 +138,7 @@ export function withTypeMeta(schema: Structural): Structural {
     metadata?.name?.type === 'string' &&
     metadata.generateName?.type === 'string';
   if (isComplete) return schema;
+  spend(50 + 30 * Object.keys(properties).length);
   const names: Structural = { type: 'object', properties: { name: TEXT, generateName: TEXT } };
   return { ...schema, properties: { ...properties, kind: TEXT, apiVersion: TEXT, metadata: names } };
 }
@@ -141,6 +148,8 @@ export function withTypeMeta(schema: Structural): Structural {
  * custom resource or an embedded one. `name`: of the type, in messages.
  */
 export function declare(schema: Structural, isResource: boolean, name = 'selfType'): Declaration | undefined {
+  spend(100);
+  allocate(schema.type === 'object' ? 600 : 150);
   if (schema['x-kubernetes-int-or-string'] === true) {
     return scalar(DYN, 1, schema.maxLength === undefined ? MAX_TEXT : atLeastZero(schema.maxLength) * 4);
   }

@@ -57,7 +57,8 @@ const device: Node = {
 function below(node: Node, step: string): Node | undefined {
   if (step === '@items' || step === '@values') return node.value;
   if (step === '@keys') return node.key;
-  return node.open ? node.value : node.fields?.[step];
+  if (node.open) return node.value;
+  return node.fields !== undefined && Object.hasOwn(node.fields, step) ? node.fields[step] : undefined;
 }
 
 function sizeOf([root, ...steps]: readonly string[]): Range | undefined {

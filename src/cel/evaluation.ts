@@ -1,6 +1,7 @@
+import { spend } from '../util/work-meter.ts';
 import type { Literal } from './ast.ts';
 import type { Overload } from './functions.ts';
-import { CelList, CelMap, Fault, fits, Optional, typeName, Uint, type Value } from './values.ts';
+import { CelList, CelMap, Fault, fits, Optional, THROW_STEPS, typeName, Uint, type Value } from './values.ts';
 
 /** Thrown when an evaluation has cost more than it may; nothing takes it up. */
 export class CostExceeded {
@@ -34,8 +35,9 @@ export function faultAsValue(run: Eval, frame: Frame): Value | Fault {
   try {
     return run(frame);
   } catch (error) {
-    if (error instanceof Fault) return error;
-    throw error;
+    if (!(error instanceof Fault)) throw error;
+    spend(THROW_STEPS);
+    return error;
   }
 }
 
@@ -93,6 +95,7 @@ export function calling(
 /** Calls the first overload that takes the arguments. */
 export function dispatch(name: string, candidates: readonly Overload[], args: Value[]): Value {
   for (const { args: types, call } of candidates) {
+    spend(5);
     const matches = types.length === args.length && types.every((type, i) => fits(args[i]!, type));
     if (matches) return call!(...args);
   }

@@ -1,3 +1,4 @@
+import { allocate, retained, spend, temporary } from '../util/work-meter.ts';
 import { namespaceType, requestType } from './admission-types.ts';
 import { mentions } from './ast.ts';
 import { check } from './check.ts';
@@ -63,6 +64,7 @@ function compileIn(env: Environment, source: string, types: readonly string[]): 
 
 /** The type by which expressions know a variable: structures and what is opaque are not looked into. */
 export function variableType(type: CelType): CelType {
+  allocate(120);
   switch (type.kind) {
     case 'list':
     case 'map':
@@ -170,6 +172,14 @@ class LazyVariables extends CelMap {
 /** The result of an expression: a value, or the sentence that tells why there is none. */
 export type Result = { value: Value } | { error: string };
 
+function failure(error: string): Result {
+  spendOnMessage(error);
+  return { error };
+}
+
+/** Counts a message that is kept until the end of the request, which bounds their total to a few megabytes. */
+export const spendOnMessage = (message: string): void => spend(1000 + 16 * message.length);
+
 /** Evaluates expressions of one policy for one object, within one budget. */
 export class Evaluator {
   readonly #bindings: Record<string, Value>;
@@ -184,20 +194,22 @@ export class Evaluator {
 
   #variable(expression: Expression): Outcome | Fault {
     if (expression.program === undefined) return new Fault(expression.error ?? '');
-    const outcome = expression.program.evaluate(this.#bindings, CALL_LIMIT);
+    const { program } = expression;
+    const outcome = retained(() => program.evaluate(this.#bindings, CALL_LIMIT));
     this.#variableCost += outcome.cost;
     return outcome;
   }
 
   /** Throws {@link OutOfBudget}, and {@link PendingDecision} where the authorizer has to be asked first. */
-  evaluate({ source, program, error }: Expression): Result {
-    if (program === undefined) return { error: `compilation error: ${error}` };
-    const outcome = program.evaluate(this.#bindings, CALL_LIMIT);
+  evaluate({ source, program, error, type }: Expression): Result {
+    if (program === undefined) return failure(`compilation error: ${error}`);
+    const run = (): Outcome => program.evaluate(this.#bindings, CALL_LIMIT);
+    const outcome = type.kind === 'bool' ? temporary(run) : run();
     this.#budget -= outcome.cost + this.#variableCost;
     this.#variableCost = 0;
     if (this.#budget < 0) throw new OutOfBudget();
     if (outcome.ok) return { value: outcome.value };
-    return { error: `expression '${source}' resulted in error: ${outcome.fault.message}` };
+    return failure(`expression '${source}' resulted in error: ${outcome.fault.message}`);
   }
 }
 

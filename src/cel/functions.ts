@@ -97,9 +97,14 @@ function readType(text: string): CelType {
 
 /** Where the name of a function ends its target: the last dot outside of parentheses, where the text before is a type. */
 function readSignature(text: string): { name: string; member: boolean; args: CelType[]; result: CelType } {
-  const [, head, args = '', result] =
-    /^(.*?[^()\s.]+)\(((?:[^()]|\([^()]*(?:\([^()]*\))?[^()]*\))*)\): (.*)$/.exec(text) ?? [];
-  if (head === undefined || result === undefined) throw new TypeError(`no signature: ${text}`);
+  const [call = '', result] = text.split('): ');
+  let open = call.length;
+  for (let depth = 1; depth > 0 && open > 0; ) {
+    const char = call[--open];
+    depth += char === ')' ? 1 : char === '(' ? -1 : 0;
+  }
+  if (open === 0 || result === undefined) throw new TypeError(`no signature: ${text}`);
+  const [head, args] = [call.slice(0, open), call.slice(open + 1)];
   const [, target, method] = /^((?:[a-zA-Z]+)(?:\(.*\))?) ?\.\s?([^.]+)$/.exec(head) ?? [];
   const own = splitTypes(args).map(readType);
   if (target !== undefined && method !== undefined && !head.startsWith('@') && isType(target)) {

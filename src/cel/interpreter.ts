@@ -1,4 +1,7 @@
+import { userRegex } from '../util/user-regex.ts';
+import { allocate, bounded, spend, temporary } from '../util/work-meter.ts';
 import { ACCU, type Call, type Comprehension, type Expr, isBinding, type List, type MapExpr } from './ast.ts';
+import { callWorkOf } from './call-work.ts';
 import { MAP_COST, STRUCT_COST } from './cost-numbers.ts';
 import type { Environment } from './environment.ts';
 import {
@@ -13,7 +16,6 @@ import {
   faultAsValue,
   iterate,
 } from './evaluation.ts';
-import { compileRegex } from './library/regex.ts';
 import { BINARY, negate } from './operators.ts';
 import {
   appending,
@@ -29,7 +31,7 @@ import {
 } from './planning.ts';
 import { runtimeCostOf } from './runtime-cost.ts';
 import { elementAt, isPresent, member, optionalElement, optionalMember } from './selection.ts';
-import { CelList, Fault, noOverload, Optional, sizeOf, TypeValue, type Value } from './values.ts';
+import { CelList, Fault, noOverload, Optional, sizeOf, THROW_STEPS, TypeValue, type Value } from './values.ts';
 
 /** What evaluation gives: the value, or the fault, with the cost of either. */
 export type Outcome =
@@ -45,6 +47,10 @@ export interface Program {
   evaluate: (bindings: Readonly<Record<string, Value | undefined>>, limit: number) => Outcome;
 }
 
+/** Steps to evaluate one node, apart from what its function counts, and the bytes of its closures. */
+const NODE_STEPS = 3;
+const NODE_BYTES = 250;
+
 class Planner {
   /** Values of what is known before there is any data. */
   readonly #constants = new Map<Eval, Value>();
@@ -52,12 +58,17 @@ class Planner {
   readonly #scope: [string, number][] = [];
   readonly roots = new Map<string, number>();
   slots = 0;
+  /** Nodes planned so far, except those of loop bodies, which count at each iteration. */
+  nodes = 0;
 
   constructor(env: Environment) {
     this.#env = env;
   }
 
   plan(e: Expr): Eval {
+    allocate(NODE_BYTES);
+    spend(50);
+    this.nodes++;
     switch (e.kind) {
       case 'literal':
         return this.#constant(constant(e));
@@ -125,7 +136,9 @@ class Planner {
   #folded(run: Eval, parts: readonly Eval[]): Eval {
     if (!parts.every((part) => this.#constants.has(part))) return run;
     try {
-      return this.#constant(run({ slots: [], cost: 0, limit: Number.POSITIVE_INFINITY }));
+      const value = run({ slots: [], cost: 0, limit: Number.POSITIVE_INFINITY });
+      this.nodes -= parts.length;
+      return this.#constant(value);
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
       return run;
@@ -143,12 +156,8 @@ class Planner {
   /** Throws a {@link ProgramError} for a constant that is no pattern. */
   #checkPattern(arg: Eval): void {
     const pattern = this.#constants.get(arg);
-    if (typeof pattern !== 'string') return;
-    try {
-      compileRegex(pattern);
-    } catch (error) {
-      throw new ProgramError(error instanceof Error ? error.message : String(error));
-    }
+    const regex = typeof pattern === 'string' ? userRegex(pattern) : undefined;
+    if (typeof regex === 'string') throw new ProgramError(regex);
   }
 
   /** What a field or element is taken of. A value that no variable leads to counts as a variable of its own. */
@@ -231,6 +240,7 @@ class Planner {
           if (typeof value !== 'boolean') throw noOverload();
         } catch (error) {
           if (!(error instanceof Fault)) throw error;
+          spend(THROW_STEPS);
           fault ??= error;
         }
       }
@@ -283,14 +293,11 @@ class Planner {
   #operator(e: Call): Eval | undefined {
     const cost = runtimeCostOf(e.name);
     const [first, second] = e.args;
-    if (e.name === '@in') {
-      const known = this.#membership(first!, second!);
-      if (known !== undefined) return known;
-    }
     const binary = second === undefined ? undefined : BINARY[e.name];
     if (binary !== undefined) {
       const args = [this.plan(first!), this.plan(second!)];
-      return calling(args, cost, ([x, y]) => binary(x!, y!));
+      const known = e.name === '@in' ? this.#membership(args[0]!, args[1]!) : undefined;
+      return known ?? calling(args, cost, ([x, y]) => binary(x!, y!));
     }
     if (e.name === '!_' || e.name === '-_') {
       return calling([this.plan(first!)], cost, ([value]) => {
@@ -308,13 +315,12 @@ class Planner {
   }
 
   /** Whether a value is in a list of constants, which costs nothing; `undefined` for other lists. */
-  #membership(item: Expr, list: Expr): Eval | undefined {
-    const items = this.#constants.get(this.plan(list));
+  #membership(item: Eval, list: Eval): Eval | undefined {
+    const items = this.#constants.get(list);
     if (!(items instanceof CelList)) return undefined;
     if (items.size === 0) return this.#constant(false);
     if ([...items].some((x) => typeof x === 'object')) return undefined;
-    const run = this.plan(item);
-    return (f) => BINARY['@in']!(run(f), items);
+    return (f) => BINARY['@in']!(item(f), items);
   }
 
   #function(e: Call): Eval {
@@ -326,7 +332,11 @@ class Planner {
     );
     const args = (e.target === undefined ? e.args : [e.target, ...e.args]).map((x) => this.plan(x));
     if (PATTERNS.has(e.name) && args.length > 1) this.#checkPattern(args[1]!);
-    const run = calling(args, cost, (values) => dispatch(e.name, candidates, values));
+    const [{ name }, work] = [e, callWorkOf(e.name)];
+    const run = calling(args, cost, (values) => {
+      work(values);
+      return dispatch(name, candidates, values);
+    });
     return args.length === 1 && CONVERSIONS.has(e.name) ? this.#converted(run, args[0]!) : run;
   }
 
@@ -336,7 +346,12 @@ class Planner {
     const accuSlot = this.#push(e.accu);
     const firstSlot = this.#push(e.variable);
     const secondSlot = e.second === undefined ? undefined : this.#push(e.second);
-    const [condition, step] = [this.plan(e.condition), this.plan(e.step)];
+    const outside = this.nodes;
+    const [condition, body] = [this.plan(e.condition), this.plan(e.step)];
+    // A bool or int accumulator keeps nothing of an iteration alive.
+    const step: Eval = e.init.kind === 'literal' ? (f) => temporary(() => body(f)) : body;
+    const steps = (this.nodes - outside) * NODE_STEPS;
+    this.nodes = outside;
     this.#scope.length -= secondSlot === undefined ? 1 : 2;
     const result = this.plan(e.result);
     this.#scope.pop();
@@ -344,6 +359,7 @@ class Planner {
       const over = range(f);
       f.slots[accuSlot] = fresh(init(f));
       iterate(over, secondSlot !== undefined, (first, second) => {
+        spend(steps);
         f.slots[firstSlot] = first;
         if (secondSlot !== undefined) f.slots[secondSlot] = second;
         if (condition(f) !== true) return false;
@@ -377,19 +393,34 @@ class Planner {
 /** Makes a checked expression ready to run. Throws a {@link ProgramError}. */
 export function planProgram(env: Environment, expr: Expr): Program {
   const planner = new Planner(env);
-  const run = planner.plan(expr);
-  const { roots, slots } = planner;
+  const run = bounded(
+    () => planner.plan(expr),
+    ({ message }) => {
+      throw new ProgramError(message);
+    },
+  );
+  return programOf(run, planner);
+}
+
+function programOf(run: Eval, { roots, slots, nodes }: Planner): Program {
+  const attempt = (frame: Frame): Outcome => {
+    spend(50 + slots + nodes * NODE_STEPS);
+    try {
+      const value = run(frame);
+      return { ok: true, value, cost: frame.cost };
+    } catch (error) {
+      if (!(error instanceof Fault || error instanceof CostExceeded)) throw error;
+      return { ok: false, fault: error, cost: frame.cost };
+    }
+  };
   return {
     evaluate: (bindings, limit) => {
       const frame: Frame = { slots: new Array<Value | Fault | undefined>(slots).fill(undefined), cost: 0, limit };
       for (const [name, slot] of roots) if (Object.hasOwn(bindings, name)) frame.slots[slot] = bindings[name];
-      try {
-        const value = run(frame);
-        return { ok: true, value, cost: frame.cost };
-      } catch (error) {
-        if (!(error instanceof Fault || error instanceof CostExceeded)) throw error;
-        return { ok: false, fault: error, cost: frame.cost };
-      }
+      return bounded(
+        () => attempt(frame),
+        ({ message }) => ({ ok: false, fault: new Fault(message), cost: frame.cost }),
+      );
     },
   };
 }

@@ -1,3 +1,5 @@
+import { allocate, spend } from '../util/work-meter.ts';
+
 /** Faults of an expression with their places, printed as kube-apiserver prints what its compiler found. */
 
 export interface Issue {
@@ -12,6 +14,7 @@ const MAX_SNIPPET = 16_384;
 function render({ at, message }: Issue, source: readonly string[]): string {
   // Where there is no text there is no place, and nothing to quote.
   if (source.length === 0) return `ERROR: <input>:1:0: ${message}`;
+  spend(2 * source.length);
   let line = 1;
   let start = 0;
   for (let i = 0; i < at && i < source.length; i++) {
@@ -24,6 +27,8 @@ function render({ at, message }: Issue, source: readonly string[]): string {
   const snippet = source.slice(start, end === -1 ? undefined : end);
   const head = `ERROR: <input>:${line}:${column + 1}: ${message}`;
   if (snippet.length > MAX_SNIPPET) return head;
+  allocate(8 * snippet.length);
+  spend(5 * snippet.length);
   const isWide = (char: string | undefined) => char !== undefined && char.codePointAt(0)! > 127;
   const dots = snippet.slice(0, column).map((char) => (isWide(char) ? '\uff0e' : '.'));
   const mark = isWide(snippet[column]) ? '\uff3e' : '^';

@@ -1,3 +1,4 @@
+import { spend } from '../util/work-meter.ts';
 import type { Constant } from './ast.ts';
 import { type Issue, syntaxIssue } from './issues.ts';
 
@@ -59,6 +60,7 @@ class Lexer {
         yield { kind: 'end', text: '<EOF>', at };
         return;
       }
+      spend(150);
       const token = this.#next(at);
       if (token !== undefined) yield token;
     }
@@ -90,7 +92,7 @@ class Lexer {
     if (isDigit(char) || (char === '.' && isDigit(this.#chars[at + 1]))) return this.#number(at);
     if (isLetter(char)) return this.#word(at);
     if (char === '`') return this.#escapedWord(at);
-    const text = OPERATORS.find((op) => op === this.#chars.slice(at, at + op.length).join(''));
+    const text = [char + (this.#chars[at + 1] ?? ''), char].find((op) => OPERATORS.includes(op));
     // half of a word of two signs is told of with the sign that should have been its other half
     const length = text?.length ?? (HALVES.has(char) ? 2 : 1);
     this.#i = Math.min(at + length, this.#chars.length);
@@ -119,7 +121,10 @@ class Lexer {
   }
 
   #number(at: number): Token {
-    const rest = this.#chars.slice(at, at + 400).join('');
+    let end = at;
+    while (end < at + 400 && /[\w.+-]/.test(this.#chars[end] ?? '')) end++;
+    spend(5 * (end - at));
+    const rest = this.#chars.slice(at, end).join('');
     const float = /^(?:\d+\.\d+(?:[eE][+-]?\d+)?|\d+[eE][+-]?\d+|\.\d+(?:[eE][+-]?\d+)?)/.exec(rest)?.[0];
     const int = /^(?:0x[0-9a-fA-F]+|\d+)/.exec(rest)?.[0] ?? '';
     if (float !== undefined && float.length > int.length) {
@@ -170,6 +175,7 @@ class Lexer {
 
   /** A string that cannot go on here: its longest beginning that is a word counts, else all is passed over. */
   #unended(at: number, { quote, length }: { quote: string; length: number }): Token | undefined {
+    spend(50 * (this.#i - at));
     const prefix = length - quote.length;
     if (prefix > 0) {
       this.#i = at + prefix;
@@ -221,6 +227,7 @@ class TextCollector {
 
   text(text: string): void {
     if (this.#bytes === undefined) this.#text.push(text);
+    else if (text < '\x80') this.#bytes.push(text.charCodeAt(0));
     else this.#bytes.push(...new TextEncoder().encode(text));
   }
 

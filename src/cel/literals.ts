@@ -1,9 +1,9 @@
+import { userRegex } from '../util/user-regex.ts';
 import { type Call, type Expr, type List, partsOf } from './ast.ts';
 import type { Environment } from './environment.ts';
 import { ProgramError, planProgram } from './interpreter.ts';
 import type { Issue } from './issues.ts';
 import { replaceClauses, UNENDED, unfit } from './library/format-string.ts';
-import { compileRegex } from './library/regex.ts';
 
 /** Literals that are wrong whatever the data: durations, times, patterns and format strings (cel-go, cel/validator.go). */
 
@@ -16,14 +16,7 @@ function evaluates(env: Environment, call: Call): boolean {
   }
 }
 
-function isPattern(text: string): boolean {
-  try {
-    compileRegex(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
+const isPattern = (text: string): boolean => typeof userRegex(text) !== 'string';
 
 /** Functions whose first argument is looked at where it is a literal. */
 const CHECKED: ReadonlySet<string> = new Set(['duration', 'timestamp', 'matches']);

@@ -1,9 +1,10 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
+import { allocate, spend } from '../util/work-meter.ts';
 import type { Environment } from './environment.ts';
 import { toJson } from './json-values.ts';
 import { mutationFunctions } from './kubernetes.ts';
 import { type CelType, DYN, STRING, sealed, struct, typeOf } from './types.ts';
-import { CelList, CelMap, Optional, type Value } from './values.ts';
+import { CelList, CelMap, Fault, Optional, type Value } from './values.ts';
 
 /**
  * Types that mutating policies construct: `Object` and, for each of its fields, `Object.field`; `JSONPatch`
@@ -43,13 +44,15 @@ export const mutationEnvironment = (base: Environment): Environment => ({
 
 /** What is wrong with the names of constructed types: each has to be the path of the field that it stands in. */
 function nameFaults(value: Value, path: string): string[] {
+  spend(30);
   if (value instanceof Optional) return value.present ? nameFaults(value.value, path) : [];
-  if (value instanceof CelList) return [...value].flatMap((item) => nameFaults(item, path));
+  if (value instanceof CelList) return value.toArray().flatMap((item) => nameFaults(item, path));
   if (!(value instanceof CelMap)) return [];
   const { typeName } = value;
   const isObject = typeName === OBJECT || (typeName?.startsWith(`${OBJECT}.`) ?? false);
   if (!isObject)
     return typeName === undefined ? [...value.keys()].flatMap((key) => nameFaults(value.get(key)!, path)) : [];
+  allocate(typeName === path ? 0 : 200 + 4 * (path.length + String(typeName).length));
   const own =
     typeName === path
       ? []
@@ -65,7 +68,16 @@ export type Made<T> = { value: T } | { error: string };
 function checked(value: Value): Made<JsonValue> {
   const root = value instanceof CelMap ? value.typeName : undefined;
   const faults = nameFaults(value, root ?? OBJECT);
-  return faults.length > 0 ? { error: `type mismatch: ${faults.join('\n')}` } : { value: toJson(value) };
+  return faults.length > 0 ? { error: `type mismatch: ${faults.join('\n')}` } : asJson(value);
+}
+
+function asJson(value: Value): Made<JsonValue> {
+  try {
+    return { value: toJson(value) };
+  } catch (error) {
+    if (!(error instanceof Fault)) throw error;
+    return { error: error.message };
+  }
 }
 
 /** The configuration that an ApplyConfiguration expression made. */
@@ -82,7 +94,9 @@ export function jsonPatchOf(value: Value): Made<JsonObject[]> {
       const inner = checked(made);
       if ('error' in inner) return inner;
     }
-    operations.push(toJson(item) as JsonObject);
+    const operation = asJson(item);
+    if ('error' in operation) return operation;
+    operations.push(operation.value as JsonObject);
   }
   return { value: operations };
 }

@@ -1,3 +1,4 @@
+import { allocate } from '../util/work-meter.ts';
 import { checkedDuration, checkedInt, checkedTimestamp, checkedUint } from './library/standard.ts';
 import { CelList, CelMap, compare, Duration, equal, Fault, noOverload, Timestamp, Uint, type Value } from './values.ts';
 
@@ -11,6 +12,7 @@ function addTimes(a: Timestamp | Duration, b: Value): Value {
 }
 
 function joinBytes(a: Uint8Array, b: Uint8Array): Uint8Array {
+  allocate(200 + a.length + b.length);
   const out = new Uint8Array(a.length + b.length);
   out.set(a);
   out.set(b, a.length);
@@ -19,7 +21,10 @@ function joinBytes(a: Uint8Array, b: Uint8Array): Uint8Array {
 
 export function add(a: Value, b: Value): Value {
   if (typeof a === 'bigint' && typeof b === 'bigint') return checkedInt(a + b);
-  if (typeof a === 'string' && typeof b === 'string') return a + b;
+  if (typeof a === 'string' && typeof b === 'string') {
+    allocate(32 + 2 * (a.length + b.length));
+    return a + b;
+  }
   if (typeof a === 'number' && typeof b === 'number') return a + b;
   if (a instanceof Uint && b instanceof Uint) return checkedUint(a.value + b.value);
   if (a instanceof CelList && b instanceof CelList) return a.concat(b);

@@ -1,7 +1,8 @@
+import { allocate } from '../util/work-meter.ts';
 import type { Expr } from './ast.ts';
 import { LIST_COST } from './cost-numbers.ts';
 import { charge, type Eval, given } from './evaluation.ts';
-import { ArrayList, CelList, CelMap, EntryMap, Fault, noOverload, Uint, type Value } from './values.ts';
+import { ArrayList, CelList, CelMap, EntryMap, Fault, ITEM_BYTES, noOverload, Uint, type Value } from './values.ts';
 
 /** What the planner of expressions knows of their forms, as cel-go's planner does. */
 
@@ -28,7 +29,7 @@ export function hasRootCost(e: Expr): boolean {
 
 /** An accumulator to add to in place. */
 export function fresh(value: Value): Value {
-  if (value instanceof ArrayList) return new ArrayList([...value]);
+  if (value instanceof ArrayList) return new ArrayList(value.toArray());
   if (value instanceof EntryMap) return value.copy();
   return value;
 }
@@ -62,6 +63,7 @@ export const inserting =
 export const makingList =
   (elements: readonly Eval[], optional: ReadonlySet<number>): Eval =>
   (f) => {
+    allocate(200 + elements.length * ITEM_BYTES);
     const items: Value[] = [];
     for (const [i, element] of elements.entries()) {
       const value = optional.has(i) ? given(element(f)) : element(f);

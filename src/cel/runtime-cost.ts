@@ -1,3 +1,4 @@
+import { spend } from '../util/work-meter.ts';
 import { CHECK_COST, LIST_COST, PATTERN, STRUCT_COST, TRAVERSAL } from './cost-numbers.ts';
 import { CelList, CelMap, Opaque, sizeOf, type Value } from './values.ts';
 
@@ -20,13 +21,12 @@ const pattern: Cost = ([text, regex]) =>
 /** Cost of walking over a value with all that is in it. */
 function wholeCost(value: Value): number {
   if (typeof value === 'string' || value instanceof Uint8Array) return Math.floor(sizeOf(value) * TRAVERSAL);
-  if (value instanceof CelList) return [...value].reduce<number>((sum, item) => sum + wholeCost(item), 0);
-  if (value instanceof CelMap) {
-    let sum = 0;
-    for (const key of value.keys()) sum += wholeCost(key) + wholeCost(value.get(key)!);
-    return sum;
-  }
-  return 1;
+  let sum = 0;
+  if (value instanceof CelList) for (const item of value) sum += wholeCost(item);
+  else if (value instanceof CelMap) for (const key of value.keys()) sum += wholeCost(key) + wholeCost(value.get(key)!);
+  else return 1;
+  spend(10);
+  return sum;
 }
 const whole: Cost = ([first]) => wholeCost(first!);
 

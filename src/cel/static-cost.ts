@@ -1,3 +1,4 @@
+import { spend } from '../util/work-meter.ts';
 import { type Call, type Comprehension, type Expr, isBinding, type List, type MapExpr } from './ast.ts';
 import { type CallEstimate, type CostNode, callCost, type SizeOf } from './call-cost.ts';
 import {
@@ -54,6 +55,7 @@ class Estimator {
   }
 
   cost(e: Expr): Range {
+    spend(100 + this.#locals.length);
     switch (e.kind) {
       case 'literal':
         return fixed(0);
@@ -94,7 +96,9 @@ class Estimator {
 
   /** Also where nothing is known of the parent: then the path begins with the step, as upstream's does. */
   #below(e: Expr, step: string): readonly string[] {
-    return [...(this.#path(e) ?? []), step];
+    const path = this.#path(e) ?? [];
+    spend(5 * path.length);
+    return [...path, step];
   }
 
   #node(e: Expr): CostNode {
@@ -135,6 +139,7 @@ class Estimator {
     let cost: Range = { min: MAX, max: 0 };
     let size: Range | undefined;
     for (const overload of e.overloads) {
+      spend(100);
       const estimate = this.#structural(e, overload, args, argCosts) ?? {
         ...callCost({ name: e.name, overload, target, args, sizeOf: this.#sizeOf }),
       };

@@ -1,3 +1,4 @@
+import { spend } from '../util/work-meter.ts';
 import type { Issue } from './issues.ts';
 import type { Token } from './lexer.ts';
 
@@ -101,6 +102,7 @@ export class TokenStream {
 
   /** Goes on at the next word that fits, or that can end a part that is being read. */
   #passOver(fits: (token: Token) => boolean): void {
+    spend(300 + 30 * this.#ends.length);
     const ends = new Set(this.#ends.flat());
     for (let token = this.peek(); token.kind !== 'end'; token = this.peek()) {
       if (fits(token) || (token.kind === 'op' && ends.has(token.text))) return;
@@ -198,6 +200,7 @@ export class TokenStream {
   /** The source from a word to the next one, as it is written. */
   #between(first: Token): string {
     const { kind, at, text } = this.peek();
+    spend(2 * this.#source.length);
     return kind === 'end' ? first.text : [...this.#source].slice(first.at, at + [...text].length).join('');
   }
 

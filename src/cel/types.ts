@@ -1,3 +1,5 @@
+import { allocate, spend } from '../util/work-meter.ts';
+
 /** Types of CEL expressions, and which value of one may stand where another is asked for (cel-spec, "Type checking"). */
 
 export type TypeKind =
@@ -65,6 +67,7 @@ const SHOWN: Partial<Record<TypeKind, string>> = { duration: 'duration', null: '
 
 /** A type as the checker's messages show it. */
 export function formatType(type: CelType): string {
+  allocate(100 + 2 * type.name.length);
   const shown = type.name === ANY.name ? 'any' : SHOWN[type.kind];
   if (shown !== undefined) return shown;
   return type.params.length === 0 ? type.name : `${type.name}(${type.params.map(formatType).join(', ')})`;
@@ -75,25 +78,32 @@ export const isDyn = (type: CelType) => type.kind === 'dyn';
 const isDynOrError = (type: CelType) => type.kind === 'dyn' || type.kind === 'error';
 
 export function sameType(a: CelType, b: CelType): boolean {
+  spend(3);
   if (a === b) return true;
   if (a.kind !== b.kind || a.name !== b.name || a.params.length !== b.params.length) return false;
   return a.params.every((p, i) => sameType(p, b.params[i]!));
 }
 
 /** What is known about type parameters, by their names. */
-export type Mapping = ReadonlyMap<string, CelType>;
+export type Mapping = Map<string, CelType>;
 
 const NULLABLE: ReadonlySet<TypeKind> = new Set(['opaque', 'struct', 'duration', 'timestamp', 'null']);
 
 /** Unification of types: collects what type parameters stand for. */
 class Unifier {
-  readonly mapping: Map<string, CelType>;
+  readonly found: Mapping = new Map();
+  readonly #before: Mapping;
 
-  constructor(mapping: Mapping) {
-    this.mapping = new Map(mapping);
+  constructor(before: Mapping) {
+    this.#before = before;
+  }
+
+  #known({ name }: CelType): CelType | undefined {
+    return this.found.get(name) ?? this.#before.get(name);
   }
 
   assignable(a: CelType, b: CelType): boolean {
+    spend(10);
     if (b.kind === 'param') {
       const { valid, bound } = this.#bind(a, b);
       if (valid) return true;
@@ -115,36 +125,39 @@ class Unifier {
   /** Whether `a` may be what the parameter stands for, and whether that was known already. */
   #bind(a: CelType, parameter: CelType): { valid: boolean; bound: boolean } {
     if (sameType(a, parameter)) return { valid: true, bound: true };
-    const known = this.mapping.get(parameter.name);
+    const known = this.#known(parameter);
     if (known !== undefined) {
       if (sameType(a, known)) return { valid: true, bound: true };
       if (!this.assignable(a, known)) return { valid: false, bound: true };
       const general = mostGeneral(a, known);
-      if (!this.#occurs(parameter, general)) this.mapping.set(parameter.name, general);
+      if (!this.#occurs(parameter, general)) this.found.set(parameter.name, general);
       return { valid: true, bound: true };
     }
     if (this.#occurs(parameter, a)) return { valid: false, bound: false };
-    this.mapping.set(parameter.name, a);
+    this.found.set(parameter.name, a);
     return { valid: true, bound: false };
   }
 
   #occurs(parameter: CelType, within: CelType): boolean {
     if (sameType(parameter, within)) return true;
     if (within.kind === 'param') {
-      const known = this.mapping.get(within.name);
+      const known = this.#known(within);
       return known !== undefined && this.#occurs(parameter, known);
     }
     return within.params.some((p) => this.#occurs(parameter, p));
   }
 }
 
-/** What type parameters stand for when every `a` may stand for its `b`; `undefined` when one may not. */
-export function unify(mapping: Mapping, a: readonly CelType[], b: readonly CelType[]): Mapping | undefined {
+/** Whether every `a` may stand for its `b`. If so, `mapping` gains what type parameters then stand for. */
+export function unify(mapping: Mapping, a: readonly CelType[], b: readonly CelType[]): boolean {
   const unifier = new Unifier(mapping);
-  return unifier.allAssignable(a, b) ? unifier.mapping : undefined;
+  if (!unifier.allAssignable(a, b)) return false;
+  for (const [name, type] of unifier.found) mapping.set(name, type);
+  return true;
 }
 
 function isLessSpecific(a: CelType, b: CelType): boolean {
+  spend(3);
   if (isDyn(a) || a.kind === 'param') return true;
   if (isDyn(b) || b.kind === 'param') return false;
   if (a.kind !== b.kind) return false;
@@ -158,11 +171,13 @@ export const mostGeneral = (a: CelType, b: CelType): CelType => (isLessSpecific(
 
 /** A type with its parameters replaced by what they stand for; the others become dyn when `toDyn`. */
 export function substitute(mapping: Mapping, type: CelType, toDyn: boolean): CelType {
+  spend(5);
   if (type.kind === 'param') {
     const known = mapping.get(type.name);
     if (known !== undefined) return substitute(mapping, known, toDyn);
     return toDyn ? DYN : type;
   }
   if (type.params.length === 0) return type;
+  allocate(120);
   return { ...type, params: type.params.map((p) => substitute(mapping, p, toDyn)) };
 }

@@ -1,3 +1,4 @@
+import { allocate, spend } from '../util/work-meter.ts';
 import type { CelType } from './types.ts';
 
 /**
@@ -20,6 +21,13 @@ export type Value =
   | TypeValue
   | Opaque;
 
+/** Steps of one `throw`. */
+export const THROW_STEPS = 300;
+/** Bytes of a list's slot, and of a slot with a value that is made for it. */
+export const SLOT_BYTES = 8;
+export const ITEM_BYTES = 32;
+const ENTRY_BYTES = 120;
+
 /**
  * What evaluation of an expression fails with; thrown, and taken up again by `&&`, `||` and comprehensions. No Error:
  * faults are everyday values, and stacks are dear.
@@ -28,6 +36,7 @@ export class Fault {
   readonly message: string;
 
   constructor(message: string) {
+    spend(THROW_STEPS + (message.length >> 2));
     this.message = message;
   }
 }
@@ -95,6 +104,10 @@ export abstract class Opaque {
   get size(): number {
     return 1;
   }
+  /** Characters that a function of it may have to read. */
+  get textLength(): number {
+    return 0;
+  }
 }
 
 export abstract class CelList implements Iterable<Value> {
@@ -103,7 +116,16 @@ export abstract class CelList implements Iterable<Value> {
   abstract at(index: number): Value;
 
   *[Symbol.iterator](): Iterator<Value> {
-    for (let i = 0; i < this.size; i++) yield this.at(i);
+    for (let i = 0; i < this.size; i++) {
+      spend(5);
+      yield this.at(i);
+    }
+  }
+
+  /** A copy of the items from `from` up to `to`. */
+  toArray(from = 0, to: number = this.size): Value[] {
+    allocate((to - from) * ITEM_BYTES);
+    return Array.from({ length: to - from }, (_, i) => this.at(from + i));
   }
 
   /** Equality with a list of the same size. */
@@ -113,7 +135,7 @@ export abstract class CelList implements Iterable<Value> {
   }
 
   concat(other: CelList): CelList {
-    return new ArrayList([...this, ...other]);
+    return new ArrayList(this.toArray().concat(other.toArray()));
   }
 }
 
@@ -133,8 +155,14 @@ export class ArrayList extends CelList {
     return this.items[index]!;
   }
 
+  override toArray(from = 0, to: number = this.size): Value[] {
+    allocate(ITEM_BYTES + (to - from) * SLOT_BYTES);
+    return this.items.slice(from, to);
+  }
+
   /** Appends in place: only for an accumulator that nothing else refers to. */
   push(value: Value): void {
+    allocate(ITEM_BYTES);
     this.items.push(value);
   }
 }
@@ -170,6 +198,7 @@ export abstract class CelMap {
 
 /** A form of a map key that is equal for equal keys, whatever their number types. */
 function canonicalKey(key: Value): string {
+  spend(15 + (typeof key === 'string' ? key.length >> 2 : 0));
   if (typeof key === 'string') return `s${key}`;
   if (typeof key === 'boolean') return `b${key}`;
   if (typeof key === 'bigint') return `n${key}`;
@@ -184,8 +213,9 @@ export class EntryMap extends CelMap {
 
   constructor(entries: Iterable<readonly [Value, Value]> = [], typeName?: string) {
     super();
+    allocate(2 * ENTRY_BYTES);
     this.#typeName = typeName;
-    for (const [key, value] of entries) this.#entries.set(canonicalKey(key), [key, value]);
+    for (const [key, value] of entries) this.set(key, value);
   }
 
   override get typeName(): string | undefined {
@@ -211,13 +241,14 @@ export class EntryMap extends CelMap {
 
   /** Sets in place: only for a map that nothing else refers to yet. The last value of a key counts. */
   set(key: Value, value: Value): void {
+    allocate(ENTRY_BYTES + (typeof key === 'string' ? 2 * key.length : 0));
     this.#entries.set(canonicalKey(key), [key, value]);
   }
 
   /** Inserts in place: only for an accumulator that nothing else refers to. */
   insert(key: Value, value: Value): void {
     if (this.has(key)) throw new Fault(`insert failed: key ${plainText(key)} already exists`);
-    this.#entries.set(canonicalKey(key), [key, value]);
+    this.set(key, value);
   }
 }
 
@@ -249,10 +280,17 @@ function objectTypeName(value: Exclude<Value, boolean | bigint | number | string
   return value instanceof TypeValue ? 'type' : value.type.name;
 }
 
+/** Joins strings, once the meter has allowed the result. */
+export function joined(parts: readonly string[], separator: string): string {
+  spend(10 * parts.length);
+  allocate(2 * parts.reduce((sum, part) => sum + part.length + separator.length, 0));
+  return parts.join(separator);
+}
+
 /** A value as Go's `%v` prints it in messages. */
 export function plainText(value: Value): string {
   if (value instanceof Uint) return String(value.value);
-  if (value instanceof CelList) return `[${[...value].map(plainText).join(', ')}]`;
+  if (value instanceof CelList) return `[${joined(value.toArray().map(plainText), ', ')}]`;
   if (value instanceof TypeValue) return value.name;
   return String(value);
 }
@@ -268,11 +306,13 @@ function orderNumbers(a: bigint | number, b: bigint | number): number {
 }
 
 function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
+  spend(Math.min(a.length, b.length));
   return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }
 
 /** Equality of CEL: numbers compare by value across their types; values of other types are different. */
 export function equal(a: Value, b: Value): boolean {
+  spend(typeof a === 'string' ? 2 + (a.length >> 5) : 4);
   if (typeof a === 'string' || typeof a === 'boolean' || a === null) return a === b;
   if (isNumeric(a)) return isNumeric(b) && orderNumbers(numberOf(a), numberOf(b)) === 0;
   if (a instanceof CelList) return b instanceof CelList && a.size === b.size && a.equals(b);
@@ -285,27 +325,36 @@ export function equal(a: Value, b: Value): boolean {
     if (!(b instanceof Optional) || a.present !== b.present) return false;
     return !a.present || equal(a.value, b.value);
   }
+  spend(100 + 10 * (a.textLength + (b instanceof Opaque ? b.textLength : 0)));
   return b instanceof Opaque && a.type.name === b.type.name && a.equals(b);
 }
 
 const order = <T>(a: T, b: T): number => (a < b ? -1 : a > b ? 1 : 0);
 
 function compareBytes(a: Uint8Array, b: Uint8Array): number {
+  spend(Math.min(a.length, b.length) >> 1);
   for (let i = 0; i < a.length && i < b.length; i++) if (a[i] !== b[i]) return order(a[i]!, b[i]!);
   return order(a.length, b.length);
 }
 
-const encoder = new TextEncoder();
+/** Whether a string has code points of two code units. */
+export function hasPairs(text: string): boolean {
+  spend(text.length >> 4);
+  return /[\ud800-\udbff]/.test(text);
+}
 
 /** Strings compare as their UTF-8 does; JavaScript's own order is that of UTF-16. */
 function compareStrings(a: string, b: string): number {
-  const ascii = /^[\0-\x7f]*$/;
-  if (ascii.test(a) && ascii.test(b)) return order(a, b);
-  return compareBytes(encoder.encode(a), encoder.encode(b));
+  if (!hasPairs(a) && !hasPairs(b)) return order(a, b);
+  spend(Math.min(a.length, b.length));
+  let at = 0;
+  while (at < a.length && a.charCodeAt(at) === b.charCodeAt(at)) at++;
+  return order(a.codePointAt(at) ?? -1, b.codePointAt(at) ?? -1);
 }
 
 /** Order of two values of ordered types: below, at or above zero. Throws a {@link Fault} for others. */
 export function compare(a: Value, b: Value): number {
+  spend(6);
   if (isNumeric(a) && isNumeric(b)) {
     const found = orderNumbers(numberOf(a), numberOf(b));
     if (Number.isNaN(found)) throw new Fault('NaN values cannot be ordered');
@@ -329,6 +378,8 @@ export function sizeOf(value: Value): number {
 }
 
 function codePoints(text: string): number {
+  if (!hasPairs(text)) return text.length;
+  spend(text.length >> 1);
   let pairs = 0;
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);

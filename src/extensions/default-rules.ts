@@ -1,7 +1,10 @@
 import { deepCopy, deepEqual, inKeyOrder, isObject, type JsonValue } from '../api/object.ts';
 import { DecodeError } from '../codec/typed.ts';
 import { prune } from '../meta/structural.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import { spendOnTree } from '../meta/tree-size.ts';
+import type { StatusCause } from '../status/status.ts';
+import { spend, temporary } from '../util/work-meter.ts';
+import { causes, counted } from './causes.ts';
 import { coerceEmbedded, embeddedFaults } from './embedded.ts';
 import { defaultRuleFaults } from './rule-validation.ts';
 import { validateSchema } from './schema-validation.ts';
@@ -10,13 +13,14 @@ import { propertiesOf, type RawSchema, schemaAt } from './structural-rules.ts';
 /** A cause whose field was found inside of the value at `at`. */
 const below = (at: string, cause: StatusCause): StatusCause => {
   const { field = '' } = cause;
-  return { ...cause, field: field === '' || field === '<nil>' ? at : `${at}.${field}` };
+  return counted({ ...cause, field: field === '' || field === '<nil>' ? at : `${at}.${field}` });
 };
 
 const INT_OR_STRING = 'x-kubernetes-int-or-string';
 
 /** A schema that asks for no type where there may be a number or a text: defaults are not asked for theirs there. */
 function lenient(schema: RawSchema): RawSchema {
+  spend(100);
   const { [INT_OR_STRING]: _, ...rest } = schema;
   const out: RawSchema = { ...rest };
   const [items, values] = [schemaAt(schema.items), schemaAt(schema.additionalProperties)];
@@ -29,6 +33,7 @@ function lenient(schema: RawSchema): RawSchema {
 
 function faultsOf(value: JsonValue, schema: RawSchema, at: string): StatusCause[] {
   const out: StatusCause[] = [];
+  spendOnTree(value, 100);
   const pruned = deepCopy(value);
   prune(pruned, schema, schema['x-kubernetes-embedded-resource'] === true);
   if (!deepEqual(pruned, value)) out.push(causes.invalid(at, inKeyOrder(value), 'must not have unknown fields'));
@@ -49,7 +54,7 @@ export function defaultFaults(schema: RawSchema, at: string, root = true): Statu
   const out: StatusCause[] = [];
   if (schema.default !== undefined) {
     const whole = root ? ({ ...schema, 'x-kubernetes-embedded-resource': true } as RawSchema) : schema;
-    out.push(...faultsOf(schema.default, whole, `${at}.default`));
+    out.push(...temporary(() => faultsOf(schema.default!, whole, `${at}.default`)));
   }
   const items = schemaAt(schema.items);
   if (items !== undefined) out.push(...defaultFaults(items, `${at}.items`, false));

@@ -3,8 +3,11 @@ import { plainValue } from '../codec/json.ts';
 import { DecodeError, decodeUntyped } from '../codec/typed.ts';
 import { validateCommonMetadata } from '../meta/metadata.ts';
 import { dns1035LabelErrors } from '../meta/names.ts';
-import type { Structural } from '../meta/structural.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import { MAX_UNKNOWN_BYTES, type Structural } from '../meta/structural.ts';
+import { spendOnTree } from '../meta/tree-size.ts';
+import type { StatusCause } from '../status/status.ts';
+import { spend } from '../util/work-meter.ts';
+import { causes, counted } from './causes.ts';
 
 /** Whole objects inside of custom ones (`x-kubernetes-embedded-resource`): their type and metadata are like any object's. */
 
@@ -52,6 +55,7 @@ export function hasEmbedded(schema: Structural): boolean {
  */
 export function coerceEmbedded(object: JsonValue, schema: Structural | undefined): string[] {
   const unknown: string[] = [];
+  let room = MAX_UNKNOWN_BYTES;
   if (schema === undefined || !hasEmbedded(schema)) return unknown;
   visitEmbedded(object, schema, '', (embedded, path) => {
     for (const key of ['apiVersion', 'kind']) {
@@ -62,7 +66,10 @@ export function coerceEmbedded(object: JsonValue, schema: Structural | undefined
     if (embedded.metadata === undefined) return;
     const { object: decoded, strict } = metadataOf(embedded.metadata, join(path, 'metadata'));
     embedded.metadata = decoded.metadata;
-    for (const finding of strict) unknown.push(finding.replace('"metadata', `"${join(path, 'metadata')}`));
+    for (const finding of strict) {
+      if (room >= 0) unknown.push(finding.replace('"metadata', () => `"${join(path, 'metadata')}`));
+      room -= path.length + finding.length;
+    }
   });
   return unknown.sort();
 }
@@ -98,11 +105,13 @@ export function embeddedFaults(object: JsonValue, schema: Structural | undefined
   visitEmbedded(object, schema, '', (embedded, path) => {
     out.push(...apiVersionFaults(embedded.apiVersion, join(path, 'apiVersion')));
     out.push(...kindFaults(embedded.kind, join(path, 'kind')));
+    spend(200);
     if (!isObject(embedded.metadata)) return;
+    spendOnTree(embedded.metadata, 200, 1);
     const { metadata } = embedded as KubeObject;
     const named = { metadata: { ...metadata, name: metadata.name || 'fakename' } };
     for (const cause of validateCommonMetadata({ namespaced: metadata.namespace !== undefined }, named)) {
-      out.push({ ...cause, field: join(path, cause.field ?? '') });
+      out.push(counted({ ...cause, field: join(path, cause.field ?? '') }));
     }
   });
   return out;

@@ -57,9 +57,8 @@ function acceptNames(
   };
   claim('plural', group.resources, 'PluralConflict');
   claim('singular', group.resources, 'SingularConflict');
-  const clashing = (requested.shortNames ?? []).filter(
-    (s) => !accepted.shortNames?.includes(s) && group.resources.has(s),
-  );
+  const own = new Set(accepted.shortNames);
+  const clashing = (requested.shortNames ?? []).filter((s) => !own.has(s) && group.resources.has(s));
   if (clashing.length > 0)
     refused = {
       reason: 'ShortNamesConflict',

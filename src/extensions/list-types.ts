@@ -1,22 +1,27 @@
-import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { deepEqual, isObject, type JsonObject, type JsonValue, setKey } from '../api/object.ts';
 import type { Structural } from '../meta/structural.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import { MAX_CAUSES } from '../status/cause-limit.ts';
+import type { StatusCause } from '../status/status.ts';
+import { spend } from '../util/work-meter.ts';
+import { causes } from './causes.ts';
 
 /** Indexes at which a value comes for the second time. */
-function secondTimes(values: readonly JsonValue[]): number[] {
+export function secondTimes(values: readonly JsonValue[]): number[] {
   const seen = new Map<string, number>();
   const out: number[] = [];
   for (const [i, value] of values.entries()) {
     const key = fingerprint(value);
+    spend(30 + (key.length >> 2));
     const times = (seen.get(key) ?? 0) + 1;
     seen.set(key, times);
-    if (times === 2) out.push(i);
+    if (times === 2 && out.length <= MAX_CAUSES) out.push(i);
   }
   return out;
 }
 
 /** A text that two values share only if they are equal. */
 function fingerprint(value: JsonValue | undefined): string {
+  spend(typeof value === 'object' ? 100 : 20);
   if (Array.isArray(value)) return `[${value.map(fingerprint).join(',')}]`;
   if (isObject(value)) {
     const keys = Object.keys(value).filter((key) => value[key] !== undefined);
@@ -31,7 +36,8 @@ function fingerprint(value: JsonValue | undefined): string {
 function keyOf(item: JsonValue, keys: readonly string[]): JsonObject {
   const out: JsonObject = {};
   if (!isObject(item)) return out;
-  for (const key of keys) if (item[key] !== undefined) out[key] = item[key];
+  spend(10 + 4 * keys.length);
+  for (const key of keys) if (Object.hasOwn(item, key) && item[key] !== undefined) setKey(out, key, item[key]);
   return out;
 }
 
@@ -50,10 +56,12 @@ function uniquenessFaults(list: JsonValue[], schema: Structural, path: string): 
 
 function check(value: JsonValue | undefined, schema: Structural | undefined, path: string): StatusCause[] {
   if (schema === undefined) return [];
+  spend(15);
   if (Array.isArray(value)) {
     const own = uniquenessFaults(value, schema, path);
     if (schema.items === undefined) return own;
-    for (const [i, item] of value.entries()) own.push(...check(item, schema.items, `${path}[${i}]`));
+    for (let i = 0; i < value.length && own.length <= MAX_CAUSES; i++)
+      own.push(...check(value[i], schema.items, `${path}[${i}]`));
     return own;
   }
   if (!isObject(value)) return [];
@@ -63,7 +71,7 @@ function check(value: JsonValue | undefined, schema: Structural | undefined, pat
     const known = schema.properties !== undefined && Object.hasOwn(schema.properties, key);
     const at = known ? (path === '' ? key : `${path}.${key}`) : `${path}[${key}]`;
     const inner = known ? schema.properties![key] : values;
-    if (inner !== undefined) out.push(...check(value[key], inner, at));
+    if (inner !== undefined && out.length <= MAX_CAUSES) out.push(...check(value[key], inner, at));
   }
   return out;
 }

@@ -2,9 +2,11 @@
  * Numeric keywords of a schema. Bounds are float64. Upstream converts one to int64 when the value is an int64 and the bound
  * fits the schema's type; otherwise it compares floats.
  */
+
 import type { Structural } from '../meta/structural.ts';
-import { causes, type StatusCause, shownNumber } from '../status/status.ts';
+import { type StatusCause, shownNumber } from '../status/status.ts';
 import { isInt64, type Numeric, numberText, throughJson, toInt64 } from '../util/go-numbers.ts';
+import { causes } from './causes.ts';
 
 const FORMATS: Readonly<Record<string, readonly string[]>> = {
   integer: ['int32', 'int64'],

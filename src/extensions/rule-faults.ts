@@ -1,6 +1,8 @@
 import { type Declaration, declare, escapeName } from '../cel/declarations.ts';
 import type { Structural, ValidationRule } from '../meta/structural.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import type { StatusCause } from '../status/status.ts';
+import { spend } from '../util/work-meter.ts';
+import { causes } from './causes.ts';
 import { fieldPathOf } from './rule-paths.ts';
 import { type CompiledRule, compileRules, maxCardinality } from './rules.ts';
 import { shownRule } from './shown.ts';
@@ -77,6 +79,7 @@ class DefinitionRules {
     const declaration = place.declaration ?? (rules.length > 0 ? declare(schema, place.isResource) : undefined);
     for (const [inner, below] of this.#inner(schema, place, declaration)) plain.push(...this.visit(inner, below).plain);
     for (const [i, rule] of rules.entries()) plain.push(...plainFaults(rule, schema, `${place.at}.${WORD}[${i}]`));
+    spend(100 + plain.length + 100 * rules.length);
     if (plain.length === 0 && rules.length > 0) this.#expressions(schema, place, declaration);
     return { plain };
   }
@@ -129,13 +132,13 @@ class DefinitionRules {
 
   #rule(compiled: CompiledRule, at: string, place: Place, declaration: Declaration): void {
     const { rule } = compiled;
-    const shown = shownRule({ ...rule });
+    const shown = (): unknown => shownRule({ ...rule });
     const times = place.cardinality ?? maxCardinality(declaration);
     const cost = compiled.maxCost * times;
     this.#charge(`${at}.rule`, 'estimated rule cost', cost);
-    if (compiled.error !== undefined) this.faults.push(causes.invalid(`${at}.rule`, shown, compiled.error));
+    if (compiled.error !== undefined) this.faults.push(causes.invalid(`${at}.rule`, shown(), compiled.error));
     if (compiled.messageError !== undefined) {
-      this.faults.push(causes.invalid(`${at}.messageExpression`, shown, compiled.messageError));
+      this.faults.push(causes.invalid(`${at}.messageExpression`, shown(), compiled.messageError));
     } else if (compiled.message !== undefined) {
       this.#charge(`${at}.messageExpression`, 'estimated messageExpression cost', compiled.messageMaxCost);
     }

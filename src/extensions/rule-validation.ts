@@ -1,4 +1,4 @@
-import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { type Declaration, declare, escapeName, withTypeMeta } from '../cel/declarations.ts';
 import { CostExceeded } from '../cel/evaluation.ts';
 import { schemaValue } from '../cel/json-values.ts';
@@ -6,7 +6,12 @@ import { Fault, NONE, Optional, type Value } from '../cel/values.ts';
 import { isFloatAt } from '../codec/floats.ts';
 import { stringifyJson } from '../codec/json.ts';
 import type { Structural, ValidationRule } from '../meta/structural.ts';
-import { causes, type StatusCause, shownNumber } from '../status/status.ts';
+import { meteredEqual } from '../meta/tree-size.ts';
+import { MAX_CAUSES } from '../status/cause-limit.ts';
+import { type StatusCause, shownNumber } from '../status/status.ts';
+import { compiledByObject } from '../util/compiled-cache.ts';
+import { allocate, spend, temporary } from '../util/work-meter.ts';
+import { causes, counted } from './causes.ts';
 import { type CompiledRule, compileRules } from './rules.ts';
 
 /** Evaluation of `x-kubernetes-validations` (apiextensions-apiserver, pkg/apiserver/schema/cel). */
@@ -27,9 +32,6 @@ interface RuleNode {
   properties: Map<string, RuleNode>;
 }
 
-/** Compiled rules of each schema: a fact of the schema, which never changes. */
-const compiled = new WeakMap<Structural, { node: RuleNode | undefined }>();
-
 const isEmbedded = (schema: Structural) => schema['x-kubernetes-embedded-resource'] === true;
 const mapValues = ({ additionalProperties }: Structural) =>
   isObject(additionalProperties) ? (additionalProperties as Structural) : undefined;
@@ -37,6 +39,7 @@ const mapValues = ({ additionalProperties }: Structural) =>
 function hasOwnRules(schema: Structural): boolean {
   if ((schema['x-kubernetes-validations']?.length ?? 0) > 0) return true;
   const inner = [...Object.values(schema.properties ?? {}), schema.items, mapValues(schema)];
+  spend(10 * inner.length);
   return inner.some((one) => one !== undefined && hasOwnRules(one));
 }
 
@@ -49,6 +52,7 @@ function build(schema: Structural, isResource: boolean, declaration: Declaration
     inner === undefined ? undefined : build(inner, isEmbedded(inner), known);
   const properties = new Map<string, RuleNode>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
+    spend(100 + name.length);
     const escaped = escapeName(name);
     const node = child(property, escaped === undefined ? undefined : below?.fields?.get(escaped));
     if (node !== undefined) properties.set(name, node);
@@ -56,29 +60,35 @@ function build(schema: Structural, isResource: boolean, declaration: Declaration
   const items = child(schema.items, below?.element);
   const values = child(mapValues(schema), below?.element);
   if (rules.length === 0 && properties.size === 0 && items === undefined && values === undefined) return undefined;
+  allocate(400);
   return { schema, isResource, rules, items, values, properties };
 }
 
-function nodeOf(schema: Structural): RuleNode | undefined {
-  const known = compiled.get(schema);
-  if (known !== undefined) return known.node;
-  const node = hasOwnRules(schema) ? build(schema, true, undefined) : undefined;
-  compiled.set(schema, { node });
-  return node;
-}
+const nodeOf = compiledByObject((schema: Structural): RuleNode | undefined =>
+  hasOwnRules(schema) ? build(schema, true, undefined) : undefined,
+);
 
 /** Whether a schema has rules anywhere. */
 export const hasRules = (schema: Structural): boolean => nodeOf(schema) !== undefined;
 
 /** A value with what it was: `parent` is the nearest one above that is known to be the same as before. */
 interface Correlation {
-  current: { value: JsonValue; old: JsonValue } | undefined;
-  parent: { value: JsonValue; old: JsonValue } | undefined;
+  current: Pair | undefined;
+  parent: Pair | undefined;
+}
+
+interface Pair {
+  value: JsonValue;
+  old: JsonValue;
+  /** Compared once, however many items below it fail. */
+  isUnchanged?: boolean;
 }
 
 function isUnchanged({ current, parent }: Correlation): boolean {
   const pair = current ?? parent;
-  return pair !== undefined && deepEqual(pair.value, pair.old);
+  if (pair === undefined) return false;
+  pair.isUnchanged ??= meteredEqual(pair.value, pair.old);
+  return pair.isUnchanged;
 }
 
 function descend(correlation: Correlation, value: JsonValue, old: JsonValue | undefined): Correlation {
@@ -113,8 +123,9 @@ class RuleRun {
     correlation: Correlation,
     isFloat = false,
   ): void {
-    if (value === null) return;
-    if (node.rules.length > 0) this.#rules(node, value, old ?? undefined, path, correlation, isFloat);
+    if (value === null || this.faults.length > MAX_CAUSES) return;
+    spend(30 + 5 * node.rules.length);
+    if (node.rules.length > 0) temporary(() => this.#rules(node, value, old ?? undefined, path, correlation, isFloat));
     if (Array.isArray(value)) this.#list(node, value, old, path, correlation);
     else if (isObject(value)) this.#object(node, value, isObject(old) ? old : undefined, path, correlation);
   }
@@ -137,6 +148,7 @@ class RuleRun {
     correlation: Correlation,
   ): void {
     for (const [key, value] of Object.entries(object)) {
+      spend(10);
       if (value === undefined) continue;
       const own = node.properties.get(key);
       const inner = own ?? node.values;
@@ -191,7 +203,7 @@ class RuleRun {
 
   /** Whether a rule holds, or has been told to have failed to be evaluated. */
   #holds(rule: CompiledRule, bindings: Record<string, Value | undefined>, field: string, schema: Structural): boolean {
-    const outcome = rule.program!.evaluate(bindings, CALL_LIMIT);
+    const outcome = temporary(() => rule.program!.evaluate(bindings, CALL_LIMIT));
     if (outcome.cost > this.#budget) this.#stop(field, schema, NO_BUDGET);
     this.#budget -= outcome.cost;
     if (outcome.ok) return outcome.value === true;
@@ -220,8 +232,8 @@ class RuleRun {
     const field = at === '' ? '<nil>' : at;
     const detail = this.#message(rule, bindings, field, schema) ?? defaultMessage(rule.rule);
     const fault = faultFor(rule.rule.reason, field, schema, value, detail);
-    if (!rule.usesOldSelf && isUnchanged(correlation)) this.#warnings.push(`${field}: ${fault.message}`);
-    else this.faults.push(fault);
+    if (rule.usesOldSelf || !isUnchanged(correlation)) this.faults.push(fault);
+    else if (this.#warnings.length < MAX_CAUSES) this.#warnings.push(`${field}: ${fault.message}`);
   }
 
   /** The message that an expression makes; `undefined` where it makes none that can be shown. */
@@ -232,7 +244,6 @@ class RuleRun {
     schema: Structural,
   ): string | undefined {
     if (rule.message === undefined) return undefined;
-    const source = JSON.stringify(rule.rule.messageExpression);
     const outcome = rule.message.evaluate(bindings, CALL_LIMIT);
     if (outcome.cost > this.#budget) {
       const why = 'running out of cost budget, no further validation rules will be run';
@@ -240,7 +251,7 @@ class RuleRun {
     }
     if (!outcome.ok && outcome.fault instanceof CostExceeded) {
       const why = 'no further validation rules will be run due to call cost exceeds limit for messageExpression';
-      this.#stop(field, schema, `${why}: ${source}`);
+      this.#stop(field, schema, `${why}: ${JSON.stringify(rule.rule.messageExpression)}`);
     }
     this.#budget -= outcome.cost;
     return outcome.ok && typeof outcome.value === 'string' ? shownMessage(outcome.value) : undefined;
@@ -249,6 +260,7 @@ class RuleRun {
 
 /** A message that can be shown: of one line, not empty and not too long. */
 export function shownMessage(text: string): string | undefined {
+  spend(50 + (text.length >> 1));
   const message = text.trim();
   const isShowable =
     message !== '' && !message.includes('\n') && new TextEncoder().encode(message).length <= MAX_MESSAGE;
@@ -279,10 +291,10 @@ function faultFor(
     case 'FieldValueRequired':
       return causes.required(field, detail);
     case 'FieldValueDuplicate':
-      if (isWhole) return { reason, message: 'Duplicate value', field };
+      if (isWhole) return counted({ reason, message: 'Duplicate value', field });
       return causes.duplicate(field, value);
     default:
-      if (isWhole) return { reason: 'FieldValueInvalid', message: `Invalid value: ${detail}`, field };
+      if (isWhole) return counted({ reason: 'FieldValueInvalid', message: `Invalid value: ${detail}`, field });
       return causes.invalid(field, value, detail);
   }
 }
@@ -291,7 +303,12 @@ function faultFor(
 export function oldItems(schema: Structural, old: readonly JsonValue[]): (item: JsonValue) => JsonValue | undefined {
   if (schema['x-kubernetes-list-type'] !== 'map' || old.length === 0) return () => undefined;
   const keys = schema['x-kubernetes-list-map-keys'] ?? [];
-  const keyOf = (item: JsonValue) => (isObject(item) ? stringifyJson(keys.map((key) => item[key] ?? null)) : '');
+  const keyOf = (item: JsonValue): string => {
+    if (!isObject(item)) return '';
+    const text = stringifyJson(keys.map((key) => (Object.hasOwn(item, key) ? item[key] : undefined) ?? null));
+    spend(50 + 2 * text.length);
+    return text;
+  };
   const known = new Map(old.map((item) => [keyOf(item), item]));
   return (item) => known.get(keyOf(item));
 }

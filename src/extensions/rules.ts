@@ -7,6 +7,7 @@ import { environmentWith } from '../cel/kubernetes.ts';
 import { estimateCost } from '../cel/static-cost.ts';
 import { optionalOf } from '../cel/types.ts';
 import type { Structural, ValidationRule } from '../meta/structural.ts';
+import { allocate } from '../util/work-meter.ts';
 import { fieldPathOf } from './rule-paths.ts';
 
 /** A rule of `x-kubernetes-validations`, compiled. */
@@ -34,6 +35,7 @@ function costOf({ expr }: Checked, declaration: Declaration): number {
 
 /** Compiles one rule of a schema. */
 function compileRule(rule: ValidationRule, schema: Structural, declaration: Declaration): CompiledRule {
+  allocate(500);
   const out: CompiledRule = { rule, usesOldSelf: false, maxCost: 0, messageMaxCost: 0 };
   if (rule.rule.trim() === '') return out;
   const self = declaration.type;

@@ -1,5 +1,7 @@
 import { oneOf } from '../meta/checks.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import type { StatusCause } from '../status/status.ts';
+import { spend } from '../util/work-meter.ts';
+import { causes } from './causes.ts';
 import { propertiesOf, type RawSchema, schemaAt } from './structural-rules.ts';
 
 /** Words of OpenAPI and Kubernetes in a schema: which are allowed, with which others. */
@@ -86,7 +88,8 @@ function keyRules(schema: RawSchema, at: string, keys: readonly string[]): Statu
     return [...out, causes.invalid(`${at}.items.type`, items.type ?? '', why)];
   }
   const known = new Map(propertiesOf(items));
-  for (const [i, key] of keys.entries()) {
+  const seen = new Set<string>();
+  for (const key of keys) {
     const type = known.get(key)?.type;
     if (!known.has(key)) {
       out.push(causes.invalid(`${at}.${MAP_KEYS}`, keys, 'entries must all be names of item properties'));
@@ -94,8 +97,8 @@ function keyRules(schema: RawSchema, at: string, keys: readonly string[]): Statu
       const why = `must be a scalar type if parent array's ${LIST_TYPE} is map`;
       out.push(causes.invalid(`${at}.items.properties[${key}].type`, items.type, why));
     }
-    if (keys.indexOf(key) < i)
-      out.push(causes.invalid(`${at}.${MAP_KEYS}`, keys, 'must not contain duplicate entries'));
+    if (seen.has(key)) out.push(causes.invalid(`${at}.${MAP_KEYS}`, keys, 'must not contain duplicate entries'));
+    seen.add(key);
   }
   return out;
 }
@@ -111,12 +114,13 @@ function itemRules(schema: RawSchema, at: string, keys: readonly string[]): Stat
   }
   if (listType === 'set') return out;
   const known = new Map(propertiesOf(items));
+  const required = new Set(items.required);
   for (const key of keys) {
     const property = known.get(key);
     if (property === undefined) continue;
     const path = `${at}.items.properties[${key}]`;
     const because = `this property is in ${MAP_KEYS}, so it`;
-    if (!items.required?.includes(key) && property.default === undefined) {
+    if (!required.has(key) && property.default === undefined) {
       out.push(causes.required(`${path}.default`, `${because} must have a default or be a required property`));
     }
     if (property.nullable === true) out.push(causes.forbidden(`${path}.nullable`, `${because} cannot be nullable`));
@@ -178,6 +182,7 @@ function rules(schema: RawSchema, at: string, place: Place): StatusCause[] {
   }
   const items = schemaAt(schema.items);
   if (items !== undefined) out.push(...rules(items, `${at}.items`, inner));
+  spend(150 + out.length);
   return [...out, ...extensionRules(schema, at)];
 }
 

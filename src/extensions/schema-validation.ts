@@ -1,25 +1,25 @@
-import type { RE2JS } from 're2js';
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { sizeOf } from '../cel/values.ts';
 import { isFloatAt } from '../codec/floats.ts';
 import { stringifyJson } from '../codec/json.ts';
 import { hasFormat } from '../meta/formats.ts';
 import type { Structural } from '../meta/structural.ts';
-import { causes, quote, type StatusCause, shownNumber } from '../status/status.ts';
+import { meteredEqual } from '../meta/tree-size.ts';
+import { MAX_CAUSES } from '../status/cause-limit.ts';
+import { quote, type StatusCause, shownNumber } from '../status/status.ts';
 import { isNumeric } from '../util/go-numbers.ts';
+import { hasMatch } from '../util/user-regex.ts';
+import { spend } from '../util/work-meter.ts';
+import { causes, counted } from './causes.ts';
+import { secondTimes } from './list-types.ts';
 import { formatOf, isNearlyWhole, matchesOption, numberFaults } from './number-validation.ts';
 import { compilePattern } from './patterns.ts';
 import { oldItems } from './rule-validation.ts';
 
-/** Compiled patterns by schema: compiling one costs more than most matches. */
-const compiled = new WeakMap<Structural, RE2JS>();
-
-/** The pattern of a schema; undefined for one that does not compile, which matches everything. */
-function patternOf(schema: Structural): RE2JS | undefined {
-  const known = compiled.get(schema);
-  if (known !== undefined) return known;
-  const made = compilePattern(schema.pattern ?? '');
-  if (made !== undefined) compiled.set(schema, made);
-  return made;
+/** A pattern that does not compile matches everything. */
+function matchesPattern(value: string, pattern: string): boolean {
+  const regex = compilePattern(pattern);
+  return regex === undefined || hasMatch(regex, value);
 }
 
 const INT_OR_STRING = 'x-kubernetes-int-or-string';
@@ -36,11 +36,8 @@ function typeName(value: JsonValue, isFloat: boolean): string {
 /** Formats that values have by themselves. */
 const FORMATS: Readonly<Record<string, string>> = { integer: 'int64', number: 'float64' };
 
-const bare = (message: string): StatusCause => ({
-  reason: 'FieldValueInvalid',
-  message: `Invalid value: "": ${message}`,
-  field: '<nil>',
-});
+const bare = (message: string): StatusCause =>
+  counted({ reason: 'FieldValueInvalid', message: `Invalid value: "": ${message}`, field: '<nil>' });
 const wrongType = (path: string, expected: string, value: string) =>
   causes.typeInvalid(path, value, `${path} in body must be of type ${expected}: ${quote(value)}`);
 
@@ -48,6 +45,11 @@ const wrongType = (path: string, expected: string, value: string) =>
 interface Result {
   found: StatusCause[];
   matched: number;
+}
+
+function append(to: StatusCause[], more: readonly StatusCause[]): void {
+  spend(more.length);
+  for (const cause of more) if (to.length <= MAX_CAUSES) to.push(cause);
 }
 
 /** Errors of a member, unless an update leaves it as it was (ratcheting). */
@@ -60,15 +62,16 @@ function memberFaults(
 ): StatusCause[] {
   const value = (parent as JsonObject)[key]!;
   const { found } = check(value, schema, path, isFloatAt(parent, key), old);
-  return found.length > 0 && old !== undefined && deepEqual(value, old) ? [] : found;
+  return found.length > 0 && old !== undefined && meteredEqual(value, old) ? [] : found;
 }
 
 function check(value: JsonValue, schema: Structural, path: string, isFloat: boolean, old?: JsonValue): Result {
+  spend(60);
   const found: StatusCause[] = [];
   let matched = 0;
   const add = (list: StatusCause[]) => {
     if (list.length === 0) matched++;
-    else found.push(...list);
+    else append(found, list);
   };
   add(typeFaults(value, schema, path, isFloat));
   if (value === null) {
@@ -76,7 +79,7 @@ function check(value: JsonValue, schema: Structural, path: string, isFloat: bool
     return { found, matched };
   }
   const combined = combinators(value, schema, path, isFloat);
-  found.push(...combined.found);
+  append(found, combined.found);
   matched += combined.matched;
   if (typeof value === 'string') add(stringFaults(value, schema, path));
   else if (typeof value === 'number' || typeof value === 'bigint') add(numberFaults(value, isFloat, schema, path));
@@ -85,6 +88,10 @@ function check(value: JsonValue, schema: Structural, path: string, isFloat: bool
   if (isObject(value)) add(objectFaults(value, schema, path, old));
   return { found, matched };
 }
+
+/** Base64 may be as long as the object, and is quick to check. */
+const spendOnFormat = (value: string, format: string): void =>
+  spend(150 + format.length + value.length * (format === 'byte' ? 1 : 10));
 
 function typeFaults(value: JsonValue, schema: Structural, path: string, isFloat: boolean): StatusCause[] {
   const expected = schema[INT_OR_STRING] === true ? 'integer,string' : (schema.type ?? '');
@@ -100,6 +107,7 @@ function typeFaults(value: JsonValue, schema: Structural, path: string, isFloat:
         (t === 'integer' && isFloat && isNearlyWhole(Number(value))),
     );
   const format = formatOf(schema);
+  if (typeof value === 'string' && schema.format !== undefined) spendOnFormat(value, schema.format);
   if (!fits && format !== '' && typeof value !== 'string' && !Array.isArray(value)) {
     return [wrongType(path, format, FORMATS[actual] ?? '')];
   }
@@ -119,7 +127,7 @@ function combinators(value: JsonValue, schema: Structural, path: string, isFloat
   const out: Result = { found: [], matched: 0 };
   const take = (r: Result | undefined) => {
     if (r === undefined) return;
-    out.found.push(...r.found);
+    append(out.found, r.found);
     out.matched += r.matched;
   };
   const best = (results: Result[]) =>
@@ -155,12 +163,12 @@ function combinators(value: JsonValue, schema: Structural, path: string, isFloat
 }
 
 function stringFaults(value: string, schema: Structural, path: string): StatusCause[] {
-  const length = [...value].length;
+  const length = schema.maxLength === undefined && schema.minLength === undefined ? 0 : sizeOf(value);
   if (schema.maxLength !== undefined && length > schema.maxLength) return [causes.tooLong(path, schema.maxLength)];
   if (schema.minLength !== undefined && length < schema.minLength) {
     return [causes.invalid(path, value, `${path} in body should be at least ${schema.minLength} chars long`)];
   }
-  if (schema.pattern !== undefined && schema.pattern !== '' && patternOf(schema)?.matcher(value).find() === false) {
+  if (schema.pattern !== undefined && schema.pattern !== '' && !matchesPattern(value, schema.pattern)) {
     return [causes.invalid(path, value, `${path} in body should match '${schema.pattern}'`)];
   }
   return [];
@@ -170,8 +178,8 @@ function listFaults(value: JsonValue[], schema: Structural, path: string, old: J
   const out: StatusCause[] = [];
   if (schema.items !== undefined) {
     const before = Array.isArray(old) && schema['x-kubernetes-list-type'] === 'map' ? oldItems(schema, old) : undefined;
-    for (const [i, item] of value.entries())
-      out.push(...memberFaults(value, i, schema.items, `${path}[${i}]`, before?.(item)));
+    for (let i = 0; i < value.length && out.length <= MAX_CAUSES; i++)
+      append(out, memberFaults(value, i, schema.items, `${path}[${i}]`, before?.(value[i]!)));
   }
   if (schema.minItems !== undefined && value.length < schema.minItems) {
     out.push(causes.invalid(path, value.length, `${path} in body should have at least ${schema.minItems} items`));
@@ -179,7 +187,7 @@ function listFaults(value: JsonValue[], schema: Structural, path: string, old: J
   if (schema.maxItems !== undefined && value.length > schema.maxItems) {
     out.push(causes.tooMany(path, value.length, schema.maxItems));
   }
-  if (schema.uniqueItems === true && value.some((v, i) => value.slice(0, i).some((w) => deepEqual(v, w)))) {
+  if (schema.uniqueItems === true && secondTimes(value).length > 0) {
     out.push(causes.duplicate(path, value));
   }
   return out;
@@ -190,14 +198,17 @@ function enumFaults(value: JsonValue, schema: Structural, path: string, isFloat:
   // a null among them stands for nothing, not even for null
   if (options.length === 0) return [];
   const matches = (e: JsonValue): boolean =>
-    isNumeric(e) && isNumeric(value) ? matchesOption(value, e) : e !== null && deepEqual(e, value);
-  if (options.some(matches)) return [];
+    isNumeric(e) && isNumeric(value) ? matchesOption(value, e) : e !== null && meteredEqual(e, value);
+  spend(options.length * (typeof value === 'string' ? 1 + (value.length >> 5) : 10));
+  if (typeof value === 'string' ? options.includes(value) : options.some(matches)) return [];
+  spend(options.length * 50);
   const supported = options.map((e) => (typeof e === 'string' ? e : stringifyJson(e)));
   return [causes.notSupported(path, isNumeric(value) ? shownNumber(value, isFloat) : value, supported)];
 }
 
 function objectFaults(value: JsonObject, schema: Structural, path: string, old: JsonValue | undefined): StatusCause[] {
   const keys = Object.keys(value).filter((k) => value[k] !== undefined);
+  spend(keys.length * (keys.length > 100 ? 50 : 4));
   if (schema.minProperties !== undefined && keys.length < schema.minProperties) {
     return [
       causes.invalid(path, keys.length, `${path} in body should have at least ${schema.minProperties} properties`),
@@ -209,15 +220,18 @@ function objectFaults(value: JsonObject, schema: Structural, path: string, old: 
   const out: StatusCause[] = [];
   const at = (key: string) => (path === '' ? key : `${path}.${key}`);
   const known = schema.properties ?? {};
-  const before = isObject(old) ? old : {};
-  for (const key of keys) {
-    const inMap = isObject(schema.additionalProperties) && !Object.hasOwn(known, key);
-    if (inMap) out.push(...memberFaults(value, key, schema.additionalProperties as Structural, at(key), before[key]));
+  const has = (key: string): boolean => Object.hasOwn(value, key) && value[key] !== undefined;
+  const member = (key: string, inner: Structural): void => {
+    const before = isObject(old) && Object.hasOwn(old, key) ? old[key] : undefined;
+    if (out.length <= MAX_CAUSES) append(out, memberFaults(value, key, inner, at(key), before));
+  };
+  if (isObject(schema.additionalProperties)) {
+    for (const key of keys) if (!Object.hasOwn(known, key)) member(key, schema.additionalProperties as Structural);
   }
-  for (const [key, property] of Object.entries(known)) {
-    if (keys.includes(key)) out.push(...memberFaults(value, key, property, at(key), before[key]));
-  }
-  for (const key of schema.required ?? []) if (!keys.includes(key)) out.push(causes.required(at(key)));
+  const [names, required] = [keys.length === 0 ? [] : Object.keys(known), schema.required ?? []];
+  spend(names.length * (names.length > 100 ? 50 : 4) + 4 * required.length);
+  for (const key of names) if (has(key)) member(key, known[key]!);
+  for (const key of required) if (!has(key)) out.push(causes.required(at(key)));
   return out;
 }
 
@@ -237,6 +251,7 @@ export function ratchet(faults: StatusCause[], object: JsonValue, old: JsonValue
     let [now, before]: (JsonValue | undefined)[] = [object, old];
     for (const key of field.split(/[.[]/)) {
       if (!isObject(now) || !isObject(before)) break;
+      if (!Object.hasOwn(now, key)) break;
       [now, before] = [now[key], before[key]];
       if (now !== undefined && deepEqual(now, before)) return false;
     }

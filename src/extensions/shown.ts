@@ -1,4 +1,5 @@
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { allocate } from '../util/work-meter.ts';
 
 /**
  * Parts of a definition as messages show them: Go prints its own structures there, every field by its Go name, those
@@ -36,6 +37,7 @@ const struct =
     if (!isObject(value)) return null;
     const shown: JsonObject = {};
     for (const [name, field] of Object.entries(fields())) {
+      allocate(100);
       const usual = name.charAt(0).toLowerCase() + name.slice(1);
       const [key, show] = typeof field === 'function' ? [usual, field] : field;
       shown[name] = show(value[key]);

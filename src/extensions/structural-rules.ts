@@ -1,6 +1,8 @@
 import { deepEqual, EmptyMap, isObject, type JsonObject } from '../api/object.ts';
 import type { Structural } from '../meta/structural.ts';
-import { causes, type StatusCause } from '../status/status.ts';
+import type { StatusCause } from '../status/status.ts';
+import { spend } from '../util/work-meter.ts';
+import { causes } from './causes.ts';
 import { patternError } from './patterns.ts';
 
 /** What a schema must be like to be structural (upstream's rules, which make pruning and defaulting possible). */
@@ -14,8 +16,12 @@ const INT_OR_STRING = 'x-kubernetes-int-or-string';
 const PRESERVE = 'x-kubernetes-preserve-unknown-fields';
 
 export const schemaAt = (value: unknown): RawSchema | undefined => (isObject(value) ? (value as RawSchema) : undefined);
-export const propertiesOf = (schema: Structural): [string, RawSchema][] =>
-  Object.entries(schema.properties ?? {}).map(([key, value]) => [key, value as RawSchema]);
+export function propertiesOf(schema: Structural): [string, RawSchema][] {
+  const entries = Object.entries(schema.properties ?? {}) as [string, RawSchema][];
+  spend(30 + entries.length * (entries.length > 100 ? 50 : 15));
+  return entries;
+}
+
 const branches = (schema: RawSchema, word: 'allOf' | 'anyOf' | 'oneOf'): RawSchema[] =>
   (schema[word] ?? []) as RawSchema[];
 
@@ -58,11 +64,17 @@ function onlyNames({ type: _t, default: _d, ...rest }: RawSchema): boolean {
   return propertiesOf(rest as Structural).every(([name]) => name === 'name' || name === 'generateName');
 }
 
+const META_TYPES: ReadonlyMap<string, string> = new Map([
+  ['kind', 'string'],
+  ['apiVersion', 'string'],
+  ['metadata', 'object'],
+]);
+
 function metaRules(schema: RawSchema, level: Level, at: string): StatusCause[] {
   const out: StatusCause[] = [];
   const isResource = level === 'root' || schema[EMBEDDED] === true;
   for (const [name, { type = '' }] of propertiesOf(schema)) {
-    const wanted = { kind: 'string', apiVersion: 'string', metadata: 'object' }[name];
+    const wanted = META_TYPES.get(name);
     if (!isResource || wanted === undefined || type === wanted) continue;
     out.push(causes.invalid(`${at}.properties[${name}].type`, type, `must be ${wanted}`));
   }
@@ -98,6 +110,7 @@ function invariants(schema: RawSchema, level: Level, at: string): StatusCause[] 
     firstAllOf: isIntOrString(first?.anyOf as RawSchema[]),
   };
   out.push(...valueRules(schema, at, skip.anyOf, skip.firstAllOf));
+  spend(out.length);
   return [...out, ...typeRules(schema, level, at), ...metaRules(schema, level, at)];
 }
 
@@ -146,6 +159,7 @@ const isSet = (value: unknown) =>
   !(value instanceof EmptyMap);
 
 function nestedRules(schema: RawSchema, at: string, skipAnyOf: boolean): StatusCause[] {
+  spend(150);
   const out = valueRules(schema, at, skipAnyOf, false);
   const items = schemaAt(schema.items);
   if (items !== undefined) out.push(...nestedRules(items, `${at}.items`, false));
@@ -184,7 +198,7 @@ function nestedCompleteness(values: RawSchema, schema: RawSchema, at: string, fr
       : out.push(...nestedCompleteness(inner, known, path, fromPath));
   if (items !== undefined) into(items, schemaAt(schema.items), `${at}.items`, `${from}.items`);
   for (const [name, property] of propertiesOf(values)) {
-    const known = propertiesOf(schema).find(([key]) => key === name)?.[1];
+    const known = Object.hasOwn(schema.properties ?? {}, name) ? schemaAt(schema.properties![name]) : undefined;
     into(property, known, `${at}.properties[${name}]`, `${from}.properties[${name}]`);
   }
   return out;
@@ -195,7 +209,8 @@ const shown = ({ field, message }: StatusCause) => `${field}: ${message}`;
 /** Why a schema is not structural, sorted; `at` is where it stands. */
 export function structuralFaults(schema: RawSchema, at: string): StatusCause[] {
   const all = [...invariants(schema, 'root', at), ...completeness(schema, schema, at, at)];
-  return all.sort((a, b) => (shown(a) < shown(b) ? -1 : shown(a) > shown(b) ? 1 : 0));
+  const lines = all.map((cause): [string, StatusCause] => [shown(cause), cause]);
+  return lines.sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0)).map(([, cause]) => cause);
 }
 
 const UNSUPPORTED = ['id', '$schema', '$ref', 'patternProperties', 'dependencies', 'additionalItems', 'definitions'];

@@ -18,7 +18,7 @@ const EMAIL = new RegExp(`^(?:${ADDRESS}|[^<>@]*<${ADDRESS}>)$`);
  */
 const formats: Record<string, (text: string) => boolean> = Object.assign(Object.create(null), {
   bsonobjectid: (s: string) => /^[0-9a-f]{24}$/i.test(s),
-  byte: (s: string) => s !== '' && /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/.test(s),
+  byte: (s: string) => s.length % 4 === 0 && /^[A-Za-z0-9+/]+={0,2}$/.test(s),
   cidr: (s: string) => isCidr(s),
   creditcard: (s: string) => CREDIT_CARD.test(s.replace(/[^0-9]/g, '')),
   date: (s: string) => isDate(s),
@@ -67,8 +67,8 @@ function isKnown(type: string, format: string): boolean {
 export function unknownFormats(schema: Structural, found = new Set<string>()): Set<string> {
   const { type = '', format = '', items, not, additionalProperties } = schema;
   if (format !== '' && !isKnown(type, format)) found.add(format);
-  const inner = [items, not, additionalProperties].filter(isObject) as Structural[];
-  inner.push(...(schema.allOf ?? []), ...(schema.anyOf ?? []), ...(schema.oneOf ?? []));
+  const single = [items, not, additionalProperties].filter(isObject) as Structural[];
+  const inner = single.concat(schema.allOf ?? [], schema.anyOf ?? [], schema.oneOf ?? []);
   for (const one of [...inner, ...Object.values(schema.properties ?? {})]) unknownFormats(one, found);
   return found;
 }
@@ -92,7 +92,7 @@ const LONG_UNITS = ['nano', 'micro', 'milli', 'sec', 'min', 'hour', 'day', 'week
 /** A duration as Go writes them, or any text with a number of units in it. */
 function isDuration(text: string): boolean {
   if (/^[-+]?(0|((\d+(\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h))+)$/.test(text)) return true;
-  return [...text.matchAll(/\d+\s*([A-Za-z\u00b5]+)/g)].some(([, word = '']) => {
+  return text.matchAll(/\d\s*([A-Za-z\u00b5]+)/g).some(([, word = '']) => {
     const unit = word.toLowerCase();
     return SHORT_UNITS.has(unit) || LONG_UNITS.some((long) => unit.startsWith(long));
   });
@@ -113,7 +113,7 @@ function isRgb(text: string): boolean {
   return parts?.slice(1).every((part) => Number(part) <= 255) ?? false;
 }
 
-const digitsOf = (text: string) => [...text.replace(/[\s-]/g, '')];
+const digitsOf = (text: string) => [...text.replace(/[\s-]/g, '').slice(0, 14)];
 
 function isIsbn10(text: string): boolean {
   const digits = digitsOf(text);

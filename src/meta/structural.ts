@@ -1,4 +1,5 @@
 import { deepCopy, isObject, type JsonObject, type JsonValue, setKey } from '../api/object.ts';
+import { treeSize } from './tree-size.ts';
 
 /** A rule of `x-kubernetes-validations`, as the API has it. */
 export interface ValidationRule {
@@ -58,8 +59,12 @@ function mapValues(schema: Structural): Structural | undefined {
   return values === true ? { 'x-kubernetes-preserve-unknown-fields': true } : values;
 }
 
+/** Paths of unknown fields are reported up to this length in all: one long key can be part of each. */
+export const MAX_UNKNOWN_BYTES = 256 << 10;
+
 class Pruner {
   readonly unknown: string[] = [];
+  #room = MAX_UNKNOWN_BYTES;
 
   /** `preserve`: fields that no schema names are kept (only their known parts are pruned). */
   prune(
@@ -90,7 +95,8 @@ class Pruner {
     const known = schema === undefined ? undefined : (property(schema, key) ?? mapValues(schema));
     if (known !== undefined) this.prune(object[key], known, at, false);
     else if (!keep) {
-      this.unknown.push(at);
+      if (this.#room >= 0) this.unknown.push(at);
+      this.#room -= at.length;
       delete object[key];
     }
   }
@@ -136,28 +142,67 @@ export function dropNulls(value: JsonValue | undefined, schema: Structural | und
 const isTyped = (schema: Structural, key: string) =>
   property(schema, key) !== undefined || isObject(schema.additionalProperties);
 
-/** Fills in, in place, the defaults of the schema. A null where the schema is not nullable counts as absent. */
+/** What a value counts beside its JSON, since `{}` takes far more memory than two bytes. */
+const VALUE_BYTES = 8;
+const NONE: readonly string[] = [];
+
+const defaulted = new WeakMap<Structural, readonly string[]>();
+
+/** Names of the properties that have a default. */
+function defaultedProperties(schema: Structural): readonly string[] {
+  const { properties } = schema;
+  if (properties === undefined) return NONE;
+  let names = defaulted.get(schema);
+  if (names === undefined) {
+    names = Object.keys(properties).filter((name) => properties[name]!.default !== undefined);
+    defaulted.set(schema, names.length === 0 ? NONE : names);
+  }
+  return names;
+}
+
+/** A null where the schema is not nullable counts as absent. */
+const takesDefault = (value: JsonValue | undefined, schema: Structural): boolean =>
+  schema.default !== undefined && (value === undefined || isForbiddenNull(value, schema));
+
+/** Calls `visit` for each member that a value has, or gets by default, until that returns false. */
+function everyMember(
+  value: JsonValue | undefined,
+  schema: Structural,
+  visit: (member: JsonValue | undefined, schema: Structural, key: string | number) => boolean,
+): boolean {
+  const { items } = schema;
+  if (Array.isArray(value)) return items === undefined || value.every((item, i) => visit(item, items, i));
+  if (!isObject(value)) return true;
+  const present = Object.keys(value).every((key) => {
+    const known = value[key] === undefined ? undefined : memberOf(schema, key);
+    return known === undefined || visit(value[key], known, key);
+  });
+  const isMissing = (key: string): boolean => !Object.hasOwn(value, key) || value[key] === undefined;
+  return (
+    present &&
+    defaultedProperties(schema).every((key) => !isMissing(key) || visit(undefined, schema.properties![key]!, key))
+  );
+}
+
+/** Whether defaults add at most `limit` bytes to a value. It changes nothing, and stops at the limit. */
+export function defaultsFit(root: JsonValue, rootSchema: Structural, limit: number): boolean {
+  let room = limit;
+  const fits = (value: JsonValue | undefined, schema: Structural, key: string | number): boolean => {
+    if (!takesDefault(value, schema)) return everyMember(value, schema, fits);
+    const { bytes, values } = treeSize(schema.default);
+    room -= bytes + VALUE_BYTES * values + (typeof key === 'string' ? key.length : 0);
+    return room >= 0 && everyMember(schema.default, schema, fits);
+  };
+  return everyMember(root, rootSchema, fits);
+}
+
+/** Fills in the defaults of a schema, in place. Ask {@link defaultsFit} first. */
 export function applySchemaDefaults(value: JsonValue | undefined, schema: Structural | undefined): void {
   if (schema === undefined) return;
-  if (Array.isArray(value)) {
-    for (const [i, item] of value.entries()) {
-      if (isForbiddenNull(item, schema.items) && schema.items?.default !== undefined)
-        value[i] = deepCopy(schema.items.default);
-      applySchemaDefaults(value[i], schema.items);
-    }
-    return;
-  }
-  if (!isObject(value)) return;
-  for (const [key, known] of Object.entries(schema.properties ?? {})) {
-    if (known.default === undefined) continue;
-    const present = Object.hasOwn(value, key) ? value[key] : undefined;
-    if (present === undefined || isForbiddenNull(present, known)) setKey(value, key, deepCopy(known.default));
-  }
-  for (const key of Object.keys(value)) {
-    const known = memberOf(schema, key);
-    const inMap = property(schema, key) === undefined;
-    if (inMap && isForbiddenNull(value[key], known) && known.default !== undefined)
-      setKey(value, key, deepCopy(known.default));
-    applySchemaDefaults(value[key], known);
-  }
+  everyMember(value, schema, (member, known, key) => {
+    const filled = takesDefault(member, known) ? deepCopy(known.default!) : member;
+    if (filled !== member) setKey(value as JsonObject, String(key), filled!);
+    applySchemaDefaults(filled, known);
+    return true;
+  });
 }

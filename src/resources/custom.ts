@@ -3,7 +3,9 @@ import { deepCopy, isObject, type JsonValue, type KubeObject } from '../api/obje
 import type { Resource } from '../api/resource.ts';
 import { coerceEmbedded } from '../extensions/embedded.ts';
 import { unknownFormats } from '../meta/formats.ts';
-import { applySchemaDefaults, dropNulls, prune, type Structural } from '../meta/structural.ts';
+import { applySchemaDefaults, defaultsFit, dropNulls, prune, type Structural } from '../meta/structural.ts';
+import { treeSize } from '../meta/tree-size.ts';
+import { requestEntityTooLarge } from '../status/status.ts';
 import { isDefinition } from './deletion.ts';
 
 const schemaOf = (resource: Resource) => resource.custom?.schema as Structural | undefined;
@@ -21,9 +23,28 @@ export function pruneCustom(resource: Resource, object: KubeObject): string[] {
   return [...unknown.map(told), ...coerceEmbedded(object, schema)];
 }
 
-/** Fills in the defaults of the schema of a custom resource, in place. */
+/** More could not be stored. */
+const MAX_DEFAULTS_BYTES = 3 << 20;
+/** What defaults may add on a read, beside a multiple of the stored size. A list multiplies it by its objects. */
+const READ_DEFAULTS = { bytes: 32 << 10, factor: 8 } as const;
+
+/** Fills in the defaults of the schema of a custom resource, in place. Throws 413 if they are too large. */
 export function defaultCustom(resource: Resource, object: KubeObject): void {
-  applySchemaDefaults(object as JsonValue, schemaOf(resource));
+  const schema = schemaOf(resource);
+  if (schema !== undefined && !defaultsFit(object, schema, MAX_DEFAULTS_BYTES)) {
+    const why = `the defaults of the schema would add more than ${MAX_DEFAULTS_BYTES} bytes to the object`;
+    throw requestEntityTooLarge(`Request entity too large: ${why}`);
+  }
+  applySchemaDefaults(object as JsonValue, schema);
+}
+
+/** An object that its defaults would inflate is served as stored, so that it can still be listed and deleted. */
+function defaultStored(object: KubeObject, schema: Structural): void {
+  const { bytes, factor } = READ_DEFAULTS;
+  const fits =
+    defaultsFit(object, schema, bytes) ||
+    defaultsFit(object, schema, Math.min(bytes + factor * treeSize(object).bytes, MAX_DEFAULTS_BYTES));
+  if (fits) applySchemaDefaults(object as JsonValue, schema);
 }
 
 function pruneTo(resource: Resource, object: KubeObject, schema: Structural | undefined): void {
@@ -47,7 +68,7 @@ export function readCustom(resource: Resource, object: KubeObject, current: bool
 export function settleStored(resource: Resource, object: KubeObject): void {
   const schema = resource.custom?.schemas.get(object.apiVersion ?? '') as Structural | undefined;
   pruneTo(resource, object, schema);
-  applySchemaDefaults(object as JsonValue, schema);
+  if (schema !== undefined) defaultStored(object, schema);
 }
 
 /** Drops from a custom object, in place, what the schema of its version does not name. */

@@ -9,6 +9,7 @@ import { bundleFault } from '../meta/ca-bundle.ts';
 import { oneOf, part, parts, text, unchanged } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { temporary } from '../util/work-meter.ts';
 import { columnFaults, conversionFaults, nameFaults, selectableFaults, subresourceFaults } from './definition-parts.ts';
 import type { Validator } from './validator.ts';
 
@@ -72,7 +73,7 @@ function validationFaults(validation: JsonValue | undefined, withStatus: boolean
     isSound = shape.length === 0;
   }
   const own = schemaFaults(schema, path);
-  const all = [...out, ...own, ...ruleFaults(schema, path, isSound && own.length === 0)];
+  const all = [...out, ...own, ...temporary(() => ruleFaults(schema, path, isSound && own.length === 0))];
   // every other word that keeps a schema from being read has a fault of its own
   if (all.length > 0 || !isUnreadable(schema)) return all;
   return [causes.invalid(path, '', "OpenAPIV3Schema 'schema' is not supported")];
@@ -140,12 +141,12 @@ function versionsFaults(
     if (errors.length > 0) out.push(causes.invalid(`${at}.name`, names[i], errors.join(',')));
     out.push(...versionFaults(version, shared, hasStatus(version.subresources), at));
   }
-  const all = shownVersions(versions, shared) ?? (Array.isArray(given) ? given : null);
+  const all = (): JsonValue => shownVersions(versions, shared) ?? (Array.isArray(given) ? given : null);
   if (new Set(names).size < names.length) {
-    out.push(causes.invalid('spec.versions', all, 'must contain unique version names'));
+    out.push(causes.invalid('spec.versions', all(), 'must contain unique version names'));
   }
   if (versions.filter((v) => v.storage === true).length !== 1) {
-    out.push(causes.invalid('spec.versions', all, 'must have exactly one version marked as storage version'));
+    out.push(causes.invalid('spec.versions', all(), 'must have exactly one version marked as storage version'));
   }
   const [first = ''] = names;
   const errors = first === '' ? [] : dns1035LabelErrors(first);
@@ -204,13 +205,13 @@ function storedFaults(status: JsonObject, versions: readonly JsonObject[]): Stat
   const at = 'status.storedVersions';
   const stored = (Array.isArray(status.storedVersions) ? status.storedVersions : []).map(text);
   if (stored.length === 0) return [causes.invalid(at, null, 'must have at least one stored version')];
-  const names = versions.map((v) => text(v.name));
+  const [storedNames, names] = [new Set(stored), Map.groupBy(versions.keys(), (i) => text(versions[i]!.name))];
   // A stored version stands for one of the versions only.
-  const isStored = (name: string, i: number) => stored.includes(name) && names.indexOf(name) === i;
+  const isStored = (name: string, i: number) => storedNames.has(name) && names.get(name)?.[0] === i;
   const missing = versions.filter((v, i) => v.storage === true && !isStored(text(v.name), i));
   const out = missing.map((v) => causes.invalid(at, stored, `must have the storage version ${text(v.name)}`));
   for (const [i, name] of stored.entries()) {
-    if (names.includes(name)) continue;
+    if (names.has(name)) continue;
     const why =
       `missing from spec.versions; ${name} was previously a storage version, and must remain in spec.versions until a ` +
       `storage migration ensures no data remains persisted in ${name} and removes ${name} from status.storedVersions`;

@@ -1,8 +1,9 @@
 import { devicesToV1 } from '../api/conversions/devices.ts';
-import type { KubeObject } from '../api/object.ts';
+import { deepEqual, type KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { validateCommonMetadata, validateMetadata, validateMetadataUpdate } from '../meta/metadata.ts';
-import type { StatusCause } from '../status/status.ts';
+import { causes, type StatusCause } from '../status/status.ts';
+import { bounded } from '../util/work-meter.ts';
 import { admissionPolicyValidators } from './admission-policies.ts';
 import { definitionValidators } from './apiextensions.ts';
 import { apiRegistrationValidators } from './apiregistration.ts';
@@ -78,6 +79,20 @@ const validatorOf = (resource: Resource, subresource: string): Validator | undef
   return validators.get(subresource === '' ? key : `${key}/${subresource}`);
 };
 
+function ownFaults(
+  resource: Resource,
+  subresource: string,
+  object: KubeObject,
+  old: KubeObject | undefined,
+  warnings: string[],
+): StatusCause[] {
+  if (resource.custom !== undefined) return customFaults(resource.custom, object, old, warnings);
+  const validator = validatorOf(resource, subresource);
+  if (old !== undefined && validator?.update !== undefined)
+    return validator.update(devicesToV1(object), devicesToV1(old));
+  return validator?.create?.(devicesToV1(object)) ?? [];
+}
+
 /** Causes beyond the metadata: of the built-in kind, or of the schema of a custom resource. */
 function validateOwn(
   resource: Resource,
@@ -86,11 +101,14 @@ function validateOwn(
   old?: KubeObject,
   warnings: string[] = [],
 ): StatusCause[] {
-  if (resource.custom !== undefined) return customFaults(resource.custom, object, old, warnings);
-  const validator = validatorOf(resource, subresource);
-  if (old !== undefined && validator?.update !== undefined)
-    return validator.update(devicesToV1(object), devicesToV1(old));
-  return validator?.create?.(devicesToV1(object)) ?? [];
+  return bounded(
+    () => ownFaults(resource, subresource, object, old, warnings),
+    ({ message }) => {
+      // A stored object that is over the limit must still be able to lose its finalizers.
+      const isUnchanged = old !== undefined && deepEqual({ ...object, metadata: {} }, { ...old, metadata: {} });
+      return isUnchanged ? [] : [causes.forbidden('<nil>', `cannot be validated: ${message}`)];
+    },
+  );
 }
 
 const foreignKind = (resource: Resource, object: KubeObject) =>

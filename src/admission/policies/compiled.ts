@@ -31,19 +31,6 @@ export function startPolicy(policy: KubeObject) {
   return { name, spec, compiler, conditions: readConditions(spec.matchConditions, compiler) };
 }
 
-/** Compiles each policy once, by its object: a fact of a policy's revision. */
-export function compiledOnce<T>(compile: (policy: KubeObject) => T): (policy: KubeObject) => T {
-  const compiled = new WeakMap<KubeObject, { value: T }>();
-  return (policy) => {
-    let known = compiled.get(policy);
-    if (known === undefined) {
-      known = { value: compile(policy) };
-      compiled.set(policy, known);
-    }
-    return known.value;
-  };
-}
-
 /** Whether a policy's conditions hold; they see no namespace. */
 export function conditionsHold(
   { name, conditions, variables }: Compiled,

@@ -2,6 +2,7 @@ import { mapOf, objects, text } from '../../api/fields.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
 import { mergeConfiguration } from '../../apply/apply-configuration.ts';
 import type { KindType } from '../../apply/kind-type.ts';
+import { MAX_REQUEST } from '../../cel/declarations.ts';
 import {
   type Bindings,
   Evaluator,
@@ -12,8 +13,10 @@ import {
 } from '../../cel/expressions.ts';
 import { applyConfigurationOf, jsonPatchOf } from '../../cel/mutation.ts';
 import type { Value } from '../../cel/values.ts';
+import { spendOnTree } from '../../meta/tree-size.ts';
+import { compiledByObject } from '../../util/compiled-cache.ts';
 import { applyOperations, PatchFault } from '../json-patches.ts';
-import { type Compiled, compiledOnce, startPolicy } from './compiled.ts';
+import { type Compiled, startPolicy } from './compiled.ts';
 
 /** One MutatingAdmissionPolicy, compiled, and what its mutations make of an object. */
 
@@ -77,7 +80,18 @@ function compile(policy: KubeObject): CompiledMutations {
   return { name, conditions, variables: compiler.variables, mutations, usesNamespace };
 }
 
-export const compiledMutations = compiledOnce(compile);
+export const compiledMutations = compiledByObject(compile);
+
+/** Steps for each value of an object, to merge into it and to decode and compare the result. */
+const VALUE_STEPS = 100;
+
+/** The object after a mutation. Throws a {@link MutationFault}. */
+export function mutated(mutation: Mutation, value: Value, object: KubeObject, kind: KindType): JsonObject {
+  spendOnTree(object, VALUE_STEPS, 1 / 2);
+  const result = mutation.apply(value, object, kind);
+  if (spendOnTree(result, VALUE_STEPS, 1 / 2).bytes <= MAX_REQUEST) return result;
+  throw new MutationFault(`the mutated object is larger than ${MAX_REQUEST} bytes`);
+}
 
 /** The value that a mutation's expression makes. Throws a {@link MutationFault}. */
 export function valueMadeBy({ expression }: Mutation, { variables }: CompiledMutations, bindings: Bindings): Value {

@@ -5,7 +5,10 @@ import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../.
 import type { Resource } from '../../api/resource.ts';
 import { servedApis } from '../../config/served-apis.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
+import { spendOnTree } from '../../meta/tree-size.ts';
+import { spend } from '../../util/work-meter.ts';
 import { lookUp, lookUpEach } from '../lookup.ts';
+import { admissionWork, INVOCATION_STEPS } from './work.ts';
 
 /** Params of policies (k8s.io/apiserver, pkg/admission/plugin/policy/generic). */
 
@@ -57,14 +60,26 @@ export async function paramsOf(
   const { ctx } = attributes;
   const namespace = namespaceFor(row, paramRef, attributes);
   const name = text(paramRef.name);
-  let found: (KubeObject | undefined)[];
+  const found: KubeObject[] = [];
+  // Every param stays in memory until all policies have run, and every binding reads its own.
+  const take = (object: KubeObject | undefined): void => {
+    const count = (): void => {
+      spend(INVOCATION_STEPS);
+      spendOnTree(object, 200, 3);
+    };
+    admissionWork(attributes, count, (why) => {
+      throw new ConfigurationError(why);
+    });
+    if (object !== undefined) found.push(object);
+  };
   if (name === '') {
     const labels = requirementsOf(mapOf(paramRef.selector));
     if (labels === undefined) throw new ConfigurationError('the selector of paramRef is not valid');
-    found = await Array.fromAsync(lookUpEach(ctx, row, namespace, { labels, fields: [] }));
-  } else found = [await lookUp(ctx, row, namespace, name)].filter((object) => object !== undefined);
+    take(undefined);
+    for await (const object of lookUpEach(ctx, row, namespace, { labels, fields: [] })) take(object);
+  } else take(await lookUp(ctx, row, namespace, name));
   if (found.length === 0 && paramRef.parameterNotFoundAction === 'Deny') {
     throw new ConfigurationError('no params found for policy binding with `Deny` parameterNotFoundAction');
   }
-  return found.map((object) => ({ ...convert(object!, row), apiVersion: row.groupVersion, kind: row.kind }));
+  return found.map((object) => ({ ...convert(object, row), apiVersion: row.groupVersion, kind: row.kind }));
 }

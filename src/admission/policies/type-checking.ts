@@ -4,11 +4,12 @@ import { namespaceType, requestType } from '../../cel/admission-types.ts';
 import { check } from '../../cel/check.ts';
 import { declare } from '../../cel/declarations.ts';
 import { CompileError, type Environment, withVariables } from '../../cel/environment.ts';
-import { variableType } from '../../cel/expressions.ts';
+import { spendOnMessage, variableType } from '../../cel/expressions.ts';
 import { LIBRARY_TYPES } from '../../cel/functions.ts';
 import { kubernetesEnvironment } from '../../cel/kubernetes.ts';
 import { type CelType, DYN, struct } from '../../cel/types.ts';
 import type { Structural } from '../../meta/structural.ts';
+import { bounded, spend, temporary } from '../../util/work-meter.ts';
 
 /**
  * Checks the expressions of ValidatingAdmissionPolicies against the schemas of what they match (k8s.io/apiserver,
@@ -36,13 +37,11 @@ function kindsMatched(spec: JsonObject, served: Served): GroupVersionKind[] {
     const [groups, versions] = [texts(rule.apiGroups), texts(rule.apiVersions)];
     if (hasWildcard(groups) || hasWildcard(versions)) continue;
     const resources = texts(rule.resources).filter((name) => !/[*/]/.test(name));
+    spend(200 * groups.length * versions.length * (resources.length + 1));
+    const [inOrder, names] = [versions.toSorted(), resources.toSorted()];
     const kinds = groups
       .toSorted()
-      .flatMap((group) =>
-        versions
-          .toSorted()
-          .flatMap((version) => resources.toSorted().flatMap((name) => served.kindsOf(group, version, name))),
-      );
+      .flatMap((group) => inOrder.flatMap((version) => names.flatMap((name) => served.kindsOf(group, version, name))));
     for (const kind of kinds.slice(0, MAX_KINDS)) found.set(orderOf(kind), kind);
     if (kinds.length >= MAX_KINDS) break;
   }
@@ -65,17 +64,18 @@ function paramKindOf(spec: JsonObject): GroupVersionKind | undefined {
 /** Why an expression does not compile. */
 function faultOf(env: Environment, source: string): string | undefined {
   try {
-    check(env, source);
+    temporary(() => check(env, source));
     return undefined;
   } catch (error) {
     if (!(error instanceof CompileError)) throw error;
+    spendOnMessage(error.message);
     return error.message;
   }
 }
 
 function typeOfVariable(env: Environment, source: string): CelType {
   try {
-    return variableType(check(env, source).type);
+    return variableType(temporary(() => check(env, source)).type);
   } catch (error) {
     if (!(error instanceof CompileError)) throw error;
     return DYN;
@@ -108,7 +108,13 @@ export type ExpressionWarning = { fieldRef: string; warning: string };
  * these types unlike any other.
  */
 export function typeWarnings(policy: KubeObject, served: Served, suffix: string): ExpressionWarning[] {
-  const spec = mapOf(policy.spec);
+  return bounded(
+    () => warningsOf(mapOf(policy.spec), served, suffix),
+    ({ message }) => [{ fieldRef: 'spec', warning: `types were not checked: ${message}` }],
+  );
+}
+
+function warningsOf(spec: JsonObject, served: Served, suffix: string): ExpressionWarning[] {
   const paramKind = paramKindOf(spec);
   const params = paramKind === undefined ? undefined : (typeOfKind(paramKind, served, suffix) ?? DYN);
   const environments = kindsMatched(spec, served).flatMap((kind) => {

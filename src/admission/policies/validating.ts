@@ -1,13 +1,16 @@
 import { mapOf, objects, text, textOr } from '../../api/fields.ts';
 import type { JsonValue, KubeObject } from '../../api/object.ts';
 import type { Bindings } from '../../cel/expressions.ts';
-import { Evaluator, type Expression, OutOfBudget, POLICY_BUDGET } from '../../cel/expressions.ts';
+import { Evaluator, type Expression, OutOfBudget, POLICY_BUDGET, spendOnMessage } from '../../cel/expressions.ts';
 import { typeName } from '../../cel/values.ts';
 import type { Attributes } from '../../context/context.ts';
 import { shownMessage } from '../../extensions/rule-validation.ts';
-import { type Compiled, compiledOnce, conditionsHold, startPolicy } from './compiled.ts';
+import { compiledByObject } from '../../util/compiled-cache.ts';
+import { type Compiled, conditionsHold, startPolicy } from './compiled.ts';
 
 /** One ValidatingAdmissionPolicy, compiled, and what it says of an object. */
+
+const MAX_ANNOTATION = 10 * 1024;
 
 interface Validation {
   expression: Expression;
@@ -45,7 +48,7 @@ function compile(policy: KubeObject): CompiledPolicy {
   return { name, conditions, variables: compiler.variables, validations, annotations, usesNamespace };
 }
 
-export const compiledPolicy = compiledOnce(compile);
+export const compiledPolicy = compiledByObject(compile);
 
 /** Why a policy refuses an object. */
 export interface Denial {
@@ -66,7 +69,7 @@ export interface Findings {
 }
 
 const nothing = (): Findings => ({ denials: [], ignored: [], annotations: [], annotationFaults: [] });
-const failed = (message: string, ignores: boolean): Findings => ({
+export const failed = (message: string, ignores: boolean): Findings => ({
   ...nothing(),
   ...(ignores ? { ignored: [message] } : { denials: [{ message, reason: 'Invalid', index: 0 }] }),
 });
@@ -107,7 +110,9 @@ export function askPolicy(
 function messageOf({ expression, message, text: own }: Validation, evaluator: Evaluator): string {
   const result = message === undefined ? undefined : evaluator.evaluate(message);
   const made = result !== undefined && 'value' in result && typeof result.value === 'string' ? result.value : '';
-  return shownMessage(made) ?? (own || `failed expression: ${expression.source.trim()}`);
+  const shown = shownMessage(made) ?? (own || `failed expression: ${expression.source.trim()}`);
+  spendOnMessage(shown);
+  return shown;
 }
 
 function annotate(policy: CompiledPolicy, bindings: Bindings, ignores: boolean): Findings {
@@ -118,7 +123,9 @@ function annotate(policy: CompiledPolicy, bindings: Bindings, ignores: boolean):
     if ('error' in result) {
       if (!ignores) out.annotationFaults.push(result.error);
     } else if (typeof result.value === 'string') {
-      const value = result.value.trim();
+      const value = result.value.trim().slice(0, MAX_ANNOTATION);
+      // The slice keeps the whole string alive.
+      spendOnMessage(result.value);
       if (value !== '') out.annotations.push({ key, value });
     } else if (result.value !== null) {
       const why = `resulted in unsupported return type: ${typeName(result.value)}`;

@@ -1,19 +1,23 @@
 import type { Resource } from '../../api/resource.ts';
 import { CONDITIONS_BUDGET, Evaluator, withDecisions } from '../../cel/expressions.ts';
 import type { Decisions } from '../../cel/library/authorizer.ts';
+import type { Verdict } from '../../cel/match-conditions.ts';
 import type { Attributes } from '../../context/context.ts';
 import { callHook, SimulatedHookError } from '../../context/hook.ts';
+import { spendOnTree } from '../../meta/tree-size.ts';
 import { credentialsFor } from '../../outbound/credentials.ts';
 import { HookError } from '../../outbound/hook.ts';
 import { badRequest, internalError, StatusError } from '../../status/status.ts';
+import { spend } from '../../util/work-meter.ts';
 import { refusal } from '../chain.ts';
 import { askConditions } from '../conditions.ts';
 import { matchRequest, type NamespaceReader } from '../matching/match.ts';
 import { bindingsOf, deciderOf } from '../policies/inputs.ts';
+import { admissionWork, INVOCATION_STEPS } from '../policies/work.ts';
 import { settingsOf } from '../settings.ts';
 import { type Versioned, versioned } from '../versions.ts';
 import { type Answer, InvalidReview, makeReview, readAnswer, reviewVersion } from './review.ts';
-import type { Webhook } from './webhook.ts';
+import { compiledConditions, type Webhook } from './webhook.ts';
 
 /** A webhook could not be asked, or gave no answer to go by; its failure policy decides. */
 export class CallFailure extends Error {
@@ -46,8 +50,14 @@ export async function invocationOf(
   const decisions: Decisions = new Map();
   const objects = await versioned(attributes, row);
   const bindings = bindingsOf({ attributes, row, objects, params: undefined, namespace: undefined, decisions });
+  const evaluate = (): Verdict => {
+    spend(INVOCATION_STEPS);
+    spendOnTree([objects.object ?? null, objects.old ?? null], 40);
+    const evaluator = new Evaluator(bindings, NO_VARIABLES, CONDITIONS_BUDGET);
+    return askConditions(compiledConditions(webhook.conditions), evaluator, attributes, owner);
+  };
   const verdict = await withDecisions(decisions, deciderOf(attributes.ctx), () =>
-    askConditions(webhook.conditions, new Evaluator(bindings, NO_VARIABLES, CONDITIONS_BUDGET), attributes, owner),
+    admissionWork(attributes, evaluate, (error) => ({ error })),
   );
   if ('matches' in verdict && verdict.matches) return { webhook, row };
   if ('error' in verdict && !webhook.ignoresFailures) throw refusal(attributes, verdict.error);

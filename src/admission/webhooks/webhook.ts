@@ -3,6 +3,7 @@ import { int, objects, text, texts } from '../../api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { ExpressionCompiler } from '../../cel/expressions.ts';
 import { type MatchCondition, readConditions } from '../../cel/match-conditions.ts';
+import { compiledByObject } from '../../util/compiled-cache.ts';
 import type { Match } from '../matching/match.ts';
 import { readRules } from '../matching/rules.ts';
 import { labelTest } from '../matching/selectors.ts';
@@ -15,7 +16,8 @@ export interface Webhook {
   configuration: string;
   client: ClientConfig;
   match: Match;
-  conditions: readonly MatchCondition[];
+  /** Not compiled: see {@link compiledConditions}. */
+  conditions: JsonObject[];
   ignoresFailures: boolean;
   timeoutSeconds: number;
   /** Whether it may be called in a dry run. */
@@ -27,7 +29,6 @@ export interface Webhook {
 const DEFAULT_TIMEOUT = 10;
 
 function readWebhook(configuration: string, webhook: JsonObject, uid: string): Webhook {
-  const compiler = new ExpressionCompiler({ params: false, composed: false });
   const clientConfig = isObject(webhook.clientConfig) ? webhook.clientConfig : {};
   return {
     name: text(webhook.name),
@@ -41,7 +42,7 @@ function readWebhook(configuration: string, webhook: JsonObject, uid: string): W
       objects: labelTest(webhook.objectSelector),
       equivalent: text(webhook.matchPolicy) !== 'Exact',
     },
-    conditions: readConditions(webhook.matchConditions, compiler),
+    conditions: objects(webhook.matchConditions),
     ignoresFailures: webhook.failurePolicy === 'Ignore',
     timeoutSeconds: int(webhook.timeoutSeconds) || DEFAULT_TIMEOUT,
     takesDryRun: ['None', 'NoneOnDryRun'].includes(text(webhook.sideEffects)),
@@ -49,6 +50,10 @@ function readWebhook(configuration: string, webhook: JsonObject, uid: string): W
     reinvoked: webhook.reinvocationPolicy === 'IfNeeded',
   };
 }
+
+export const compiledConditions = compiledByObject((conditions: JsonObject[]): MatchCondition[] =>
+  readConditions(conditions, new ExpressionCompiler({ params: false, composed: false })),
+);
 
 /** Webhooks of configurations, by their objects: a fact of a configuration's revision. */
 const read = new WeakMap<KubeObject, readonly Webhook[]>();

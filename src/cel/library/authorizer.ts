@@ -1,4 +1,5 @@
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
+import { spend } from '../../util/work-meter.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { Fault, Opaque } from '../values.ts';
 
@@ -65,6 +66,13 @@ class Step extends Opaque {
     this.query = query;
   }
 
+  override get textLength(): number {
+    return Object.values(this.query).reduce(
+      (sum: number, part) => sum + (typeof part === 'string' ? part.length : 0),
+      0,
+    );
+  }
+
   equals(other: Opaque): boolean {
     return other instanceof Step && JSON.stringify(other.query) === JSON.stringify(this.query);
   }
@@ -106,12 +114,16 @@ const filled = (value: string, what: string) => {
   return value;
 };
 
+/** Stands for the authorizers' work, which is not metered. */
+const DECISION_STEPS = 100_000;
+
 function check(step: Step, verb: string): Decision {
   const query = { ...step.query, verb };
   const key = JSON.stringify(query);
   const known = step.decisions.get(key);
-  if (known === undefined) throw new PendingDecision(query, key);
-  return new Decision(known);
+  if (known !== undefined) return new Decision(known);
+  spend(DECISION_STEPS);
+  throw new PendingDecision(query, key);
 }
 
 const refine =

@@ -1,17 +1,42 @@
-import { CelList, CelMap, Duration, Fault, Timestamp, TypeValue, typeName, Uint, type Value } from '../values.ts';
+import { allocate, requireRoom, spend } from '../../util/work-meter.ts';
+import {
+  CelList,
+  CelMap,
+  Duration,
+  Fault,
+  joined,
+  Timestamp,
+  TypeValue,
+  typeName,
+  Uint,
+  type Value,
+} from '../values.ts';
 import { formatDouble } from './standard.ts';
 import { formatDuration, formatTimestamp } from './time.ts';
 
 /** `string.format`, as cel-go's strings extension has it at version 2 (en_US). */
 
 const DEFAULT_PRECISION = 6;
+/** The most that JavaScript formats. */
+const MAX_PRECISION = 100;
 const SPECIAL: ReadonlySet<string> = new Set(['NaN', 'Infinity', '-Infinity']);
 
-const decode = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
+function decode(bytes: Uint8Array): string {
+  allocate(2 * bytes.length);
+  return new TextDecoder().decode(bytes);
+}
+
+function quoted(text: string): string {
+  requireRoom(12 * text.length);
+  const out = JSON.stringify(text);
+  allocate(2 * out.length);
+  return out;
+}
 
 function inCollection(value: Value): string {
-  if (typeof value === 'string') return JSON.stringify(value);
-  if (value instanceof Uint8Array) return `b${JSON.stringify(decode(value))}`;
+  spend(100);
+  if (typeof value === 'string') return quoted(value);
+  if (value instanceof Uint8Array) return `b${quoted(decode(value))}`;
   if (value instanceof Timestamp) return `timestamp(${JSON.stringify(formatTimestamp(value))})`;
   if (value instanceof Duration) return `duration(${JSON.stringify(formatDuration(value))})`;
   if (typeof value === 'number') {
@@ -23,7 +48,10 @@ function inCollection(value: Value): string {
 function mapText(map: CelMap): string {
   const pairs = [...map.keys()].map((key): [string, string] => [inCollection(key), inCollection(map.get(key)!)]);
   pairs.sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
-  return `{${pairs.map(([key, value]) => `${key}:${value}`).join(', ')}}`;
+  return `{${joined(
+    pairs.map(([key, value]) => `${key}:${value}`),
+    ', ',
+  )}}`;
 }
 
 /** `%s`. */
@@ -33,7 +61,7 @@ function text(value: Value): string {
   if (typeof value !== 'object') return String(value);
   if (value instanceof Uint) return String(value.value);
   if (value instanceof Uint8Array) return decode(value);
-  if (value instanceof CelList) return `[${[...value].map(inCollection).join(', ')}]`;
+  if (value instanceof CelList) return `[${joined(value.toArray().map(inCollection), ', ')}]`;
   if (value instanceof CelMap && value.typeName === undefined) return mapText(value);
   if (value instanceof Timestamp) return formatTimestamp(value);
   if (value instanceof Duration) return formatDuration(value);
@@ -69,6 +97,7 @@ function binary(value: Value): string {
 }
 
 function hex(value: Value): string {
+  if (typeof value === 'string' || value instanceof Uint8Array) allocate(100 * value.length);
   if (typeof value === 'string') return hex(new TextEncoder().encode(value));
   if (value instanceof Uint8Array) return [...value].map((byte) => byte.toString(16).padStart(2, '0')).join('');
   return integer(value, 'x').toString(16);
@@ -99,7 +128,9 @@ function fixed(value: number, precision: number): string {
   const odd = special(value);
   if (odd !== undefined) return odd;
   const [whole = '', fraction] = toFixed(value, precision).split('.');
-  const grouped = whole.replace(/\B(?=(\d{3})+$)/g, ',');
+  const grouped = /^-?\d+$/.test(whole)
+    ? whole.replace(/\B/g, (_, at: number) => ((whole.length - at) % 3 === 0 && at > 0 ? ',' : ''))
+    : whole;
   return fraction === undefined ? grouped : `${grouped}.${fraction}`;
 }
 
@@ -153,10 +184,17 @@ export const replaceClauses = (format: string, write: (clause: Clause) => string
 
 /** `"%d of %s".format([1, "a"])`. Throws a {@link Fault} for clauses and arguments that do not fit. */
 export function formatString(format: string, args: CelList): string {
+  spend(5 * format.length);
+  requireRoom(24 * format.length);
   let next = 0;
   return replaceClauses(format, (clause) => {
     if (next >= args.size) throw new Fault(`index ${next} out of range`);
     if ('fault' in clause) throw new Fault(clause.fault);
-    return CLAUSES[clause.letter]!(args.at(next++), clause.precision);
+    if (clause.precision > MAX_PRECISION && 'fe'.includes(clause.letter))
+      throw new Fault(`precision ${clause.precision} exceeds maximum allowed precision ${MAX_PRECISION}`);
+    spend(400);
+    const part = CLAUSES[clause.letter]!(args.at(next++), clause.precision);
+    allocate(2 * part.length);
+    return part;
   });
 }

@@ -1,3 +1,4 @@
+import { spend } from '../../util/work-meter.ts';
 import type { Definition } from '../functions.ts';
 import { add } from '../operators.ts';
 import {
@@ -66,22 +67,34 @@ function lastIndexOf(list: CelList, wanted: Value): bigint {
   return -1n;
 }
 
+function some(list: CelList, test: (item: Value) => boolean): boolean {
+  for (const item of list) if (test(item)) return true;
+  return false;
+}
+
 const contains = (list: CelList, value: Value): boolean => indexOf(list, value) >= 0n;
-const containsAll = (list: CelList, values: CelList): boolean => [...values].every((v) => contains(list, v));
+const containsAll = (list: CelList, values: CelList): boolean => !some(values, (value) => !contains(list, value));
 
 function slice(list: CelList, from: bigint, to: bigint): ArrayList {
   const what = `cannot slice(${from}, ${to})`;
   if (from < 0n || to < 0n) throw new Fault(`${what}, negative indexes not supported`);
   if (from > to) throw new Fault(`${what}, start index must be less than or equal to end index`);
   if (BigInt(list.size) < to) throw new Fault(`${what}, list is length ${list.size}`);
-  return new ArrayList([...list].slice(Number(from), Number(to)));
+  return new ArrayList(list.toArray(Number(from), Number(to)));
 }
 
 function flatten(list: CelList, depth = 1n): ArrayList {
   if (depth < 0n) throw new Fault('level must be non-negative');
-  const inner = (item: Value): Value[] =>
-    item instanceof CelList && depth > 0n ? [...flatten(item, depth - 1n)] : [item];
-  return new ArrayList([...list].flatMap(inner));
+  const out = new ArrayList([]);
+  const append = (items: CelList, levels: number): void => {
+    spend(10);
+    for (const item of items) {
+      if (item instanceof CelList && levels > 0) append(item, levels - 1);
+      else out.push(item);
+    }
+  };
+  append(list, Number(depth));
+  return out;
 }
 
 function sortByKeys(list: CelList, keys: CelList): CelList {
@@ -91,7 +104,7 @@ function sortByKeys(list: CelList, keys: CelList): CelList {
   }
   if (list.size === 0) return list;
   const type = typeName(keys.at(0));
-  const pairs = [...list].map((item, i): [Value, Value] => [keys.at(i), item]);
+  const pairs = list.toArray().map((item, i): [Value, Value] => [keys.at(i), item]);
   if (pairs.some(([key]) => typeName(key) !== type)) throw new Fault('list elements must have the same type');
   return new ArrayList(pairs.sort(([a], [b]) => compare(a, b)).map(([, item]) => item));
 }
@@ -102,8 +115,17 @@ function distinct(list: CelList): ArrayList {
   return out;
 }
 
-function range(size: bigint): ArrayList {
-  return new ArrayList(Array.from({ length: Math.max(0, Number(size)) }, (_, i) => BigInt(i)));
+class RangeList extends CelList {
+  readonly size: number;
+
+  constructor(size: bigint) {
+    super();
+    this.size = Math.max(0, Number(size));
+  }
+
+  at(index: number): Value {
+    return BigInt(index);
+  }
 }
 
 export const lists: readonly Definition[] = [
@@ -122,7 +144,7 @@ export const lists: readonly Definition[] = [
     ([id, type, zero]): Definition => [
       `list_${id}_sum_${id}`,
       `list(${type}).sum(): ${type}`,
-      (list: CelList) => [...list].reduce(add, zero),
+      (list: CelList) => list.toArray().reduce(add, zero),
     ],
   ),
   ['list_a_index_of_int', 'list(A).indexOf(A): int', indexOf],
@@ -130,8 +152,8 @@ export const lists: readonly Definition[] = [
   ['list_slice', 'list(T).slice(int, int): list(T)', slice],
   ['list_flatten', 'list(list(T)).flatten(): list(T)', flatten],
   ['list_flatten_int', 'list(dyn).flatten(int): list(dyn)', flatten],
-  ['lists_range', 'lists.range(int): list(int)', range],
-  ['list_reverse', 'list(T).reverse(): list(T)', (list: CelList) => new ArrayList([...list].reverse())],
+  ['lists_range', 'lists.range(int): list(int)', (size: bigint) => new RangeList(size)],
+  ['list_reverse', 'list(T).reverse(): list(T)', (list: CelList) => new ArrayList(list.toArray().reverse())],
   ['list_distinct', 'list(T).distinct(): list(T)', distinct],
 ];
 
@@ -145,7 +167,7 @@ export const sets: readonly Definition[] = [
   [
     'list_sets_intersects_list',
     'sets.intersects(list(T), list(T)): bool',
-    (a: CelList, b: CelList) => [...a].some((item) => contains(b, item)),
+    (a: CelList, b: CelList) => some(a, (item) => contains(b, item)),
   ],
 ];
 
@@ -159,12 +181,12 @@ function isZero(value: Value): boolean {
 }
 
 function unwrap(list: CelList): ArrayList {
-  const out: Value[] = [];
+  const out = new ArrayList([]);
   for (const item of list) {
     if (!(item instanceof Optional)) throw new Fault(`value ${plainText(item)} is not optional`);
     if (item.present) out.push(item.value);
   }
-  return new ArrayList(out);
+  return out;
 }
 
 const optionalAt = (list: CelList, index: number) => (list.size === 0 ? NONE : new Optional(list.at(index)));

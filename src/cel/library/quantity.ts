@@ -7,6 +7,7 @@ import {
   QuantityError,
   subtractQuantities,
 } from '../../api/quantity.ts';
+import { spend } from '../../util/work-meter.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { Fault, Opaque } from '../values.ts';
 
@@ -24,6 +25,12 @@ class Amount extends Opaque {
     this.isScaled = isScaled;
   }
 
+  /** The digits that arithmetic may have to write out. */
+  override get textLength(): number {
+    const { unscaled, exponent } = this.quantity;
+    return unscaled.toString(16).length + Math.min(Math.abs(exponent), 4096);
+  }
+
   equals(other: Opaque): boolean {
     return other instanceof Amount && compareQuantities(this.quantity, other.quantity) === 0;
   }
@@ -37,13 +44,18 @@ const BINARY_BITS: Readonly<Record<string, number>> = { Ki: 10, Mi: 20, Gi: 30, 
 
 /** Whether a text has few enough digits for an integer with a scale (ParseQuantity of k8s.io/apimachinery). */
 function isScaled(text: string): boolean {
-  const [, digits = '', fraction = '', suffix = ''] = /^[+-]?0*(\d*)\.?(\d*)(.*)$/.exec(text) ?? [];
-  const bits = BINARY_BITS[suffix];
+  const [, digits = '', fraction = '', suffix = ''] =
+    /^(\d*)(?:\.(\d*))?(\D.*)?$/s.exec(text.replace(/^[+-]?0*/, '')) ?? [];
+  const bits = Object.hasOwn(BINARY_BITS, suffix) ? BINARY_BITS[suffix] : undefined;
   if (bits === undefined) return digits.length + fraction.length <= 18;
   return fraction === '' && 14 - digits.length - Math.floor(bits * 0.3) >= 0;
 }
 
+/** Long numbers convert in more than linear time, and a failure builds an Error. */
+const parsing = (text: string): void => spend(1000 + (text.length * text.length) / 1000);
+
 function parse(text: string): Amount {
+  parsing(text);
   try {
     return new Amount(parseQuantity(text), isScaled(text));
   } catch (error) {
@@ -53,6 +65,7 @@ function parse(text: string): Amount {
 }
 
 function isQuantity(text: string): boolean {
+  parsing(text);
   try {
     parseQuantity(text);
     return true;

@@ -1,38 +1,33 @@
-import { RE2JS } from 're2js';
+import type { RE2JS } from 're2js';
+import { hasMatch, matchesOf, userRegex } from '../../util/user-regex.ts';
 import type { Definition } from '../functions.ts';
 import { Fault, TextList } from '../values.ts';
 
-/** Regular expressions in RE2's syntax, in time linear in the text: patterns come from users. */
-
-/** Compiles a pattern. Throws an Error whose message is RE2's. */
-export const compileRegex = (pattern: string): RE2JS => RE2JS.compile(pattern);
-
 function compiled(pattern: string, prefix: string): RE2JS {
-  try {
-    return compileRegex(pattern);
-  } catch (error) {
-    throw new Fault(`${prefix}${error instanceof Error ? error.message : String(error)}`);
-  }
+  const regex = userRegex(pattern);
+  if (typeof regex === 'string') throw new Fault(`${prefix}${regex}`);
+  return regex;
 }
 
-const matches = (text: string, pattern: string): boolean => compiled(pattern, '').matcher(text).find();
+const matches = (text: string, pattern: string): boolean => hasMatch(compiled(pattern, ''), text);
 
 function find(text: string, pattern: string): string {
-  const matcher = compiled(pattern, 'Illegal regex: ').matcher(text);
-  return matcher.find() ? (matcher.group() ?? '') : '';
+  const [match] = matchesOf(compiled(pattern, 'Illegal regex: '), text);
+  return match?.group() ?? '';
 }
 
 /** At most `limit` matches; all of them where it is negative. */
 function findAll(text: string, pattern: string, limit = -1n): TextList {
-  const matcher = compiled(pattern, 'Illegal regex: ').matcher(text);
-  const out: string[] = [];
+  const out = new TextList([]);
+  const most = Number(limit);
   let end = -1;
-  while ((limit < 0n || BigInt(out.length) < limit) && matcher.find()) {
-    const isEmptyAfterMatch = matcher.start() === matcher.end() && matcher.start() === end;
-    if (!isEmptyAfterMatch) out.push(matcher.group() ?? '');
-    end = matcher.end();
+  for (const match of matchesOf(compiled(pattern, 'Illegal regex: '), text)) {
+    if (out.size === most) break;
+    const isEmptyAfterMatch = match.start() === match.end() && match.start() === end;
+    if (!isEmptyAfterMatch) out.push(match.group() ?? '');
+    end = match.end();
   }
-  return new TextList(out);
+  return out;
 }
 
 export const regexes: readonly Definition[] = [

@@ -14,6 +14,10 @@ class Semver extends Opaque {
     this.pre = pre;
   }
 
+  override get textLength(): number {
+    return this.pre.reduce((sum, part) => sum + part.length + 1, 0);
+  }
+
   equals(other: Opaque): boolean {
     return other instanceof Semver && compare(this, other) === 0n;
   }
@@ -24,7 +28,7 @@ const order = <T>(a: T, b: T): bigint => (a < b ? -1n : a > b ? 1n : 0n);
 
 /** Precedence of one part of a pre-release: numbers before words. */
 function comparePart(a: string, b: string): bigint {
-  if (isNumber(a) && isNumber(b)) return order(BigInt(a), BigInt(b));
+  if (isNumber(a) && isNumber(b)) return order(a.length, b.length) || order(a, b);
   if (isNumber(a) !== isNumber(b)) return isNumber(a) ? -1n : 1n;
   return order(a, b);
 }
@@ -53,7 +57,7 @@ function readNumber(text: string, what: string): bigint {
     const name = `${what[0]!.toUpperCase()}${what.slice(1)}`;
     throw new Fault(`${name} number must not contain leading zeroes ${JSON.stringify(text)}`);
   }
-  const value = BigInt(text);
+  const value = BigInt(text.slice(0, String(MAX_NUMBER).length + 1));
   if (value > MAX_NUMBER) throw new Fault(`strconv.ParseUint: parsing ${JSON.stringify(text)}: value out of range`);
   return value;
 }

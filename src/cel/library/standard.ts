@@ -1,4 +1,5 @@
 import { parseBool } from '../../util/go-strings.ts';
+import { spend } from '../../util/work-meter.ts';
 import type { Definition } from '../functions.ts';
 import { Duration, Fault, Timestamp, TypeValue, typeName, Uint, type Value } from '../values.ts';
 import { formatDuration, formatTimestamp, parseDuration, parseTimestamp } from './time.ts';
@@ -88,6 +89,7 @@ const MAX_TIME = 253_402_300_799n;
 const SECOND = 1_000_000_000n;
 
 export function checkedInt(value: bigint): bigint {
+  spend(5);
   if (value < MIN_INT || value > MAX_INT) throw new Fault('integer overflow');
   return value;
 }
@@ -107,7 +109,8 @@ export function checkedDuration(nanos: bigint): Duration {
 const conversion = (from: Value, to: string) => new Fault(`type conversion error from '${typeName(from)}' to '${to}'`);
 
 function integerText(text: string): bigint | undefined {
-  return /^[+-]?\d+$/.test(text) ? BigInt(text.replace(/^\+/, '')) : undefined;
+  // Converting a long text takes more than linear time.
+  return /^[+-]?\d+$/.test(text) && Math.abs(Number(text)) < 1e20 ? BigInt(text.replace(/^\+/, '')) : undefined;
 }
 
 function stringToInt(text: string): bigint {
@@ -117,7 +120,7 @@ function stringToInt(text: string): bigint {
 }
 
 function stringToUint(text: string): Uint {
-  const value = /^\d+$/.test(text) ? BigInt(text) : undefined;
+  const value = /^\d/.test(text) ? integerText(text) : undefined;
   if (value === undefined || value > MAX_UINT) throw conversion(text, 'uint');
   return new Uint(value);
 }
@@ -138,7 +141,7 @@ function stringToDouble(text: string): number {
     if (special[2]!.toLowerCase() === 'nan') return Number.NaN;
     return special[1] === '-' ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
   }
-  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i.test(text)) throw conversion(text, 'double');
+  if (!/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(text)) throw conversion(text, 'double');
   return Number(text);
 }
 

@@ -1,3 +1,5 @@
+import { LRUCache } from 'lru-cache';
+import { spend } from '../../util/work-meter.ts';
 import type { Definition } from '../functions.ts';
 import { type Duration, Fault, type Timestamp } from '../values.ts';
 
@@ -47,7 +49,11 @@ export function formatDuration({ nanos }: Duration): string {
 }
 
 const fractionOf = (nanos: bigint): string =>
-  nanos === 0n ? '' : `.${String(nanos).padStart(9, '0').replace(/0+$/, '')}`;
+  nanos === 0n
+    ? ''
+    : `.${String(nanos)
+        .padStart(9, '0')
+        .replace(/0{1,8}$/, '')}`;
 
 const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)[Tt](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?([Zz]|[+-]\d\d:\d\d)$/;
 
@@ -99,16 +105,12 @@ interface Parts {
   seconds: number;
 }
 
-/** Milliseconds by which a zone is ahead of UTC at a moment. Zones: `UTC`, `+02:00`, `America/New_York`. */
-function zoneOffset(zone: string, millis: number): number {
-  if (zone === '' || zone === 'UTC') return 0;
-  const [, sign = '+', hours, minutes] = /^([+-]?)(\d{1,2}):(\d{2})$/.exec(zone) ?? [];
-  if (hours !== undefined) {
-    return (Number(hours) * 60 + Number(minutes)) * 60_000 * (sign === '-' ? -1 : 1);
-  }
-  try {
-    const format = new Intl.DateTimeFormat('en-US', {
-      timeZone: zone,
+/** A formatter is slow to make, and holds memory outside the heap. */
+const zoneFormats = new LRUCache<string, Intl.DateTimeFormat>({
+  max: 16,
+  memoMethod: (timeZone) =>
+    new Intl.DateTimeFormat('en-US', {
+      timeZone,
       era: 'short',
       year: 'numeric',
       month: 'numeric',
@@ -117,7 +119,19 @@ function zoneOffset(zone: string, millis: number): number {
       minute: 'numeric',
       second: 'numeric',
       hourCycle: 'h23',
-    });
+    }),
+});
+
+/** Milliseconds by which a zone is ahead of UTC at a moment. Zones: `UTC`, `+02:00`, `America/New_York`. */
+function zoneOffset(zone: string, millis: number): number {
+  if (zone === '' || zone === 'UTC') return 0;
+  const [, sign = '+', hours, minutes] = /^([+-]?)(\d{1,2}):(\d{2})$/.exec(zone) ?? [];
+  if (hours !== undefined) {
+    return (Number(hours) * 60 + Number(minutes)) * 60_000 * (sign === '-' ? -1 : 1);
+  }
+  spend(zoneFormats.has(zone) ? 1500 : 50_000);
+  try {
+    const format = zoneFormats.memo(zone);
     const part = new Map(format.formatToParts(millis).map(({ type, value }) => [type, value]));
     const year = Number(part.get('year')) * (part.get('era') === 'BC' ? -1 : 1);
     const local = new Date(0);

@@ -1,3 +1,4 @@
+import { allocate, spend } from '../../util/work-meter.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { EntryMap, Fault, Opaque, TextList, type Value } from '../values.ts';
 
@@ -19,6 +20,10 @@ class Url extends Opaque {
     super();
     this.parts = parts;
     this.text = text;
+  }
+
+  override get textLength(): number {
+    return this.text.length;
   }
 
   equals(other: Opaque): boolean {
@@ -57,7 +62,7 @@ function authorityError(authority: string): string | undefined {
   const host = authority.slice(authority.lastIndexOf('@') + 1);
   const bracket = host.lastIndexOf(']');
   if (host.startsWith('[') && bracket < 0) return "missing ']' in host";
-  const port = /:(.*)$/.exec(host.slice(bracket + 1));
+  const port = /:(.*)/s.exec(host.slice(bracket + 1));
   if (port !== null && !/^\d*$/.test(port[1]!)) return `invalid port ${shown(port[0])} after host`;
   const odd = /[ "<>^`{|}\\]/.exec(host)?.[0];
   return odd === undefined ? undefined : `invalid character ${shown(odd)} in host name`;
@@ -84,9 +89,10 @@ const port = ({ parts: { host } }: Url): string => /:(\d*)$/.exec(host.slice(hos
 
 /** Escapes what Go's EscapedPath does where the path is not a valid encoding already. */
 function escapedPath({ parts: { path } }: Url): string {
-  const isEncoded = /^(?:[A-Za-z0-9\-_.~!$&'()*+,;=:@/[\]]|%[0-9a-fA-F]{2})*$/.test(path);
+  const isEncoded = !/[^A-Za-z0-9\-_.~!$&'()*+,;=:@/[\]%]|%(?![0-9a-fA-F]{2})/.test(path);
   if (isEncoded) return path;
-  return encodeURI(decodeLeniently(path))
+  allocate(18 * path.length);
+  return encodeURI(decodeLeniently(path).toWellFormed())
     .replaceAll('[', '%5B')
     .replaceAll(']', '%5D')
     .replaceAll('#', '%23')
@@ -97,6 +103,7 @@ function decodeLeniently(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
+    spend(1000);
     return text;
   }
 }
@@ -106,7 +113,10 @@ function query({ parts }: Url): EntryMap {
   for (const pair of parts.query.split('&')) {
     if (pair === '' || pair.includes(';') || /%(?![0-9a-fA-F]{2})/.test(pair)) continue;
     const [key = '', ...value] = pair.split('=').map((part) => decodeLeniently(part.replaceAll('+', ' ')));
-    out.set(key, [...(out.get(key) ?? []), value.join('=')]);
+    allocate(400);
+    const values = out.get(key) ?? [];
+    values.push(value.join('='));
+    out.set(key, values);
   }
   return new EntryMap([...out].map(([key, values]): [Value, Value] => [key, new TextList(values)]));
 }
