@@ -144,7 +144,7 @@ export const SETTING_NAMES: readonly string[] = Object.keys(fields.entries).filt
 
 /** Reads the `GUNWALE_CONFIG` binding. Throws with the path and the reason of the first fault. */
 export function parseConfig(text: string): Config {
-  const result = v.safeParse(schema, parseJsonText(text));
+  const result = v.safeParse(schema, parseJsonText(text), { abortEarly: true });
   if (result.success) return result.output;
   const issue = result.issues[0];
   const path = v.getDotPath(issue);

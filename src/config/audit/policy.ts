@@ -77,7 +77,7 @@ export interface AuditConfig {
  * Throws Error with the path of the first fault and its reason.
  */
 export function parseAuditPolicy(text: string): AuditPolicy {
-  const result = v.safeParse(schema, parseLenientFile(text).value);
+  const result = v.safeParse(schema, parseLenientFile(text).value, { abortEarly: true });
   if (result.success) return result.output;
   const issue = result.issues[0];
   throw new Error(`${v.getDotPath(issue) ?? '(root)'}: ${issue.message}`);

@@ -1,10 +1,13 @@
 /** Cases for a cluster's settings, and for the parts of a snapshot file around its objects. */
 import type { Json } from '../corpus.ts';
 import { fill, type Places, pathText, schemaOf } from '../places.ts';
-import { CLUSTER, type Step } from '../protocol.ts';
-import { asUser, CREATE_POD } from '../routes.ts';
+import { SYSTEM, CLUSTER, type Step } from '../protocol.ts';
+import { asUser, CREATE_POD, write } from '../routes.ts';
 import { BODY_LIMIT, type Case, MIB } from '../search.ts';
 import { SETTINGS_SEEDS } from '../seeds.ts';
+
+const CLUSTERS = 'tenancy.gunwale.dev/v1/clusters';
+const CLUSTER_HEAD = '{"apiVersion":"tenancy.gunwale.dev/v1","kind":"Cluster","metadata":{"name":"a"},"spec":{"settings":';
 
 function* casesOf(
   name: string,
@@ -35,7 +38,8 @@ function* casesOf(
 export function settingsCases(defaults: Json, places: Places): Iterable<Case> {
   const seeds = [...SETTINGS_SEEDS, ...Object.entries(defaults).map(([name, value]) => ({ [name]: value }))];
   return casesOf('settings', seeds, places, MIB, (body) => [
-    { name: 'store', action: 'settings', body },
+    write('create a Cluster', 'POST', `${SYSTEM}/apis/${CLUSTERS}?dryRun=All`, `${CLUSTER_HEAD}${body}}}`),
+ { name: 'store', action: 'settings', body },
     asUser(CREATE_POD),
     { name: 'unknown token', path: `${CLUSTER}/api`, headers: { authorization: 'Bearer a.b.c' } },
   ]);
