@@ -4,6 +4,7 @@ import { podResources } from '../api/pod-resources.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { MAX_CAUSES } from '../status/cause-limit.ts';
+import { ownValue } from '../util/own.ts';
 import { refusal } from './chain.ts';
 import { limitFaults } from './limits.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
@@ -96,7 +97,7 @@ function claimFaults(claim: KubeObject, limits: readonly JsonObject[]): string[]
       ...limitFaults({ min: mapOf(min) }, 'PersistentVolumeClaim', { requests, limits: {} }),
       ...Object.entries(mapOf(max)).flatMap(([name, most]) => {
         const usage = `maximum ${name} usage per PersistentVolumeClaim is ${text(most)}`;
-        const asked = requests[name];
+        const asked = ownValue(requests, name);
         if (asked === undefined) return [`${usage}.  No request is specified`];
         if (compareQuantities(text(asked), text(most)) <= 0) return [];
         return [`${usage}, but request is ${text(asked)}`];

@@ -1,6 +1,7 @@
 import { at, int, objects, present, quantity, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { firstByKey } from '../util/lists.ts';
+import { ownValue } from '../util/own.ts';
 import { age, firstFew, nameOf } from './format.ts';
 import type { Printers } from './printer.ts';
 
@@ -35,7 +36,7 @@ const percent = (value: JsonValue | undefined, otherwise: string) => (present(va
 /** `current/target` of one metric, by what its target says. */
 function metricText(spec: JsonObject, status: JsonObject | undefined): string {
   const type = text(spec.type);
-  const key = sources[type];
+  const key = ownValue(sources, type);
   if (key === undefined) return '<unknown type>';
   const target = measure(spec[key], 'target') ?? {};
   const current = measure(status?.[key], 'current');
@@ -84,7 +85,7 @@ function legacyMetrics(o: KubeObject): [JsonObject[], (JsonObject | undefined)[]
 
 /** What a metric of autoscaling/v1 is about; there the order of specs and statuses may differ. */
 function subject(metric: JsonObject): string {
-  const source = metric[sources[text(metric.type)] ?? ''];
+  const source = metric[ownValue(sources, text(metric.type)) ?? ''];
   return `${text(metric.type)} ${text(at(source, 'name') ?? at(source, 'metricName'))}`;
 }
 

@@ -1,5 +1,6 @@
 import { at, condition, int, mapOf, objects, present, quantity, size, text, textOr } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
+import { ownValue } from '../util/own.ts';
 import {
   age,
   classOf,
@@ -149,7 +150,7 @@ function resourceQuota(o: KubeObject, now: number): JsonValue[] {
   const columns: { requests: string[]; limits: string[] } = { requests: [], limits: [] };
   for (const name of Object.keys(hard).sort()) {
     const column = name.startsWith('limits.') ? columns.limits : columns.requests;
-    column.push(`${name}: ${quantity(used[name])}/${quantity(hard[name])}`);
+    column.push(`${name}: ${quantity(ownValue(used, name))}/${quantity(hard[name])}`);
   }
   return [nameOf(o), columns.requests.join(', '), columns.limits.join(', '), age(o, now)];
 }

@@ -5,6 +5,7 @@ import { isObject, type JsonObject } from '../api/object.ts';
 import { JsonSyntaxError, parseJson } from '../codec/json.ts';
 import { has, part, text } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { ownValue } from '../util/own.ts';
 import { descendingPathFaults } from './paths.ts';
 import { tolerationFaults } from './pod-scheduling.ts';
 import { containersOf } from './visit.ts';
@@ -117,7 +118,7 @@ function mismatch(
     causes.forbidden(`${at}.${key}`, `${what} ${part} in annotation and field must match`),
   ];
   if (profile.type !== 'Localhost') {
-    const known = TYPES[what][text(profile.type)];
+    const known = ownValue(TYPES[what], text(profile.type));
     return known === undefined || known.includes(annotation) ? [] : fault('type', 'type');
   }
   if (!annotation.startsWith(LOCALHOST)) return fault('type', 'type');
