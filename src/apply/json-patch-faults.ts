@@ -1,9 +1,8 @@
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { decodeToken } from './json-patch.ts';
 
 const MISSING = 'missing value';
 const BAD_INDEX = 'invalid index referenced';
-
-const decode = (token: string): string => token.replace(/~[01]/g, (c) => (c === '~1' ? '/' : '~'));
 
 function child(parent: JsonValue | undefined, token: string): JsonValue | undefined {
   if (Array.isArray(parent)) return parent[/^\d+$/.test(token) ? Number(token) : Number.NaN];
@@ -12,7 +11,7 @@ function child(parent: JsonValue | undefined, token: string): JsonValue | undefi
 
 /** The map or list that holds what a pointer points at, and the last part of the pointer. */
 function placeOf(document: JsonValue, pointer: string): { parent: JsonObject | JsonValue[] | undefined; key: string } {
-  const [, ...tokens] = pointer.split('/').map(decode);
+  const [, ...tokens] = pointer.split('/').map(decodeToken);
   const key = tokens.pop() ?? '';
   let parent: JsonValue | undefined = document;
   for (const token of tokens) parent = child(parent, token);

@@ -2,6 +2,7 @@ import type { JsonObject, JsonValue } from '../api/object.ts';
 import { deepCopy, deepEqual, isObject, membersInOrder, setKey } from '../api/object.ts';
 import { jsonText, MAX_JSON_DEPTH } from '../codec/json.ts';
 import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES, treeSize } from '../codec/limits.ts';
+import { replaceMany } from '../codec/text-builder.ts';
 import { utf8Length } from '../codec/utf8.ts';
 import { badRequest, requestEntityTooLarge, unprocessable } from '../status/status.ts';
 import { jsonTypeName } from './json-type.ts';
@@ -150,15 +151,15 @@ function find(state: State, pointer: JsonValue | undefined): Place {
   let parent = state.root;
   if (isObject(parent)) state.opened.add(parent);
   for (const token of tokens) {
-    const child = get(placeIn(parent, decode(token)));
+    const child = get(placeIn(parent, decodeToken(token)));
     if (child === undefined) throw doesNotApply();
     parent = child;
     if (isObject(parent)) state.opened.add(parent);
   }
-  return placeIn(parent, decode(last));
+  return placeIn(parent, decodeToken(last));
 }
 
-const decode = (token: string): string => (token.includes('~') ? token.replace(/~1/g, '/').replace(/~0/g, '~') : token);
+export const decodeToken = (token: string): string => replaceMany(replaceMany(token, '~1', '/'), '~0', '~');
 
 function placeIn(parent: JsonValue, key: string): Place {
   if (Array.isArray(parent)) return { list: parent, key };

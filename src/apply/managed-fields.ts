@@ -7,7 +7,8 @@ import { ItemError } from './list-items.ts';
 import type { Owners } from './managers.ts';
 import { capUpdateManagers, ownerId, readOwners, writeOwners } from './managers.ts';
 import type { Versions } from './ownership.ts';
-import { hasTooManyVersions, ownersAfterUpdate } from './ownership.ts';
+import { ownersAfterUpdate } from './ownership.ts';
+import { trackingProblem } from './tracking-limits.ts';
 
 export type { OtherVersion, Versions } from './ownership.ts';
 
@@ -22,7 +23,7 @@ export interface FieldManagerOptions extends Versions {
 /**
  * Gives the object the `metadata.managedFields` that a create, update or (non-apply) patch leaves behind: the manager takes the
  * fields that changed, others lose them. Never throws on what clients send: unreadable managedFields are dropped, as upstream does,
- * and so are those of an object with items that cannot be told apart, or of a large one with owners in too many versions.
+ * and so are those of an object with items that cannot be told apart, or that is too large to track.
  *
  * Call it where upstream does: after decoding and defaulting, before admission and before the strategy prepares the object.
  * On creates `live` is undefined. Neither object is changed; the result shares parts with `object`.
@@ -36,7 +37,7 @@ export function updateManagedFields(
   const owners = ownersToStartFrom(live, object, options.subresource !== '');
   if (owners.size === 0 && live !== undefined) return bare;
   const before = live === undefined ? (options.kind.empty as KubeObject) : withManagedFields(live, undefined);
-  if (hasTooManyVersions(owners, [before, bare], options)) return bare;
+  if (trackingProblem(owners, before, bare, options) !== undefined) return bare;
   try {
     return withOwners(bare, ownersAfter(owners, before, omitEmpty(bare), options));
   } catch (error) {

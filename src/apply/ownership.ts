@@ -1,5 +1,4 @@
-import type { JsonValue, KubeObject } from '../api/object.ts';
-import { MAX_VALUES, treeSize } from '../codec/limits.ts';
+import type { KubeObject } from '../api/object.ts';
 import type { FieldSet } from './field-set.ts';
 import {
   difference,
@@ -149,20 +148,6 @@ function comparisonOf(
 function requireTyped(type: FieldType, object: KubeObject): void {
   const errors = typeErrors(type, object);
   if (errors !== undefined) throw new ItemError(errors);
-}
-
-/** Each other version that has owners costs a conversion and a comparison of the whole object. */
-export const MAX_CONVERTED_VALUES: number = MAX_VALUES;
-
-export function hasTooManyVersions(owners: Owners, objects: JsonValue[], versions: Versions): boolean {
-  const others = new Set<string>();
-  for (const { apiVersion } of owners.values())
-    if (apiVersion !== versions.groupVersion && typeof versions.otherVersion?.(apiVersion) === 'object')
-      others.add(apiVersion);
-  return (
-    others.size > 1 &&
-    others.size * Math.max(...objects.map((object) => treeSize(object).values)) > MAX_CONVERTED_VALUES
-  );
 }
 
 /** The owners as today's types would record them. Owners of versions that are no longer known are left out. */

@@ -15,16 +15,10 @@ import type { Owner, Owners } from './managers.ts';
 import { ownerId, readOwners } from './managers.ts';
 import { mergeValues } from './merge-values.ts';
 import type { Conflicts } from './ownership.ts';
-import {
-  hasTooManyVersions,
-  MAX_CONVERTED_VALUES,
-  reconcileOwners,
-  recordable,
-  takeChanged,
-  withoutResetFields,
-} from './ownership.ts';
+import { reconcileOwners, recordable, takeChanged, withoutResetFields } from './ownership.ts';
 import { prune } from './prune.ts';
 import { withStoredBounds } from './schema-bounds.ts';
+import { trackingProblem } from './tracking-limits.ts';
 import { typeErrors } from './type-errors.ts';
 import { fieldSetOf } from './typed.ts';
 
@@ -45,17 +39,18 @@ const BEFORE_FIRST_APPLY = 'before-first-apply';
  * Admission, strategy and validation are the caller's, then `keepTimesOfNoop`. Neither argument is changed.
  *
  * Throws 409 with a cause per field and manager on conflicts, 400 for a body that is no object, is of another kind or version
- * or has managedFields, and 500 for one that the type does not allow.
+ * or has managedFields, 413 for an object that is too large to track, and 500 for one that the type does not allow.
  */
 export function serverSideApply(live: KubeObject | undefined, config: JsonValue, options: ApplyOptions): KubeObject {
   const applied = checkConfig(config, options);
   const before = live === undefined ? (options.kind.empty as KubeObject) : withManagedFields(live, undefined);
-  const owners = ownersBefore(live, before, options);
+  const known = readLive(live);
+  for (const object of [before, applied]) {
+    const problem = trackingProblem(known, before, object, options);
+    if (problem !== undefined) throw requestEntityTooLarge(`Request entity too large: ${problem}`);
+  }
+  const owners = known.size > 0 || live === undefined ? known : firstOwners(before, options);
   checkTypes(applied, options);
-  if (hasTooManyVersions(owners, [before, applied], options))
-    throw requestEntityTooLarge(
-      `Request entity too large: converting the object to each API version in its managedFields exceeds the limit of ${MAX_CONVERTED_VALUES} values`,
-    );
   const outcome = typing(before, options, ['failed to create typed live object'], () =>
     applyOnce(before, applied, owners, options, options.force),
   );
@@ -103,13 +98,11 @@ export function nameText(config: JsonObject): string {
   return `${text(metadata.namespace)}/${text(metadata.name)}; ${kindText(config)}`;
 }
 
-/** The owners of the live object. Of one that has none, everything is owned by {@link BEFORE_FIRST_APPLY}. */
-function ownersBefore(live: KubeObject | undefined, before: KubeObject, options: ApplyOptions): Owners {
-  const owners = readLive(live);
-  if (owners.size > 0 || live === undefined) return owners;
+/** Of an object without owners, everything is owned by {@link BEFORE_FIRST_APPLY}. */
+function firstOwners(before: KubeObject, options: ApplyOptions): Owners {
   const faults = 'failed to create manager for existing fields: failed to convert new object';
   return typing(before, options, [faults, 'to smd typed'], () =>
-    ownersAfter(owners, options.kind.empty as KubeObject, before, { ...options, manager: BEFORE_FIRST_APPLY }),
+    ownersAfter(new Map(), options.kind.empty as KubeObject, before, { ...options, manager: BEFORE_FIRST_APPLY }),
   );
 }
 

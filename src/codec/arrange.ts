@@ -1,5 +1,13 @@
 import { size } from '../api/fields.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject, omitEmpty, sortedMap } from '../api/object.ts';
+import {
+  isObject,
+  type JsonObject,
+  type JsonValue,
+  type KubeObject,
+  membersInOrder,
+  omitEmpty,
+  sortedMap,
+} from '../api/object.ts';
 import { type Field, type Message, message, messageName } from './plan.ts';
 
 /**
@@ -43,8 +51,8 @@ function arrangeMember(plan: Message, f: Field, member: JsonValue): JsonValue | 
 function arrangeField(f: Field, value: JsonValue): JsonValue {
   if (typeof value !== 'object' || value === null) return value;
   if (f.label === 'map') {
-    const entries = Object.entries(value) as [string, JsonValue][];
-    return sortedMap(f.scalar === undefined ? entries.map(([key, item]) => [key, arrangeElement(f, item)]) : entries);
+    if (f.scalar !== undefined) return membersInOrder(value as JsonObject);
+    return sortedMap(Object.entries(value).map(([key, item]) => [key, arrangeElement(f, item as JsonValue)]));
   }
   if (f.scalar !== undefined) return value;
   return Array.isArray(value) ? value.map((item) => arrangeElement(f, item)) : arrangeElement(f, value);

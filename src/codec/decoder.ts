@@ -12,6 +12,7 @@ import { LiteralCursor } from './literals.ts';
 import type { Field, Message, Scalar } from './plan.ts';
 import { assemble, goType, message, zeroElement } from './plan.ts';
 import { restoredInteger, restoreFault } from './restore.ts';
+import { replaceMany } from './text-builder.ts';
 
 /** A value of the wrong type; the message is Go's (`json: cannot unmarshal string into Go struct field …`). */
 export class DecodeError extends Error {}
@@ -156,17 +157,17 @@ export class Decoder {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return this.#wrongType(value, goType(f));
     const repeated = this.#parsed.entries.size === 0 ? undefined : this.#parsed.entries.get(value);
     const out: JsonObject = {};
-    if (repeated === undefined) for (const key of Object.keys(value)) this.#entry(f, key, value[key], out);
+    const keys = Object.keys(value).filter((key) => value[key] !== undefined);
+    if (keys.length === 0) return f.always ? undefined : new EmptyMap();
+    if (repeated === undefined) for (const key of keys) this.#entry(f, key, value[key]!, out);
     for (const [key, item] of repeated ?? []) {
       if (Object.hasOwn(out, key)) this.#report('duplicate', key);
       this.#entry(f, key, item, out);
     }
-    if (Object.keys(out).length === 0) return f.always ? undefined : new EmptyMap();
     return membersInOrder(out);
   }
 
-  #entry(f: Field, key: string, item: JsonValue | undefined, out: JsonObject): void {
-    if (item === undefined) return;
+  #entry(f: Field, key: string, item: JsonValue, out: JsonObject): void {
     this.#enter(key);
     setKey(out, key, item === null ? zeroElement(f, this.#zeroes) : this.#element(f, item));
     this.#leave();
@@ -350,7 +351,7 @@ const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Base64 as Go writes back what it read: line breaks dropped, unused bits cleared. */
 function canonicalBase64(text: string): string {
-  const packed = /[\r\n]/.test(text) ? text.replace(/[\r\n]/g, '') : text;
+  const packed = replaceMany(replaceMany(text, '\r', ''), '\n', '');
   if (packed.length % 4 !== 0 || !BASE64.test(packed)) {
     throw new DecodeError(`illegal base64 data at input byte ${base64Fault(text)}`);
   }

@@ -53,6 +53,9 @@ export function withFloats<T>(
 export const overflowing = (literals: Literals): string | undefined =>
   [...literals.values()].find((literal) => !Number.isFinite(Number(literal)));
 
+/** Under a longer pointer, `2.0` is validated as `2`. */
+const MAX_POINTER = 1024;
+
 /** The literals of a JSON patch, by the paths that its operations write to. */
 export function jsonPatchLiterals({ value, literals }: ParsedValue): Literals {
   const moved = new Map<string, string>();
@@ -62,7 +65,7 @@ export function jsonPatchLiterals({ value, literals }: ParsedValue): Literals {
     const [, index, rest] = /^\[(\d+)\]\.value(.*)$/s.exec(at) ?? [];
     const operation = Array.isArray(value) ? value[Number(index)] : undefined;
     if (!isObject(operation) || operation.op === 'test') continue;
-    if (typeof operation.path !== 'string') continue;
+    if (typeof operation.path !== 'string' || operation.path.length > MAX_POINTER) continue;
     characters += operation.path.length;
     if (characters > REQUEST_LIMITS.pathCharacters) throw badRequest(`error decoding patch: ${LONG_PATHS}`);
     if (operation.path !== pointer) [pointer, path] = [operation.path, pathOf(operation.path)];

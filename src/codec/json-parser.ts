@@ -1,5 +1,5 @@
 import { type JsonObject, type JsonValue, setKey } from '../api/object.ts';
-import { LONG_PATHS, MAX_FINDINGS, TOO_MANY_VALUES } from './limits.ts';
+import { LONG_PATHS, MAX_FINDINGS, tooMany } from './limits.ts';
 import type { Literals } from './literals.ts';
 
 /** A parsed body with what a plain tree cannot say. */
@@ -22,6 +22,7 @@ export class JsonSyntaxError extends Error {}
 export interface Limits {
   depth: number;
   values: number;
+  duplicates: number;
   /** Total length of the paths in `duplicates` and `literals`, which can be thousands of times that of the text. */
   pathCharacters: number;
 }
@@ -52,6 +53,7 @@ export class Parser {
   readonly #limits: Limits;
   #pathCharacters = 0;
   #values = 0;
+  #repeats = 0;
   #at = 0;
   #depth = 0;
   readonly #path: (string | number)[] = [];
@@ -87,7 +89,7 @@ export class Parser {
   }
 
   #value(): JsonValue {
-    if (++this.#values > this.#limits.values) throw new JsonSyntaxError(TOO_MANY_VALUES);
+    if (++this.#values > this.#limits.values) throw new JsonSyntaxError(tooMany(this.#limits.values));
     this.#space();
     const c = this.#text[this.#at];
     if (c === '{') return this.#nested(() => this.#object());
@@ -123,6 +125,8 @@ export class Parser {
       const key = this.#string();
       this.#path.push(key);
       if (Object.hasOwn(out, key)) {
+        if (++this.#repeats > this.#limits.duplicates)
+          throw new JsonSyntaxError(`exceeded the limit of ${this.#limits.duplicates} duplicate keys`);
         entries ??= keys.map((earlier) => [earlier, out[earlier]!]);
         const path = this.#recordedPath();
         if (this.#duplicates.size < MAX_FINDINGS) this.#duplicates.add(path);

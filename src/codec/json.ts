@@ -5,6 +5,7 @@ import { levelsToIndent } from './indentation.ts';
 import { type Entry, endOfString, JsonSyntaxError, type Limits, type ParsedValue, Parser } from './json-parser.ts';
 import { MAX_VALUES } from './limits.ts';
 import { LiteralCursor } from './literals.ts';
+import { replaceMany } from './text-builder.ts';
 import { decodeUtf8 } from './utf8.ts';
 
 export { type Entry, JsonSyntaxError, type ParsedValue };
@@ -21,9 +22,14 @@ export function plainValue(value: JsonValue): ParsedValue {
 /** Deepest nesting of a request. Go allows 10,000, but later stages recurse over the tree and have a 1 MB stack. */
 export const MAX_JSON_DEPTH = 1500;
 
-export const REQUEST_LIMITS: Limits = { depth: MAX_JSON_DEPTH, pathCharacters: 8 << 20, values: MAX_VALUES };
+export const REQUEST_LIMITS: Limits = {
+  depth: MAX_JSON_DEPTH,
+  pathCharacters: 8 << 20,
+  values: MAX_VALUES,
+  duplicates: 10_000,
+};
 /** Whatever an earlier version accepted must stay readable. */
-const STORED_LIMITS: Limits = { depth: 10_000, pathCharacters: Infinity, values: Infinity };
+const STORED_LIMITS: Limits = { depth: 10_000, pathCharacters: Infinity, values: Infinity, duplicates: Infinity };
 
 /**
  * Parses strict JSON, as text or as its bytes (what is no UTF-8 becomes U+FFFD). Whole numbers beyond 2^53 become bigint.
@@ -121,16 +127,15 @@ export function jsonText(value: JsonValue, indent?: number): string {
 
 /** JSON text with the characters escaped that Go escapes for the sake of HTML. */
 export function escapeHtml(text: string): string {
-  // A replacer function would allocate for each match.
-  return HTML.test(text) ? HTML_ESCAPES.reduce((out, [pattern, escaped]) => out.replace(pattern, escaped), text) : text;
+  return HTML.test(text) ? HTML_ESCAPES.reduce((out, [c, escaped]) => replaceMany(out, c, escaped), text) : text;
 }
 const HTML = /[<>&\u2028\u2029]/;
-const HTML_ESCAPES: readonly (readonly [RegExp, string])[] = [
-  [/</g, '\\u003c'],
-  [/>/g, '\\u003e'],
-  [/&/g, '\\u0026'],
-  [/\u2028/g, '\\u2028'],
-  [/\u2029/g, '\\u2029'],
+const HTML_ESCAPES: readonly (readonly [string, string])[] = [
+  ['<', '\\u003c'],
+  ['>', '\\u003e'],
+  ['&', '\\u0026'],
+  ['\u2028', '\\u2028'],
+  ['\u2029', '\\u2029'],
 ];
 
 function bigintAsRaw(_: string, value: unknown): unknown {

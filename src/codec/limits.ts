@@ -1,12 +1,13 @@
 /** Bounds on what a request may decode to. Time and memory follow the number of values, which bytes alone do not bound. */
-import type { JsonValue } from '../api/object.ts';
+import type { JsonObject, JsonValue } from '../api/object.ts';
 import { requestEntityTooLarge, type StatusError } from '../status/status.ts';
 
 /** Twice what etcd takes, as upstream. */
 export const MAX_BODY_BYTES: number = 3 * 1024 * 1024;
-/** Maps, lists and scalars; keys do not count. The largest CRDs in common use have about 20,000. */
-export const MAX_VALUES = 200_000;
-export const TOO_MANY_VALUES = `exceeded the limit of ${MAX_VALUES} values (maps, lists and scalars)`;
+/** Maps, lists and scalars; keys do not count. A CRD of 800 KB has about 8,500. */
+export const MAX_VALUES = 150_000;
+export const tooMany = (limit: number): string => `exceeded the limit of ${limit} values (maps, lists and scalars)`;
+export const TOO_MANY_VALUES: string = tooMany(MAX_VALUES);
 
 export const LONG_PATHS = 'too many duplicate keys or non-canonical numbers (such as 1.0) under long paths';
 /** Unknown and repeated fields that are reported, as upstream. */
@@ -40,7 +41,7 @@ export interface TreeSize {
 /** Does not recurse, since stored objects may nest to any depth. */
 export function treeSize(root: JsonValue): TreeSize {
   const size: TreeSize = { values: 0, characters: 0 };
-  const pending: Exclude<JsonValue, string | number | bigint | boolean | null>[] = [];
+  const pending: (JsonObject | JsonValue[])[] = [];
   const count = (value: JsonValue | undefined): void => {
     size.values++;
     if (typeof value === 'string') size.characters += value.length;
@@ -56,6 +57,18 @@ export function treeSize(root: JsonValue): TreeSize {
       }
   }
   return size;
+}
+
+/** Commas and the starts of collections count the values of JSON, and 0x0a those of YAML and protobuf. */
+const SEPARATORS: readonly number[] = [0x2c, 0x5b, 0x7b, 0x0a];
+
+/** Estimates the values of an encoded object, up to the limit. JSON has at most this many. */
+export function estimateValues(encoded: Uint8Array): number {
+  let values = 1;
+  for (const separator of SEPARATORS)
+    for (let at = encoded.indexOf(separator); at >= 0 && values < MAX_VALUES; at = encoded.indexOf(separator, at + 1))
+      values++;
+  return values;
 }
 
 /** Room for a finalizer, a deletion timestamp or a manager on an object that was stored before there was a limit. */

@@ -13,22 +13,24 @@ export class LiteralCursor {
   readonly #end: number;
   /** Length of the prefix that the paths in the range share. */
   readonly #offset: number;
+  readonly #isRoot: boolean;
 
-  private constructor(entries: Entries, start: number, end: number, offset: number) {
+  private constructor(entries: Entries, start: number, end: number, offset: number, isRoot = false) {
     this.#entries = entries;
     this.#start = start;
     this.#end = end;
     this.#offset = offset;
+    this.#isRoot = isRoot;
   }
 
   static of(literals: Literals | undefined): LiteralCursor | undefined {
     if (literals === undefined || literals.size === 0) return undefined;
     const entries = [...literals].sort((a, b) => (a[0] < b[0] ? -1 : 1));
-    return new LiteralCursor(entries, 0, entries.length, 0);
+    return new LiteralCursor(entries, 0, entries.length, 0, true);
   }
 
   child(key: string | number): LiteralCursor | undefined {
-    const step = typeof key === 'number' ? `[${key}]` : this.#offset === 0 ? key : `.${key}`;
+    const step = typeof key === 'number' ? `[${key}]` : this.#isRoot ? key : `.${key}`;
     const start = this.#search(step, false);
     const end = this.#search(step, true);
     return start < end ? new LiteralCursor(this.#entries, start, end, this.#offset + step.length) : undefined;

@@ -15,3 +15,18 @@ export class TextBuilder {
     return this.#joined + this.#pieces.join('');
   }
 }
+
+/** `replaceAll` for a text that may have millions of matches, for each of which V8 would keep rope nodes. */
+export function replaceMany(text: string, search: string, replacement: string): string {
+  let at = text.indexOf(search);
+  if (at < 0) return text;
+  const out = new TextBuilder();
+  let from = 0;
+  for (; at >= 0; at = text.indexOf(search, from)) {
+    out.add(text.slice(from, at));
+    out.add(replacement);
+    from = at + search.length;
+  }
+  out.add(text.slice(from));
+  return out.toString();
+}

@@ -3,7 +3,7 @@ import { ValueBudget } from './limits.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
-/** Strings up to this length are read and written by character. */
+/** Strings up to this length are written by character. */
 const SHORT = 48;
 
 export const VARINT = 0;
@@ -230,7 +230,8 @@ export class Reader {
   string(): string {
     const length = this.varint();
     const at = this.#take(length);
-    if (length <= SHORT) {
+    // From 13 characters on, `+=` makes a rope node for each.
+    if (length < 13) {
       let text = '';
       for (let i = at; i < at + length; i++) {
         const c = this.#bytes[i] as number;

@@ -1,3 +1,4 @@
+import { replaceMany } from './text-builder.ts';
 import { YamlSyntaxError } from './yaml-faults.ts';
 
 export const END = '';
@@ -15,7 +16,7 @@ export class Cursor {
   lineStart = 0;
 
   constructor(text: string) {
-    this.text = text.replaceAll('\r\n', '\n').replaceAll('\r', '\n').replaceAll('\x85', '\n');
+    this.text = ['\r\n', '\r', '\x85'].reduce((out, lineEnd) => replaceMany(out, lineEnd, '\n'), text);
   }
 
   get column(): number {

@@ -2,7 +2,7 @@ import { isObject, type JsonObject, type JsonValue, WrittenNumber } from '../api
 import { floatText } from '../util/go-numbers.ts';
 import { levelsToIndent, YAML_WIDTH as WIDTH } from './indentation.ts';
 import { render, type Style } from './render.ts';
-import { TextBuilder } from './text-builder.ts';
+import { replaceMany, TextBuilder } from './text-builder.ts';
 import { utf8Length } from './utf8.ts';
 import { readsAsText } from './yaml-scalars.ts';
 
@@ -85,7 +85,7 @@ function text(value: string, indent: number, column: number, key: boolean): stri
   }
   if (!readsAsText(value)) return doubleQuoted(value, indent, column, !key);
   if (/^ | $/.test(value) || LEADING_INDICATOR.test(value) || INNER_INDICATOR.test(value)) {
-    return `'${fold(value.replaceAll("'", "''"), indent, column + 1, !key, true)}'`;
+    return `'${fold(replaceMany(value, "'", "''"), indent, column + 1, !key, true)}'`;
   }
   return fold(value, indent, column, !key, false);
 }

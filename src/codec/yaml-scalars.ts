@@ -1,4 +1,5 @@
 /** Plain scalars of YAML 1.1 as go-yaml version 2 reads them. */
+import { replaceMany } from './text-builder.ts';
 
 export type Scalar = string | number | bigint | boolean | null;
 
@@ -31,13 +32,13 @@ export function resolvePlain(text: string): Scalar {
   const first = text[0] as string;
   if (first === '.') return POINT_FLOAT.test(text) && !STRAY_UNDERSCORE.test(text) ? floatOrText(text) : text;
   if (!/[-+0-9]/.test(first)) return text;
-  const digits = text.replaceAll('_', '');
+  const digits = replaceMany(text, '_', '');
   return parseInteger(digits) ?? (FLOAT.test(digits) ? floatOrText(text) : text);
 }
 
 /** What overflows, such as the commit hash `1234e567`, stays text. */
 function floatOrText(text: string): Scalar {
-  const value = Number(text.replaceAll('_', ''));
+  const value = Number(replaceMany(text, '_', ''));
   return Number.isFinite(value) ? value : text;
 }
 
@@ -47,7 +48,7 @@ export function tagOf(text: string): string {
   if (value === null) return 'null';
   if (typeof value === 'string') return 'str';
   if (typeof value === 'boolean') return 'bool';
-  return parseInteger(text.replaceAll('_', '')) === undefined ? 'float' : 'int';
+  return parseInteger(replaceMany(text, '_', '')) === undefined ? 'float' : 'int';
 }
 
 /** Whether a string written plain reads back as that string, also by readers that know base 60 and timestamps. */

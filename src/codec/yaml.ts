@@ -202,7 +202,8 @@ function keyText(value: Exclude<Scalar, null>, written: string): string {
   if (typeof value !== 'number' || tagOf(written) !== 'float') return String(value);
   const narrow = Math.fround(value);
   if (!Number.isFinite(narrow)) return nonFinite(narrow, '.inf', '-.inf', '.nan');
-  let digits = 1;
+  // Six digits always survive a float32, except near zero.
+  let digits = Math.abs(narrow) < 1e-37 ? 1 : 6;
   while (Math.fround(Number(narrow.toPrecision(digits))) !== narrow) digits++;
   return floatText(Number(narrow.toPrecision(digits)));
 }

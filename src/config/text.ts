@@ -26,7 +26,7 @@ export function parseLenientFile(text: string): { value: unknown; repeated: read
 
 const BYTE_ORDER_MARK = /^\ufeff/;
 /** The parts of YAML errors that quote the text, which may hold credentials. */
-const QUOTED_TEXT = /(?<=map key|token in YAML \w+| tag)(?::| of type).*|(?<=anchor) '.*'| `.*`/s;
+const QUOTED_TEXT = /(map key)(?::| of type).*|(anchor) '[^ ]*| `.*/s;
 
 function parseDocument(text: string): ParsedValue {
   if (text.trim() === '') throw new Error('it is empty');
@@ -35,7 +35,7 @@ function parseDocument(text: string): ParsedValue {
   try {
     return parseYaml(text);
   } catch (error) {
-    throw new Error((error as Error).message.replace(QUOTED_TEXT, '') + spacingHint(text));
+    throw new Error((error as Error).message.replace(QUOTED_TEXT, '$1$2') + spacingHint(text));
   }
 }
 

@@ -1,6 +1,6 @@
 /** What a request holds of the isolate's memory budget while it works on one object. */
 import type { JsonValue } from '../api/object.ts';
-import { MAX_VALUES, treeSize } from '../codec/limits.ts';
+import { estimateValues, treeSize } from '../codec/limits.ts';
 import type { GetResult, Keyspace } from '../protocol/keyspace.ts';
 import { isolateMemory, MemoryExhaustedError, type Reservation } from '../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
@@ -14,8 +14,6 @@ const NODE_BYTES = 160;
 const UNCOUNTED_BYTES = 4 << 10;
 /** From this size on, the nodes of an object are counted. */
 export const LARGE_BYTES = 16 << 10;
-/** Commas and the starts of collections count the nodes of JSON, and 0x0a those of YAML and protobuf. */
-const SEPARATORS: readonly number[] = [0x2c, 0x5b, 0x7b, 0x0a];
 /** Leaves room for small requests. One request of this size still runs, without another. */
 const MAX_SHARE = 0.8;
 /** An estimate that is short by less than this, or by less than half, stands. */
@@ -36,12 +34,7 @@ const estimate = (bytes: number, nodes: number): number =>
 /** Estimates the memory for processing an object that is not decoded yet. */
 function memoryFor({ method }: ClientRequest, encoded: Uint8Array): number {
   if (method === 'GET') return 2 * encoded.length;
-  let nodes = 0;
-  if (encoded.length >= LARGE_BYTES)
-    for (const separator of SEPARATORS)
-      for (let at = encoded.indexOf(separator); at >= 0 && nodes < MAX_VALUES; at = encoded.indexOf(separator, at + 1))
-        nodes++;
-  return estimate(encoded.length, nodes);
+  return estimate(encoded.length, encoded.length < LARGE_BYTES ? 0 : estimateValues(encoded));
 }
 
 /**
@@ -49,10 +42,12 @@ function memoryFor({ method }: ClientRequest, encoded: Uint8Array): number {
  * large. A request that holds the tree must not queue, so this throws `MemoryExhaustedError` if the memory is not free.
  */
 export function reserveForTree(request: ClientRequest, tree: JsonValue): void {
+  const reserved = held.get(request)?.reservation.bytes ?? 0;
+  const covered = 2 * reserved + TOLERATED_BYTES;
+  if (covered >= isolateMemory.limit * MAX_SHARE) return;
   const { characters, values } = treeSize(tree);
   const bytes = estimate(characters, values);
-  const reserved = held.get(request)?.reservation.bytes ?? 0;
-  if (bytes <= 2 * reserved + TOLERATED_BYTES) return;
+  if (bytes <= covered) return;
   if (!isolateMemory.canGrow(reserved, bytes)) throw new MemoryExhaustedError();
   const reservation = isolateMemory.charge(bytes, 'request', request.signal);
   releaseMemory(request);

@@ -2,7 +2,7 @@ import { toStorage } from '../api/conversion.ts';
 import { groupOf } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
-import { gainsTooManyValues, MAX_VALUES, tooManyValues } from '../codec/limits.ts';
+import { estimateValues, gainsTooManyValues, MAX_VALUES, tooManyValues } from '../codec/limits.ts';
 import { encodeStored } from '../codec/stored.ts';
 import { runsWorkloads } from '../config/fields/workloads.ts';
 import type { Attributes, RequestContext } from '../context/context.ts';
@@ -106,7 +106,8 @@ function encodeWithinLimit(scope: Scope, object: KubeObject, old: KubeObject | u
   const encoded = encode(scope, object);
   const bytes = encoded.value.byteLength;
   const isTooLong = scope.resource.custom !== undefined && bytes > MAX_CUSTOM_VALUE;
-  if (!isTooLong && !(bytes > MAX_VALUES && gainsTooManyValues(object, old))) return encoded;
+  const mayBeTooDense = bytes > MAX_VALUES && estimateValues(encoded.value) >= MAX_VALUES;
+  if (!isTooLong && !(mayBeTooDense && gainsTooManyValues(object, old))) return encoded;
   if (object.metadata.managedFields === undefined)
     throw isTooLong ? plainError('etcdserver: request is too large') : tooManyValues();
   delete object.metadata.managedFields;
