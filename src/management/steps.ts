@@ -1,6 +1,7 @@
 import { reconcileEncryption } from './encryption/step.ts';
 import type { ReconcileStep } from './operations.ts';
 import { reconcilePlacement } from './placement/step.ts';
+import { recordUsage } from './usage/accounts.ts';
 
 /** For the steps that read or write the cluster's objects. They continue after it is resumed. */
 const unlessSuspended =
@@ -14,4 +15,5 @@ export const steps: Record<string, ReconcileStep> = {
   restore: unlessSuspended(async (managed) => (await import('./snapshots/restore.ts')).finishRestore(managed)),
   snapshots: unlessSuspended(async (managed) => (await import('./snapshots/schedule.ts')).scheduledSnapshots(managed)),
   encryption: reconcileEncryption,
+  usage: recordUsage,
 };

@@ -8,6 +8,7 @@ import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluste
 import { conditionOf, failureOf, isSettled, progressOf } from '../../tenants/conditions.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
+import { oneLine } from '../terminal.ts';
 
 export interface WaitFlags {
   wait: boolean;
@@ -159,7 +160,7 @@ class Progress {
   #failAfter(ms: number, outcome: string): NodeJS.Timeout {
     const advice = `The controller keeps trying: see gunwale cluster get ${this.#name}.`;
     return setTimeout(
-      () => this.#abort.abort(new UsageError(`Cluster ${this.#name} ${outcome}: ${this.#message}\n${advice}`)),
+      () => this.#abort.abort(new UsageError(`Cluster ${this.#name} ${outcome}: ${oneLine(this.#message)}\n${advice}`)),
       ms,
     );
   }

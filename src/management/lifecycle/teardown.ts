@@ -3,6 +3,7 @@ import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { CLUSTER_FINALIZER, CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { forgetRestore } from '../snapshots/marker.ts';
+import { closeAccount } from '../usage/accounts.ts';
 import { callSystem, initialRef, publishedTenant, readCluster } from './objects.ts';
 import { READY, unmet, updateStatus } from './status.ts';
 import { closeStreams } from './streams.ts';
@@ -19,6 +20,7 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
       if (marked || !(error instanceof UnavailableError)) throw error;
     });
   const ref = tenant?.ref ?? initialRef(cluster);
+  await closeAccount(deployment, cluster, ref);
   await deployment.purge(ref);
   await forgetRestore(deployment, ref);
   await deployment.unpublish(ref);
