@@ -111,8 +111,8 @@ export class Supervisor {
 async function end(slot: Slot): Promise<void> {
   clearTimeout(slot.timer);
   const { child } = slot;
-  if (!child || child.exitCode !== null || child.signalCode !== null) return;
-  const gone = new Promise((resolve) => child.once('exit', resolve));
+  if (!child) return;
+  const gone = new Promise((resolve) => child.once('close', resolve));
   child.kill('SIGTERM');
   const kill = setTimeout(() => child.kill('SIGKILL'), STOP_GRACE_MS);
   await gone;

@@ -2,7 +2,7 @@
 
 import '../../util/freeze-prototypes.ts';
 import { serve, useFanOut } from '../../deployment/index.ts';
-import { observer } from '../../deployment/observer.ts';
+import { RunningCluster } from '../../deployment/running.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { ClientRequest } from '../../request/client-request.ts';
 import { shutdown } from '../../util/shutdown.ts';
@@ -11,7 +11,6 @@ import { ControlLoops as DeployedLoops } from '../../worker.ts';
 import { FanOut, isForFanOut } from './fan-out.ts';
 import { launcherBindings } from './launcher-bindings.ts';
 import { handleLauncherMessage } from './launcher-messages.ts';
-import { RunningCluster } from './running.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
 import { untilReleased } from './suspend-at-start.ts';
 
@@ -24,8 +23,7 @@ watchQuota.disable();
 shutdown.enabled = true;
 
 const { GUNWALE_MARKER: marker } = launcherBindings;
-const running = new RunningCluster((name) => marker && console.log(marker + name));
-observer.keyspace = (name, keyspace) => running.keyspace(name, keyspace);
+const running = new RunningCluster((name) => marker && console.log(marker + name), true);
 
 function serveClient(request: ClientRequest, env: Bindings): Promise<Response> {
   const held = untilReleased();

@@ -1,13 +1,14 @@
 /**
- * Tells the launcher whose code is running. A process that hangs can no longer say so, so each change of cluster is written
+ * For `gunwale start` only: tells the launcher whose code is running. A process that hangs can no longer say so, so each change of cluster is written
  * to the output beforehand: when a request begins, and when its body or a storage call returns.
  */
-import type { Keyspace, WatchStream } from '../../protocol/keyspace.ts';
-import { FIRST_RUNNING } from '../../protocol/launcher.ts';
-import type { ClientRequest } from '../../request/client-request.ts';
-import { ReplayableRequest } from '../../request/replayable.ts';
-import { CLUSTER_NAME } from '../../tenants/cluster-resource.ts';
-import { clusterNameOf } from '../../tenants/resolve.ts';
+import type { Keyspace, WatchStream } from '../protocol/keyspace.ts';
+import { FIRST_RUNNING } from '../protocol/launcher.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import { ReplayableRequest } from '../request/replayable.ts';
+import { CLUSTER_NAME } from '../tenants/cluster-resource.ts';
+import { clusterNameOf } from '../tenants/resolve.ts';
+import { observer } from './observer.ts';
 
 type Note = () => void;
 type Serve = (request: ClientRequest) => Promise<Response>;
@@ -21,16 +22,20 @@ function noting<T>(result: Promise<T>, note: Note): Promise<T> {
 
 export class RunningCluster {
   readonly #report: (name: string) => void;
+  readonly #isAlone: boolean;
   #name = FIRST_RUNNING;
   /** The cluster of the first request in this turn of the event loop. */
   #first: string | undefined;
 
-  constructor(report: (name: string) => void) {
+  /** Unless this is the only isolate that reports, it cannot know what was reported last and repeats itself. */
+  constructor(report: (name: string) => void, isAlone: boolean) {
     this.#report = report;
+    this.#isAlone = isAlone;
+    observer.keyspace = (name, keyspace) => this.#keyspace(name, keyspace);
   }
 
   note(name: string): void {
-    if (name === this.#name) return;
+    if (name === this.#name && this.#isAlone) return;
     this.#name = name;
     this.#report(CLUSTER_NAME.test(name) ? name : '');
   }
@@ -41,15 +46,20 @@ export class RunningCluster {
     this.#first ??= name;
     // The requests of one batch would advance in lockstep, and the last would be blamed.
     if (name !== this.#first) return new Promise((next) => setTimeout(next, 0)).then(() => this.serve(request, serve));
+    return serve(this.begin(name, request));
+  }
+
+  /** Returns the request to serve in its place. */
+  begin(name: string, request: ClientRequest): ClientRequest {
     this.note(name);
-    return serve(request.method === 'GET' ? request : new NotingRequest(request, () => this.note(name)));
+    return request.method === 'GET' ? request : new NotingRequest(request, () => this.note(name));
   }
 
   readonly #endTurn = (): void => {
     this.#first = undefined;
   };
 
-  keyspace(name: string, inner: Keyspace): Keyspace {
+  #keyspace(name: string, inner: Keyspace): Keyspace {
     const note = (): void => this.note(name);
     const streamOf = (stream: WatchStream): WatchStream => ({
       next: () => noting(stream.next(), note),
