@@ -17,7 +17,7 @@ type FieldsOf = (object: KubeObject) => Record<string, string>;
 
 const at = (value: JsonValue | undefined, path: readonly string[]): JsonValue | undefined => {
   let current = value;
-  for (const key of path) current = isObject(current) ? current[key] : undefined;
+  for (const key of path) current = isObject(current) && Object.hasOwn(current, key) ? current[key] : undefined;
   return current;
 };
 const text = (value: JsonValue | undefined): string =>
