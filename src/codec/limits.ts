@@ -4,7 +4,7 @@ import { requestEntityTooLarge, type StatusError } from '../status/status.ts';
 
 /** Twice what etcd takes, as upstream. */
 export const MAX_BODY_BYTES: number = 3 * 1024 * 1024;
-/** Maps, lists and scalars; keys do not count. A CRD of 800 KB has about 8,500. */
+/** Maps, lists and scalars; keys do not count. The largest CRDs in common use have about 24,000. */
 export const MAX_VALUES = 150_000;
 export const tooMany = (limit: number): string => `exceeded the limit of ${limit} values (maps, lists and scalars)`;
 export const TOO_MANY_VALUES: string = tooMany(MAX_VALUES);
