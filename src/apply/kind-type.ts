@@ -129,7 +129,17 @@ function typeOfDefinition(name: string): FieldType {
   return Object.assign(made, convert((definition(name) ?? {}) as Node, false));
 }
 
+/** Equal parts of a definition's schemas are one object (policy/schema-pool.ts), and get one type. */
+const converted = { preserving: new WeakMap<Node, FieldType>(), pruning: new WeakMap<Node, FieldType>() };
+
 function convert(node: Node, preserveUnknown: boolean): FieldType {
+  const known = preserveUnknown ? converted.preserving : converted.pruning;
+  const type = known.get(node) ?? typeOfNode(node, preserveUnknown);
+  known.set(node, type);
+  return type;
+}
+
+function typeOfNode(node: Node, preserveUnknown: boolean): FieldType {
   if (node.$ref !== undefined) return reference(node, node.$ref);
   const preserve = preserveUnknown || node['x-kubernetes-preserve-unknown-fields'] === true;
   const full = node['x-kubernetes-embedded-resource'] === true ? embed(node) : node;
