@@ -1,6 +1,6 @@
 /** The grammar of YAML: reads the first document of a stream into a flat table of nodes. */
 import { MAX_JSON_DEPTH } from './json.ts';
-import { MAX_VALUES, TOO_MANY_VALUES } from './limits.ts';
+import { tooMany } from './limits.ts';
 import { Cursor } from './yaml-cursor.ts';
 import { YamlSyntaxError } from './yaml-faults.ts';
 import { type Token, Tokens, type TokenType } from './yaml-tokens.ts';
@@ -14,8 +14,6 @@ const TAG_OF_URI: ReadonlyMap<string, Tag> = new Map(TAGS.map((tag) => [CORE + t
 const KINDS = ['plain', 'string', 'alias', 'list', 'map'] as const;
 export type NodeKind = (typeof KINDS)[number];
 
-/** A key for each value. */
-const MAX_NODES = 2 * MAX_VALUES;
 const MAX_DIRECTIVES = 100;
 /** A prefix is repeated in each tag that uses it. */
 const TAG_DIRECTIVE = /^%TAG[ \t]+(!(?:[\w-]*!)?)[ \t]+(\S{1,256})(?!\S)/;
@@ -27,6 +25,7 @@ const TAG_HANDLE = /^!(?:[\w-]*!)?/;
  * takes two array slots, where an object would take 60 bytes or more. The constructor throws {@link YamlSyntaxError}.
  */
 export class YamlDocument {
+  readonly maxValues: number;
   /** Line and kind. */
   readonly #heads: number[] = [];
   /** A scalar's text, an alias's name, or the number of the node after a collection. */
@@ -40,7 +39,8 @@ export class YamlDocument {
   /** Line of the last token consumed. */
   #line = 0;
 
-  constructor(text: string) {
+  constructor(text: string, maxValues: number) {
+    this.maxValues = maxValues;
     this.#tokens = new Tokens(new Cursor(text));
     const isExplicit = this.#header();
     const isFlow = this.#at('{') || this.#at('[');
@@ -85,6 +85,10 @@ export class YamlDocument {
     return out;
   }
 
+  tooManyValues(): YamlSyntaxError {
+    return new YamlSyntaxError(`yaml: ${tooMany(this.maxValues)}`);
+  }
+
   #at(type: TokenType): boolean {
     return this.#tokens.peek().type === type;
   }
@@ -117,7 +121,8 @@ export class YamlDocument {
   }
 
   #add(kind: NodeKind, content: string, line: number): number {
-    if (this.#heads.length >= MAX_NODES) throw new YamlSyntaxError(`yaml: ${TOO_MANY_VALUES}`);
+    // Each value may have a key.
+    if (this.#heads.length >= 2 * this.maxValues) throw this.tooManyValues();
     this.#contents.push(content);
     return this.#heads.push((line << 3) | KINDS.indexOf(kind)) - 1;
   }

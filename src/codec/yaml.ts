@@ -3,7 +3,7 @@ import { fromBase64 } from '../util/base64.ts';
 import { floatText, throughJson } from '../util/go-numbers.ts';
 import type { ParsedValue } from './json.ts';
 import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from './json.ts';
-import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES, TOO_MANY_VALUES } from './limits.ts';
+import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES } from './limits.ts';
 import { decodeUtf8, utf8Length } from './utf8.ts';
 import { type NodeKind, type Tag, YamlDocument } from './yaml-document.ts';
 import { decodeYaml } from './yaml-encoding.ts';
@@ -18,13 +18,13 @@ export { YamlSyntaxError };
  * is a finding in `strict` (`line 2: key "a" already set in map`), and the last one counts. Throws
  * {@link YamlSyntaxError}, also if aliases and merges expand the document beyond the limits of a request.
  */
-export function parseYaml(source: string | Uint8Array): ParsedValue {
+export function parseYaml(source: string | Uint8Array, maxValues = MAX_VALUES): ParsedValue {
   const text = typeof source === 'string' ? source.replace(/^\ufeff/, '') : decodeYaml(source);
   if (typeof text !== 'string') throw new YamlSyntaxError(`yaml: ${text.error}`);
-  const json = text.startsWith('{') && !NOT_AS_IN_JSON.test(text) ? parsePlainJson(text, MAX_VALUES) : undefined;
+  const json = text.startsWith('{') && !NOT_AS_IN_JSON.test(text) ? parsePlainJson(text, maxValues) : undefined;
   if (json !== undefined) return plainValue(sortKeys(json));
   try {
-    const reader = new Reader(new YamlDocument(text));
+    const reader = new Reader(new YamlDocument(text, maxValues));
     return { ...plainValue(reader.value(0)), strict: reader.repeated };
   } catch (error) {
     if (error instanceof RangeError) throw new YamlSyntaxError('yaml: exceeded max depth');
@@ -90,7 +90,7 @@ class Reader {
   }
 
   #countValue(): void {
-    if (++this.#values > MAX_VALUES) throw new YamlSyntaxError(`yaml: ${TOO_MANY_VALUES}`);
+    if (++this.#values > this.#document.maxValues) throw this.#document.tooManyValues();
   }
 
   #enter(node: number): void {

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { type ParsedValue, parseJson, parsePlainJson, plainValue } from '../codec/json.ts';
-import { parseYaml } from '../codec/yaml.ts';
+import { parseSettingsYaml } from './settings-yaml.ts';
 
 /** What is null in a configuration file counts as left out, as for kube-apiserver. */
 function withoutNulls(value: unknown): unknown {
@@ -33,7 +33,7 @@ function parseDocument(text: string): ParsedValue {
   const json = parsePlainJson(text);
   if (json !== undefined) return plainValue(json);
   try {
-    return parseYaml(text);
+    return parseSettingsYaml(text);
   } catch (error) {
     throw new Error((error as Error).message.replace(QUOTED_TEXT, '$1$2') + spacingHint(text));
   }
