@@ -22,13 +22,13 @@ import { heapSize } from '../util/heap-size.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import { Settlement } from '../util/settled-elsewhere.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
-import { customResources } from './custom-resources.ts';
+import { customResources, poolDefinition } from './custom-resources.ts';
 import { sharedRbacEntry } from './default-rbac.ts';
 import { FlowIndex, flowEntry } from './flow-schemas.ts';
 import { CREDENTIALS_PREFIX, type IssuedCredential, parseCredential } from './issued-credentials.ts';
 import { AGENTS_PREFIX, type NodeAgent, parseAgent } from './node-agents.ts';
 import { quotaOfMark } from './quota-marks.ts';
-import { type RbacEntry, RbacIndex, rbacEntry } from './rbac-index.ts';
+import { indexBytes, type RbacEntry, RbacIndex, rbacEntry } from './rbac-index.ts';
 import { TenantCache } from './tenant-cache.ts';
 
 /** The parts of a bundle that are made of policy records. */
@@ -107,8 +107,8 @@ export interface PolicyBundle extends Parts {
   readonly compiled: ReadonlyMap<string, Compiled>;
 }
 
-/** Estimated memory for each byte of JSON, for records that later gain compiled expressions and types of their own. */
-const EXPANSION: Readonly<Partial<Record<Part, number>>> = { resources: 2, admission: 16 };
+/** Estimated memory for each byte of an admission policy's JSON. Compiled expressions are in a cache of their own. */
+const ADMISSION_EXPANSION = 16;
 const RECORD_OVERHEAD = 200;
 /** A tenant with APIs of its own has its own discovery documents, which live as long as its bundle. */
 const CATALOG_BYTES = 64 << 10;
@@ -133,13 +133,20 @@ const SHARED_LOAD_MS = 3_000;
 const decoder = new TextDecoder();
 
 export async function compile(record: StoredRecord): Promise<Compiled> {
-  const { part, share, pooled } = await shareOf(record);
-  const expansion = EXPANSION[part];
-  const bytes = RECORD_OVERHEAD + (expansion === undefined ? heapSize(share) : expansion * record.value.length);
-  return { modRevision: record.modRevision, bytes, part, share, pooled };
+  const { part, share, pooled, bytes = heapSize(share) } = await shareOf(record);
+  return { modRevision: record.modRevision, bytes: RECORD_OVERHEAD + bytes, part, share, pooled };
 }
 
-async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 'share' | 'pooled'>> {
+function parseRecord({ value }: StoredRecord): JsonObject {
+  const text = decoder.decode(value);
+  const object = parseTree(text) as JsonObject;
+  // For such text the parser is not the native one, and its strings are slices that keep the whole text alive.
+  return /\d{16}|\\u[dD]/.test(text) ? structuredClone(object) : object;
+}
+
+type Share = Pick<Compiled, 'part' | 'share' | 'pooled'> & { bytes?: number };
+
+async function shareOf(record: StoredRecord): Promise<Share> {
   const { key } = record;
   if (key === SETTINGS_KEY)
     return { part: 'settings', share: { ...record, value: record.value.slice(), meta: PLAIN_META } };
@@ -147,16 +154,27 @@ async function shareOf(record: StoredRecord): Promise<Pick<Compiled, 'part' | 's
   if (quota !== undefined) return { part: 'quotas', share: quota };
   if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
   if (key.startsWith(AGENTS_PREFIX)) return { part: 'agents', share: parseAgent(record) };
-  const object = parseTree(decoder.decode(record.value)) as JsonObject;
-  if (object.kind === 'CustomResourceDefinition') return { part: 'resources', share: await customResources(object) };
+  const object = parseRecord(record);
+  if (object.kind === 'CustomResourceDefinition') {
+    // At least its JSON, which is read at each load and written out in OpenAPI documents.
+    const bytes = Math.max(poolDefinition(object), record.value.length);
+    return { part: 'resources', share: await customResources(object), bytes };
+  }
   if (object.kind === 'LimitRange') return { part: 'limitRanges', share: object as KubeObject };
   if (object.kind === 'APIService') return { part: 'aggregated', share: aggregatedVersion(object as KubeObject) };
-  if (isAdmissionPolicy(object.kind)) return { part: 'admission', share: object as KubeObject };
+  if (isAdmissionPolicy(object.kind))
+    return { part: 'admission', share: object as KubeObject, bytes: ADMISSION_EXPANSION * record.value.length };
   const flow = flowEntry(object);
-  if (flow !== undefined) return { part: 'flows', share: flow };
+  // Measured by its spec, since the entry holds its subjects in closures.
+  if (flow !== undefined) return { part: 'flows', share: flow, bytes: heapSize(object.spec) };
   const entry = rbacEntry(object);
   const shared = entry && sharedRbacEntry(object as KubeObject, entry);
-  return { part: 'rbac', share: shared ?? entry, pooled: shared !== undefined };
+  return {
+    part: 'rbac',
+    share: shared ?? entry,
+    pooled: shared !== undefined,
+    bytes: heapSize(entry) + indexBytes(entry),
+  };
 }
 
 /**

@@ -3,6 +3,8 @@ import { condition, mapOf, objects, text, texts } from '../api/fields.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
 import type { CustomResource, Resource, Strategy, Subresource, Verb } from '../api/resource.ts';
 import { compareVersions } from '../api/version.ts';
+import { heapSize } from '../util/heap-size.ts';
+import { SchemaPool } from './schema-pool.ts';
 
 const verbs: ReadonlySet<Verb> = new Set([
   'delete',
@@ -26,12 +28,52 @@ export async function customResources(crd: JsonObject): Promise<Resource[]> {
   if (!established || !Array.isArray(spec.versions)) return [];
   const versions = spec.versions.filter(isObject);
   const storage = versions.find((v) => v.storage === true);
-  return Promise.all(versions.filter((v) => v.served === true).map((v) => row(crd, spec, v, text(storage?.name))));
+  const served = versions.filter((v) => v.served === true);
+  const current = served.filter((v) => v.deprecated !== true).map((v) => text(v.name));
+  const names = mapOf(mapOf(crd.status).acceptedNames ?? spec.names);
+  const common: Common = {
+    names,
+    storageVersion: text(storage?.name),
+    newest: current.sort(compareVersions)[0],
+    aliases: { shortNames: texts(names.shortNames), categories: texts(names.categories) },
+    custom: { schemas: schemas(spec), replicasPaths: replicasPaths(spec), ...conversion(mapOf(spec.conversion)) },
+  };
+  return Promise.all(served.map((v) => row(crd, spec, v, common)));
 }
 
-async function row(crd: JsonObject, spec: JsonObject, version: JsonObject, storageVersion: string): Promise<Resource> {
+/** What the rows of a definition share. */
+interface Common {
+  names: JsonObject;
+  storageVersion: string;
+  /** Of the served versions that are not deprecated. */
+  newest: string | undefined;
+  aliases: Pick<Resource, 'shortNames' | 'categories'>;
+  custom: Pick<CustomResource, 'schemas' | 'replicasPaths' | 'conversion'>;
+}
+
+/** A row with its strategies, and its entries in discovery. */
+const ROW_BYTES = 2000;
+
+/**
+ * Pools the schemas of a definition, in place, and returns the memory that its rows keep alive. That does not depend on
+ * whether it is established, since the write that establishes it is not checked against the policy size.
+ */
+export function poolDefinition(crd: JsonObject): number {
+  const { versions, ...spec } = mapOf(crd.spec);
+  const pool = new SchemaPool();
+  const rowBytes = ROW_BYTES + Math.max(heapSize(spec.names), heapSize(mapOf(crd.status).acceptedNames));
+  let bytes = heapSize(spec);
+  for (const { schema, ...version } of objects(versions)) {
+    bytes += rowBytes + heapSize(version);
+    if (isObject(schema) && schema.openAPIV3Schema !== undefined)
+      schema.openAPIV3Schema = pool.share(schema.openAPIV3Schema);
+  }
+  return bytes + pool.bytes;
+}
+
+async function row(crd: JsonObject, spec: JsonObject, version: JsonObject, common: Common): Promise<Resource> {
   const group = text(spec.group);
-  const names = mapOf(mapOf(crd.status).acceptedNames ?? spec.names);
+  const { names, storageVersion } = common;
   const plural = text(names.plural);
   const kind = text(names.kind);
   const name = text(version.name);
@@ -50,8 +92,7 @@ async function row(crd: JsonObject, spec: JsonObject, version: JsonObject, stora
     listKind: text(names.listKind) || `${kind}List`,
     namespaced: spec.scope === 'Namespaced',
     verbs,
-    shortNames: texts(names.shortNames),
-    categories: texts(names.categories),
+    ...common.aliases,
     subresources: subresources(group, name, kind, version),
     storage: { apiVersion: `${group}/${storageVersion}`, prefix: `/registry/${group}/${plural}` },
     storageVersionHash: await storageVersionHash(`${group}/${storageVersion}/${kind}`),
@@ -59,7 +100,7 @@ async function row(crd: JsonObject, spec: JsonObject, version: JsonObject, stora
     subresourceStrategies: new Map(hasStatus ? [['status', statusStrategy]] : []),
     fields: ['metadata.name', 'metadata.namespace', ...selectable.map((f) => text(f.jsonPath).replace(/^\./, ''))],
     unknownFieldMessage: 'field label not supported: <field>',
-    custom: custom(crd, spec, version),
+    custom: custom(crd, spec, version, common),
   };
 }
 
@@ -87,21 +128,19 @@ function subresources(group: string, version: string, kind: string, of: JsonObje
   return out;
 }
 
-function custom(crd: JsonObject, spec: JsonObject, version: JsonObject): CustomResource {
+function custom(crd: JsonObject, spec: JsonObject, version: JsonObject, common: Common): CustomResource {
   const scale = mapOf(version.subresources).scale;
   const generation = mapOf(crd.metadata).generation;
   const columns = Array.isArray(version.additionalPrinterColumns) ? version.additionalPrinterColumns : [];
   return {
     schema: mapOf(version.schema).openAPIV3Schema,
-    schemas: schemas(spec),
-    ...deprecation(spec, version),
-    ...conversion(mapOf(spec.conversion)),
+    ...common.custom,
+    ...deprecation(spec, version, common.newest),
     generation: typeof generation === 'number' ? generation : 1,
     preserveUnknownFields: spec.preserveUnknownFields === true,
     ...(mapOf(crd.metadata).deletionTimestamp === undefined ? {} : { terminating: true }),
     printerColumns: columns as CustomResource['printerColumns'],
     ...(isObject(scale) ? { scale: scale as unknown as NonNullable<CustomResource['scale']> } : {}),
-    replicasPaths: replicasPaths(spec),
   };
 }
 
@@ -130,18 +169,13 @@ function conversion({ strategy, webhook }: JsonObject): Pick<CustomResource, 'co
 }
 
 /** The warning of a deprecated version: its own, or one that names the newest version to use instead. */
-function deprecation(spec: JsonObject, version: JsonObject): { deprecation?: string } {
+function deprecation(spec: JsonObject, version: JsonObject, newest: string | undefined): { deprecation?: string } {
   if (version.deprecated !== true) return {};
   if (typeof version.deprecationWarning === 'string') return { deprecation: version.deprecationWarning };
   const group = text(spec.group);
   const kind = text(mapOf(spec.names).kind);
   const name = text(version.name);
-  const versions = objects(spec.versions);
-  const [newest] = versions
-    .filter((v) => v.served === true && v.deprecated !== true && compareVersions(text(v.name), name) < 0)
-    .map((v) => text(v.name))
-    .sort(compareVersions);
-  const instead = newest === undefined ? '' : `; use ${group}/${newest} ${kind}`;
+  const instead = newest !== undefined && compareVersions(newest, name) < 0 ? `; use ${group}/${newest} ${kind}` : '';
   return { deprecation: `${group}/${name} ${kind} is deprecated${instead}` };
 }
 

@@ -1,6 +1,7 @@
 import { bool, int, mapOf, objects, text, texts } from '../api/fields.ts';
 import type { RequestInfo, UserInfo } from '../api/identity.ts';
 import type { JsonObject } from '../api/object.ts';
+import { ownValue } from '../util/own.ts';
 
 interface ResourceRule {
   verbs: readonly string[];
@@ -15,8 +16,13 @@ interface NonResourceRule {
   paths: readonly string[];
 }
 
+interface Caller {
+  name: string;
+  groups: ReadonlySet<string>;
+}
+
 interface Rule {
-  subjects: readonly ((user: UserInfo) => boolean)[];
+  subjects: readonly ((user: Caller) => boolean)[];
   resourceRules: readonly ResourceRule[];
   nonResourceRules: readonly NonResourceRule[];
 }
@@ -92,14 +98,14 @@ function ruleOf(rule: JsonObject): Rule {
   };
 }
 
-function subjectOf(subject: JsonObject): (user: UserInfo) => boolean {
+function subjectOf(subject: JsonObject): (user: Caller) => boolean {
   if (subject.kind === 'User') {
     const name = text(mapOf(subject.user).name);
     return (user) => name === '*' || user.name === name;
   }
   if (subject.kind === 'Group') {
     const name = text(mapOf(subject.group).name);
-    return (user) => name === '*' || user.groups.includes(name);
+    return (user) => name === '*' || user.groups.has(name);
   }
   const account = mapOf(subject.serviceAccount);
   const prefix = `system:serviceaccount:${text(account.namespace)}:`;
@@ -144,16 +150,17 @@ export class FlowIndex {
 
   /** The first schema that matches, with its level; undefined only while a tenant has no schemas yet. */
   classify(user: UserInfo, info: RequestInfo): Classification | undefined {
-    const schema = this.#schemas.find(({ rules }) => rules.some((rule) => matches(rule, user, info)));
+    const caller: Caller = { name: user.name, groups: new Set(user.groups) };
+    const schema = this.#schemas.find(({ rules }) => rules.some((rule) => matches(rule, caller, info)));
     if (schema === undefined) return undefined;
     const flows: Readonly<Record<string, string>> = { ByUser: user.name, ByNamespace: info.namespace };
-    return { schema, level: this.levels.get(schema.level)!, flow: flows[schema.distinguisher] ?? '' };
+    return { schema, level: this.levels.get(schema.level)!, flow: ownValue(flows, schema.distinguisher) ?? '' };
   }
 }
 
 const among = (list: readonly string[], value: string) => list.includes('*') || list.includes(value);
 
-function matches(rule: Rule, user: UserInfo, info: RequestInfo): boolean {
+function matches(rule: Rule, user: Caller, info: RequestInfo): boolean {
   if (!rule.subjects.some((subject) => subject(user))) return false;
   if (!info.isResourceRequest) return rule.nonResourceRules.some((r) => matchesPath(r, info));
   const resource = info.subresource === '' ? info.resource : `${info.resource}/${info.subresource}`;

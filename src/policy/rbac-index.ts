@@ -88,6 +88,13 @@ function subjectKey(subject: Subject, bindingNamespace: string): string | undefi
   }
 }
 
+/** The memory that the index takes for an entry, beside the entry itself. */
+export function indexBytes(entry: RbacEntry | undefined): number {
+  if (entry?.type !== 'binding') return 0;
+  const { subjects, namespace } = entry.binding;
+  return subjects.reduce((sum, subject) => sum + 80 + (subjectKey(subject, namespace)?.length ?? 0), 0);
+}
+
 interface Ordered {
   binding: Binding;
   order: number;
@@ -129,13 +136,13 @@ export class RbacIndex {
   bindings(user: UserInfo, namespace: string): Binding[] {
     const bySubject = this.#bindings.get(namespace);
     if (bySubject === undefined) return [];
-    const found: Ordered[] = [];
+    const found = new Set<Ordered>();
     const take = (key: string) => {
-      for (const ordered of bySubject.get(key) ?? []) if (!found.includes(ordered)) found.push(ordered);
+      for (const ordered of bySubject.get(key) ?? []) found.add(ordered);
     };
     take(`user ${user.name}`);
-    for (const group of user.groups) take(`group ${group}`);
-    return found.sort((a, b) => a.order - b.order).map((o) => o.binding);
+    for (const group of new Set(user.groups)) take(`group ${group}`);
+    return [...found].sort((a, b) => a.order - b.order).map((o) => o.binding);
   }
 }
 

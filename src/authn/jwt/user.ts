@@ -11,6 +11,7 @@ import {
   evaluateUser,
   textsOf,
 } from '../../config/authn/jwt-expressions.ts';
+import { bounded } from '../../util/work-meter.ts';
 import { TokenFault } from '../token.ts';
 
 const CREDENTIAL_ID = 'authentication.kubernetes.io/credential-id';
@@ -69,6 +70,15 @@ export class ClaimsMapper {
 
   /** Throws TokenFault where the claims make no user, or one that a rule refuses. */
   userOf(claims: JsonObject): UserInfo {
+    return bounded(
+      () => this.#user(claims),
+      ({ message }) => {
+        throw new TokenFault(`oidc: error evaluating expressions: ${message}`);
+      },
+    );
+  }
+
+  #user(claims: JsonObject): UserInfo {
     const [name, groups, uid] = [this.#name(claims), this.#groups(claims), this.#uid(claims)];
     const user: UserInfo = { name, groups, ...(uid === '' ? {} : { uid }), extra: this.#extra(claims) };
     this.#require(claims);

@@ -8,6 +8,7 @@ import { type Program, ProgramError, planProgram } from '../../cel/interpreter.t
 import { environmentWith } from '../../cel/kubernetes.ts';
 import { DYN, listOf, mapOf, STRING, struct } from '../../cel/types.ts';
 import { CelList, CelMap, Fault, TextList, type Value } from '../../cel/values.ts';
+import { allocate, spend } from '../../util/work-meter.ts';
 
 /** Cost at which an expression ends (k8s.io/apiserver, pkg/apis/cel, PerCallLimit). */
 const CALL_LIMIT = 1_000_000;
@@ -96,17 +97,20 @@ class ClaimMap extends CelMap {
   }
 
   get size(): number {
-    return Object.keys(this.#json).length;
+    return this.keys().length;
   }
 
   get(key: Value): Value | undefined {
     if (typeof key !== 'string') return undefined;
+    spend(key.length);
     const name = unescapeName(key);
     return Object.hasOwn(this.#json, name) ? claimValue(this.#json[name]) : undefined;
   }
 
   keys(): string[] {
-    return Object.keys(this.#json);
+    const keys = Object.keys(this.#json);
+    spend(30 * keys.length);
+    return keys;
   }
 }
 
@@ -131,9 +135,10 @@ export const evaluateUser = (expression: ClaimExpression, { name, uid = '', grou
 export function textsOf(value: Value): string[] {
   if (value === null) return [];
   if (value instanceof TextList) throw new Fault('expression must return a string or a list of strings');
-  const list = value instanceof CelList ? [...value] : [value];
+  const list = value instanceof CelList ? value.toArray() : [value];
   return list.filter((item): item is string => {
     if (typeof item !== 'string') throw new Fault('expression must return a string or a list of strings');
+    allocate(2 * item.length);
     return item !== '';
   });
 }

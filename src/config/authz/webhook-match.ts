@@ -1,10 +1,12 @@
 import type { JsonObject } from '../../api/object.ts';
 import { check } from '../../cel/check.ts';
 import { CompileError } from '../../cel/environment.ts';
+import { spendOnMessage } from '../../cel/expressions.ts';
 import { type Program, ProgramError, planProgram } from '../../cel/interpreter.ts';
 import { dynValue } from '../../cel/json-values.ts';
 import { environmentWith } from '../../cel/kubernetes.ts';
 import { type CelType, listOf, mapOf, STRING, struct } from '../../cel/types.ts';
+import { bounded, temporary } from '../../util/work-meter.ts';
 
 /** Cost at which an expression ends (k8s.io/apiserver, pkg/apis/cel, PerCallLimit). */
 const CALL_LIMIT = 1_000_000;
@@ -62,14 +64,20 @@ function whole(spec: JsonObject): JsonObject {
 }
 
 /** Whether a review is for the webhook: one condition that is false decides, else the errors of others. */
-export function matchesReview(
-  conditions: readonly MatchCondition[],
-  spec: JsonObject,
-): { matches: boolean } | { error: string } {
+export const matchesReview = (conditions: readonly MatchCondition[], spec: JsonObject): Match =>
+  bounded(
+    () => evaluateAll(conditions, spec),
+    ({ message }) => ({ error: `cel evaluation error: ${message}` }),
+  );
+
+type Match = { matches: boolean } | { error: string };
+
+function evaluateAll(conditions: readonly MatchCondition[], spec: JsonObject): Match {
   const request = dynValue(whole(spec));
   const errors: string[] = [];
   for (const { source, program } of conditions) {
-    const outcome = program.evaluate({ request }, CALL_LIMIT);
+    const outcome = temporary(() => program.evaluate({ request }, CALL_LIMIT));
+    if (!outcome.ok) spendOnMessage(outcome.fault.message);
     if (!outcome.ok)
       errors.push(`cel evaluation error: expression '${source}' resulted in error: ${outcome.fault.message}`);
     else if (outcome.value !== true) return { matches: false };

@@ -2,7 +2,6 @@ import { gzipSync } from 'node:zlib';
 import type { AggregatedDocuments } from '../../aggregation/documents.ts';
 import { mergeSwagger } from '../../aggregation/swagger.ts';
 import type { JsonObject } from '../../api/object.ts';
-import { jsonText } from '../../codec/json.ts';
 import { defaultApis } from '../../config/served-apis.ts';
 import { bufferedResponse } from '../../request/buffered-response.ts';
 import type { ClientHeaders } from '../../request/client-request.ts';
@@ -12,6 +11,7 @@ import { type Catalog, derived, type GroupVersionRows } from '../catalog.ts';
 import { sha512 } from '../document.ts';
 import { builtinFacts, builtinPaths, builtinTexts, pathsOf } from './builtin.ts';
 import { customDefinitions, customPaths } from './custom.ts';
+import { encodeInPieces } from './json-pieces.ts';
 import { closure, namedDefinitions, type Paths, type Specification } from './model.ts';
 import { encodeV2, encodeV3 } from './protobuf.ts';
 import { writeV2 } from './v2.ts';
@@ -42,7 +42,7 @@ interface Encoding {
 
 const json: Encoding = {
   contentType: 'application/json',
-  encode: (document) => encoder.encode(jsonText(document)),
+  encode: (document) => encodeInPieces(document, 3),
 };
 
 /** Media types by what Accept may call them: the protobuf types have an old name with `@`. */
@@ -176,18 +176,13 @@ async function builtinDocuments({ apis }: Catalog): Promise<[string, OpenApiDocu
 async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenApiDocument>> {
   const known = catalog.memo.get('openapi v3') as ReadonlyMap<string, OpenApiDocument> | undefined;
   if (known !== undefined) return known;
-  const custom = await Promise.all(
-    customVersions(catalog).map(
-      async (rows): Promise<[string, OpenApiDocument]> => [
-        `apis/${rows.groupVersion}`,
-        {
-          hash: await hashOf(customFacts(rows)),
-          specification: () => writeV3(customSpecification(rows)),
-          bodies: evictableBodies(),
-        },
-      ],
-    ),
-  );
+  const custom: [string, OpenApiDocument][] = [];
+  // One at a time, since the facts are as large as the schemas.
+  for (const rows of customVersions(catalog)) {
+    const hash = await hashOf(customFacts(rows));
+    const specification = (): JsonObject => writeV3(customSpecification(rows));
+    custom.push([`apis/${rows.groupVersion}`, { hash, specification, bodies: evictableBodies() }]);
+  }
   const all = [...(await builtinDocuments(catalog)), ...custom].sort(([a], [b]) => (a < b ? -1 : 1));
   return derived(catalog, 'openapi v3', () => new Map(all));
 }
@@ -211,7 +206,9 @@ async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   const known = catalog.memo.get('openapi v2') as OpenApiDocument | undefined;
   if (known !== undefined) return known;
   const served = [...catalog.apis].map(([groupVersion, rows]) => [groupVersion, ...rows.keys()].join());
-  const hash = await hashOf('v2', builtinFacts(), ...served, ...customVersions(catalog).map(customFacts));
+  const custom: string[] = [];
+  for (const rows of customVersions(catalog)) custom.push(await hashOf(customFacts(rows)));
+  const hash = await hashOf('v2', builtinFacts(), ...served, ...custom);
   const isShared = catalog.apis === defaultApis && catalog.custom.size + catalog.aggregated.length === 0;
   const bodies = isShared ? new Map() : evictableBodies();
   return derived(catalog, 'openapi v2', () => ({ hash, specification: () => writeAll(catalog), bodies }));

@@ -9,8 +9,12 @@ type Put = Extract<Operation, { type: 'put' }>;
 
 /** The control loops may go this far, to aggregate a role that only just fitted. */
 export const SERVER_FACTOR = 1.25;
-/** No record compiles to more than this multiple of its key and value, so most writes need not be compiled here. */
+/** Only a CRD compiles to more than this multiple of its key and value, so most writes need not be compiled here. */
 const MAX_EXPANSION = 64;
+const DEFINITIONS = '/registry/apiextensions.k8s.io/';
+
+const mostBytes = ({ key, value }: Put): number =>
+  key.startsWith(DEFINITIONS) ? Number.POSITIVE_INFINITY : MAX_EXPANSION * (key.length + value.length);
 
 /** Settings and credentials have bounds of their own. */
 const isCounted = (key: string): boolean => key.startsWith('/registry/');
@@ -41,7 +45,7 @@ export function policySizeCheck(
   return async (bundle, { operations }) => {
     const puts = operations.filter(isCountedPut);
     const room = limits.policySize * (isServer ? SERVER_FACTOR : 1) - policySize(bundle);
-    if (MAX_EXPANSION * puts.reduce((sum, { key, value }) => sum + key.length + value.length, 0) <= room) return;
+    if (puts.reduce((sum, put) => sum + mostBytes(put), 0) <= room) return;
     let growth = 0;
     for (const put of puts) growth += await growthOf(bundle, put);
     if (growth > Math.max(0, room)) throw policySizeExceeded(limits.policySize);
