@@ -1,3 +1,4 @@
+import { ownValue } from '../util/own.ts';
 import type { Admitted, Level } from './levels.ts';
 import { ESTIMATED_SECONDS } from './queue-set.ts';
 
@@ -15,7 +16,7 @@ const DETAIL_COLUMNS = 'UserName Verb APIPath Namespace Name APIVersion Resource
 /** Upstream's dumps of priority and fairness under `/debug`; undefined for other paths. */
 export function dumpOf(path: string, query: URLSearchParams, levels: LevelMap): Response | undefined {
   if (!path.startsWith(PATH)) return undefined;
-  const make = dumps[path.slice(PATH.length)];
+  const make = ownValue(dumps, path.slice(PATH.length));
   if (make === undefined) return undefined;
   const details = (query.get('includeRequestDetails') ?? '') !== '';
   return new Response(table(make(levels, details)), { headers: { 'Content-Type': 'text/plain; charset=utf-8' } });

@@ -56,6 +56,10 @@ test('ordinary settings need no escalate', async () => {
   expect(await tryCreate({ snapshots: { interval: '5m', retain: 100 }, settings })).toBe('allowed');
 });
 
+test('settings have a bounded number of values', async () => {
+  expect(await tryCreate({ settings: { apiAudiences: Array(10_000).fill('a') } })).toContain('at most 10000 values');
+});
+
 test('metadata counts toward the size of a Cluster', async () => {
   const labels = Object.fromEntries(Array.from({ length: 2_500 }, (_, i) => [`label-${i}`.padEnd(60, 'x'), '']));
   expect(await tryCreate({}, 'ann', { labels })).toContain('more than 256Ki');
@@ -93,7 +97,10 @@ describe('a cluster stored with settings above the defaults', () => {
     auditLog: false,
   };
   beforeAll(async () => {
-    const spec = { snapshots: { interval: '1s' }, settings: { ...settings, flags: { large: 'x'.repeat(300_000) } } };
+    const spec = {
+      snapshots: { interval: '1s' },
+      settings: { ...settings, apiAudiences: Array(12_000).fill('x'.repeat(25)) },
+    };
     await callSystem(m.deployment, 'POST', CLUSTERS_PATH, manifest('old', spec, ANNS));
     await m.settle();
   });
@@ -183,7 +190,8 @@ test('a deployment with the first definition gets the current one', async () => 
   const query = '?fieldManager=gunwale&force=true';
   await callSystem(m.deployment, 'PATCH', path + query, JSON.parse(first), 'application/apply-patch+yaml');
   const marker = { key: '/gunwale/management', value: new TextEncoder().encode('1'), meta: PLAIN_META };
-  await system.keyspace().propose({ conditions: [], operations: [{ type: 'put', ...marker }] });
+  const digest = { type: 'delete', key: '/gunwale/management-digest' } as const;
+  await system.keyspace().propose({ conditions: [], operations: [{ type: 'put', ...marker }, digest] });
   const read = async (deployment: MemoryDeployment): Promise<string> => {
     const headers = { authorization: `Bearer ${operatorToken}` };
     return (await deployment.fetch(new Request(`https://test/clusters/system${path}`, { headers }))).text();

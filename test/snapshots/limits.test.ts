@@ -1,7 +1,8 @@
 import { expect, it, vi } from 'vitest';
 import { snapshotName } from '../../src/management/snapshots/bucket.ts';
 import { scheduledSnapshots } from '../../src/management/snapshots/schedule.ts';
-import type { ClusterSpec } from '../../src/tenants/cluster-resource.ts';
+import { type ClusterSpec, KEEP_SNAPSHOTS_ANNOTATION } from '../../src/tenants/cluster-resource.ts';
+import { CLUSTERS, Management } from '../lifecycle/support.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { bucketOver } from './bucket.ts';
 import { CORE, runStep, TestCluster } from './support.ts';
@@ -75,4 +76,25 @@ it('a limit on the frequency slows or stops the schedule', async () => {
   expect(condition()).toMatchObject({ status: 'True', reason: 'FrequencyLimit' });
   cluster.spec.limits = { snapshotsPerDay: 0 };
   expect([await runAt(50), seconds()]).toEqual([Infinity, [1, 11]]);
+});
+
+it("keeps the files of an owner's last five deleted clusters, and all of the operator's", async () => {
+  const files = new Map<string, Buffer>();
+  const m = await Management.start();
+  m.deployment.env.SNAPSHOTS = bucketOver(files);
+  m.steps = { snapshots: scheduledSnapshots };
+  await m.update('system', { settings: { staticTokens: 'ann,ann,\nbob,bob,' } });
+  for (const user of ['ann', 'bob']) await m.grant(user, 'create');
+  const spec = { snapshots: { interval: '1h' } };
+  await m.create('kept', {}, 'ann');
+  await m.update('kept', spec);
+  await m.update('kept', { ttl: '1h' }, 'ann');
+  await m.change('DELETE', `${CLUSTERS}/kept`, undefined, 'ann');
+  for (const [i, user] of ['bob', ...Array<string>(6).fill('ann')].entries()) {
+    await m.create(`c${i}`, spec, user);
+    const keep = { metadata: { annotations: { [KEEP_SNAPSHOTS_ANNOTATION]: 'true' } } };
+    expect((await m.call('PATCH', `${CLUSTERS}/c${i}`, keep, user)).status).toBe(403);
+    await m.change('DELETE', `${CLUSTERS}/c${i}`, undefined, user);
+  }
+  expect([...files.keys()].map((key) => key.split('/')[0])).toEqual(['kept', 'c0', 'c2', 'c3', 'c4', 'c5', 'c6']);
 });

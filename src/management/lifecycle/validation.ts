@@ -1,5 +1,6 @@
 /** The rules for a Cluster beyond its schema, which has been checked before. */
 import { deepEqual, type JsonValue } from '../../api/object.ts';
+import { treeSize } from '../../codec/limits.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import { advertiseError, serviceRanges } from '../../config/fields/network.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
@@ -12,6 +13,9 @@ import { tenantSettingsError } from '../../tenants/settings.ts';
 
 const MIN_TTL_MS = 1_000;
 const MAX_TTL_HOURS = 87_600;
+const MAX_SETTINGS_VALUES = 10_000;
+/** Values that an update may add to stored settings that have more. */
+const SMALL_CHANGE = 100;
 export const RANGE_FIELD = 'spec.settings.serviceClusterIPRange';
 
 export const differs = (a: unknown, b: unknown): boolean => !deepEqual(a as JsonValue, b as JsonValue);
@@ -73,6 +77,14 @@ function settingsErrors(
   }
   if (new TextEncoder().encode(JSON.stringify(settings)).length > MAX_SETTINGS_BYTES)
     return [causes.forbidden('spec.settings', `may be at most ${MAX_SETTINGS_BYTES} bytes as JSON`)];
+  const stored = treeSize((old?.spec.settings ?? {}) as JsonValue).values;
+  if (
+    treeSize(settings as JsonValue).values >
+    (stored > MAX_SETTINGS_VALUES ? stored + SMALL_CHANGE : MAX_SETTINGS_VALUES)
+  )
+    return [
+      causes.forbidden('spec.settings', `may have at most ${MAX_SETTINGS_VALUES} values (maps, lists and scalars)`),
+    ];
   const error = tenantSettingsError(settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
