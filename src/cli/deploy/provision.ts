@@ -20,10 +20,11 @@ export function provision(operator: Client, flags: DeployFlags, settings: Settin
   });
 }
 
-/** Without credentials a rejection counts too, since anonymous access may be off. */
+/** Without credentials a rejection counts too, since anonymous access may be off. So does a suspension. */
 export function awaitReady(client: Client, flags: DeployFlags): Promise<unknown> {
   return untilLive(client, flags, () =>
     client.text('GET', '/readyz').catch((error: unknown) => {
+      if (hasStatus(error, 503) && (error as Error).message.includes(' is suspended')) return;
       if (client.target.authorization || !hasStatus(error, 401, 403)) throw error;
     }),
   );

@@ -5,6 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { stripVTControlCharacters } from 'node:util';
 import { writePrivately } from '../../local/files.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type WranglerConfig, wranglerScript } from '../../local/wrangler.ts';
@@ -143,5 +144,8 @@ async function runIn(folder: string, args: string[]): Promise<Outcome> {
     .map((line) => JSON.parse(line) as OutputEntry);
   const last = entries.findLast(({ type }) => type === 'deploy' || type === 'command-failed');
   if (status === 0) return { stdout: await stdout!, last };
-  throw new WranglerError(last?.code, (await stderr!).trim() || (last?.message ?? `exit status ${status}`));
+  throw new WranglerError(
+    last?.code,
+    stripVTControlCharacters(await stderr!).trim() || (last?.message ?? `exit status ${status}`),
+  );
 }

@@ -22,6 +22,7 @@ import { keyOf } from '../../resources/keys.ts';
 import { managed } from '../../resources/managers.ts';
 import { attributesOf, ensureNamespace, readConfirmed, type Scope } from '../../resources/scope.ts';
 import { causes, internalError, invalid, notFound, plainError } from '../../status/status.ts';
+import { ownValue } from '../../util/own.ts';
 import { applyPatch, patchKind } from '../patch.ts';
 import { formOf, presenterOf, respond, toObject } from '../present.ts';
 import { refuseExport } from '../read.ts';
@@ -58,7 +59,7 @@ function selectorText(selector: JsonObject): string {
       Exists: `${key}`,
       DoesNotExist: `!${key}`,
     };
-    terms.push([String(key), forms[String(operator)] ?? '']);
+    terms.push([String(key), ownValue(forms, String(operator)) ?? '']);
   }
   return terms
     .sort(([a = ''], [b = '']) => (a < b ? -1 : a > b ? 1 : 0))
