@@ -7,7 +7,7 @@ const layers = {
   filters: ['policy', 'audit', 'flowcontrol', 'authz', 'authn'],
   'object handling': ['context', 'resources', 'admission'],
   handlers: ['nodes', 'proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'management', 'routes'],
-  entry: ['app', 'server', 'deployment', 'worker'],
+  entry: ['app', 'server', 'deployment', 'worker', 'isolating-worker'],
   'local programs': ['local', 'cli'],
   browser: ['console'],
 };

@@ -8,7 +8,7 @@ import { parseAuditPolicy } from './config/audit/policy.ts';
 import { FlowControl } from './flowcontrol/index.ts';
 import { membersClient, type ShardedTenant, seatClaimer } from './keyspace/client.ts';
 import { Metrics } from './metrics/metrics.ts';
-import { MetricsReporter } from './metrics/reporter.ts';
+import { type Reporters, reportersOf } from './metrics/reporters.ts';
 import { metricSources } from './metrics/sources.ts';
 import { clusterOutbound } from './nodes/outbound.ts';
 import { Tunnels } from './nodes/tunnel.ts';
@@ -39,14 +39,14 @@ export interface Server extends Pick<AppDeps, 'config' | 'stored'> {
 }
 
 /** A cluster's metrics in one isolate. They outlast changes of its settings. */
-export interface Instruments extends Pick<AppDeps, 'metrics' | 'reporter'> {
+export interface Instruments extends Pick<AppDeps, 'metrics'>, Reporters {
   telemetry: TelemetryClient | undefined;
 }
 
-export function instrumentsOf(env: Bindings, { uid, placement }: ShardedTenant, keep: Keep): Instruments {
+export function instrumentsOf(env: Bindings, tenant: ShardedTenant, keep: Keep): Instruments {
   const metrics = new Metrics(new Date());
-  const telemetry = telemetryClient(env, uid, placement);
-  return { metrics, telemetry, reporter: telemetry && new MetricsReporter(metrics, telemetry, { ...clock, keep }) };
+  const telemetry = telemetryClient(env, tenant.uid, tenant.placement);
+  return { metrics, telemetry, ...reportersOf(env, tenant, metrics, { ...clock, keep }) };
 }
 
 export interface ServerOptions

@@ -6,6 +6,7 @@ import './util/freeze-prototypes.ts';
 import { controlLoopsClass } from '../durable-objects/control-loops/entry.ts';
 import { TelemetryObject } from '../durable-objects/telemetry/index.ts';
 import type { Bindings } from './protocol/bindings.ts';
+import { ledgerClient } from './protocol/usage.ts';
 
 export { LoopsGateway } from '../durable-objects/control-loops/entry.ts';
 export { ReplicaGateway } from '../durable-objects/gateway.ts';
@@ -18,7 +19,10 @@ export const ControlLoops = controlLoopsClass(async (env, id) =>
 
 export class Telemetry extends TelemetryObject {
   constructor(ctx: DurableObjectState, env: Bindings) {
-    super(ctx, async () => (await import('./deployment/index.ts')).connectAuditWebhook(env, ctx.id));
+    super(ctx, async () => (await import('./deployment/index.ts')).connectAuditWebhook(env, ctx.id), {
+      readFootprint: async (uid, map) => (await import('./keyspace/footprint.ts')).readFootprint(env, uid, map),
+      record: async (reading) => ledgerClient(env)?.record(reading),
+    });
   }
 }
 

@@ -4,7 +4,7 @@ import { requireToken } from './bearer.ts';
 import type { Authenticator } from './types.ts';
 
 /** Subprotocol in which a WebSocket client hands over its token, which browsers let it put nowhere else. */
-const BEARER_PROTOCOL = 'base64url.bearer.authorization.k8s.io.';
+export const BEARER_PROTOCOL = 'base64url.bearer.authorization.k8s.io.';
 
 const protocolsOf = (headers: ClientHeaders): string[] =>
   (headers.get('sec-websocket-protocol') ?? '').split(',').map((protocol) => protocol.trim());

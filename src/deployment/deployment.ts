@@ -9,8 +9,10 @@ import { generateSettings, type StoredSettings } from '../tenants/settings.ts';
 import type { Deployment, Tenant, TenantRef } from '../tenants/tenant.ts';
 import { deploymentSettingsOf } from '../tenants/tenant-config.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
-import { type Environment, type Platform, readEnvironment } from './environment.ts';
+import type { Call } from './call.ts';
+import { type Environment, type Isolates, type Platform, readEnvironment } from './environment.ts';
 import { TenantRuntime } from './runtime.ts';
+import { serveCall } from './serve-call.ts';
 import { TenantHandle } from './tenant-handle.ts';
 
 /** An outbox row needs a write to go with. */
@@ -72,6 +74,29 @@ export class IsolateDeployment implements Deployment {
     return runtime;
   }
 
+  get isolates(): Isolates | undefined {
+    return this.#platform.isolates;
+  }
+
+  /** `system` needs the root key and every cluster, so it stays in the shared Worker. */
+  #isolatesOf(uid: TenantUid): Isolates | undefined {
+    return uid === this.systemRuntime.ref.uid ? undefined : this.isolates;
+  }
+
+  /** Every call of a cluster's API passes here. Throws if the cluster is not serving. */
+  serve(runtime: TenantRuntime, call: Call): Promise<Response> {
+    return this.#isolatesOf(runtime.ref.uid)?.serve(runtime, this.environment, call) ?? serveCall(runtime, call);
+  }
+
+  /** Sends what was counted here for a tenant to its Telemetry object. */
+  async reportMetrics(uid: TenantUid): Promise<void> {
+    const runtime = this.loaded(uid);
+    await Promise.all([
+      runtime?.instruments?.reporter?.reportGrowth(),
+      runtime && this.#isolatesOf(uid)?.reportMetrics(uid),
+    ]);
+  }
+
   /** Reports what a runtime has grown to. */
   measure(runtime: TenantRuntime): void {
     this.#runtimes.resize(runtime.ref.uid, runtime, runtime.bytes);
@@ -83,7 +108,8 @@ export class IsolateDeployment implements Deployment {
 
   open(ref: TenantRef): Tenant {
     const runtime = (): TenantRuntime => this.runtimeOf(ref);
-    return new TenantHandle(ref, runtime, () => this.#firstSettings(ref));
+    const api: Tenant['api'] = (request) => this.serve(runtime(), { access: 'management', request });
+    return new TenantHandle(ref, runtime, api, () => this.#firstSettings(ref));
   }
 
   async #firstSettings(ref: TenantRef): Promise<StoredSettings> {

@@ -10,6 +10,22 @@ import { serviceUnavailable } from '../status/status.ts';
 import { isRootKeyRing } from '../tenants/root-key.ts';
 import { DEFAULT_TENANT, SYSTEM_TENANT } from '../tenants/settings.ts';
 import type { TenantRef } from '../tenants/tenant.ts';
+import type { ShutdownMessage } from '../util/shutdown.ts';
+import type { Call } from './call.ts';
+
+/** Runs the API server of each cluster in an isolate of its own. */
+export interface Isolates {
+  serve(tenant: RoutedTenant, environment: Environment, call: Call): Promise<Response>;
+  reportMetrics(uid: string): Promise<void>;
+  shutDown(message: ShutdownMessage): Promise<void>;
+}
+
+/** What the router knows of a tenant, and learns from its responses. */
+export interface RoutedTenant {
+  readonly ref: TenantRef;
+  deleted: boolean;
+  doubts: number;
+}
 
 /** What a deployment runs on. Tests replace the storage. */
 export interface Platform {
@@ -19,6 +35,8 @@ export interface Platform {
   connect(tenant: ShardedTenant): () => KeyspaceView;
   /** Erases a tenant's Durable Objects. */
   purge(ref: TenantRef): Promise<void>;
+  /** Absent: all clusters share this isolate. */
+  isolates?: Isolates | undefined;
 }
 
 export interface Environment {

@@ -1,5 +1,5 @@
 /** From the Worker's bindings to the cluster that serves a request. */
-import { waitUntil } from 'cloudflare:workers';
+import { exports, waitUntil } from 'cloudflare:workers';
 import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
 import type { TenantUid } from '../api/identity.ts';
@@ -10,9 +10,17 @@ import { purgeShard } from '../keyspace/purge.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { tenantObject } from '../protocol/placement.ts';
 import { telemetryClient } from '../protocol/telemetry.ts';
+import { usageNamespace } from '../protocol/usage.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { serviceUnavailable } from '../status/status.ts';
 import type { TenantRef } from '../tenants/tenant.ts';
+import { type ShutdownMessage, shutdown } from '../util/shutdown.ts';
 import { IsolateDeployment } from './deployment.ts';
+import type { Isolates } from './environment.ts';
+import type { GatewayProps } from './isolates/gateway.ts';
+import { ClusterIsolates } from './isolates/loader.ts';
+import type { GatewayCalls } from './isolates/protocol.ts';
+import { clusterScript } from './isolates/script.ts';
 import { auditTarget, loopConnection } from './objects.ts';
 import { errorResponse, Router } from './router.ts';
 
@@ -31,7 +39,18 @@ async function purge(env: Bindings, ref: TenantRef): Promise<void> {
   const loops = env.LOOPS && tenantObject(env, env.LOOPS, ref.uid, ref.uid);
   const response = await loops?.fetch('http://loops/purge', { method: 'POST' });
   if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
-  await telemetryClient(env, ref.uid, ref.placement)?.purge();
+  await telemetryClient(env, ref.uid, ref.placement, usageNamespace(env))?.purge();
+}
+
+function isolatesOf(env: Bindings): Isolates | undefined {
+  const [loader, script] = [env.CLUSTER_LOADER, clusterScript.text];
+  if (loader === undefined) return undefined;
+  if (script === undefined)
+    throw serviceUnavailable(
+      'CLUSTER_LOADER is bound, but this bundle cannot use it: run "gunwale deploy --isolate-clusters".',
+    );
+  const { ClusterGateway } = exports as unknown as { ClusterGateway(options: { props: GatewayProps }): GatewayCalls };
+  return new ClusterIsolates({ env, loader, script, gateway: (uid) => ClusterGateway({ props: { uid } }) });
 }
 
 /** Throws 503 if a binding is missing or invalid. */
@@ -44,6 +63,7 @@ function routerOf(env: Bindings): Router {
       keep: waitUntil,
       connect: (tenant) => keyspaceClient(env, tenant, waitUntil),
       purge: (ref) => purge(env, ref),
+      isolates: isolatesOf(env),
     });
     router = new Router(deployment);
     routers.set(env, router);
@@ -64,6 +84,11 @@ export function replaceRootKey(env: Bindings, ring: string): void {
 export function replaceConfig(env: Bindings, text: string): void {
   routerOf(env).deployment.environment.configured = parseConfig(text);
   env.GUNWALE_CONFIG = text;
+}
+
+/** For the local entry point. */
+export async function shutDown(env: Bindings, message: ShutdownMessage): Promise<void> {
+  await Promise.all([shutdown.handle(message), routerOf(env).deployment.isolates?.shutDown(message)]);
 }
 
 export async function serve(request: ClientRequest, env: Bindings): Promise<Response> {

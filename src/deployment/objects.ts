@@ -56,7 +56,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     get metrics() {
       return deployment.loaded(uid)?.instruments?.metrics.loops;
     },
-    reportMetrics: async () => deployment.loaded(uid)?.instruments?.reporter?.reportGrowth(),
+    reportMetrics: () => deployment.reportMetrics(uid),
     keyspace: {
       get: (keys, consistency) => runtime().keyspace().get(keys, consistency),
       list: (request) => runtime().keyspace().list(request),
@@ -66,7 +66,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
       policyChanges: (after) => runtime().keyspace().policyChanges(after),
       work,
     },
-    api: (request) => runtime().call(request, () => runtime().servingServer()),
+    api: (request) => deployment.serve(runtime(), { access: 'controller', request }),
     async customResources() {
       const { resources } = await currentPolicy(uid, runtime().keyspace());
       return [...resources.values()].flatMap((rows) => [...rows.values()]);

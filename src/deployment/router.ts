@@ -15,6 +15,7 @@ import { clusterNameOf } from '../tenants/resolve.ts';
 import { operatorTokens } from '../tenants/root-key.ts';
 import type { TenantRef } from '../tenants/tenant.ts';
 import { consoleRedirect } from './browser.ts';
+import type { ClientCall } from './call.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
 import { noSuchCluster } from './not-serving.ts';
@@ -70,13 +71,15 @@ export class Router {
 
   #serveDefault(request: ReplayableRequest): Promise<Response> {
     const runtime = this.deployment.defaultRuntime;
-    if (runtime.configured === undefined || this.#defaultCreated) return runtime.fetch(request);
+    const serve = (access: ClientCall['access']): Promise<Response> =>
+      this.deployment.serve(runtime, { access, request });
+    if (runtime.configured === undefined || this.#defaultCreated) return serve('client');
     return this.#createDefault(runtime.configured).then(
-      () => runtime.fetch(request),
-      async (error: Error) => {
+      () => serve('client'),
+      (error: Error) => {
         // The request continues and reports a missing quorum itself.
         console.error('bootstrap failed', error.message);
-        return (await runtime.serverFor(undefined)).fetch(request);
+        return serve('unbootstrapped');
       },
     );
   }
@@ -94,7 +97,7 @@ export class Router {
 
   async #serveSystem(request: ReplayableRequest): Promise<Response> {
     if (!this.#systemCreated && (await this.#isOperator(request))) await this.#createSystem(request);
-    return this.deployment.systemRuntime.fetch(request);
+    return this.deployment.serve(this.deployment.systemRuntime, { access: 'client', request });
   }
 
   /** Idempotent, so that the next operator request completes an interrupted creation. */
@@ -130,7 +133,8 @@ export class Router {
   async #serveTenant(ref: TenantRef, request: ReplayableRequest): Promise<Response> {
     try {
       const byOperator = REPLICA_ROUTE.test(writtenPath(request.url)) && (await this.#isOperator(request));
-      return await this.deployment.runtimeOf(ref).fetch(request, byOperator ? 'loopback' : 'fetch');
+      const access = byOperator ? 'operator' : 'client';
+      return await this.deployment.serve(this.deployment.runtimeOf(ref), { access, request });
     } catch (error) {
       return errorResponse(error, request);
     }

@@ -15,10 +15,10 @@ import { isSameRef } from '../tenants/directory.ts';
 import { DataKeys } from '../tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../tenants/encryption/keyspace.ts';
 import { PacedReads } from '../tenants/paced-reads.ts';
-import { decryptSettings, ifAbsent, type StoredSettings } from '../tenants/settings.ts';
+import { decryptSettings, decryptSettingsWith, ifAbsent, type StoredSettings } from '../tenants/settings.ts';
 import type { Deployment, TenantRef } from '../tenants/tenant.ts';
-import { configOf } from '../tenants/tenant-config.ts';
-import { type Environment, type Platform, requireRootKey } from './environment.ts';
+import { configOf, type DeploymentConfig } from '../tenants/tenant-config.ts';
+import { type Platform, requireRootKey } from './environment.ts';
 import { notServing } from './not-serving.ts';
 import { observer } from './observer.ts';
 import { type SettingsSource, unlessSuspended, whileSuspended } from './suspension.ts';
@@ -29,8 +29,8 @@ const BASE_BYTES = 96 << 10;
 const SETTINGS_EXPANSION = 3;
 
 export interface RuntimeDeps {
-  platform: Platform;
-  environment: Environment;
+  platform: Pick<Platform, 'env' | 'keep' | 'connect' | 'fanOut'>;
+  environment: DeploymentConfig;
   /** For `system` only. */
   deployment?: Deployment;
 }
@@ -142,7 +142,15 @@ export class TenantRuntime {
     return requireRootKey(this.#deps.platform.env);
   }
 
+  /** Without a key there can be no settings record. */
+  get #hasKeys(): boolean {
+    const { rootKey, delegated } = this.#deps.environment;
+    return (rootKey ?? delegated) !== undefined;
+  }
+
   decrypt({ value }: StoredRecord): Promise<StoredSettings> {
+    const { delegated } = this.#deps.environment;
+    if (delegated !== undefined) return decryptSettingsWith(value, delegated.settingsKeys);
     return decryptSettings(value, this.rootKey, this.#ref.uid);
   }
 
@@ -202,7 +210,7 @@ export class TenantRuntime {
   }
 
   #build(config: Config, stored: StoredSettings | undefined, revision: Revision): Server {
-    const { platform, environment, deployment } = this.#deps;
+    const { platform, deployment } = this.#deps;
     const { env, keep, fanOut } = platform;
     this.#instruments ??= instrumentsOf(env, this.#shards(), keep);
     return createServer(env, {
@@ -211,8 +219,7 @@ export class TenantRuntime {
       stored,
       keyspace: this.keyspace,
       shards: this.#shards,
-      // Without a root key there can be no settings record to wait for.
-      settingsRevision: environment.rootKey === undefined ? undefined : revision,
+      settingsRevision: this.#hasKeys ? revision : undefined,
       onError: this.noteError,
       deployment,
       fanOut,
@@ -255,7 +262,7 @@ export class TenantRuntime {
   }
 
   #afterUnauthorized(request: ClientRequest): PolicySource {
-    if (this.#deps.environment.rootKey === undefined) return policyFor;
+    if (!this.#hasKeys) return policyFor;
     if (this.#checks.take(Date.now())) return passivePolicy;
     if (hasCredentials(request)) this.doubts++;
     return policyFor;

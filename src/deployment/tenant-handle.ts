@@ -1,6 +1,6 @@
 import type { Config } from '../config/index.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
-import { currentPolicy, notePolicyRevision } from '../policy/bundle.ts';
+import { notePolicyRevision } from '../policy/bundle.ts';
 import { resyncOperation } from '../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY, type WorkItem } from '../protocol/keyspace.ts';
 import { encodeStorageLimits, MAX_QUOTA_BYTES, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
@@ -15,8 +15,8 @@ const ATTEMPTS = 20;
 /** Any outbox row makes the leader notify the control loops, which ignored their work while the tenant was not serving. */
 const WAKE_LOOPS: WorkItem[] = [{ loop: 'namespace', item: 'default' }];
 
-const configurationOf = ({ settings, inherited, deployment, keys, nodeAgents }: StoredSettings): string =>
-  JSON.stringify([settings, inherited, deployment, keys, nodeAgents]);
+const configurationOf = ({ settings, inherited, deployment, keys, nodeAgents, limits }: StoredSettings): string =>
+  JSON.stringify([settings, inherited, deployment, keys, nodeAgents, limits?.simulatedNodes]);
 
 /** A change of settings and the end of a restore or suspension are to a tenant what a restart is to kube-apiserver. */
 const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>
@@ -26,12 +26,19 @@ const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
 export class TenantHandle implements Tenant {
   readonly ref: TenantRef;
+  readonly api: Tenant['api'];
   readonly #runtime: () => TenantRuntime;
   readonly #generate: () => Promise<StoredSettings>;
 
   /** `generate` gives the settings that the first change starts from. */
-  constructor(ref: TenantRef, runtime: () => TenantRuntime, generate: () => Promise<StoredSettings>) {
+  constructor(
+    ref: TenantRef,
+    runtime: () => TenantRuntime,
+    api: Tenant['api'],
+    generate: () => Promise<StoredSettings>,
+  ) {
     this.ref = ref;
+    this.api = api;
     this.#runtime = runtime;
     this.#generate = generate;
   }
@@ -49,14 +56,6 @@ export class TenantHandle implements Tenant {
 
   async settings(): Promise<StoredSettings | undefined> {
     return (await this.#read())?.stored;
-  }
-
-  api(request: Request): Promise<Response> {
-    const runtime = this.#runtime();
-    return runtime.call(request, async () => {
-      const server = (await runtime.server()) ?? (await runtime.server(currentPolicy));
-      return runtime.suspended ? undefined : server;
-    });
   }
 
   async updateSettings(change: SettingsChange, alongside: Operation[] = []): Promise<StoredSettings> {

@@ -47,6 +47,8 @@ const forWorkerd = {
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
 const products = [
   { output: 'worker.js', entry: 'src/local/worker/main.ts', options: forWorkerd },
+  // Named as text, which is how the Worker imports it.
+  { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', options: forWorkerd },
   { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd },
   {
     output: 'local.mjs',

@@ -37,7 +37,7 @@ import { checkInputs, firstServiceAddresses, prepareKeys, type Setup, warnOfMiss
 import { serviceAddresses } from './stored-network.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
 import { WorkerClient } from './worker-client.ts';
-import { type ClusterWiring, workerdConfig } from './workerd-config.ts';
+import { CLUSTER_SCRIPT, type ClusterWiring, workerdConfig } from './workerd-config.ts';
 
 /** Layout of a new data folder: the fastest one measured on two cores. */
 const DEFAULT_PROCESSES = 1;
@@ -109,6 +109,7 @@ export async function startCluster(
     egressKey,
     socket,
     audits: auditLog !== undefined,
+    isolatesClusters: processFlags.values(options)['isolate-clusters'],
   };
   const writeKubeconfigs = ({ trust }: Setup): Promise<string> =>
     writeLocalKubeconfigs(data, url, trust, keys.admin, variables.GUNWALE_ROOT_KEY);
@@ -243,7 +244,8 @@ function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number 
   const binary = createRequire(import.meta.url)('workerd').default as string;
   return wiring.plans.map((plan) => {
     const bundle = plan.api ? 'worker.js' : 'replica.js';
-    if (!existsSync(join(runFolder, bundle))) copyFileSync(join(buildFolder, bundle), join(runFolder, bundle));
+    for (const name of wiring.isolatesClusters ? [bundle, CLUSTER_SCRIPT] : [bundle])
+      if (!existsSync(join(runFolder, name))) copyFileSync(join(buildFolder, name), join(runFolder, name));
     const file = join(runFolder, `${plan.role}.capnp`);
     writePrivately(file, workerdConfig(plan, wiring, bundle));
     const client = new WorkerClient(wiring.socket(plan.role), wiring.cfBlobHeader);

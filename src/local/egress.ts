@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type RequestListener, type ServerRe
 import { createServer as createSecureServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import {
-  type EgressClose,
+  decodeTarget,
   type EgressTarget,
   FAILURE_HEADER,
   GUARDED_KEY_HEADER,
@@ -44,7 +44,7 @@ export async function openEgress(
     sameKey(String(request.headers[KEY_HEADER] ?? request.headers[GUARDED_KEY_HEADER] ?? ''), key);
   const calls = new OpenCalls();
   const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const target = targetOf(request);
+    const target = decodeTarget(String(request.headers[TARGET_HEADER]));
     if ('close' in target) {
       calls.close(target.close);
       response.writeHead(204).end();
@@ -65,7 +65,7 @@ export async function openEgress(
     client.on('error', () => client.destroy()).on('close', () => upgraded.delete(client));
     client.unshift(head);
     try {
-      const target = isOwn(request) ? targetOf(request) : undefined;
+      const target = isOwn(request) ? decodeTarget(String(request.headers[TARGET_HEADER])) : undefined;
       if (target === undefined || 'close' in target) return void client.destroy();
       const upgrade = new Upgrade(request, client, target, agents);
       calls.add(target.tenant, client, () => upgrade.close());
@@ -91,14 +91,6 @@ export async function openEgress(
 function sameKey(given: string, key: string): boolean {
   const [a, b] = [Buffer.from(given), Buffer.from(key)];
   return a.length === b.length && timingSafeEqual(a, b);
-}
-
-function targetOf(request: IncomingMessage): EgressTarget | EgressClose {
-  const sent = JSON.parse(Buffer.from(String(request.headers[TARGET_HEADER]), 'base64').toString()) as
-    | EgressTarget
-    | EgressClose
-    | { guarded: EgressTarget };
-  return 'guarded' in sent ? sent.guarded : sent;
 }
 
 async function forward(

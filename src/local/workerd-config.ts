@@ -1,10 +1,11 @@
 import { KEY_HEADER } from '../outbound/egress-protocol.ts';
+import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../protocol/compatibility.ts';
 import type { ProcessPlan } from './layout.ts';
 
-/** Compatibility date of the Worker here and in wrangler.toml: `request.signal` exists from this one on. */
-export const COMPATIBILITY_DATE = '2026-11-17';
-/** The runtime's own timers: Node's are objects around them, and every request sets some. */
-const COMPATIBILITY_FLAGS = ['no_nodejs_global_timers'];
+export { COMPATIBILITY_DATE };
+
+/** In the build folder, and beside the configuration. */
+export const CLUSTER_SCRIPT = 'cluster.txt';
 /**
  * Small nurseries (MB) and a heap that begins small and doubles at most between two collections: what a burst of large
  * answers leaves behind is given back early. With a nursery of 4 MB, a streamed list leaves 20 MiB more of dead buffers. Steps
@@ -24,6 +25,7 @@ const REPLICA_V8_FLAGS = [
 const REPLICA_NAMESPACE_KEY = 'gunwale-replica';
 const LOOPS_NAMESPACE_KEY = 'gunwale-control-loops';
 const TUNNEL_NAMESPACE_KEY = 'gunwale-tunnel';
+const TELEMETRY_NAMESPACE_KEY = 'gunwale-telemetry';
 
 /** What the configurations of all processes of a cluster have in common. */
 export interface ClusterWiring {
@@ -38,6 +40,7 @@ export interface ClusterWiring {
   egressKey: string;
   /** Whether audit events go to the socket `audit`. */
   audits: boolean;
+  isolatesClusters?: boolean;
   /** Path of a unix socket: `api`, `loops`, or the role of a replica process. */
   socket(name: string): string;
 }
@@ -48,6 +51,7 @@ export interface ClusterWiring {
  */
 export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: string): string {
   const separate = wiring.plans.length > 1;
+  const isolating = plan.api && wiring.isolatesClusters === true;
   const peers = wiring.plans.filter((other) => other !== plan && other.owns.length > 0);
   const slots = wiring.plans.reduce((sum, { owns }) => sum + owns.length, 0);
   const bindings = [
@@ -58,16 +62,25 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     ...(plan.owns.length > 0 ? [binding('REPLICA', 'durableObjectNamespace', quote('Replica'))] : []),
     ...(plan.api ? [binding('LOOPS', 'durableObjectNamespace', quote('ControlLoops'))] : []),
     ...(plan.api ? [binding('TUNNEL', 'durableObjectNamespace', quote('Tunnel'))] : []),
+    // Several isolates need the object to sum their metrics too.
+    ...(plan.api ? [binding(isolating ? 'TELEMETRY' : 'USAGE', 'durableObjectNamespace', quote('Telemetry'))] : []),
     ...(plan.api && wiring.audits ? [binding('AUDIT_LOG', 'service', quote('audit'))] : []),
     ...(plan.api ? [binding('SNAPSHOTS', 'r2Bucket', quote('bucket'))] : []),
     ...(plan.api ? [binding('EGRESS', 'service', quote('egress'))] : []),
     ...(plan.api ? [binding('PROCESS_STATS', 'service', quote('stats'))] : []),
+    ...(isolating
+      ? [
+          binding('CLUSTER_LOADER', 'workerLoader', '()'),
+          binding('CLUSTER_SCRIPT', 'text', `embed ${quote(CLUSTER_SCRIPT)}`),
+        ]
+      : []),
     ...(plan.api ? [] : [binding('LOOPS_GATEWAY', 'service', quote('loops'))]),
     ...peers.flatMap((peer) => peer.owns.map((id) => binding(`REPLICA_PROCESS_${id}`, 'service', quote(peer.role)))),
   ];
   const namespaces = [
     ...(plan.owns.length > 0 ? [namespace('Replica', REPLICA_NAMESPACE_KEY)] : []),
     ...(plan.api ? [namespace('ControlLoops', LOOPS_NAMESPACE_KEY), namespace('Tunnel', TUNNEL_NAMESPACE_KEY)] : []),
+    ...(plan.api ? [namespace('Telemetry', TELEMETRY_NAMESPACE_KEY)] : []),
   ];
   const services = [
     `( name = "main", worker = .main )`,

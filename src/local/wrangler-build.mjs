@@ -6,5 +6,5 @@ import { writeTables } from './tables.mjs';
 writeDescriptions(root);
 writeTables(root);
 const isDev = process.env.WRANGLER_COMMAND === 'dev';
-await update(['assets/console/index.html', ...(isDev ? ['local.mjs'] : [])]);
+await update(['assets/console/index.html', isDev ? 'local.mjs' : 'cluster.txt']);
 if (isDev) await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);

@@ -17,6 +17,7 @@ export interface WranglerConfig {
   services?: { binding: string }[];
   vpc_services?: { binding: string; service_id: string }[];
   r2_buckets?: { binding: string; bucket_name?: string; jurisdiction?: string | undefined }[];
+  worker_loaders?: { binding: string }[];
   unsafe?: { bindings?: { name: string; type: string }[] };
 }
 

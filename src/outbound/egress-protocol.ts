@@ -69,3 +69,10 @@ export function encodeTarget(target: EgressTarget | EgressClose): string {
   );
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
 }
+
+/** Throws if the text is no target. */
+export function decodeTarget(text: string): EgressTarget | EgressClose {
+  const bytes = Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+  const sent = JSON.parse(new TextDecoder().decode(bytes)) as EgressTarget | EgressClose | { guarded: EgressTarget };
+  return 'guarded' in sent ? sent.guarded : sent;
+}

@@ -50,7 +50,11 @@ export async function closeEgressCalls(ways: Ways, tenant: string): Promise<void
   );
 }
 
-function serviceOf({ EGRESS, EGRESS_URL, EGRESS_KEY }: Ways): [Pick<Fetcher, 'fetch'>, EgressAddress] | undefined {
+export function serviceOf({
+  EGRESS,
+  EGRESS_URL,
+  EGRESS_KEY,
+}: Ways): [Pick<Fetcher, 'fetch'>, EgressAddress] | undefined {
   const key = EGRESS_KEY === undefined ? {} : { key: EGRESS_KEY };
   if (EGRESS !== undefined) return [EGRESS, { url: 'http://egress/', ...key }];
   if (EGRESS_URL === undefined) return undefined;

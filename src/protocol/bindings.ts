@@ -33,6 +33,8 @@ export interface Bindings {
   USAGE?: DurableObjectNamespace;
   /** The server's ends of the agents' tunnels. */
   TUNNEL?: DurableObjectNamespace;
+  /** Starts an isolate for each cluster; bound by `--isolate-clusters`. */
+  CLUSTER_LOADER?: WorkerLoader;
   /** Under `gunwale start`: the launcher's measurements of the local processes. */
   PROCESS_STATS?: Fetcher;
   /** In a replica process: the service that leads to the API process's control loops. */

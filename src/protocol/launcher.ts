@@ -1,12 +1,12 @@
+import type { ShutdownMessage } from '../util/shutdown.ts';
+
 /** What `gunwale start` tells its Worker: the JSON body of a request with `cf.launcher`, which no client can set. */
 export type LauncherMessage =
   | { type: 'rootKey'; rootKey: string }
   | { type: 'config'; config: string }
   | { type: 'ping' }
   | { type: 'suspend'; names: string[] }
-  | { type: 'unready' }
-  | { type: 'endWatches'; graceMs: number }
-  | { type: 'flush' };
+  | ShutdownMessage;
 
 /** Bindings that only the local entry point reads. */
 export interface LauncherBindings {
@@ -14,6 +14,8 @@ export interface LauncherBindings {
   GUNWALE_MARKER?: string;
   /** While set, the Worker waits for the message `suspend`. */
   GUNWALE_HOLD?: string;
+  /** With `--isolate-clusters`. */
+  CLUSTER_SCRIPT?: string;
 }
 
 /** The running cluster until the Worker names another. */

@@ -40,12 +40,30 @@ export async function deriveKey(rootKey: string, purpose: string): Promise<Uint8
   return new Uint8Array(await crypto.subtle.deriveBits(algorithm, material, KEY_BYTES * 8));
 }
 
+export const OPERATOR_PREFIX = 'gunwale-operator-';
+
 /** Bearer token of the deployment's operator, who may create and configure clusters. */
 export async function operatorToken(rootKey: string): Promise<string> {
-  return `gunwale-operator-${base64url.encode(await deriveKey(rootKey, 'operator-token'))}`;
+  return OPERATOR_PREFIX + base64url.encode(await deriveKey(rootKey, 'operator-token'));
 }
 
 export const operatorTokens = (ring: string): Promise<string[]> => Promise.all(rootKeysOf(ring).map(operatorToken));
+
+/** The keys that may wrap a tenant's settings, the current one first. */
+export const settingsKeys = (ring: string, tenant: string): Promise<Uint8Array[]> =>
+  Promise.all(rootKeysOf(ring).map((key) => deriveKey(key, `settings/${tenant}`)));
+
+/** What one tenant needs of the root key. Neither part is of any use in another tenant. */
+export interface TenantSecrets {
+  settingsKeys: Uint8Array[];
+  /** Stand for the operator token. */
+  operatorTokens: string[];
+}
+
+export async function tenantSecrets(ring: string, tenant: string): Promise<TenantSecrets> {
+  const tokens = await Promise.all(rootKeysOf(ring).map((key) => deriveKey(key, `operator-token/${tenant}`)));
+  return { settingsKeys: await settingsKeys(ring, tenant), operatorTokens: tokens.map(base64url.encode) };
+}
 
 /** The public fingerprints of a ring's keys, separated by commas. */
 export async function fingerprintOf(ring: string): Promise<string> {

@@ -10,7 +10,7 @@ import { serviceUnavailable } from '../status/status.ts';
 import type { ClusterSpec } from './cluster-resource.ts';
 import type { EncryptionSettings } from './encryption/settings.ts';
 import type { KeyPair, SigningKey } from './pki.ts';
-import { deriveKey, randomSecret, withAnyRootKey } from './root-key.ts';
+import { randomSecret, settingsKeys } from './root-key.ts';
 
 /** Not derived from the root key, so that a wrong key finds the existing cluster instead of creating another. */
 export const DEFAULT_TENANT = 'default' as TenantUid;
@@ -122,9 +122,6 @@ export async function generateSettings(placement: Placement, algorithm?: 'RS256'
   return { placement, settings: {}, adminToken: generateAdminToken(), keys };
 }
 
-const wrappingKey = (rootKey: string, tenant: TenantUid): Promise<Uint8Array> =>
-  deriveKey(rootKey, `settings/${tenant}`);
-
 export async function encryptSettings(
   stored: StoredSettings,
   rootKey: string,
@@ -132,7 +129,7 @@ export async function encryptSettings(
 ): Promise<Uint8Array> {
   const encoder = new TextEncoder();
   const jwe = new CompactEncrypt(encoder.encode(JSON.stringify(stored))).setProtectedHeader(HEADER);
-  return encoder.encode(await jwe.encrypt(await wrappingKey(rootKey, tenant)));
+  return encoder.encode(await jwe.encrypt((await settingsKeys(rootKey, tenant))[0]!));
 }
 
 /** Throws 503 for a wrong root key or a newer format. */
@@ -141,14 +138,16 @@ export async function decryptSettings(
   rootKey: string,
   tenant = DEFAULT_TENANT,
 ): Promise<StoredSettings> {
+  return decryptSettingsWith(value, await settingsKeys(rootKey, tenant));
+}
+
+export async function decryptSettingsWith(value: Uint8Array, keys: Uint8Array[]): Promise<StoredSettings> {
   const decoder = new TextDecoder();
   const jwe = decoder.decode(value);
   if (decodeProtectedHeader(jwe).version !== HEADER.version)
     throw serviceUnavailable('The settings were stored by a newer version of Gunwale: deploy that version again.');
   const options = { keyManagementAlgorithms: [HEADER.alg] };
-  const opened = await withAnyRootKey(rootKey, async (key) =>
-    compactDecrypt(jwe, await wrappingKey(key, tenant), options),
-  );
+  const opened = await Promise.any(keys.map((key) => compactDecrypt(jwe, key, options))).catch(() => undefined);
   if (opened === undefined)
     throw serviceUnavailable(
       'GUNWALE_ROOT_KEY is not the root key that this cluster was created with: upload the original one with "wrangler secret put GUNWALE_ROOT_KEY".',

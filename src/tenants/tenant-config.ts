@@ -2,14 +2,16 @@
 import { advertisesLoopback } from '../config/agents.ts';
 import { type Config, parseConfig, SERVICE_ACCOUNT_ISSUER } from '../config/index.ts';
 import { restrict } from './limits.ts';
-import { operatorTokens } from './root-key.ts';
+import { operatorTokens, type TenantSecrets } from './root-key.ts';
 import { portableSettings, type StoredSettings } from './settings.ts';
 import type { TenantRef } from './tenant.ts';
 
-interface DeploymentConfig {
+export interface DeploymentConfig {
   /** `GUNWALE_CONFIG`. */
   configured: Config | undefined;
   rootKey: string | undefined;
+  /** In a cluster's own isolate, in place of the root key. */
+  delegated?: TenantSecrets | undefined;
 }
 
 /** The settings of `default` that describe how clients reach the deployment. Other clusters inherit only these. */
@@ -22,9 +24,10 @@ export function deploymentSettingsOf(config: Config): Partial<Config> {
 const append = (given: unknown, generated: string): unknown =>
   typeof given === 'string' ? `${given}\n${generated}` : (given ?? generated);
 
-async function operatorLines({ name }: TenantRef, rootKey: string | undefined): Promise<string> {
-  if (rootKey === undefined || (name !== 'default' && name !== 'system')) return '';
-  return (await operatorTokens(rootKey)).map((token) => `${token},gunwale:operator,,system:masters\n`).join('');
+async function operatorLines({ name }: TenantRef, { rootKey, delegated }: DeploymentConfig): Promise<string> {
+  if (name !== 'default' && name !== 'system') return '';
+  const tokens = rootKey === undefined ? (delegated?.operatorTokens ?? []) : await operatorTokens(rootKey);
+  return tokens.map((token) => `${token},gunwale:operator,,system:masters\n`).join('');
 }
 
 function storedConfig(ref: TenantRef, stored: StoredSettings, configured: Config | undefined): Config {
@@ -66,10 +69,11 @@ function agentsOf({ name }: TenantRef, config: Config, { settings, keys }: Store
 export async function configOf(
   ref: TenantRef,
   stored: StoredSettings | undefined,
-  { configured, rootKey }: DeploymentConfig,
+  deployment: DeploymentConfig,
 ): Promise<Config> {
+  const { configured } = deployment;
   const config = configured?.tenant.uid === ref.uid ? configured : storedConfig(ref, stored!, configured);
-  const staticTokens = [config.staticTokens, await operatorLines(ref, rootKey)].filter(Boolean).join('\n');
+  const staticTokens = [config.staticTokens, await operatorLines(ref, deployment)].filter(Boolean).join('\n');
   const agents = stored?.nodeAgents && { agents: agentsOf(ref, config, stored) };
   return restrict(
     { ...config, staticTokens, ...agents },

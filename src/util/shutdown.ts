@@ -7,6 +7,8 @@ const STEPS_PER_SECOND = 20;
 
 type Unregister = () => void;
 
+export type ShutdownMessage = { type: 'unready' } | { type: 'endWatches'; graceMs: number } | { type: 'flush' };
+
 export class Shutdown {
   /** While false, nothing is registered. */
   enabled = false;
@@ -30,6 +32,11 @@ export class Shutdown {
   onFlush(flush: () => Promise<void>): Unregister {
     if (this.enabled) this.#flushes.add(flush);
     return () => void this.#flushes.delete(flush);
+  }
+
+  async handle(message: ShutdownMessage): Promise<void> {
+    if (message.type === 'unready') this.started = true;
+    else await (message.type === 'flush' ? this.flush() : this.endWatches(message.graceMs));
   }
 
   /** Spreads the ends over the grace period, so that clients do not all reconnect at once. */

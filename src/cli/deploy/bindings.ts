@@ -1,4 +1,5 @@
-/** The egress and R2 bindings, and those that were added to the Worker outside wrangler.toml. */
+/** The egress, R2 and Worker Loader bindings, and those that were added to the Worker outside wrangler.toml. */
+import { projectFile } from '../../local/project.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import type { DeployFlags } from './flags.ts';
@@ -6,6 +7,7 @@ import type { Binding } from './wrangler.ts';
 
 /** Bindings that the Worker reads. Unlike variables and secrets, an upload that omits them deletes them. */
 const RESOURCES = ['EGRESS', 'AUDIT_LOG', 'SNAPSHOTS'];
+const LOADER = 'CLUSTER_LOADER';
 
 export function withBindings(
   base: WranglerConfig,
@@ -32,6 +34,10 @@ export function withBindings(
     settled.push('SNAPSHOTS');
     config.r2_buckets = (base.r2_buckets ?? []).filter(({ binding }) => binding !== 'SNAPSHOTS');
     if (snapshotBucket) config.r2_buckets.push({ binding: 'SNAPSHOTS', bucket_name: snapshotBucket, jurisdiction });
+  }
+  if (flags.isolateClusters ?? has(LOADER)) {
+    config.main = projectFile('src/isolating-worker.ts');
+    config.worker_loaders = [{ binding: LOADER }];
   }
   const inherited = RESOURCES.filter((name) => has(name) && !settled.includes(name)).map((name) => ({
     name,

@@ -19,6 +19,7 @@ export interface DeployFlags extends Partial<Placement> {
   wildcardZone?: string | false;
   snapshotBucket?: string | false;
   enableClusters?: true;
+  isolateClusters?: boolean;
   server?: string;
   serverCaFile?: string;
   clientCertificates?: boolean;
@@ -60,6 +61,8 @@ export function declareDeployFlags(command: Command): () => DeployFlags {
     .option('--no-wildcard-zone', 'stop publishing that route; delete it in the dashboard')
     .option('--snapshot-bucket <name>', 'R2 bucket for scheduled snapshots', workerName)
     .option('--no-snapshot-bucket', 'unbind the bucket, which keeps its files')
+    .option('--isolate-clusters', "run each cluster's API server in an isolate of its own (Dynamic Workers, in beta)")
+    .option('--no-isolate-clusters', 'let the clusters share isolates again')
     .option('--enable-clusters', 'add a root key to a Worker that is configured by GUNWALE_CONFIG')
     .optionsGroup('Egress service:')
     .addOption(new Option('--egress-url <url>', 'its public URL').argParser(httpsUrl).conflicts('egressVpcService'))

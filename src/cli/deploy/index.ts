@@ -85,6 +85,7 @@ async function dryRun(flags: DeployFlags, { config, url, cluster }: Plan, settin
     `Worker:    ${config.name}`,
     `Address:   ${url ?? 'unchanged, or workers.dev'}`,
     `Placement: ${JSON.stringify(cluster?.placement) ?? 'unchanged'}`,
+    ...(config.worker_loaders ? ['Isolates:  one per cluster'] : []),
     `Settings:  ${
       Object.keys(settings)
         .filter((name) => name !== 'flags')

@@ -36,7 +36,8 @@ export function localNotices(command: 'start' | 'dev', parsed: ParsedFlags): str
   if (command === 'start') return notices;
   for (const [name, text] of Object.entries(given)) {
     if (needsAuditFile([name, text])) notices.push(`--${name}: no effect; dev writes audit events to its output.`);
-    if (/^(inspect$|processes$|shutdown-)/.test(name)) notices.push(`--${name}: no effect; wrangler runs the Worker.`);
+    if (/^(inspect$|isolate-clusters$|processes$|shutdown-)/.test(name))
+      notices.push(`--${name}: no effect; wrangler runs the Worker.`);
   }
   return notices;
 }

@@ -1,7 +1,7 @@
 import { CLUSTER_NAME } from '../../tenants/cluster-resource.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { alias, flagGroup } from './group.ts';
-import { checked, integer, list, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';
+import { bool, checked, integer, list, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';
 
 const port = integer(0, 65535);
 
@@ -30,6 +30,7 @@ export const processFlags = flagGroup({
     help: '1: everything in one workerd; 2: API and replicas apart; the number of replicas: each replica apart',
   },
   shards: { type: oneOf(1, 2), default: '1', help: 'shards of a new data folder; 2 gives events and leases their own' },
+  'isolate-clusters': { type: bool, default: 'false', help: "run each cluster's API server in an isolate of its own" },
   inspect: { type: integer(1, 65535), help: "port of the API process's debugger on 127.0.0.1, for profiles" },
   suspend: {
     type: list(clusterName),

@@ -1,7 +1,6 @@
-import { replaceConfig, replaceRootKey } from '../../deployment/index.ts';
+import { replaceConfig, replaceRootKey, shutDown } from '../../deployment/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { LauncherMessage } from '../../protocol/launcher.ts';
-import { shutdown } from '../../util/shutdown.ts';
 import { suspendAtStart } from './suspend-at-start.ts';
 
 export async function handleLauncherMessage(message: LauncherMessage, env: Bindings): Promise<Response> {
@@ -17,11 +16,8 @@ async function carryOut(message: LauncherMessage, env: Bindings): Promise<void> 
     case 'config':
       return replaceConfig(env, message.config);
     case 'unready':
-      shutdown.started = true;
-      return;
     case 'endWatches':
-      return shutdown.endWatches(message.graceMs);
     case 'flush':
-      return shutdown.flush();
+      return shutDown(env, message);
   }
 }

@@ -2,6 +2,7 @@
 
 import '../../util/freeze-prototypes.ts';
 import { serve, useFanOut } from '../../deployment/index.ts';
+import { clusterScript } from '../../deployment/isolates/script.ts';
 import { RunningCluster } from '../../deployment/running.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { ClientRequest } from '../../request/client-request.ts';
@@ -14,6 +15,7 @@ import { handleLauncherMessage } from './launcher-messages.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
 import { untilReleased } from './suspend-at-start.ts';
 
+export { ClusterGateway } from '../../deployment/isolates/gateway.ts';
 export * from '../../worker.ts';
 
 const fanOut = new FanOut();
@@ -21,9 +23,10 @@ useFanOut(fanOut);
 // This one isolate takes the watches that Cloudflare spreads over many.
 watchQuota.disable();
 shutdown.enabled = true;
+clusterScript.text = launcherBindings.CLUSTER_SCRIPT;
 
 const { GUNWALE_MARKER: marker } = launcherBindings;
-const running = new RunningCluster((name) => marker && console.log(marker + name), true);
+const running = new RunningCluster((name) => marker && console.log(marker + name), clusterScript.text === undefined);
 
 function serveClient(request: ClientRequest, env: Bindings): Promise<Response> {
   const held = untilReleased();
@@ -56,6 +59,8 @@ export default {
     if (request.cf?.launcher === true) return handleLauncherMessage(await request.json(), env);
     const offer = sharedRequestsOffer(request);
     if (offer === undefined) return serveClient(request, env);
+    // A cluster's isolate takes each request by itself, as on Cloudflare.
+    if (env.CLUSTER_LOADER !== undefined) return new Response(null, { status: 501 });
     const { 0: proxy, 1: socket } = new WebSocketPair();
     serveSharedRequests(socket, offer, (shared) => serveClient(shared, env));
     return new Response(null, { status: 101, webSocket: proxy });

@@ -1,0 +1,69 @@
+import { WorkerEntrypoint } from 'cloudflare:workers';
+import { linkTo, parseReplicaUrl, type ReplicaLink } from '../../protocol/address.ts';
+import type { Bindings } from '../../protocol/bindings.ts';
+import { isManagedTenant, tenantObject } from '../../protocol/placement.ts';
+import {
+  type GatewayCalls,
+  type LogLevel,
+  NAMESPACES,
+  type ObjectTarget,
+  TARGET_HEADER,
+  type Target,
+} from './protocol.ts';
+
+/** The isolate has its own, shorter timeouts. */
+const CALL_MS = 60_000;
+
+export interface GatewayProps {
+  uid: string;
+}
+
+/** The only binding of a cluster's isolate. The Worker that loaded it sets `props`, which the isolate cannot change. */
+export class ClusterGateway extends WorkerEntrypoint<Bindings, GatewayProps> implements GatewayCalls {
+  override async fetch(incoming: Request): Promise<Response> {
+    const { env } = this;
+    const { uid } = this.ctx.props;
+    const target = JSON.parse(incoming.headers.get(TARGET_HEADER) ?? '{}') as Target;
+    const request = new Request(incoming, { redirect: 'manual', signal: incoming.signal });
+    request.headers.delete(TARGET_HEADER);
+    switch (target.binding) {
+      case 'REPLICA':
+        return this.#replica(target).upgrade(parseReplicaUrl(request.url)?.operation ?? '', incoming.signal);
+      case 'EGRESS':
+        return (await import('./egress.ts')).forwardEgress(env, uid, request);
+      case 'AUDIT_LOG':
+        return env.AUDIT_LOG!.fetch(request);
+      case 'PROCESS_STATS':
+        if (isManagedTenant(uid)) throw this.#denied(target);
+        return env.PROCESS_STATS!.fetch(request);
+      default:
+        return tenantObject(env, this.#namespace(target), uid, target.name, target.location ?? null).fetch(request);
+    }
+  }
+
+  async callReplica(target: ObjectTarget, operation: string, body: Uint8Array): Promise<Uint8Array> {
+    return this.#replica(target).call(operation, body, CALL_MS);
+  }
+
+  /** Cloudflare does not collect the console of a Dynamic Worker. */
+  async log(level: LogLevel, text: string): Promise<void> {
+    console[level === 'error' || level === 'warn' ? level : 'log'](String(text));
+  }
+
+  #replica(target: ObjectTarget): ReplicaLink {
+    const { uid } = this.ctx.props;
+    const [tenant, shard = '', id] = target.name.split('/');
+    if (tenant !== uid) throw this.#denied(target);
+    return linkTo(this.env, uid, encodeURIComponent(shard), Number(id), undefined, target.location);
+  }
+
+  #namespace(target: ObjectTarget): DurableObjectNamespace {
+    if (!NAMESPACES.includes(target.binding) || target.name.split('/')[0] !== this.ctx.props.uid)
+      throw this.#denied(target);
+    return this.env[target.binding]!;
+  }
+
+  #denied(target: Target): Error {
+    return new Error(`the isolate of ${this.ctx.props.uid} may not call ${JSON.stringify(target)}`);
+  }
+}

@@ -1,0 +1,45 @@
+/** What a cluster's isolate gets in place of the root key and the deployment's configuration. */
+import { base64url } from 'jose';
+import { digest, isSameSecret } from '../../authn/static-token.ts';
+import { BEARER_PROTOCOL } from '../../authn/websocket-protocol.ts';
+import type { Config } from '../../config/index.ts';
+import { OPERATOR_PREFIX, operatorTokens, tenantSecrets } from '../../tenants/root-key.ts';
+import { deploymentSettingsOf } from '../../tenants/tenant-config.ts';
+import type { Grant } from './protocol.ts';
+
+/** The configuration of `GUNWALE_CONFIG`, and its text. */
+export interface Configured {
+  config: Config;
+  text: string;
+}
+
+function configuredFor(uid: string, { config, text }: Configured): string {
+  if (config.tenant.uid === uid) return text;
+  return JSON.stringify({ ...deploymentSettingsOf(config), tenant: config.tenant });
+}
+
+export async function grantOf(uid: string, rootKey: string | undefined, from: Configured | undefined): Promise<Grant> {
+  const secrets = rootKey === undefined ? undefined : await tenantSecrets(rootKey, uid);
+  const configured = from && configuredFor(uid, from);
+  return { digest: await digest(JSON.stringify([secrets?.operatorTokens, configured])), secrets, configured };
+}
+
+const ENCODED_PREFIX = BEARER_PROTOCOL + base64url.encode(OPERATOR_PREFIX).slice(0, 20);
+
+/** The headers that carry a bearer token, with the start of an operator token and the whole form of a token. */
+const CARRIERS: [header: string, prefix: string, form: (token: string) => string][] = [
+  ['authorization', OPERATOR_PREFIX, (token) => token],
+  ['sec-websocket-protocol', ENCODED_PREFIX, (token) => BEARER_PROTOCOL + base64url.encode(token)],
+];
+
+/** The operator token controls every cluster, so an isolate sees a substitute that holds for its own only. */
+export async function replaceOperatorToken(headers: Headers, rootKey: string, { secrets }: Grant): Promise<void> {
+  for (const [header, prefix, form] of CARRIERS) {
+    const value = headers.get(header);
+    const given = value?.split(/[\s,]/).find((word) => word.startsWith(prefix));
+    if (given === undefined) continue;
+    for (const token of await operatorTokens(rootKey))
+      if (await isSameSecret(given, form(token)))
+        headers.set(header, value!.replaceAll(given, form(secrets!.operatorTokens[0]!)));
+  }
+}

@@ -1,0 +1,152 @@
+/** In the shared Worker: runs each cluster's API server as a Dynamic Worker. */
+import { digest } from '../../authn/static-token.ts';
+import type { Bindings } from '../../protocol/bindings.ts';
+import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../../protocol/compatibility.ts';
+
+import type { LauncherBindings } from '../../protocol/launcher.ts';
+import { isManagedTenant } from '../../protocol/placement.ts';
+import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { LARGE_BYTES } from '../../request/memory.ts';
+import { type Status, StatusError, serviceUnavailable } from '../../status/status.ts';
+import { type ShutdownMessage, shutdown } from '../../util/shutdown.ts';
+import { type Call, isServerAccess } from '../call.ts';
+import type { Environment, Isolates, RoutedTenant } from '../environment.ts';
+import { cpuLimitOf } from './cpu-limit.ts';
+import { grantOf, replaceOperatorToken } from './grant.ts';
+import {
+  type CallProps,
+  type GatewayCalls,
+  type Grant,
+  type IsolateBindings,
+  type IsolateCalls,
+  NAMESPACES,
+  SERVICES,
+  type SharedVariables,
+  SIGNALS_HEADER,
+  type Signal,
+} from './protocol.ts';
+
+export interface IsolateHost {
+  env: Bindings;
+  loader: WorkerLoader;
+  script: string;
+  gateway(uid: string): GatewayCalls;
+}
+
+type Entrypoint = Fetcher & IsolateCalls;
+
+export class ClusterIsolates implements Isolates {
+  readonly #host: IsolateHost;
+  readonly #grants = new WeakMap<RoutedTenant, { rootKey?: string; text?: string; grant: Grant }>();
+  /** Under `gunwale start` only, which tells each isolate about a shutdown. */
+  readonly #started = new Set<string>();
+  #version: string | undefined;
+
+  constructor(host: IsolateHost) {
+    this.#host = host;
+  }
+
+  /** Has the effects of `serveCall` on the runtime, which holds no server here. */
+  async serve(runtime: RoutedTenant, environment: Environment, call: Call): Promise<Response> {
+    const { access, request } = call;
+    const { ref } = runtime;
+    const grant = await this.#grantOf(runtime, environment);
+    const headers = new Headers([...request.headers]);
+    if (environment.rootKey !== undefined) await replaceOperatorToken(headers, environment.rootKey, grant);
+    const props: CallProps = { ref, grant, access, url: request.url, cf: request.cf };
+    const cpuMs = cpuLimitOf(request);
+    const init = { method: request.method, headers, body: await bodyOf(call), signal: request.signal };
+    const isolate = await this.#entrypoint(ref.uid, { props, ...(cpuMs && { limits: { cpuMs } }) });
+    const response = await isolate
+      .fetch('https://cluster/', { ...init, redirect: 'manual' })
+      .catch((error: unknown) => {
+        if (!request.signal.aborted) logPlatformError(`the isolate of cluster ${ref.name}`, error);
+        throw serviceUnavailable(
+          `the request exceeded the CPU or memory limit of cluster "${ref.name}", or its server was restarted`,
+        );
+      });
+    // A controller may leave the body unread, which would keep the invocation open.
+    if (response.status < 400)
+      return access === 'controller'
+        ? new Response(response.body && (await response.arrayBuffer()), response)
+        : response;
+    return applySignals(runtime, response);
+  }
+
+  async reportMetrics(uid: string): Promise<void> {
+    await (await this.#entrypoint(uid)).reportMetrics();
+  }
+
+  async shutDown(message: ShutdownMessage): Promise<void> {
+    await Promise.all([...this.#started].map(async (uid) => (await this.#entrypoint(uid)).shutDown(message)));
+  }
+
+  async #grantOf(runtime: RoutedTenant, { rootKey, configured: config }: Environment): Promise<Grant> {
+    const text = this.#host.env.GUNWALE_CONFIG;
+    const cached = this.#grants.get(runtime);
+    if (cached !== undefined && cached.rootKey === rootKey && cached.text === text) return cached.grant;
+    const grant = await grantOf(runtime.ref.uid, rootKey, config && { config, text: text! });
+    this.#grants.set(runtime, { rootKey, text, grant });
+    return grant;
+  }
+
+  /** Each id is billed once a day, so it changes only with what `#codeOf` returns or the gateway uses. */
+  async #entrypoint(uid: string, options?: WorkerStubEntrypointOptions): Promise<Entrypoint> {
+    const { env, loader, script } = this.#host;
+    this.#version ??= await digest(
+      JSON.stringify([await digest(script), variablesOf(env), targetsOf(env), env.EGRESS_URL, env.EGRESS_KEY]),
+    );
+    if (shutdown.enabled) this.#started.add(uid);
+    const worker = loader.get(`${uid}@${this.#version.slice(0, 16)}`, () => this.#codeOf(uid));
+    return worker.getEntrypoint(undefined, options) as unknown as Entrypoint;
+  }
+
+  #codeOf(uid: string): WorkerLoaderWorkerCode {
+    const { env, script, gateway } = this.#host;
+    const bindings: IsolateBindings = {
+      GATEWAY: gateway(uid),
+      TARGETS: targetsOf(env).filter((binding) => binding !== 'PROCESS_STATS' || !isManagedTenant(uid)),
+      VARIABLES: variablesOf(env),
+      SINGLE_PROCESS: shutdown.enabled,
+      MARKER: (env as LauncherBindings).GUNWALE_MARKER,
+    };
+    return {
+      compatibilityDate: COMPATIBILITY_DATE,
+      compatibilityFlags: COMPATIBILITY_FLAGS,
+      mainModule: 'cluster.js',
+      modules: { 'cluster.js': script },
+      env: bindings,
+      // Without an egress service, webhooks are called with `fetch`.
+      ...(bindings.TARGETS.includes('EGRESS') && { globalOutbound: null }),
+    };
+  }
+}
+
+function variablesOf(env: Bindings & SharedVariables): SharedVariables {
+  const { GUNWALE_PLACEMENT, GUNWALE_REPLICA_SLOTS, GUNWALE_LOCAL_FETCH } = env;
+  return { GUNWALE_PLACEMENT, GUNWALE_REPLICA_SLOTS, GUNWALE_LOCAL_FETCH };
+}
+
+/** The gateway also reaches replicas in other processes, and an egress service by its URL. */
+const targetsOf = (env: Bindings): IsolateBindings['TARGETS'] =>
+  [...NAMESPACES, ...SERVICES].filter(
+    (binding) =>
+      binding === 'REPLICA' || (binding === 'EGRESS' ? (env.EGRESS ?? env.EGRESS_URL) : env[binding]) !== undefined,
+  );
+
+/** A small body is read here, as the API would, so that the router can send it again. */
+async function bodyOf({ access, request }: Call): Promise<BodyInit | null> {
+  if (request.method === 'GET' || request.method === 'HEAD') return null;
+  const declared = Number(request.headers.get('content-length') ?? Number.NaN);
+  return isServerAccess(access) || declared <= LARGE_BYTES ? request.arrayBuffer() : request.body;
+}
+
+async function applySignals(runtime: RoutedTenant, response: Response): Promise<Response> {
+  const signals = (response.headers.get(SIGNALS_HEADER) ?? '').split(',') as Signal[];
+  runtime.deleted ||= signals.includes('deleted');
+  if (signals.includes('stale-route')) runtime.doubts++;
+  if (signals.includes('thrown')) throw new StatusError(await response.json<Status>());
+  const passed = new Response(response.body, response);
+  passed.headers.delete(SIGNALS_HEADER);
+  return passed;
+}
