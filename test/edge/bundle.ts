@@ -21,6 +21,8 @@ export interface Bundle {
   /** Class name by binding name. */
   durableObjects: Record<string, string>;
   vars: Record<string, string>;
+  /** Has the binding CLUSTER_LOADER. */
+  isolatesClusters?: boolean;
 }
 
 interface UploadMetadata {
@@ -43,18 +45,18 @@ const MODULE_TYPES: Record<string, BundleModule['type']> = {
 const OFFLINE = { WRANGLER_SEND_METRICS: 'false', WRANGLER_SEND_ERROR_REPORTS: 'false', WRANGLER_HIDE_BANNER: 'true' };
 
 /** The bundle of a project folder. The last build of each folder is cached by the contents of its inputs. */
-export async function buildBundle(project = CHECKOUT): Promise<Bundle> {
-  const folder = join(CACHE, 'bundles', digest([resolve(project)]));
+export async function buildBundle(project = CHECKOUT, isolatesClusters = false): Promise<Bundle> {
+  const folder = join(CACHE, 'bundles', digest([resolve(project), String(isolatesClusters)]));
   const upload = join(folder, `${digest(inputsOf(project))}.upload`);
   if (!existsSync(upload)) {
     mkdirSync(folder, { recursive: true });
     for (const name of readdirSync(folder)) if (name.endsWith('.upload')) rmSync(join(folder, name), { force: true });
-    await dryRun(project, upload);
+    await dryRun(project, upload, isolatesClusters ? ['src/isolating-worker.ts'] : []);
   }
   const body = readFileSync(upload);
   const boundary = body.subarray(2, body.indexOf('\r\n')).toString();
   const headers = { 'content-type': `multipart/form-data; boundary=${boundary}` };
-  return bundleOfUpload(await new Response(body, { headers }).formData());
+  return { ...(await bundleOfUpload(await new Response(body, { headers }).formData())), isolatesClusters };
 }
 
 /** Reads the form that wrangler sends to Cloudflare's API. */
@@ -73,16 +75,21 @@ export async function bundleOfUpload(form: FormData): Promise<Bundle> {
     compatibilityFlags: metadata.compatibility_flags ?? [],
     durableObjects: bindings('durable_object_namespace', 'class_name'),
     vars: bindings('plain_text', 'text'),
+    isolatesClusters: 'CLUSTER_LOADER' in bindings('worker_loader', 'name'),
   };
 }
 
-async function dryRun(project: string, upload: string): Promise<void> {
+async function dryRun(project: string, upload: string, entry: string[]): Promise<void> {
   const work = mkdtempSync(`${upload}-`);
   const output = join(work, 'upload');
   const wrangler = join(CHECKOUT, 'node_modules/wrangler/bin/wrangler.js');
   const options = { cwd: project, env: { ...process.env, ...OFFLINE, WRANGLER_LOG_PATH: work, NODE_ENV: undefined } };
   try {
-    await promisify(execFile)(process.execPath, [wrangler, 'deploy', '--dry-run', '--outfile', output], options);
+    await promisify(execFile)(
+      process.execPath,
+      [wrangler, 'deploy', ...entry, '--dry-run', '--outfile', output],
+      options,
+    );
     renameSync(output, upload);
   } finally {
     rmSync(work, { recursive: true, force: true });

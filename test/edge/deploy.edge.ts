@@ -196,6 +196,13 @@ test('a later deploy resets settings, rotates the token and returns to the defau
   expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
 });
 
+test('--isolate-clusters serves the same data from an isolate per cluster', async () => {
+  await outputOf(deploy(['--isolate-clusters']));
+  expect(cloudflare.bindings).toContainEqual({ name: 'CLUSTER_LOADER', type: 'worker_loader' });
+  expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
+  expect(await cloudflare.rig!.trace({ to: 'isolate:default' })).not.toEqual([]);
+});
+
 test('the root key rotates, and the old operator token ends with it', async () => {
   const [oldKey, oldToken] = [read(KEY), tokenIn('.gunwale/operator.kubeconfig')];
   await kubectl('create', 'secret', 'generic', 'kept', '--from-literal=key=value');
@@ -204,6 +211,13 @@ test('the root key rotates, and the old operator token ends with it', async () =
   expect(cloudflare.values.GUNWALE_ROOT_KEY).toBe(read(KEY));
   expect([await statusFor(oldToken), await statusFor(tokenIn('.gunwale/operator.kubeconfig'))]).toEqual([401, 200]);
   expect(await kubectl('get', 'secret', 'kept', '-o=jsonpath={.data.key}')).toBe(btoa('value'));
+});
+
+test('later uploads keep the isolates, until --no-isolate-clusters', async () => {
+  expect(await cloudflare.rig!.trace({ to: 'isolate:default' })).not.toEqual([]);
+  await outputOf(deploy(['--no-isolate-clusters']));
+  expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
+  expect(await cloudflare.rig!.trace({ kind: 'isolate' })).toEqual([]);
 });
 
 test('a plain wrangler deploy keeps the key and the placement', async () => {

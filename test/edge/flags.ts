@@ -15,6 +15,7 @@ export function parseRigFlags(args: string[]): RigOptions {
     .option('--rtt <MS>', 'round trip between two regions', integer(0, 10_000), 0)
     .option('--regions <NAME,...>', 'regions of Workers and replicas', regions, DEFAULT_REGIONS)
     .option('--isolates <N>', 'Worker isolates (default: one per region, at least 2)', integer(1, 16))
+    .option('--isolate-clusters', "run each cluster's API server in an isolate of its own")
     .optionsGroup('Cluster settings:');
   const settingFlags = declareSettingFlags(command);
   command.parse(args, { from: 'user' });

@@ -61,13 +61,15 @@ export function objectKey({ className, jurisdiction, name }: ObjectAddress): str
 export interface TraceEvent {
   at: number;
   /** On a WebSocket, a `message` goes to the object and a `reply` comes back; a `call` is one call within a message. */
-  kind: 'rpc' | 'fetch' | 'upgrade' | 'message' | 'reply' | 'call' | 'alarm';
+  kind: 'rpc' | 'fetch' | 'upgrade' | 'message' | 'reply' | 'call' | 'alarm' | 'isolate';
   from: string;
   to: string;
   operation: string;
   bytes: number;
   depth: number;
   error?: string;
+  /** The limit of a call to a Dynamic Worker (`isolate`). Local workerd does not enforce it. */
+  cpuMs?: number | undefined;
 }
 
 /** https://developers.cloudflare.com/durable-objects/platform/pricing/ says which of these are billed. */

@@ -36,6 +36,8 @@ export interface RigOptions extends PlatformOptions {
   bindings?: Record<string, string>;
   /** Binds an R2 bucket for scheduled snapshots. */
   bucket?: boolean;
+  /** As `gunwale deploy --isolate-clusters`. Default: whether EDGE_ISOLATE_CLUSTERS is set. */
+  isolateClusters?: boolean;
   /** Bundles by name. Every party starts on the first. Default: this checkout's. */
   versions?: Record<string, Bundle>;
 }
@@ -135,7 +137,8 @@ async function start(options: RigOptions, resources: AsyncDisposableStack): Prom
   const rig = new Rig(data, keys, options, resources);
   rig.operatorToken = await operatorToken(rig.rootKey);
   await rig.listen(options.port ?? 0);
-  const versions = options.versions ?? { current: await buildBundle() };
+  const { isolateClusters = Boolean(process.env.EDGE_ISOLATE_CLUSTERS) } = options;
+  const versions = options.versions ?? { current: await buildBundle(undefined, isolateClusters) };
   if (options.bindings) {
     await rig.deploy({ versions, bindings: options.bindings });
     return rig;

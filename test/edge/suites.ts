@@ -9,10 +9,17 @@ const FULL_RTT = ['--rtt', '100'];
 const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
 /** Long files that tolerate a busy machine. */
 const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge.ts'];
+const ISOLATION = 'test/edge/isolation.edge.ts';
+const ISOLATED = '--isolate-clusters';
 const AGENT = 'test/edge/agent.edge.ts';
 
 export function edgeTests(filters: readonly string[] = []): Suite {
   return { name: 'edge', command: vitest('--config', 'test/edge/vitest.config.ts', ...filters), isolate: true };
+}
+
+/** The files, with an isolate per cluster. */
+function isolated(name: string, files: readonly string[]): Suite {
+  return { ...edgeTests(files), name, env: { EDGE_ISOLATE_CLUSTERS: '1' } };
 }
 
 export function edgeShort(): Suite[] {
@@ -21,6 +28,7 @@ export function edgeShort(): Suite[] {
     { ...edgeTests([DEPLOY]), name: 'edge-deploy', alongside: 'package' },
     { ...edgeTests([DELETION]), name: 'edge-deletion', alongside: 'wrangler-dev' },
     { ...edgeTests([AGENT]), name: 'edge-agent', alongside: 'transcripts-slow' },
+    { ...isolated('edge-isolated', [ISOLATION]), alongside: 'upgrade' },
     {
       name: 'egress',
       command: vitest('--config', 'test/egress/vitest.config.ts'),
@@ -39,6 +47,9 @@ export function edgeFull(): Suite[] {
     clients('edge-clients-far', FULL_RTT),
     clients('edge-rollout-far', [...FULL_RTT, '--simulated-nodes=3'], ROLLOUT),
     transcripts('edge-transcripts-all', FULL_RTT, []),
+    transcripts('edge-transcripts-isolated', [...SHORT_RTT, ISOLATED], []),
+    clients('edge-clients-isolated', [...SHORT_RTT, ISOLATED]),
+    isolated('edge-isolated-streams', [AGENT, 'credentials.edge', 'suspension.edge', 'usage.edge']),
     onRig('edge-manifests', FULL_RTT, node('test/suites/manifests.ts'), material('manifests')),
     { ...edgeTests(['lists.edge']), name: 'edge-lists-large', env: { LIST_SECRETS: '1000' } },
     { ...edgeTests(['deletion.edge']), name: 'edge-deletion-pods', env: { COLLECTION: 'pods' } },

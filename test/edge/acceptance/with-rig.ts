@@ -11,15 +11,14 @@ import { parseRigFlags } from '../flags.ts';
 import { Monitor } from '../monitor.ts';
 import { startRig } from '../rig.ts';
 
-/** Half of Cloudflare's limit, since its exact accounting is not public. */
-const DEPTH_BUDGET = 8;
-
 const separator = process.argv.indexOf('--');
 const [program, ...args] = process.argv.slice(separator + 1);
 if (separator < 0 || program === undefined) throw new Error('usage: with-rig.ts [FLAG]... -- COMMAND...');
 
 const kubectl = kubectlEnvironment(join(CHECKOUT, 'node_modules'), CACHE);
 const flags = parseRigFlags(process.argv.slice(2, separator));
+/** Half of Cloudflare's limit, since its exact accounting is not public. An isolate and its gateway add two. */
+const DEPTH_BUDGET = flags.isolateClusters ? 10 : 8;
 // The transcripts were recorded as the user "admin", whom some responses name.
 const token = randomUUID();
 const settings = { staticTokens: `${token},admin,,system:masters`, ...flags.settings };

@@ -127,7 +127,7 @@ function workerOptions(
   deployment: Deployment,
   { workers, settings, platform }: IsolateOptions,
 ): V4WorkerOptions {
-  const { compatibilityDate, compatibilityFlags } = Object.values(deployment.versions)[0]!;
+  const { compatibilityDate, compatibilityFlags, isolatesClusters } = Object.values(deployment.versions)[0]!;
   const self = workers.find((worker) => worker.name === name);
   const bindings = { SELF: self, SETTINGS: settings, VARIABLES: variablesOf(deployment) };
   const servePlatform = async (request: Request) => {
@@ -149,6 +149,7 @@ function workerOptions(
       PLATFORM: servePlatform,
       ...(deployment.egress && { EGRESS: { external: { address: `unix:${deployment.egress}`, http: {} } } }),
     },
+    workerLoaders: isolatesClusters ? { LOADER: {} } : {},
     r2Buckets: deployment.bucket ? ['SNAPSHOTS'] : [],
     durableObjects: Object.fromEntries(
       OBJECT_ISOLATES.map((scriptName) => [scriptName, { className: 'ObjectHost', scriptName, useSQLite: true }]),
@@ -160,17 +161,23 @@ function workerOptions(
   };
 }
 
-async function modulesOf(versions: Record<string, Bundle>): Promise<BundleModule[]> {
+async function runtimeModule(name: string, define: Record<string, string> = {}): Promise<string> {
   const { outputFiles } = await build({
-    entryPoints: [join(import.meta.dirname, '../runtime/index.ts')],
+    entryPoints: [join(import.meta.dirname, '../runtime', name)],
+    define,
     bundle: true,
     format: 'esm',
     external: ['cloudflare:*'],
     write: false,
   });
+  return outputFiles[0]!.text;
+}
+
+async function modulesOf(versions: Record<string, Bundle>): Promise<BundleModule[]> {
   const json = JSON.stringify;
+  const wrapper = await runtimeModule('index.ts', { CLOCK_MODULE: json(await runtimeModule('isolate-clock.ts')) });
   const entry = [
-    `export { worker as default, control, ObjectHost } from './wrapper.js';`,
+    `export { worker as default, control, ClusterGateway, ObjectHost } from './wrapper.js';`,
     `import { addVersion } from './wrapper.js';`,
     ...Object.entries(versions).flatMap(([name, { main, durableObjects }], i) => [
       `import * as v${i} from ${json(`./v${i}/${main}`)};`,
@@ -179,7 +186,7 @@ async function modulesOf(versions: Record<string, Bundle>): Promise<BundleModule
   ];
   return [
     { name: 'entry.js', type: 'ESModule', contents: entry.join('\n') },
-    { name: 'wrapper.js', type: 'ESModule', contents: outputFiles[0]!.text },
+    { name: 'wrapper.js', type: 'ESModule', contents: wrapper },
     ...Object.values(versions).flatMap(({ modules }, i) =>
       modules.map((module) => ({ ...module, name: `v${i}/${module.name}` })),
     ),

@@ -2,11 +2,14 @@
 
 import { type Commands, noUsage } from '../model.ts';
 import { freezeClock, tick } from './clock.ts';
+import { gatewayClass } from './dynamic-workers.ts';
 import { bindings, callPlatform, exportFor, isolate, type Version } from './isolate.ts';
 import { liveMemory } from './memory.ts';
 import { environmentOf, hostOf } from './stubs.ts';
 
 export { ObjectHost } from './object-host.ts';
+
+export const ClusterGateway = gatewayClass(environmentOf);
 
 freezeClock();
 

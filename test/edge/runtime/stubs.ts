@@ -1,6 +1,7 @@
 /** The `env` that the bundle sees: its variables, and Durable Object namespaces whose calls pass the rig's rules. */
 import { type ObjectAddress, objectKey, type PlacedObject, type TraceEvent } from '../model.ts';
 import { tick } from './clock.ts';
+import { loaderOf } from './dynamic-workers.ts';
 import { bindings, type Caller, callPlatform, isolate, record, totalSize } from './isolate.ts';
 import { injectedError, travel } from './network.ts';
 import { SocketLink } from './socket.ts';
@@ -31,6 +32,7 @@ export function environmentOf(caller: Caller): object {
     ...Object.fromEntries(namespaces),
     ...(EGRESS && { EGRESS: { fetch } }),
     ...(SNAPSHOTS && { SNAPSHOTS }),
+    ...(bindings.LOADER !== undefined && { CLUSTER_LOADER: loaderOf(caller) }),
   };
 }
 

@@ -1,0 +1,167 @@
+/** `--isolate-clusters`, with faults planted in a copy of the tree. isolation.edge.ts checks the unmodified bundle. */
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { settingsKeys } from '../../src/tenants/root-key.ts';
+import { CHECKOUT } from '../runner/execute.ts';
+import { CORE, named } from './api-support.ts';
+import { type Bundle, buildBundle } from './bundle.ts';
+import { type Rig, startRig } from './rig.ts';
+import { type ClusterClient, createCluster, type RigCluster, systemOf } from './tenant-support.ts';
+
+/** A stage that keeps a client's header in module state, and one that calls the gateway as the client says. */
+const PLANTED_STAGE = `
+let leaked = '';
+const planted: Stage = () => async (c, next) => {
+  leaked = c.req.raw.headers.get('x-plant') ?? leaked;
+  await next();
+  c.res.headers.set('x-leaked', leaked);
+  c.res.headers.set('x-frozen', String(Object.isFrozen(Object.prototype)));
+};
+`;
+const PLANTED_TAKEOVER = `
+    const order = request.headers.get('x-takeover');
+    if (order === 'dump') return new Response(format('%o', { env: own, props: this.ctx.props, headers: [...request.headers] }));
+    if (order === 'crash') throw new Error('planted crash');
+    if (order === 'log') console.error('planted line');
+    else if (order !== null) {
+      const target = JSON.parse(order);
+      const attempt = target.url
+        ? fetch(target.url)
+        : target.rpc
+          ? own.GATEWAY.callReplica(target, 'status', new Uint8Array())
+          : own.GATEWAY.fetch('http://object/stats', { headers: { 'gunwale-target': order } });
+      return new Response(await attempt.then(() => 'reached', (error) => error.message));
+    }
+`;
+
+let copy: string;
+let bundles: { shared: Bundle; isolated: Bundle };
+let rig: Rig;
+let alpha: RigCluster;
+let beta: RigCluster;
+
+function plant(file: string, anchor: string, replacement: string): void {
+  const text = readFileSync(join(copy, file), 'utf8');
+  expect(text).toContain(anchor);
+  writeFileSync(join(copy, file), text.replace(anchor, replacement));
+}
+
+const headerOf = async (cluster: ClusterClient, name: string, headers = {}): Promise<string | null> =>
+  (await cluster.fetch('/version', { isolate: 0, headers })).headers.get(name);
+
+const takeOver = async (cluster: ClusterClient, order: string | object, options = {}): Promise<string> => {
+  const headers = { 'x-takeover': typeof order === 'string' ? order : JSON.stringify(order) };
+  return (await cluster.fetch('/version', { headers, ...options })).text();
+};
+
+beforeAll(async () => {
+  copy = mkdtempSync(join(tmpdir(), 'gunwale-planted-'));
+  for (const part of [
+    'src',
+    'durable-objects',
+    'migrations',
+    'package.json',
+    'package-lock.json',
+    'tsconfig.json',
+    'wrangler.toml',
+  ])
+    cpSync(join(CHECKOUT, part), join(copy, part), { recursive: true, preserveTimestamps: true });
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
+  plant('src/app.ts', '/** Every stage', `${PLANTED_STAGE}/** Every stage`);
+  plant('src/app.ts', '  auditId,\n', '  planted,\n  auditId,\n');
+  const start = '    const tenant = runtimeOf(this.ctx.props);';
+  plant('src/deployment/isolates/main.ts', start, PLANTED_TAKEOVER + start);
+  bundles = { isolated: await buildBundle(copy, true), shared: await buildBundle(copy) };
+  const placement = { replicas: 1 as const, locations: ['wnam' as const] };
+  rig = await startRig({ placement, regions: ['wnam'], versions: { planted: bundles.isolated } });
+  [alpha, beta] = await Promise.all([createCluster(rig, 'alpha'), createCluster(rig, 'beta')]);
+});
+afterAll(async () => {
+  await rig?.stop();
+  rmSync(copy, { recursive: true, force: true });
+});
+
+it("keeps a change of module state in its cluster's isolate", async () => {
+  expect(await headerOf(alpha, 'x-leaked', { 'x-plant': 'alpha' })).toBe('alpha');
+  expect(await headerOf(alpha, 'x-leaked')).toBe('alpha');
+  for (const other of [beta, rig, systemOf(rig)]) expect(await headerOf(other, 'x-leaked')).toBe('');
+});
+
+it("freezes the prototypes in a cluster's isolate and in the shared one", async () => {
+  for (const cluster of [alpha, systemOf(rig)]) expect(await headerOf(cluster, 'x-frozen')).toBe('true');
+});
+
+it("gives an isolate its own settings key, and none of the deployment's secrets", async () => {
+  const bytesOf = async (uid: string) => (await settingsKeys(rig.rootKey, uid))[0]!.slice(0, 8).join();
+  for (const [cluster, uid] of [
+    [alpha, alpha.uid],
+    [rig, 'default'],
+  ] as const) {
+    const dump = (await takeOver(cluster, 'dump', { token: rig.operatorToken })).replace(/\s/g, '');
+    expect(dump).toContain(await bytesOf(uid));
+    expect(dump).toContain('authorization');
+    const secrets = [
+      rig.rootKey,
+      rig.operatorToken,
+      rig.bindings.EGRESS_KEY!,
+      await bytesOf('system'),
+      await bytesOf(beta.uid),
+    ];
+    for (const secret of secrets) expect(dump).not.toContain(secret);
+  }
+  expect((await rig.fetch(`${CORE}/secrets`, { token: rig.operatorToken })).status).toBe(200);
+});
+
+it('lets an isolate reach only its own objects', async () => {
+  const targetsOf = (uid: string) => [
+    { binding: 'REPLICA', name: `${uid}/main/1`, rpc: true },
+    { binding: 'LOOPS', name: uid },
+    { binding: 'TELEMETRY', name: `${uid}/telemetry` },
+    { binding: 'TUNNEL', name: `${uid}/tunnel/a` },
+  ];
+  for (const target of targetsOf(alpha.uid)) expect(await takeOver(alpha, target), target.binding).toBe('reached');
+  const foreign = [
+    ...[beta.uid, 'system', 'default', `${alpha.uid}x`].flatMap(targetsOf),
+    { binding: 'REPLICA', name: 'system/main/1' },
+    { binding: 'SNAPSHOTS', name: alpha.uid },
+    { binding: 'PROCESS_STATS' },
+  ];
+  for (const target of foreign) expect(await takeOver(alpha, target), JSON.stringify(target)).toContain('may not call');
+  expect(await takeOver(alpha, { url: rig.url })).toContain('not permitted to access the internet');
+});
+
+it('reports a failed isolate to its client, and passes its log on', async () => {
+  expect(JSON.parse(await takeOver(alpha, 'crash'))).toMatchObject({
+    code: 503,
+    message: expect.stringContaining('cluster "alpha"'),
+  });
+  await takeOver(alpha, 'log');
+  await expect.poll(() => rig.logs.filter(({ message }) => message.includes('planted line'))).toHaveLength(1);
+});
+
+it("serves the controllers' calls in the isolate, and limits the CPU time of ordinary requests", async () => {
+  await rig.resetCounts();
+  await alpha.json('/api/v1/namespaces', { isolate: 0, body: named('fresh') });
+  await alpha.json('/api/v1/namespaces', { isolate: 0 });
+  const calls = (from: string) => rig.trace({ kind: 'isolate', from, to: `isolate:${alpha.uid}` });
+  expect((await calls('worker-0')).map(({ cpuMs }) => cpuMs)).toEqual([10_000, undefined]);
+  await expect
+    .poll(async () => (await alpha.fetch('/api/v1/namespaces/fresh/serviceaccounts/default')).status)
+    .toBe(200);
+  expect((await calls(alpha.uid)).length).toBeGreaterThan(0);
+});
+
+it('can be switched off and on, and without it the planted fault reaches every cluster', async () => {
+  const path = `${CORE}/secrets`;
+  const write = (name: string) => alpha.json(path, { body: named(name, { stringData: { key: name } }) });
+  await write('isolated');
+  await rig.redeploy({ bundle: bundles.shared });
+  await write('shared');
+  await headerOf(alpha, 'x-leaked', { 'x-plant': 'alpha' });
+  for (const other of [beta, rig]) expect(await headerOf(other, 'x-leaked')).toBe('alpha');
+  await rig.redeploy({ bundle: bundles.isolated });
+  const { items } = await alpha.json<{ items: { data: { key: string } }[] }>(path);
+  expect(items.map(({ data }) => atob(data.key))).toEqual(['isolated', 'shared']);
+});
