@@ -12,8 +12,8 @@ import { Work } from './work.ts';
 export const MAX_JSON_PATCH_OPERATIONS = 10_000;
 /** Bytes of JSON that the copy operations of one patch may add up to. */
 const MAX_COPIED_BYTES = MAX_BODY_BYTES;
-/** Enough for 10,000 insertions at the front of a list of 20,000 items. */
-const MAX_SHIFTED_ITEMS = 250_000_000;
+/** Enough for 10,000 insertions at the front of a list of 5,000 items. */
+const MAX_SHIFTED_ITEMS = 100_000_000;
 /** No stored object is deeper. */
 const MAX_POINTER_TOKENS = 10_001;
 

@@ -199,7 +199,7 @@ function binary(text: string): string {
 
 /** A float key is printed with the precision of a float32. */
 function keyText(value: Exclude<Scalar, null>, written: string): string {
-  if (typeof value !== 'number' || tagOf(written) !== 'float') return String(value);
+  if (typeof value !== 'number' || (Number.isInteger(value) && tagOf(written) !== 'float')) return String(value);
   const narrow = Math.fround(value);
   if (!Number.isFinite(narrow)) return nonFinite(narrow, '.inf', '-.inf', '.nan');
   // Six digits always survive a float32, except near zero.
