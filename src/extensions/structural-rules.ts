@@ -18,7 +18,7 @@ const PRESERVE = 'x-kubernetes-preserve-unknown-fields';
 export const schemaAt = (value: unknown): RawSchema | undefined => (isObject(value) ? (value as RawSchema) : undefined);
 export function propertiesOf(schema: Structural): [string, RawSchema][] {
   const entries = Object.entries(schema.properties ?? {}) as [string, RawSchema][];
-  spend(30 + entries.length * (entries.length > 100 ? 50 : 15));
+  spend(30 + entries.length * (entries.length > 100 ? 120 : 15));
   return entries;
 }
 
