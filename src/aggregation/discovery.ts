@@ -50,7 +50,9 @@ export function resourcesOf(list: readonly JsonObject[]): JsonObject[] {
     };
     const responseKind = text(entry.kind) === '' ? NO_KIND : kindOf(entry);
     const own = { subresource: rest.join('/'), responseKind, verbs: texts(entry.verbs) };
-    made.set(parent, { ...above, subresources: [...objects(above.subresources), own] });
+    above.subresources ??= [];
+    (above.subresources as JsonValue[]).push(own);
+    made.set(parent, above);
   }
   return [...made.values()];
 }

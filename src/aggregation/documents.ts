@@ -3,6 +3,7 @@ import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import type { Config } from '../config/index.ts';
 import { type Outbound, OutboundError } from '../outbound/index.ts';
+import { boundedText } from '../outbound/response-text.ts';
 import { ServiceError } from '../outbound/service.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { ExpiringCache } from '../util/cache.ts';
@@ -14,6 +15,7 @@ const FRESH_MS = 60_000;
 const FAILED_MS = 5_000;
 const TIMEOUT_MS = 5_000;
 const MAX_DOCUMENTS = 1000;
+const MAX_DOCUMENT_BYTES = 8 << 20;
 
 const DISCOVERY_FORM = (version: string) =>
   `application/json;g=apidiscovery.k8s.io;v=${version};as=APIGroupDiscoveryList`;
@@ -142,7 +144,8 @@ export class AggregatedDocuments {
       });
       const { status, headers } = answer;
       const told = { status, type: headers.get('content-type') ?? '', etag: headers.get('etag') ?? '' };
-      const text = await answer.text();
+      const text = await boundedText(answer, MAX_DOCUMENT_BYTES);
+      if (text === undefined) return undefined;
       return { ...told, value: status === 200 ? (JSON.parse(text) as JsonValue) : undefined };
     } catch (error) {
       const isTheirs = error instanceof OutboundError || error instanceof ServiceError || error instanceof SyntaxError;

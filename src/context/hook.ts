@@ -4,6 +4,7 @@ import { stringifyJson } from '../codec/json.ts';
 import { isSimulatedAddress } from '../meta/simulation.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';
 import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outbound/hook.ts';
+import { boundedText } from '../outbound/response-text.ts';
 import { resolveService, ServiceError, SimulatedServiceError, viaOf } from '../outbound/service.ts';
 import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
 import type { RequestContext } from './context.ts';
@@ -97,6 +98,9 @@ async function requestTo(
   }
 }
 
+/** Beyond twice the request, whose objects a conversion webhook sends back. */
+const MAX_RESPONSE_BYTES = 8 << 20;
+
 /** The body of an answer, which has as long as its head had. */
 async function bodyWithin(request: OutboundRequest, response: Response, timeout: number): Promise<string> {
   const late = 'unexpected error when reading response body. Please retry. Original error: context deadline exceeded';
@@ -105,7 +109,10 @@ async function bodyWithin(request: OutboundRequest, response: Response, timeout:
     timer = setTimeout(() => reject(new HookError(late, UNREACHABLE_CODE)), timeout);
   });
   try {
-    return await Promise.race([response.text(), limit]);
+    const maxBytes = MAX_RESPONSE_BYTES + 2 * (typeof request.body === 'string' ? request.body.length : 0);
+    const text = await Promise.race([boundedText(response, maxBytes), limit]);
+    if (text === undefined) throw new HookError(`the response is larger than ${maxBytes} bytes`, UNREACHABLE_CODE);
+    return text;
   } catch (error) {
     if (error instanceof HookError) throw error;
     throw new HookError(

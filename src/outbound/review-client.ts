@@ -1,6 +1,7 @@
 import { isObject, type JsonObject } from '../api/object.ts';
 import type { Connection } from './connection.ts';
 import { answerTo, HookError } from './hook.ts';
+import { boundedText } from './response-text.ts';
 import type { Outbound } from './types.ts';
 
 /** First pause between two tries, by how much each is longer, and how many tries there are (upstream's defaults). */
@@ -102,8 +103,8 @@ async function tryOnce(
     ...(identity && { identity }),
     timeoutMilliseconds,
   });
-  const text = await response.text();
-  if (text.length > LARGEST_BYTES) throw new Refusal('the webhook answers too much', false);
+  const text = await boundedText(response, LARGEST_BYTES);
+  if (text === undefined) throw new Refusal('the webhook answers too much', false);
   try {
     const { status } = answerTo(review, response, text);
     return isObject(status) ? status : {};

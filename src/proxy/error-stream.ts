@@ -2,6 +2,7 @@ import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { COMMAND_PROTOCOL } from '../outbound/egress-protocol.ts';
 import { OutboundError } from '../outbound/index.ts';
+import { textStart } from '../outbound/response-text.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { internalError, type StatusError } from '../status/status.ts';
 import { isWebSocket, type Location, upgradeAt } from './backend.ts';
@@ -9,6 +10,7 @@ import { isWebSocket, type Location, upgradeAt } from './backend.ts';
 /** The channel of exec and attach that tells how the command ended. */
 const ERROR_CHANNEL = 3;
 const NORMAL_CLOSURE = 1000;
+const MAX_REFUSAL = 4096;
 
 /** Whether a client opens streams of which one carries errors. */
 export const hasErrorStream = (request: ClientRequest): boolean =>
@@ -22,7 +24,8 @@ export async function passCommandOn(ctx: RequestContext, url: string, peer: Loca
   try {
     const answer = await upgradeAt(ctx, url, peer);
     if (answer.status === 101) return answer;
-    return failedStreams(internalError(`unable to upgrade connection: ${messageOf(await answer.text())}`));
+    const message = messageOf(await textStart(answer, MAX_REFUSAL));
+    return failedStreams(internalError(`unable to upgrade connection: ${message}`));
   } catch (error) {
     if (!(error instanceof OutboundError)) throw error;
     const { message } = new OutboundError({ method: 'POST', url }, error.reason);

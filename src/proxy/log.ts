@@ -5,6 +5,7 @@ import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';
 import { OutboundError, type OutboundRequest } from '../outbound/index.ts';
+import { textStart } from '../outbound/response-text.ts';
 import {
   badRequest,
   causes,
@@ -108,7 +109,7 @@ const MAX_REFUSAL = 2048;
 
 /** What a kubelet's refusal is to the client. */
 async function refusal(answer: Response, name: string) {
-  const body = (await answer.text()).slice(0, MAX_REFUSAL);
+  const body = await textStart(answer, MAX_REFUSAL);
   if (answer.status === 500) return internalError(body);
   if (answer.status === 400) return badRequest(body);
   return serverResponse(answer.status, { group: '', name: 'pods/log' }, name, body);

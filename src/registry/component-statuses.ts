@@ -2,6 +2,7 @@ import type { JsonObject, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import type { RequestContext } from '../context/context.ts';
 import { unreachable } from '../outbound/index.ts';
+import { textStart } from '../outbound/response-text.ts';
 import { holds } from '../protocol/selector-match.ts';
 import { parseListOptions } from '../request/list-options.ts';
 import { notFound } from '../status/status.ts';
@@ -18,8 +19,8 @@ const probeOf =
   async ({ outbound = unreachable }) => {
     const url = `https://127.0.0.1:${port}/healthz`;
     const response = await outbound({ method: 'GET', url, insecure: true, timeoutMilliseconds: TIMEOUT_MS });
-    const body = await response.text();
-    if (response.ok) return { healthy: true, message: body.slice(0, MAX_MESSAGE) };
+    const body = await textStart(response, MAX_MESSAGE);
+    if (response.ok) return { healthy: true, message: body };
     return { healthy: false, message: `HTTP probe failed with statuscode: ${response.status}` };
   };
 

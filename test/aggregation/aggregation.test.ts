@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../src/api/object.ts';
 import { type Outbound, OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
 import { testApp } from '../support/app.ts';
+import { endlessResponse } from '../support/endless.ts';
 
 const API_SERVICES = '/apis/apiregistration.k8s.io/v1/apiservices';
 const GROUP = 'flowers.example.com';
@@ -46,6 +47,15 @@ async function garden(answer: (request: OutboundRequest) => Response | Promise<R
 }
 
 const rose = () => Response.json({ kind: 'Flower' }, { headers: { 'x-of': 'garden' } });
+
+test('an endless discovery document is cancelled, and its group is stale', async () => {
+  const { response, cancelled } = endlessResponse();
+  const { call } = await garden(() => response);
+  const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
+  const { body } = await call('GET', '/apis', undefined, { accept });
+  expect(body.items).toContainEqual(expect.objectContaining({ versions: [{ version: 'v1', freshness: 'Stale' }] }));
+  expect(cancelled()).toBe(true);
+});
 
 describe('requests for a group version of another server', () => {
   test('go to its endpoint, verified by the bundle, with the identity of this server and the name of the user', async () => {

@@ -4,6 +4,7 @@ import { BRIDGED_HEADER, type BridgedRequest } from '../../src/outbound/egress-p
 import { type Outbound, OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
 import { WRAPPED_METHOD_HEADER, WRAPPED_UPGRADE_HEADER } from '../../src/request/wrapped-upgrade.ts';
 import { type TestApp, testApp } from '../support/app.ts';
+import { endlessResponse } from '../support/endless.ts';
 
 const ns = '/api/v1/namespaces/default';
 const core = (kind: string, name: string, rest: JsonObject = {}) => ({
@@ -158,6 +159,12 @@ describe('logs and streams', () => {
     const message = 'error dialing backend: dial tcp 10.1.0.1:10250: connect: connection refused';
     expect([answer.status, answer.body.message]).toEqual([500, message]);
   });
+});
+
+test("only the start of a kubelet's refusal is read", async () => {
+  const { response, cancelled } = endlessResponse({ status: 400 });
+  const { call } = await cluster(() => response);
+  expect([(await call('GET', `${ns}/pods/p/log`)).body.message.length, cancelled()]).toEqual([2048, true]);
 });
 
 describe('cookies', () => {

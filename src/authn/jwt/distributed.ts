@@ -1,8 +1,10 @@
 import { isObject, type JsonObject } from '../../api/object.ts';
 import type { Outbound } from '../../outbound/index.ts';
+import { boundedText } from '../../outbound/response-text.ts';
 import { TokenFault } from '../token.ts';
 import { decodedPart } from './decoded.ts';
 
+const MAX_TOKEN_BYTES = 1 << 20;
 const TIMEOUT_MILLISECONDS = 30_000;
 
 const fault = (why: string) => new TokenFault(`oidc: could not expand distributed claims: ${why}`);
@@ -38,7 +40,7 @@ export async function expandDistributed(
       throw fault(`the endpoint of ${claim} does not answer`);
     });
   if (!answer.ok) throw fault(`error while getting distributed claim JWT: ${answer.status}`);
-  const jwt = await answer.text();
+  const jwt = (await boundedText(answer, MAX_TOKEN_BYTES)) ?? '';
   const issuer = decodedPart(jwt, 1)?.iss;
   if (typeof issuer !== 'string') throw fault(`the endpoint of ${claim} answers no token`);
   const distributed = await verify(jwt, issuer);
