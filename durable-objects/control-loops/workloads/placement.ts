@@ -3,7 +3,7 @@ import { at, mapOf, objects, text, texts } from '../../../src/api/fields.ts';
 import { matchesLabelSelector } from '../../../src/api/label-selector.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../src/api/object.ts';
 
-const INTEGER = /^[-+]?\d+$/;
+const INTEGER = /^[-+]?\d{1,63}$/;
 
 function meets(requirement: JsonObject, labels: Readonly<Record<string, string>>): boolean {
   const { key, operator, values } = requirement;
