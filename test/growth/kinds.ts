@@ -93,6 +93,7 @@ export function readKinds(corpus: readonly Sample[], facts: Facts, places: Place
   for (const kind of kinds) {
     const collection = kind.collection.slice(CLUSTER.length);
     const created: Json[] = [];
+    for (const seed of own[kind.id] ?? []) places.learn(kind.id, kind.schema, seed, true);
     for (const { method, path, body, accepted } of corpus) {
       if (body === undefined || !`${path}/`.startsWith(`${collection}/`)) continue;
       const subresource = kind.subresources[path.slice(collection.length).split('/')[2] ?? ''];
@@ -100,7 +101,7 @@ export function readKinds(corpus: readonly Sample[], facts: Facts, places: Place
       places.learn(kind.id, kind.schema, body, accepted);
       if (accepted && method === 'POST' && path === collection) created.push(body);
     }
-    for (const seed of own[kind.id] ?? []) places.learn(kind.id, kind.schema, seed, true);
+
     const bySize = created
       .map((body) => seedOf(kind, body))
       .sort((a, b) => JSON.stringify(a).length - JSON.stringify(b).length);

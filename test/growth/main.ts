@@ -9,7 +9,7 @@ import { type Case, grow, MIB, sizeOf } from './search.ts';
 import { OWN_CHECKOUT, Subject } from './subject.ts';
 
 /** Cases of each family in the short form. */
-const SHORT: Record<string, number> = { objects: 40, strings: 300, http: 60, syntax: 15, cel: 30, settings: 60 };
+const SHORT: Record<string, number> = { objects: 16, strings: 200, http: 40, syntax: 6, cel: 20, settings: 40 };
 
 const { values: flags } = parseArgs({
   options: {

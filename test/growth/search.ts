@@ -124,15 +124,15 @@ class Suspect {
     return kind && this.#finding('CPU', kind, shown, before, least, hotSpot);
   }
 
-  async memory(): Promise<Finding | undefined> {
+  async memory(hasty: boolean): Promise<Finding | undefined> {
     const estimate = this.#rung.costs[this.#index]!.bytes;
     // Screening counts garbage, so it can only clear a step.
     const screened = Math.max(this.#below?.costs[this.#index]?.bytes ?? Infinity, MIB / 4);
     if (judge(estimate, screened, this.#growth, MEMORY_LIMIT, MEMORY_FLOOR) === undefined) return undefined;
-    const live = async (rung: Rung): Promise<number> => (await this.#repeat(rung, 'memory', 10)).bytes;
+    const live = async (rung: Rung): Promise<number> => (await this.#repeat(rung, 'memory', 40)).bytes;
     const first = await live(this.#rung);
     if (judge(first, screened, this.#growth, MEMORY_LIMIT, MEMORY_FLOOR) === undefined) return undefined;
-    const least = Math.min(first, await live(this.#rung));
+    const least = hasty ? first : Math.min(first, await live(this.#rung));
     const kind = judge(least, screened, this.#growth, MEMORY_LIMIT, MEMORY_FLOOR);
     if (kind === undefined) return undefined;
     const { hotSpot } = await this.#repeat(this.#rung, 'profile', 1);
@@ -177,6 +177,7 @@ function isFlat({ steps, costs }: Rung, below: Rung | undefined): boolean {
 
 /** Returns the findings of the first step that has any. */
 export async function grow(subject: Subject, grown: Case, options: Options = {}): Promise<Finding[]> {
+  const { hasty = false } = options;
   let below: Rung | undefined;
   for (const n of ladder(grown, options.maxBytes)) {
     const steps = grown.steps(n);
@@ -185,9 +186,9 @@ export async function grow(subject: Subject, grown: Case, options: Options = {})
     options.onTrial?.(n, steps, rung.costs);
     for (const index of rung.costs.keys()) {
       const suspect = new Suspect(subject, rung, grown.isProgram ? undefined : below, index);
-      const findings = [await suspect.cpu(options.hasty ?? false), await suspect.memory()].filter(
-        (one) => one !== undefined,
-      );
+      const cpu = await suspect.cpu(hasty);
+      const memory = hasty && cpu ? undefined : await suspect.memory(hasty);
+      const findings = [cpu, memory].filter((finding) => finding !== undefined);
       if (findings.length > 0) return findings;
     }
     if (grown.screened && isFlat(rung, below)) break;

@@ -1,4 +1,4 @@
-/** Valid inputs of the kinds that the transcripts lack. They name no fault: the search derives what to grow from them. */
+/** Valid inputs of the kinds and forms that the transcripts lack. They name no fault: the search derives what to grow from them. */
 import type { Schema } from '../../src/api/schema.ts';
 import type { Json } from './corpus.ts';
 import { TOKEN_FILE } from './protocol.ts';
@@ -187,6 +187,16 @@ export const SETTINGS_SEEDS: Json[] = [
 export const OBJECT_SEEDS: Record<string, Json[]> = {
   'admissionregistration.k8s.io/v1 ValidatingAdmissionPolicyBinding': [
     { spec: { policyName: 'a', validationActions: ['Deny'] } },
+  ],
+  'batch/v1 CronJob': [
+    {
+      spec: {
+        schedule: '@every 1h30m',
+        jobTemplate: {
+          spec: { template: { spec: { restartPolicy: 'Never', containers: [{ name: 'a', image: 'a' }] } } },
+        },
+      },
+    },
   ],
   'storage.k8s.io/v1 VolumeAttributesClass': [{ driverName: 'a.io', parameters: { a: 'b' } }],
 };

@@ -28,6 +28,8 @@ const FAULTS: [name: string, place: RegExp, resource: Finding['resource'], sourc
 
 async function firstMatch(subject: Subject, cases: Case[], resource: string, source: string): Promise<boolean> {
   for (const grown of cases) {
+    const [suspect] = await grow(subject, grown, { hasty: true });
+    if (suspect === undefined || (resource === 'CPU' && !suspect.detail.includes(source))) continue;
     const findings = await grow(subject, grown);
     const found = findings.find((finding) => finding.resource === resource && finding.detail.includes(source));
     if (found === undefined) continue;

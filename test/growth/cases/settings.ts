@@ -1,13 +1,14 @@
 /** Cases for a cluster's settings, and for the parts of a snapshot file around its objects. */
 import type { Json } from '../corpus.ts';
 import { fill, type Places, pathText, schemaOf } from '../places.ts';
-import { SYSTEM, CLUSTER, type Step } from '../protocol.ts';
+import { CLUSTER, type Step, SYSTEM } from '../protocol.ts';
 import { asUser, CREATE_POD, write } from '../routes.ts';
 import { BODY_LIMIT, type Case, MIB } from '../search.ts';
 import { SETTINGS_SEEDS } from '../seeds.ts';
 
 const CLUSTERS = 'tenancy.gunwale.dev/v1/clusters';
-const CLUSTER_HEAD = '{"apiVersion":"tenancy.gunwale.dev/v1","kind":"Cluster","metadata":{"name":"a"},"spec":{"settings":';
+const CLUSTER_HEAD =
+  '{"apiVersion":"tenancy.gunwale.dev/v1","kind":"Cluster","metadata":{"name":"a"},"spec":{"settings":';
 
 function* casesOf(
   name: string,
@@ -36,10 +37,16 @@ function* casesOf(
 }
 
 export function settingsCases(defaults: Json, places: Places): Iterable<Case> {
-  const seeds = [...SETTINGS_SEEDS, ...Object.entries(defaults).map(([name, value]) => ({ [name]: value }))];
+  // One section at a time, because a default that the schema transformed is not valid input.
+  const sections = Object.entries(defaults).flatMap(([name, value]): Json[] =>
+    name === 'admission'
+      ? Object.entries(value as Json).map(([plugin, own]) => ({ [name]: { [plugin]: own } }))
+      : [{ [name]: value }],
+  );
+  const seeds = [...SETTINGS_SEEDS, ...sections];
   return casesOf('settings', seeds, places, MIB, (body) => [
     write('create a Cluster', 'POST', `${SYSTEM}/apis/${CLUSTERS}?dryRun=All`, `${CLUSTER_HEAD}${body}}}`),
- { name: 'store', action: 'settings', body },
+    { name: 'store', action: 'settings', body },
     asUser(CREATE_POD),
     { name: 'unknown token', path: `${CLUSTER}/api`, headers: { authorization: 'Bearer a.b.c' } },
   ]);
