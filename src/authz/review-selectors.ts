@@ -1,6 +1,7 @@
 import { list, text } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
+import { limitingCauses } from '../status/cause-limit.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 
 function valuesFaults(operator: string, values: JsonValue[], path: string): StatusCause[] {
@@ -56,8 +57,8 @@ function faultsOf(
 
 /** Faults of the field and label selectors of resource attributes; operators that are unknown are none. */
 export function selectorFaults(attributes: JsonObject, path: string): StatusCause[] {
-  return [
+  return limitingCauses(() => [
     ...faultsOf(attributes.fieldSelector, `${path}.fieldSelector`, fieldFaults),
     ...faultsOf(attributes.labelSelector, `${path}.labelSelector`, labelFaults),
-  ];
+  ]);
 }

@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { shardsFault } from '../keyspace/shards.ts';
 import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../protocol/replica-settings.ts';
+import { bounded } from '../util/work-meter.ts';
 import { settingsFault, settingsSchema } from './admission/configuration.ts';
 import { choiceFault } from './admission/order.ts';
 import { auditLogSchema } from './audit/backend.ts';
@@ -127,9 +128,16 @@ const schema = v.pipe(
     const { jwt, anonymous } = authentication;
     const issuers = new Set(jwt.map(({ issuer }) => issuer.url));
     const ownIssuer = issuersOf(dataset.value).find((own) => issuers.has(own));
-    for (const fault of authenticationFaults(jwt, anonymous, ownIssuer ?? dataset.value.serviceAccountIssuer))
-      addIssue({ message: `authentication.${fault}` });
-    for (const fault of authorizationFaults(authorization.authorizers)) addIssue({ message: `authorization.${fault}` });
+    const issuer = ownIssuer ?? dataset.value.serviceAccountIssuer;
+    // One work meter for all expressions, which also bounds their compiled size.
+    const faults = bounded(
+      () => [
+        ...authenticationFaults(jwt, anonymous, issuer).map((fault) => `authentication.${fault}`),
+        ...authorizationFaults(authorization.authorizers).map((fault) => `authorization.${fault}`),
+      ],
+      ({ message }) => [`the expressions of authentication and authorization: ${message}`],
+    );
+    for (const message of faults) addIssue({ message });
   }),
   v.check(
     (config) => !config.priorityAndFairness || config.maxRequestsInflight + config.maxMutatingRequestsInflight > 0,

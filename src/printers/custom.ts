@@ -1,5 +1,6 @@
 import { isObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { CustomResource } from '../api/resource.ts';
+import { treeSize } from '../meta/tree-size.ts';
 import { isNumeric, numberText, toInt64 } from '../util/go-numbers.ts';
 import { ownValue } from '../util/own.ts';
 import { ageColumn, type Column, nameColumn } from './columns.ts';
@@ -15,6 +16,44 @@ export interface CustomTable {
   print: Printer;
 }
 
+const MAX_COLUMNS = 256;
+/** A row may visit this many values, plus {@link PASSES} times its object. Further cells are empty. */
+const BASE_VISITS = 2048;
+const PASSES = 16;
+const CHARACTERS_PER_VISIT = 4;
+
+class RowSpent extends Error {}
+
+/** Keeps the cost of a row in proportion to its object, whatever the paths. */
+class Row {
+  readonly object: KubeObject;
+  #left = BASE_VISITS;
+  #isMeasured = false;
+
+  constructor(object: KubeObject) {
+    this.object = object;
+  }
+
+  get isSpent(): boolean {
+    if (this.#left < 0 && !this.#isMeasured) {
+      const { values, bytes } = treeSize(this.object);
+      this.#left += PASSES * values + bytes;
+      this.#isMeasured = true;
+    }
+    return this.#left < 0;
+  }
+
+  readonly visit = (count: number): void => {
+    this.#left -= count;
+    if (this.isSpent) throw new RowSpent();
+  };
+
+  counted(text: string): string {
+    this.#left -= text.length / CHARACTERS_PER_VISIT;
+    return text;
+  }
+}
+
 const defaultColumns: PrinterColumn[] = [
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp', description: ageColumn.description },
 ];
@@ -25,8 +64,8 @@ const defaultColumns: PrinterColumn[] = [
  */
 export function customTable(printerColumns: readonly PrinterColumn[]): CustomTable {
   const columns: Column[] = [nameColumn];
-  const cells: ((object: KubeObject, now: number) => JsonValue)[] = [];
-  for (const column of printerColumns.length === 0 ? defaultColumns : printerColumns) {
+  const cells: ((row: Row, now: number) => JsonValue)[] = [];
+  for (const column of printerColumns.length === 0 ? defaultColumns : printerColumns.slice(0, MAX_COLUMNS)) {
     const path = parsed(column.jsonPath);
     if (path === undefined) break;
     columns.push({
@@ -36,9 +75,13 @@ export function customTable(printerColumns: readonly PrinterColumn[]): CustomTab
       description: column.description || `Custom resource definition column (in JSONPath format): ${column.jsonPath}`,
       priority: column.priority ?? 0,
     });
-    cells.push((object, now) => cell(column.type, path, object, now));
+    cells.push((row, now) => cell(column.type, path, row, now));
   }
-  return { columns, print: (object, now) => [nameOf(object), ...cells.map((print) => print(object, now))] };
+  const print: Printer = (object, now) => {
+    const row = new Row(object);
+    return [nameOf(object), ...cells.map((cellOf) => cellOf(row, now))];
+  };
+  return { columns, print };
 }
 
 /** The table of a custom resource's Scale, by which of the two replica paths it has. */
@@ -64,16 +107,18 @@ function parsed(jsonPath: string): Path | undefined {
 }
 
 /** The first value that the path reaches, if it is of the column's type; null otherwise. */
-function cell(type: string, path: Path, object: KubeObject, now: number): JsonValue {
+function cell(type: string, path: Path, row: Row, now: number): JsonValue {
+  if (row.isSpent) return null;
   let value: JsonValue | undefined;
   try {
-    value = path(object)[0];
+    value = path(row.object, row.visit)[0];
   } catch (error) {
-    if (error instanceof PathError) return null;
+    if (error instanceof PathError || error instanceof RowSpent) return null;
     throw error;
   }
   if (value === undefined) return null;
-  if (type === 'string') return asText(value);
+  if (type === 'string') return row.counted(asText(value));
+  if (typeof value === 'string') row.counted(value);
   return value === null ? null : (ownValue(conversions, type)?.(value, now) ?? null);
 }
 

@@ -6,7 +6,15 @@ import { isNumeric } from '../util/go-numbers.ts';
 type Step = (values: JsonValue[]) => JsonValue[];
 
 /** A compiled path; answers every value that it reaches. Throws {@link PathError} where the data has another shape. */
-export type Path = (data: JsonValue) => JsonValue[];
+export type Path = (data: JsonValue, visit?: Visit) => JsonValue[];
+
+/** Is told how many values a step visits, and may throw to stop: unions and descents multiply them. */
+export type Visit = (count: number) => void;
+
+const MAX_LENGTH = 4096;
+
+/** That of the path that is running. */
+let visit: Visit | undefined;
 
 /** A path that cannot be parsed, or data that a path cannot be followed in. */
 export class PathError extends Error {}
@@ -16,11 +24,25 @@ export class PathError extends Error {}
  * dots, `['key']`, indexes, slices, `*`, `..`, unions and filters). Throws {@link PathError} if it cannot be parsed.
  */
 export function compilePath(source: string): Path {
+  if (source.length > MAX_LENGTH) throw new PathError('too long');
   const steps = parse(source);
-  return (data) => run(steps, [data]);
+  return (data, onVisit) => {
+    visit = onVisit;
+    try {
+      return run(steps, [data]);
+    } finally {
+      visit = undefined;
+    }
+  };
 }
 
-const run = (steps: Step[], values: JsonValue[]) => steps.reduce((reached, step) => step(reached), values);
+function visited(values: JsonValue[]): JsonValue[] {
+  visit?.(values.length + 1);
+  return values;
+}
+
+const run = (steps: Step[], values: JsonValue[]) =>
+  steps.reduce((reached, step) => step(visited(reached)), visited(values));
 
 const terminators = new Set([' ', '\t', '\r', '\n', '.', ',', '[', ']', '$', '@', '{', '}']);
 
@@ -75,13 +97,19 @@ function parseBrackets(rest: string): [Step, number] {
   if (end < 0) throw new PathError('unterminated brackets');
   const parts = rest.slice(1, end).split(',');
   const steps = parts.map((part) => parseSubscript(parts.length > 1 ? part.trim() : part));
-  return [steps.length === 1 ? steps[0]! : (values) => steps.flatMap((step) => step(values)), end + 1];
+  return [steps.length === 1 ? steps[0]! : (values) => steps.flatMap((step) => step(visited(values))), end + 1];
 }
 
 function parseSubscript(text: string): Step {
   if (text === '*') return slice(0, undefined, 1);
   const key = /^'([^']*)'$/.exec(text)?.[1];
-  if (key !== undefined) return (values) => run(parse(`.${key}`), values);
+  if (key !== undefined) {
+    let steps: Step[] | undefined;
+    return (values) => {
+      steps ??= parse(`.${key}`);
+      return run(steps, values);
+    };
+  }
   const match = /^(-?\d*)(:-?\d*)?(:\d*)?$/.exec(text);
   if (match === null || text === '') throw new PathError(`invalid subscript ${text}`);
   const [, first = '', second, third = ''] = match;
@@ -130,15 +158,18 @@ const field =
     });
 
 const children = (v: JsonValue): JsonValue[] =>
-  Array.isArray(v) ? v : isObject(v) ? Object.values(v).filter((c) => c !== undefined) : [];
+  visited(Array.isArray(v) ? v : isObject(v) ? Object.values(v).filter((c) => c !== undefined) : []);
 
 const everything: Step = (values) => values.flatMap(children);
 
-const descend: Step = (values) =>
-  values.flatMap((v) => {
-    const inner = children(v);
-    return inner.length === 0 ? [] : [v, ...descend(inner)];
-  });
+function descend(values: JsonValue[], found: JsonValue[] = []): JsonValue[] {
+  for (const value of values) {
+    const inner = children(value);
+    if (inner.length > 0) found.push(value);
+    descend(inner, found);
+  }
+  return found;
+}
 
 /** Elements from `start` up to `end`, negative ones counted from the back. Out of bounds is an error, as upstream. */
 function slice(start: number, end: number | undefined, step: number): Step {
@@ -151,7 +182,7 @@ function slice(start: number, end: number | undefined, step: number): Step {
       const to = end === undefined ? v.length : end < 0 ? end + v.length : end;
       if (from === to) return [];
       if (from < 0 || from >= v.length || to > v.length || to < from) throw new PathError('out of bounds');
-      return v.slice(from, to).filter((_, i) => i % step === 0);
+      return visited(v.slice(from, to)).filter((_, i) => i % step === 0);
     });
 }
 

@@ -137,10 +137,19 @@ function comparison(key: string, op: 'gt' | 'lt', text: string): Requirement {
  * hold. Throws 400 with upstream's wording.
  */
 export function parseLabelSelector(text: string): Requirement[] {
+  requireShort(text);
   return new LabelSelectorParser(text).parse();
 }
 
+/** Longer than any URL. Access reviews carry selectors in their body. */
+const MAX_LENGTH = 256 << 10;
+
+function requireShort({ length }: string): void {
+  if (length > MAX_LENGTH) throw badRequest(`a selector may have at most ${MAX_LENGTH} characters`);
+}
+
 function splitTerms(text: string): string[] {
+  requireShort(text);
   const out: string[] = [];
   let start = 0;
   for (let i = 0; i < text.length; i++) {

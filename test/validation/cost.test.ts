@@ -1,10 +1,12 @@
 // What a request may cost in errors, warnings and added fields. `npm run test:growth` measures the time.
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { covers, mergeTolerations } from '../../src/admission/tolerations.ts';
 import { deepEqual, type JsonObject } from '../../src/api/object.ts';
 import { unifiedDiff } from '../../src/meta/unified-diff.ts';
 import { podWarnings } from '../../src/registry/warnings/pods.ts';
+import { parseLabelSelector } from '../../src/request/selectors.ts';
 import { MAX_CAUSES } from '../../src/status/cause-limit.ts';
 import { testApp } from '../support/app.ts';
 
@@ -64,6 +66,11 @@ describe('errors', () => {
     const [before, after] = ['a', 'b'].map((mark) => times(20_000, (i) => (i % 2 ? mark : i)).join('\n'));
     expect(unifiedDiff(before!, after!).split('\n').length).toBeLessThan(6_000);
   });
+});
+
+it('a selector in a review has a limited length', () => {
+  expect(parseLabelSelector('a,'.repeat(30_000).concat('a'))).toHaveLength(30_001);
+  expect(() => parseLabelSelector('a,'.repeat(200_000).concat('a'))).toThrow('at most 262144 characters');
 });
 
 it('warnings do not list every pair of equal ports', () => {

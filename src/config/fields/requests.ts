@@ -44,7 +44,7 @@ export const requestFields = {
   /** 0: only the client's `timeout` applies. */
   requestTimeoutMilliseconds: v.optional(nonNegative, 0),
   corsAllowedOrigins: v.optional(
-    v.pipe(v.array(checkedText(originPatternError)), v.maxLength(MAX_ORIGIN_PATTERNS)),
+    v.pipe(v.array(v.string()), v.maxLength(MAX_ORIGIN_PATTERNS), v.array(checkedText(originPatternError))),
     [],
   ),
   hstsDirectives: v.optional(v.array(checkedText(hstsDirectiveError)), []),

@@ -81,7 +81,7 @@ export function lineOf({ key, value, meta }: PlainRecord): Buffer {
 export function entryOf(bytes: Buffer): Entry {
   const text = bytes.toString();
   const tree = parseTree(text) as JsonObject;
-  const parsed = v.safeParse(lineSchema, tree);
+  const parsed = v.safeParse(lineSchema, tree, { abortEarly: true });
   if (!parsed.success) throw new SnapshotError(`${v.getDotPath(parsed.issues[0])} is missing or invalid`);
   const line = parsed.output;
   const object = tree.object as KubeObject;
