@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { int } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { formatTime } from '../../src/api/time.ts';
+import { trimRight } from '../../src/util/go-strings.ts';
 import { type Cluster, core } from './cluster.ts';
 import { ApiError, isConflict, pathOf } from './connection.ts';
 import type { Again } from './outcome.ts';
@@ -57,7 +58,7 @@ async function record(
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
   const namespace = metadata.namespace || 'default';
-  const prefix = /^[a-z0-9.-]+$/.test(name) ? name.slice(0, MAX_PREFIX).replace(/[.-]+$/, '') : 'event';
+  const prefix = /^[a-z0-9.-]+$/.test(name) ? trimRight(name.slice(0, MAX_PREFIX), '.-') : 'event';
   const own = `${prefix}.${createHash('sha256')
     .update(`${uid} ${reason} ${withoutGeneratedNames(message)}`)
     .digest('hex')

@@ -1,7 +1,9 @@
 /** Pods as the controllers of workloads see, create and delete them. */
 import { at, condition, int, mapOf, objects, text } from '../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../src/api/object.ts';
+import { stringifyJson } from '../../../src/codec/json.ts';
 import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../src/resources/controlled.ts';
+import { ownValue } from '../../../src/util/own.ts';
 import { type Cluster, core } from '../cluster.ts';
 import { ApiError, pathOf } from '../connection.ts';
 import { type EventText, inform } from '../events.ts';
@@ -11,11 +13,19 @@ import { isNamespaceTerminating } from './rejection.ts';
 export const pods = core('pods');
 /** Pods created or deleted in one run. Their writes wake the controller for the rest. */
 export const BURST = 500;
+/** Of the pods that one run prepares and sends. */
+const BURST_BYTES = 8 << 20;
+/** A run holds a summary of each of its workload's pods, in memory that other clusters share. */
+const MAX_PODS = 10_000;
 const PARALLEL = 32;
 /** Like client-go's event filter: a large scale-up does not double its writes. */
 export const EVENTS_PER_RUN = 10;
 const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost';
 const PHASE_ORDER: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 };
+
+/** How many pods one run creates: fewer than {@link BURST} from a large template. */
+export const burstOf = ({ spec }: KubeObject): number =>
+  Math.min(BURST, Math.ceil(BURST_BYTES / stringifyJson(spec ?? {}).length));
 
 /** A pod without its bulk. The functions here and in `controlled.ts` take it like a whole pod. */
 export function slimPod(pod: KubeObject): KubeObject {
@@ -61,7 +71,7 @@ export function inDeletionOrder(all: readonly KubeObject[], now: number): KubeOb
   const magnitude = (since: number): number => Math.floor(Math.log2(Math.max(1, now - since || 0) * 1e6));
   const keyOf = (pod: KubeObject): number[] => [
     Number(nodeNameOf(pod) !== ''),
-    PHASE_ORDER[phaseOf(pod)] ?? 0,
+    ownValue(PHASE_ORDER, phaseOf(pod)) ?? 0,
     Number(isReady(pod)),
     Number(pod.metadata.annotations?.[DELETION_COST]) || 0,
     -perNode.get(nodeNameOf(pod))!.length,
@@ -92,6 +102,14 @@ export function podFromTemplate(owner: KubeObject, template = mapOf(at(owner, 's
 export interface Failure extends EventText {
   /** The API's own message. */
   cause: string;
+}
+
+/** Refuses further pods to a workload that has so many, unless the cluster's controllers have no limit. */
+export function tooManyPods({ connection }: Cluster, component: string, existing: number): Failure | undefined {
+  if (existing < MAX_PODS || (connection.config.limits?.controllerWritesPerHour ?? Infinity) === Infinity)
+    return undefined;
+  const cause = `the built-in controllers create no more pods for a workload that has ${MAX_PODS}`;
+  return { component, reason: 'FailedCreate', message: `Error creating: ${cause}`, cause };
 }
 
 /** Writes in batches that double, so that a template that is always rejected costs one request. */

@@ -13,7 +13,7 @@ import { againIn } from '../outcome.ts';
 import { apps, claim } from './adoption.ts';
 import {
   availableAt,
-  BURST,
+  burstOf,
   createPods,
   deletePods,
   type Failure,
@@ -23,21 +23,24 @@ import {
   podFromTemplate,
   pods,
   slimPod,
+  tooManyPods,
   untilAvailable,
 } from './pods.ts';
 
 const FAILURE = 'ReplicaFailure';
 
-function scale(
+async function scale(
   cluster: Cluster,
   set: KubeObject,
   component: string,
   active: readonly KubeObject[],
+  owned: number,
 ): Promise<Failure | undefined> {
   const missing = int(at(set, 'spec', 'replicas')) - active.length;
-  if (missing >= 0)
-    return createPods(cluster, set, component, Array(Math.min(missing, BURST)).fill(podFromTemplate(set)));
-  return deletePods(cluster, set, component, inDeletionOrder(active, cluster.now).slice(0, -missing));
+  if (missing === 0) return undefined;
+  if (missing < 0) return deletePods(cluster, set, component, inDeletionOrder(active, cluster.now).slice(0, -missing));
+  const wanted = Array(Math.min(missing, burstOf(set))).fill(podFromTemplate(set));
+  return tooManyPods(cluster, component, owned) ?? createPods(cluster, set, component, wanted);
 }
 
 function conditionsOf(set: KubeObject, failure: Failure | undefined, now: Date): JsonObject[] {
@@ -60,7 +63,7 @@ const replicating =
     if (set === undefined) return 'done';
     const owned = await claim(cluster, set, { resource: pods, summarize: slimPod });
     const active = owned.filter(isActive);
-    const failure = isDeleting(set) ? undefined : await scale(cluster, set, component, active);
+    const failure = isDeleting(set) ? undefined : await scale(cluster, set, component, active, owned.length);
     const minReadySeconds = int(at(set, 'spec', 'minReadySeconds'));
     const matchLabels = mapOf(at(set, 'spec', 'template', 'metadata', 'labels'));
     const countsTerminating =

@@ -1,12 +1,12 @@
 /** Hands over to a real kube-controller-manager or kube-scheduler while it holds its lease, and takes over again. */
 import { builtinRow } from '../../../src/admission/lookup.ts';
+import type { Config } from '../../../src/config/index.ts';
 import { servedApis } from '../../../src/config/served-apis.ts';
 import { parseControllerWork } from '../../../src/protocol/controller-work.ts';
 import { groupKindOf } from '../../../src/resources/change.ts';
 import { wakesWorkloads, workloadWork } from '../../../src/resources/workload-triggers/index.ts';
 import { heldUntil, type LeaderLease } from '../../../src/resources/workload-triggers/leases.ts';
 import type { Cluster } from '../cluster.ts';
-import type { LoopConnection } from '../connection.ts';
 import { Resources } from '../locate.ts';
 import type { Outcome } from '../outcome.ts';
 
@@ -14,14 +14,14 @@ const leases = builtinRow('coordination.k8s.io/v1', 'leases');
 /** A free lease is not read again for this long. A real process takes longer than that to fill its caches. */
 const FREE_MS = 1_000;
 
-const freeUntil = new WeakMap<LoopConnection, Map<string, number>>();
+const freeUntil = new WeakMap<Config, Map<string, number>>();
 
 const remaining = async (cluster: Cluster, lease: string): Promise<number> =>
   heldUntil(await cluster.get(leases, 'kube-system', lease)) - cluster.now;
 
 export async function isHeld(cluster: Cluster, lease: LeaderLease): Promise<boolean> {
-  const known = freeUntil.get(cluster.connection) ?? new Map<string, number>();
-  freeUntil.set(cluster.connection, known);
+  const known = freeUntil.get(cluster.connection.config) ?? new Map<string, number>();
+  freeUntil.set(cluster.connection.config, known);
   if (cluster.now < (known.get(lease) ?? 0)) return false;
   if ((await remaining(cluster, lease)) > 0) return true;
   known.set(lease, cluster.now + FREE_MS);
@@ -30,7 +30,7 @@ export async function isHeld(cluster: Cluster, lease: LeaderLease): Promise<bool
 
 /** Work is dropped while a lease is held, so its end is followed by a look at every object. */
 export async function awaitLease(cluster: Cluster, lease: string): Promise<Outcome> {
-  freeUntil.delete(cluster.connection);
+  freeUntil.delete(cluster.connection.config);
   const again = await remaining(cluster, lease);
   if (again > 0) return { again };
   await catchUpWorkloads(cluster, false);

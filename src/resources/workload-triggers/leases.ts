@@ -16,6 +16,12 @@ export function heldUntil(lease: KubeObject | undefined): number {
   return renewedAt(lease) + int(at(lease, 'spec', 'leaseDurationSeconds')) * 1000;
 }
 
+/** A running process renews its lease within seconds, whatever its duration. */
+const RENEWAL_MS = 120_000;
+
+export const isRenewed = (lease: KubeObject | undefined, now: number): boolean =>
+  lease !== undefined && heldUntil(lease) > now && Math.abs(now - renewedAt(lease)) < RENEWAL_MS;
+
 export const leaseTriggers: Triggers = {
   'coordination.k8s.io/Lease': (change) => {
     const { object, old } = change;

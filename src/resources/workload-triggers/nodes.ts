@@ -6,7 +6,7 @@ import { controllerWork as work } from '../../protocol/controller-work.ts';
 import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf, noExecuteTaints, noExecuteTerm, readinessOf } from '../controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../node-conditions.ts';
-import { heldUntil } from './leases.ts';
+import { isRenewed } from './leases.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 
 /** Whether an update changed what `view` shows of the object. */
@@ -100,7 +100,7 @@ function pod(change: WorkloadChange): Triggered {
 function lease(change: WorkloadChange): Triggered {
   const { object, old, now, config } = change;
   if (config.simulatedNodes === 0 || inNamespace(object) !== 'kube-system/kube-controller-manager') return [];
-  return [heldUntil(old) <= (now?.getTime() ?? 0) && work('simulated-nodes')];
+  return [!isRenewed(old, now?.getTime() ?? 0) && work('simulated-nodes')];
 }
 
 export const nodeTriggers: Triggers = {

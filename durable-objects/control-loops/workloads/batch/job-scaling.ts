@@ -2,7 +2,7 @@
 import { int, mapOf, present } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
-import { BURST, inDeletionOrder } from '../pods.ts';
+import { BURST, burstOf, inDeletionOrder } from '../pods.ts';
 import {
   awaitsTermination,
   isIndexed,
@@ -80,7 +80,7 @@ export function planScaling(progress: Progress, now: number): Scaling {
   const surplus = surplusOf(job, active, wanted, now);
   if (surplus.length > 0) return { ...UNCHANGED, remove: surplus.slice(0, BURST) };
   const running = pods.filter((pod) => pod.active || (pod.terminating && awaitsTermination(job)));
-  const missing = Math.min(wanted - running.length, BURST);
+  const missing = Math.min(wanted - running.length, burstOf(job));
   if (missing <= 0) return UNCHANGED;
   const due = limitsEachIndex(job) ? 0 : retryTime(pods);
   if (due > now) return { ...UNCHANGED, due };

@@ -6,7 +6,7 @@ import type { Cluster } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { claim } from '../adoption.ts';
-import { createPods, deletePods, type Failure, pods } from '../pods.ts';
+import { createPods, deletePods, type Failure, pods, tooManyPods } from '../pods.ts';
 import { recordAll } from './job-events.ts';
 import { type JobPod, summarizePod } from './job-pods.ts';
 import { progressOf } from './job-progress.ts';
@@ -34,7 +34,8 @@ async function run(cluster: Cluster, job: KubeObject): Promise<Outcome> {
   const { now } = cluster;
   const progress = progressOf(job, owned, now);
   const scaling = planScaling(progress, now);
-  const rejected = await scale(cluster, job, scaling);
+  const refused = scaling.create.length > 0 ? tooManyPods(cluster, component, owned.length) : undefined;
+  const rejected = refused ?? (await scale(cluster, job, scaling));
   const clearsStartTime = isEnabled(
     cluster.connection.config.featureGates,
     'MutableSchedulingDirectivesForSuspendedJobs',

@@ -5,6 +5,7 @@ import { isSimulated } from '../../../../src/meta/simulation.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { readinessOf, taintsOf } from '../../../../src/resources/controlled.ts';
 import { NOT_READY, UNREACHABLE } from '../../../../src/resources/node-conditions.ts';
+import { ownValue } from '../../../../src/util/own.ts';
 import { conditionsOf, stamp, timeOf, withCondition, writtenAt } from './objects.ts';
 
 /** The defaults of kube-controller-manager. */
@@ -102,7 +103,7 @@ export function planTaints(all: readonly Health[], now: number): TaintPlan {
       const interval = taintInterval(zone);
       let next = Math.max(...zone.map(({ taintedAt }) => taintedAt)) + interval;
       for (const node of zone) {
-        const key = isCutOff ? undefined : { False: NOT_READY, Unknown: UNREACHABLE }[node.readiness];
+        const key = isCutOff ? undefined : ownValue({ False: NOT_READY, Unknown: UNREACHABLE }, node.readiness);
         if (node.taints.join() === (key ?? '')) continue;
         const isNew = node.taints.length === 0;
         if (isNew && next > now) plan.due = Math.min(plan.due, next);

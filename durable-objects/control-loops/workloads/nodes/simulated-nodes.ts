@@ -7,7 +7,7 @@ import { isSimulated, simulatedIndex } from '../../../../src/meta/simulation.ts'
 import { controllerWork } from '../../../../src/protocol/controller-work.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
-import { heldUntil } from '../../../../src/resources/workload-triggers/leases.ts';
+import { isRenewed } from '../../../../src/resources/workload-triggers/leases.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
@@ -34,7 +34,7 @@ async function reportStatus(cluster: Cluster, node: KubeObject, isMonitored: boo
 
 export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
   const { config } = cluster.connection;
-  const isMonitored = heldUntil(await cluster.get(leases, 'kube-system', 'kube-controller-manager')) > cluster.now;
+  const isMonitored = isRenewed(await cluster.get(leases, 'kube-system', 'kube-controller-manager'), cluster.now);
   const missing = new Set(Array(config.simulatedNodes).keys());
   const removed: string[] = [];
   let due = isMonitored && config.simulatedNodes > 0 ? cluster.now + HEARTBEAT_MS : Infinity;

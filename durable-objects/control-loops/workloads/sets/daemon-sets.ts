@@ -9,7 +9,7 @@ import { type Cluster, core, type Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn } from '../../outcome.ts';
 import { apps, claim } from '../adoption.ts';
-import { BURST, createPods, deletePods, pods, slimPod, untilAvailable } from '../pods.ts';
+import { BURST, burstOf, createPods, deletePods, pods, slimPod, untilAvailable } from '../pods.ts';
 import { COMPONENT, reportFinished, retryTimes } from './daemon-failures.ts';
 import { daemonSetStatus, type Observed, planDaemonSet, slotsOf } from './daemon-plan.ts';
 import { daemonSpec, type Fit, fitOf, newDaemonPod, targetOf } from './daemon-pods.ts';
@@ -68,7 +68,7 @@ export const syncDaemonSet: Handler = async (cluster, item) => {
   if (await deduplicate(cluster, observed, history)) return 'done';
   const plan = planDaemonSet(observed);
   for (const { node, pod } of plan.finished.slice(0, BURST)) await reportFinished(cluster, set, node, pod);
-  const wanted = plan.create.slice(0, BURST).map((node) => newDaemonPod(set, observed.hash, node));
+  const wanted = plan.create.slice(0, burstOf(set)).map((node) => newDaemonPod(set, observed.hash, node));
   const creationFailure = await createPods(cluster, set, COMPONENT, wanted);
   const failure = (await deletePods(cluster, set, COMPONENT, plan.remove)) ?? creationFailure;
   await cluster.updateStatus(daemonSets, set, {

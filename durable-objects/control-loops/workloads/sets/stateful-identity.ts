@@ -50,21 +50,23 @@ export const identityLabels = (set: KubeObject, ordinal: number): Record<string,
 
 /** The claims come first, and replace volumes of the same name. */
 export function volumesOf(set: KubeObject, ordinal: number, spec: JsonObject): JsonObject[] {
-  const names = [...claimTemplates(set).keys()];
+  const templates = claimTemplates(set);
   return [
-    ...names.map((name) => ({ name, persistentVolumeClaim: { claimName: claimName(set, name, ordinal) } })),
-    ...objects(spec.volumes).filter(({ name }) => !names.includes(text(name))),
+    ...[...templates.keys()].map((name) => ({
+      name,
+      persistentVolumeClaim: { claimName: claimName(set, name, ordinal) },
+    })),
+    ...objects(spec.volumes).filter(({ name }) => !templates.has(text(name))),
   ];
 }
 
 export function memberOf(set: KubeObject, pod: KubeObject): Member {
   const { name = '', labels } = pod.metadata;
   const ordinal = ordinalOf(set, name)!;
-  const mounts = (template: string): boolean =>
-    objects(at(pod, 'spec', 'volumes')).some(
-      (one) =>
-        one.name === template && at(one, 'persistentVolumeClaim', 'claimName') === claimName(set, template, ordinal),
-    );
+  const mounted = new Map(
+    objects(at(pod, 'spec', 'volumes')).map((one) => [one.name, at(one, 'persistentVolumeClaim', 'claimName')]),
+  );
+  const mounts = (template: string): boolean => mounted.get(template) === claimName(set, template, ordinal);
   const hasStorage = [...claimTemplates(set).keys()].every(mounts);
   return { ordinal, pod: slimPod(pod), hasIdentity: labels?.[NAME_LABEL] === name, hasStorage };
 }

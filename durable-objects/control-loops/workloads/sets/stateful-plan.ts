@@ -2,7 +2,7 @@
 import { at, int, present } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../../src/api/object.ts';
 import { isDeleting, isReady, isTerminal, phaseOf } from '../../../../src/resources/controlled.ts';
-import { availableAt, BURST } from '../pods.ts';
+import { availableAt, BURST, burstOf } from '../pods.ts';
 import { scaledValue } from './budget.ts';
 import { revisionLabelOf } from './revisions.ts';
 import {
@@ -41,6 +41,9 @@ export interface Step {
   ordinal: number;
   writes: Write[];
 }
+
+/** Claims that one run plans to create, unless a single pod has more. */
+const MAX_CLAIMS = 2 * BURST;
 
 const isParallel = (set: KubeObject): boolean => at(set, 'spec', 'podManagementPolicy') === 'Parallel';
 const isRolling = (set: KubeObject): boolean => at(set, 'spec', 'updateStrategy', 'type') === 'RollingUpdate';
@@ -135,10 +138,11 @@ export function planStatefulSet(observed: Observed): Step[] {
   const byOrdinal = new Map(members.map((member) => [member.ordinal, member]));
   const steps = new Map<number, Step>();
   const add = (step: Step): unknown => step.writes.length > 0 && steps.set(step.ordinal, step);
+  const burst = Math.min(burstOf(set), Math.ceil(MAX_CLAIMS / Math.max(1, claimTemplates(set).size)));
   for (let ordinal = start; ordinal < end; ordinal++) {
     const member = byOrdinal.get(ordinal);
     add({ ordinal, writes: member === undefined ? creation(observed, ordinal) : upkeep(observed, member) });
-    if (steps.size >= BURST || (!isParallel(set) && !isHealthy(observed, member))) return [...steps.values()];
+    if (steps.size >= burst || (!isParallel(set) && !isHealthy(observed, member))) return [...steps.values()];
   }
   const surplus = members.filter(({ ordinal }) => !isInRange(set, ordinal));
   for (const step of scaleDown(observed, surplus)) add(step);

@@ -8,7 +8,7 @@ import type { Cluster, Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn } from '../../outcome.ts';
 import { apps, claim } from '../adoption.ts';
-import { pods, untilAvailable } from '../pods.ts';
+import { pods, tooManyPods, untilAvailable } from '../pods.ts';
 import { deleteRevisions, findSet, type History, revisions, syncHistory } from './history.ts';
 import { type Revision, revisionLabelOf, templateIn, templateOf } from './revisions.ts';
 import { claimTemplates, memberOf, ordinalOf } from './stateful-identity.ts';
@@ -73,8 +73,14 @@ export const syncStatefulSet: Handler = async (cluster, item) => {
     ? await cluster.get(revisions, set.metadata.namespace!, text(currentRevision))
     : undefined;
   const observed = await observe(cluster, set, previous?.metadata.name ?? update, update);
-  const { failure, deleted } = await applySteps(cluster, set, planStatefulSet(observed), (revision) =>
-    revision === update ? templateOf(set) : templateIn(previous!),
+  const planned = planStatefulSet(observed);
+  const refused = tooManyPods(cluster, COMPONENT, observed.members.length);
+  const steps = refused ? planned.filter(({ writes }) => writes.at(-1)?.type !== 'createPod') : planned;
+  const { failure = steps.length < planned.length ? refused : undefined, deleted } = await applySteps(
+    cluster,
+    set,
+    steps,
+    (revision) => (revision === update ? templateOf(set) : templateIn(previous!)),
   );
   const status = statefulSetStatus(observed, deleted);
   await report(cluster, set, { ...status, collisionCount: history.collisionCount });
