@@ -4,6 +4,7 @@ import { formatTime } from '../../src/api/time.ts';
 import { removalOf } from '../../src/certificates/deadlines.ts';
 import { commonName, KUBELET_CLIENT_SIGNER, parseRequest, signers } from '../../src/certificates/requests.ts';
 import { SigningError, signRequest } from '../../src/certificates/sign.ts';
+import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
@@ -117,7 +118,7 @@ export class CertificateRequests {
       });
     } catch (error) {
       if (!(error instanceof SigningError)) throw error;
-      console.error(`certificate signing request ${request.metadata.name}: ${error.message}`);
+      logLimited('control loop', `certificate signing request ${request.metadata.name}: ${error.message}`);
     }
   }
 

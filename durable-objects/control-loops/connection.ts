@@ -8,6 +8,7 @@ import type { LoopMetrics } from '../../src/metrics/loop-metrics.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
 import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
+import type { LoopHealth } from '../../src/tenants/conditions.ts';
 import type { Deployment } from '../../src/tenants/tenant.ts';
 import type { SizeReports } from './size-reporter.ts';
 
@@ -30,6 +31,12 @@ export interface LoopConnection {
   /** Only for `system`, whose loops include the Cluster controller. */
   deployment?: Deployment;
   sizeReports?: SizeReports;
+  /** `default` or `system`. */
+  isBuiltIn?: boolean;
+  /** Call it after `keyspace.work`. */
+  isServing?: () => Promise<boolean>;
+  /** Sets the conditions of the tenant's Cluster object. False if there is none. */
+  reportHealth?: (health: LoopHealth) => Promise<boolean>;
   metrics?: LoopMetrics;
   /** Sends this isolate's counters to the Telemetry object. */
   reportMetrics?: () => Promise<void>;
@@ -82,12 +89,13 @@ export class ApiClient {
   }
 
   async #send(method: string, path: string, body?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
-    const type = body && { 'Content-Type': 'application/json' };
+    const bytes = body && new TextEncoder().encode(stringifyJson(body));
+    const type = bytes && { 'Content-Type': 'application/json', 'Content-Length': String(bytes.length) };
     const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
     const request = new Request(`https://loopback${path}`, {
       method,
       headers,
-      ...(body === undefined ? {} : { body: stringifyJson(body) }),
+      ...(bytes && { body: bytes }),
     });
     const response = await this.#connection.api(request);
     if (response.ok) return response;

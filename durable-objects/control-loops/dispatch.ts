@@ -4,6 +4,7 @@ import { runsWorkloads } from '../../src/config/fields/workloads.ts';
 import type { Config } from '../../src/config/index.ts';
 import { parseControllerWork, WORKLOAD_QUEUES, type WorkloadQueue } from '../../src/protocol/controller-work.ts';
 import type { WorkItem } from '../../src/protocol/keyspace.ts';
+import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { repairAddress } from './address-repair.ts';
 import { ApiServices } from './api-services.ts';
 import { signClusterInfo } from './bootstrap-signer.ts';
@@ -131,7 +132,7 @@ export async function handleRow(
       if (made !== 'done' && outcome !== 'later') outcome = made;
     } catch (error) {
       if (!isConflict(error))
-        console.error(`control loop ${step.loop}: ${item}:`, error instanceof Error ? error.message : error);
+        logLimited('control loop', `${step.loop}: ${item}: ${error instanceof Error ? error.message : error}`);
       outcome = 'later';
     }
   }

@@ -1,6 +1,7 @@
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import type { LoopConnection } from './connection.ts';
 import type { ControlLoopsObject } from './index.ts';
+import { isolateTrials } from './trial-queue.ts';
 
 type Handlers = Pick<ControlLoopsObject, 'fetch' | 'alarm'>;
 
@@ -19,7 +20,7 @@ export function controlLoopsClass(
 
     constructor(ctx: DurableObjectState, env: Bindings) {
       this.#loops = import('./index.ts').then(
-        async (module) => new module.ControlLoopsObject(ctx, await connect(env, ctx.id)),
+        async (module) => new module.ControlLoopsObject(ctx, await connect(env, ctx.id), isolateTrials),
       );
     }
 

@@ -92,6 +92,22 @@ export class WorkQueue {
       if (entry.tries > 0 && now - entry.lastRun! >= RETRY_AGE_MS) hasten(entry, now);
   }
 
+  get hasTasks(): boolean {
+    return [...this.#entries.values()].some(({ task }) => task !== undefined);
+  }
+
+  /** Postpones an entry. It counts as waiting, so that the rows behind it are read. */
+  hold(entry: Entry, until: number, now: number): void {
+    entry.lastRun ??= now;
+    entry.tries = 0;
+    entry.due = Math.max(entry.due, until);
+  }
+
+  /** Makes every entry due. */
+  wake(now: number): void {
+    for (const entry of this.#entries.values()) hasten(entry, now);
+  }
+
   /** Records a step of the entry's task. Returns whether its row can be removed. */
   settle(entry: Entry, outcome: Outcome | 'paused', now: number): boolean {
     if (typeof outcome === 'object' && 'unblocks' in outcome) {

@@ -9,6 +9,7 @@ import { outboundOf } from '../outbound/index.ts';
 import { currentPolicy, passivePolicy } from '../policy/bundle.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { isManagedTenant } from '../protocol/placement.ts';
+import type { LoopHealth } from '../tenants/conditions.ts';
 import type { TenantRef } from '../tenants/tenant.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -44,6 +45,12 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     return (await import('../management/lifecycle/status.ts')).reportSize(deployment, found, bytes);
   }
 
+  async function reportHealth(health: LoopHealth): Promise<boolean> {
+    const found = ref ?? (await findRef(deployment, uid));
+    if (found === undefined) return false;
+    return (await import('../management/lifecycle/loop-health.ts')).reportLoopHealth(deployment, found, health);
+  }
+
   return {
     async refresh() {
       const server = await runtime().server(currentPolicy);
@@ -75,6 +82,9 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     now: () => deployment.now(),
     outbound: (request) => clusterOutbound(deployment.env, config, () => runtime().keyspace())(request),
     ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),
+    isBuiltIn: !isManagedTenant(uid),
+    isServing: async () => ref !== undefined && (await runtime().servingServer()) !== undefined,
+    reportHealth,
     sizeReports: { send: reportSize, onRequest: !isManagedTenant(uid) },
   };
 }

@@ -1,6 +1,20 @@
 /** Interprets the conditions of a Cluster. */
 import type { ClusterCondition, ClusterObject } from './cluster-resource.ts';
 
+/** These two are absent until they first apply, and True while they do. */
+export const WORK_SET_ASIDE = 'WorkSetAside';
+export const CONTROLLERS_THROTTLED = 'ControllersThrottled';
+
+/** What holds back a cluster's control loops. */
+export interface LoopHealth {
+  /** The items that never finished. */
+  setAside?: string[] | undefined;
+  /** Why no loop runs: loading the policy and settings never finished, or too many items did not. */
+  stopped?: 'loading' | 'items' | undefined;
+  /** The write limit, while work waits for it. */
+  throttledAt?: number | undefined;
+}
+
 export function conditionOf({ status }: ClusterObject, type: string): ClusterCondition | undefined {
   return status?.conditions?.find((condition) => condition.type === type);
 }
@@ -27,8 +41,10 @@ export function progressOf(cluster: ClusterObject): string {
 /** One word for a table. */
 export function phaseOf(cluster: ClusterObject): string {
   if (cluster.metadata.deletionTimestamp) return 'Deleting';
+  if (conditionOf(cluster, 'Suspended')?.status === 'True') return 'Suspended';
   const ready = conditionOf(cluster, 'Ready');
   if (ready?.status !== 'True') return ready?.reason ?? 'Provisioning';
-  if (failureOf(cluster) !== undefined) return 'Degraded';
+  if (failureOf(cluster) !== undefined || conditionOf(cluster, WORK_SET_ASIDE)?.status === 'True') return 'Degraded';
+  if (conditionOf(cluster, CONTROLLERS_THROTTLED)?.status === 'True') return 'Throttled';
   return isSettled(cluster) ? 'Ready' : 'Updating';
 }

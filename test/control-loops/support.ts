@@ -55,6 +55,7 @@ export class Cluster {
   /** When the alarm goes off, if it is set. */
   alarm: number | undefined;
   #now = Date.UTC(2026, 10, 29, 12);
+  readonly #stored = new Map<string, unknown>();
   #pending: Promise<unknown>[] = [];
 
   private constructor(config: Config, outbound: Outbound) {
@@ -114,6 +115,10 @@ export class Cluster {
 
   #state(): DurableObjectState {
     const storage = {
+      get: async (key: string) => this.#stored.get(key),
+      put: async (key: string, value: unknown) => this.#stored.set(key, value),
+      delete: async (key: string) => this.#stored.delete(key),
+      sync: async () => undefined,
       setAlarm: async (at: number) => {
         this.alarm = at;
       },

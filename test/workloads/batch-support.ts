@@ -17,7 +17,7 @@ export function failOnLoopErrors(): void {
     vi.spyOn(console, 'error').mockImplementation(() => undefined);
   });
   afterEach(() => {
-    const logged = vi.mocked(console.error).mock.calls.filter((call) => !call.includes(CRASH));
+    const logged = vi.mocked(console.error).mock.calls.filter((call) => !call.join().includes(CRASH));
     vi.restoreAllMocks();
     expect(logged).toEqual([]);
   });

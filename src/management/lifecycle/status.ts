@@ -10,7 +10,7 @@ import {
   isBuiltIn,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
-import { callSystem, initialRef, readCluster } from './objects.ts';
+import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
 
 export type Condition = Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>;
 
@@ -18,6 +18,7 @@ export const READY: Condition = { type: 'Ready', status: 'True', reason: 'Ready'
 export const RECONCILED: Condition = { type: 'Reconciled', status: 'True', reason: 'Reconciled', message: '' };
 
 const MAX_MESSAGE_LENGTH = 2_000;
+const ATTEMPTS = 5;
 
 export const unmet = ({ type }: Condition, reason: string, message: string): Condition => ({
   type,
@@ -62,6 +63,33 @@ export async function updateStatus(
   fields: ClusterStatus,
   conditions: Condition[] = [],
 ): Promise<ClusterObject> {
+  for (let [current, attempt] = [cluster, 1]; ; attempt++) {
+    try {
+      return await patchStatus(deployment, current, fields, conditions);
+    } catch (error) {
+      if (!isConflict(error) || attempt === ATTEMPTS) throw error;
+      const latest = await readCluster(deployment.system.keyspace(), cluster.metadata.name);
+      if (latest === undefined || latest.metadata.uid !== cluster.metadata.uid) throw error;
+      current = withStatusOf(latest, cluster);
+    }
+  }
+}
+
+const withStatusOf = (
+  { metadata: { resourceVersion }, status }: ClusterObject,
+  cluster: ClusterObject,
+): ClusterObject => ({
+  ...cluster,
+  metadata: { ...cluster.metadata, resourceVersion },
+  status,
+});
+
+async function patchStatus(
+  deployment: Deployment,
+  cluster: ClusterObject,
+  fields: ClusterStatus,
+  conditions: Condition[],
+): Promise<ClusterObject> {
   const expiry = expiryOf(cluster);
   const wanted: ClusterStatus = {
     ...fields,
@@ -75,21 +103,31 @@ export async function updateStatus(
     ([name, value]) => !deepEqual(value, cluster.status?.[name as keyof ClusterStatus] as JsonValue),
   );
   if (changed.length === 0) return cluster;
-  const { name, uid } = cluster.metadata;
-  const patch = { metadata: { uid }, status: Object.fromEntries(changed.map(([key, value]) => [key, value ?? null])) };
-  const { status } = await callSystem<ClusterObject>(deployment, 'PATCH', `${CLUSTERS_PATH}/${name}/status`, patch);
-  return { ...cluster, status };
+  const { name, uid, resourceVersion } = cluster.metadata;
+  const status = Object.fromEntries(changed.map(([key, value]) => [key, value ?? null]));
+  // A patch replaces the whole list of conditions, to which the cluster's control loops write too.
+  const patch = { metadata: { uid, ...('conditions' in status && { resourceVersion }) }, status };
+  const path = `${CLUSTERS_PATH}/${name}/status`;
+  return withStatusOf(await callSystem<ClusterObject>(deployment, 'PATCH', path, patch), cluster);
+}
+
+/** The object of a tenant, unless that has been deleted. */
+export async function liveCluster(
+  deployment: Deployment,
+  { name, uid }: Pick<TenantRef, 'name' | 'uid'>,
+): Promise<ClusterObject | undefined> {
+  const cluster = await readCluster(deployment.system.keyspace(), name);
+  if (cluster === undefined || cluster.metadata.deletionTimestamp !== undefined) return undefined;
+  return isBuiltIn(name) || initialRef(cluster).uid === uid ? cluster : undefined;
 }
 
 /** False if the tenant has been deleted. */
 export async function reportSize(
   deployment: Deployment,
-  { name, uid }: Pick<TenantRef, 'name' | 'uid'>,
+  ref: Pick<TenantRef, 'name' | 'uid'>,
   sizeBytes: number,
 ): Promise<boolean> {
-  const cluster = await readCluster(deployment.system.keyspace(), name);
-  if (cluster === undefined || cluster.metadata.deletionTimestamp !== undefined) return false;
-  if (!isBuiltIn(name) && initialRef(cluster).uid !== uid) return false;
-  await updateStatus(deployment, cluster, { sizeBytes });
-  return true;
+  const cluster = await liveCluster(deployment, ref);
+  if (cluster !== undefined) await updateStatus(deployment, cluster, { sizeBytes });
+  return cluster !== undefined;
 }

@@ -17,10 +17,10 @@ export const OWNERS: ReadonlyMap<string, { queue: WorkloadQueue; account: string
   ['batch/CronJob', { queue: 'cronjob', account: 'cronjob-controller' }],
 ] as const);
 
-/** A controller's own write does not wake it for that object. */
-function itself({ object, gone, writer }: WorkloadChange): Triggered {
+/** A controller's own write does not wake it for that object. A deletion does, in case its work was set aside. */
+function itself({ object, writer }: WorkloadChange): Triggered {
   const { queue, account } = OWNERS.get(groupKindOf(object))!;
-  return [!gone && writer !== controllerUser(account) && work(queue, inNamespace(object))];
+  return [writer !== controllerUser(account) && work(queue, inNamespace(object))];
 }
 
 function ownerOf(object: KubeObject | undefined): Triggered[number] {

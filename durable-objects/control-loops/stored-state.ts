@@ -1,0 +1,46 @@
+const KEY = 'state';
+
+/** A part that has nothing to remember returns undefined. */
+type Part = () => unknown;
+
+/** What the loops remember across hibernation and crashes. All parts share one row, because each row written is billed. */
+export class StoredState {
+  readonly #storage: DurableObjectStorage;
+  readonly #parts = new Map<string, Part>();
+  #stored: Record<string, unknown> = {};
+  #text = '{}';
+  #stopped = false;
+
+  private constructor(storage: DurableObjectStorage) {
+    this.#storage = storage;
+  }
+
+  static async open(storage: DurableObjectStorage): Promise<StoredState> {
+    const state = new StoredState(storage);
+    state.#text = (await storage.get<string>(KEY)) ?? '{}';
+    state.#stored = JSON.parse(state.#text);
+    return state;
+  }
+
+  /** Returns the stored value. Later saves store what `current` gives. */
+  part<T>(name: string, current: () => T | undefined): T | undefined {
+    this.#parts.set(name, current);
+    return this.#stored[name] as T | undefined;
+  }
+
+  /** Resolves once the state is on disk: a write that is only queued is lost if the isolate then hangs. */
+  async save(): Promise<void> {
+    const text = JSON.stringify(Object.fromEntries([...this.#parts].map(([name, current]) => [name, current()])));
+    if (this.#stopped) return;
+    if (text !== this.#text) {
+      this.#text = text;
+      await (text === '{}' ? this.#storage.delete(KEY) : this.#storage.put(KEY, text));
+    }
+    await this.#storage.sync();
+  }
+
+  /** Nothing is stored afterwards. */
+  stop(): void {
+    this.#stopped = true;
+  }
+}
