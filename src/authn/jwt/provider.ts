@@ -1,6 +1,7 @@
 import { compactVerify, importJWK, type JWK } from 'jose';
 import * as v from 'valibot';
 import type { Outbound } from '../../outbound/index.ts';
+import { boundedText } from '../../outbound/response-text.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { TokenFault } from '../token.ts';
 
@@ -139,9 +140,9 @@ export class Provider {
       authority: this.#options.authority,
       timeoutMilliseconds: TIMEOUT_MILLISECONDS,
     });
-    const text = await response.text();
+    const text = await boundedText(response, LARGEST_BYTES);
     if (response.status !== 200) throw new Error(`${url} answers ${response.status}`);
-    if (text.length > LARGEST_BYTES) throw new Error(`${url} answers too much`);
+    if (text === undefined) throw new Error(`${url} answers too much`);
     return { value: v.parse(schema, JSON.parse(text)), response };
   }
 }
