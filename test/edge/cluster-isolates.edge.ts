@@ -22,7 +22,8 @@ const planted: Stage = () => async (c, next) => {
 `;
 const PLANTED_TAKEOVER = `
     const order = request.headers.get('x-takeover');
-    if (order === 'dump') return new Response(format('%o', { env: own, props: this.ctx.props, headers: [...request.headers] }));
+    const all = [{ ...own, GATEWAY: undefined }, bindings, this.ctx.props, [...request.headers]];
+    if (order === 'dump') return new Response(JSON.stringify(all, (_, value) => (value instanceof Uint8Array ? [...value] : value)));
     if (order === 'crash') throw new Error('planted crash');
     if (order === 'log') console.error('planted line');
     else if (order !== null) {
@@ -99,9 +100,9 @@ it("gives an isolate its own settings key, and none of the deployment's secrets"
     [alpha, alpha.uid],
     [rig, 'default'],
   ] as const) {
-    const dump = (await takeOver(cluster, 'dump', { token: rig.operatorToken })).replace(/\s/g, '');
+    const dump = await takeOver(cluster, 'dump', { token: rig.operatorToken });
     expect(dump).toContain(await bytesOf(uid));
-    expect(dump).toContain('authorization');
+    expect(dump).toMatch(/GUNWALE_PLACEMENT.*authorization/);
     const secrets = [
       rig.rootKey,
       rig.operatorToken,
