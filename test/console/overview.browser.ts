@@ -96,8 +96,11 @@ test('on the model of Cloudflare, the list calls no cluster, and the overview su
   await rig.resetCounts();
   await page.reload();
   await row(page, 'shop').waitFor();
+  // The cluster's usage meter may still have a reading due.
   const operations = async () =>
-    new Set((await rig.trace({ to: new RegExp(`^${uid}`) })).map(({ operation }) => operation));
+    new Set(
+      (await rig.trace({ from: /^(?!.*telemetry$)/, to: new RegExp(`^${uid}`) })).map(({ operation }) => operation),
+    );
   expect(await operations()).toEqual(new Set());
 
   await link(page, 'shop').click();

@@ -17,6 +17,8 @@ const WATCHERS = 20;
 const SELECTIONS = 10;
 /** workerd evicts an object that was idle for 10 s. */
 const EVICTED_MS = 15_000;
+/** The usage meter reads the replicas at most once a minute, which can put their eviction off by this much. */
+const METER_MS = 10_000;
 /** How long is waited for an event that must come, on a machine however busy. */
 const PATIENCE_MS = 90_000;
 /** Well above the time until eviction, also on a busy machine. */
@@ -188,12 +190,18 @@ async function wakes(sleeper: Sleeper): Promise<void> {
   sleeper.watchers.push(sleeper.watch(`${COLLECTION}?watch=1&resourceVersion=0`));
   await sleeper.verifyWatchers('a watch at a quiet replica starts');
   const processes = JSON.stringify(sleeper.cluster.run().processes);
+  await sleep(METER_MS);
   const { answered, delivered } = await sleepAndWrite(sleeper, 'second');
   console.log(
     `     ${sleeper.name}: answered after ${answered.toFixed(0)} ms, at every watcher ${delivered.toFixed(0)} ms`,
   );
   const after = await sleeper.statuses();
-  verifyEvicted(sleeper, 'a write wakes replicas that had been evicted', after, Date.now() - EVICTED_MS + 1_000);
+  verifyEvicted(
+    sleeper,
+    'a write wakes replicas that had been evicted',
+    after,
+    Date.now() - METER_MS - EVICTED_MS + 1_000,
+  );
   sleeper.verify(
     'no process was restarted meanwhile',
     processes === JSON.stringify(sleeper.cluster.run().processes) ? [] : ['run.json names other processes'],
