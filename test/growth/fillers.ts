@@ -67,6 +67,20 @@ function numberFillers(sample: string): [key: string, filler: TextFiller][] {
   });
 }
 
+/** Repeats a text of several lines, and inserts lines after its first. */
+function lineFillers(sample: string): TextFiller[] {
+  const [first = '', second = ''] = sample.split('\n');
+  const rest = sample.slice(first.length + 1);
+  const lines = [first, second, '', 'a: b', ' a: b'];
+  return [pump('', sample, ''), ...lines.map((line) => pump(`${first}\n`, `${line}\n`, BAD_SUFFIX + rest))];
+}
+
+export const inBase64 = ({ name, text, most }: TextFiller): TextFiller => ({
+  name: `base64 ${name}`,
+  most,
+  text: (n) => Buffer.from(text(n)).toString('base64'),
+});
+
 /** The first filler is the plainest. `isParsed` adds those that only a parser could mind. */
 export function textFillers(samples: readonly string[], isParsed: boolean, isRegex = false): TextFiller[] {
   const short = samples.map((sample) => sample.slice(0, SAMPLE_LENGTH));
@@ -80,6 +94,8 @@ export function textFillers(samples: readonly string[], isParsed: boolean, isReg
     for (const [open, close] of BRACKETS.filter(([open]) => short.some((sample) => sample.includes(open!))))
       add(`nest ${open}`, { name: `nested ${open}${close}`, text: (n) => open!.repeat(n) + first + close!.repeat(n) });
   }
+  for (const sample of samples.filter((one) => one.includes('\n')).slice(0, 1))
+    for (const filler of lineFillers(sample)) add(filler.name, filler);
   if (isRegex) for (const unit of REGEX_UNITS) add(`regex ${unit}`, pump('', unit, ''));
   return [...new Map([...fillers.values()].map((filler) => [filler.name, filler])).values()];
 }

@@ -9,6 +9,7 @@ import {
   distinctItem,
   type Filler,
   freeFillers,
+  inBase64,
   integerFiller,
   listFillers,
   mapFillers,
@@ -245,6 +246,10 @@ export class Places {
     const texts = this.#values(node).filter((value): value is string => typeof value === 'string' && value !== '');
     const embedded = texts.map(parsedJson).find((value) => value !== undefined);
     const inner = embedded === undefined ? [] : this.#embedded(node.key, embedded);
+    if (node.schema.format === 'byte') {
+      const decoded = texts.map((text) => Buffer.from(text, 'base64').toString()).sort((a, b) => b.length - a.length);
+      inner.push(...textFillers(decoded.slice(0, 1), false).map(inBase64).map(asJson));
+    }
     if (node.schema.enum) return textFillers([], false).map(asJson);
     // The first sample, then the one that differs most from a name among those that begin alike.
     const oddness = (text: string): number => new Set(shapeOf(text.slice(0, 40))).size;

@@ -17,7 +17,7 @@ const FAULTS: [name: string, place: RegExp, resource: Finding['resource'], sourc
   ['trimming the Accept header', /^header accept \|/, 'CPU', 'request/negotiate.ts'],
   ['the pattern of quantities', / Cluster \.spec\.limits\.storage /, 'CPU', 'api/quantity.ts'],
   ['the pattern of durations', / CronJob \.spec\.schedule /, 'CPU', 'cel/library/time.ts'],
-  ['merged YAML aliases', /^yaml .* by merge /, 'CPU', 'codec/yaml.ts'],
+  ['merged YAML aliases', /^yaml tree by merge /, 'CPU', 'codec/yaml.ts #merge'],
   ['YAML aliases of long text', /^yaml .* aliases to long text/, 'memory', ''],
   ['the YAML syntax tree', /^yaml \["a: \[/, 'memory', 'codec/yaml.ts'],
   ['merging lists in a strategic patch', /ServiceAccount .* \| strategic patch$/, 'CPU', 'apply/strategic-'],
