@@ -1,9 +1,10 @@
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
-import { PemConverter, Pkcs10CertificateRequest } from '@peculiar/x509';
+import { Pkcs10CertificateRequest } from '@peculiar/x509';
 import { mapOf, text } from '../api/fields.ts';
 import { deepEqual, type JsonValue } from '../api/object.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
+import { decodePem, requireDer } from '../util/pem-der.ts';
 import { refusal } from './chain.ts';
 import { onlyCollectionFields, requireSigner } from './permission.ts';
 
@@ -15,9 +16,9 @@ const signerOf = (spec: JsonValue | undefined): string => text(mapOf(spec).signe
 
 /** The subject that base64 text of a PEM certificate request asks for. Throws where it is none. */
 export function subjectOfRequest(request: JsonValue | undefined): { names: string[]; organizations: string[] } {
-  const [der] = PemConverter.decode(atob(text(request)));
-  if (der === undefined) throw new TypeError('PEM block type must be CERTIFICATE REQUEST');
-  const { subjectName } = new Pkcs10CertificateRequest(der);
+  const [block] = decodePem(atob(text(request)));
+  if (block === undefined) throw new TypeError('PEM block type must be CERTIFICATE REQUEST');
+  const { subjectName } = new Pkcs10CertificateRequest(requireDer(block.rawData));
   return { names: subjectName.getField('CN'), organizations: subjectName.getField('O') };
 }
 

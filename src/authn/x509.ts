@@ -1,4 +1,5 @@
 import type { ClientRequest } from '../request/client-request.ts';
+import { requireDer } from '../util/pem-der.ts';
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
 import { X509Certificate } from '@peculiar/x509';
@@ -48,10 +49,10 @@ async function verify(
   now: number,
   onCertificate: AuthenticationDeps['onCertificate'],
 ) {
-  const certificate = new X509Certificate(der);
+  const certificate = new X509Certificate(requireDer(der));
   const expires = certificate.notAfter.getTime();
   onCertificate?.(expires);
-  const intermediates = chain.map((c) => new X509Certificate(c));
+  const intermediates = chain.map((c) => new X509Certificate(requireDer(c)));
   const whole = await chainTo(certificate, certificatesOfPem(roots), intermediates, now);
   if (whole === undefined) throw unauthorized();
   const fingerprint = hex(await crypto.subtle.digest('SHA-256', der));

@@ -1,8 +1,9 @@
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
-import { PemConverter, X509Certificate } from '@peculiar/x509';
+import { X509Certificate } from '@peculiar/x509';
 import { mapOf, objects, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
+import { firstDer } from '../util/pem-der.ts';
 
 const HOUR_MS = 3_600_000;
 /** How long a request is kept that was answered, and one that waits for an answer or a certificate. */
@@ -11,7 +12,7 @@ const WAITING_MS = 24 * HOUR_MS;
 
 function endOf(certificate: string): number {
   try {
-    return new X509Certificate(PemConverter.decodeFirst(atob(certificate))).notAfter.getTime();
+    return new X509Certificate(firstDer(atob(certificate))).notAfter.getTime();
   } catch {
     return Number.POSITIVE_INFINITY;
   }

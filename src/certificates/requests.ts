@@ -1,6 +1,7 @@
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
-import { PemConverter, Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '@peculiar/x509';
+import { Pkcs10CertificateRequest, SubjectAlternativeNameExtension } from '@peculiar/x509';
+import { firstDer } from '../util/pem-der.ts';
 
 const COMMON_NAME = '2.5.4.3';
 const ORGANIZATION = '2.5.4.10';
@@ -14,7 +15,7 @@ const LEGACY_SIGNER = 'kubernetes.io/legacy-unknown';
 
 /** Reads the base64 of a PEM request. Throws for what is none. */
 export const parseRequest = (base64: string): Pkcs10CertificateRequest =>
-  new Pkcs10CertificateRequest(PemConverter.decodeFirst(atob(base64)));
+  new Pkcs10CertificateRequest(firstDer(atob(base64)));
 
 /** The alternative names that a request asks for. */
 export function alternativeNames({ extensions }: Pkcs10CertificateRequest): SubjectAlternativeNameExtension['names'] {

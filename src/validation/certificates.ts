@@ -1,10 +1,11 @@
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
-import { PemConverter, Pkcs10CertificateRequest, X509Certificate } from '@peculiar/x509';
+import { Pkcs10CertificateRequest, X509Certificate } from '@peculiar/x509';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { duplicates, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { type DecodedBlock, decodePem, requireDer } from '../util/pem-der.ts';
 import { requestBytesFault } from './der.ts';
 import type { Validator } from './validator.ts';
 
@@ -21,24 +22,10 @@ const DECISIONS: readonly string[] = ['Approved', 'Denied'];
 const CONDITIONS = 'status.conditions';
 const MAX_DOMAIN = 253;
 const MAX_PATH = 317;
+/** About a hundred certificates, each of which takes a millisecond or more to parse. */
+const MAX_CHAIN_BYTES = 128 << 10;
 
-export interface PemBlock {
-  type: string;
-  rawData: ArrayBuffer;
-  headers: number;
-}
-
-/** None where the text holds no PEM. */
-export function pemBlocks(pem: string): PemBlock[] {
-  try {
-    const blocks = PemConverter.decodeWithHeaders(pem);
-    return blocks.map(({ type, rawData, headers }) => ({ type, rawData, headers: headers.length }));
-  } catch {
-    return [];
-  }
-}
-
-const blocksOf = (base64: string): PemBlock[] => pemBlocks(Buffer.from(base64, 'base64').toString('latin1'));
+const blocksOf = (base64: string): DecodedBlock[] => decodePem(Buffer.from(base64, 'base64').toString('latin1'));
 
 function parses(parse: () => unknown): boolean {
   try {
@@ -54,17 +41,18 @@ function requestFault(base64: string): string | undefined {
   if (block?.type !== 'CERTIFICATE REQUEST') return 'PEM block type must be CERTIFICATE REQUEST';
   const bytes = new Uint8Array(block.rawData);
   const fault = requestBytesFault(bytes);
-  if (fault !== undefined || parses(() => new Pkcs10CertificateRequest(bytes))) return fault;
+  if (fault !== undefined || parses(() => new Pkcs10CertificateRequest(requireDer(bytes)))) return fault;
   return 'asn1: syntax error: sequence truncated';
 }
 
 function certificateFault(base64: string): string | undefined {
   if (base64 === '') return undefined;
+  if (Buffer.byteLength(base64, 'base64') > MAX_CHAIN_BYTES) return `must be at most ${MAX_CHAIN_BYTES} bytes`;
   const blocks = blocksOf(base64);
   for (const { type, rawData, headers } of blocks) {
     if (type !== 'CERTIFICATE') return `only CERTIFICATE PEM blocks are allowed, found ${JSON.stringify(type)}`;
     if (headers > 0) return 'no PEM block headers are permitted';
-    if (!parses(() => new X509Certificate(rawData))) return 'x509: malformed certificate';
+    if (!parses(() => new X509Certificate(requireDer(rawData)))) return 'x509: malformed certificate';
   }
   return blocks.length === 0 ? 'must contain at least one CERTIFICATE PEM block' : undefined;
 }

@@ -6,7 +6,8 @@ import { has, missing, part, text, unchanged } from '../meta/checks.ts';
 import { trustBundleName } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { type PemBlock, pemBlocks, signerFaults } from './certificates.ts';
+import { type DecodedBlock, decodePem, requireDer } from '../util/pem-der.ts';
+import { signerFaults } from './certificates.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { filePathFaults } from './paths.ts';
 import type { Validator } from './validator.ts';
@@ -14,11 +15,11 @@ import type { Validator } from './validator.ts';
 const MAX_BUNDLE_BYTES = 1 << 20;
 const FIELD = 'spec.trustBundle';
 
-function anchorError({ type, headers, rawData }: PemBlock): string | undefined {
+function anchorError({ type, headers, rawData }: DecodedBlock): string | undefined {
   if (type !== 'CERTIFICATE') return `has bad block type: ${type}`;
   if (headers > 0) return 'has PEM block headers';
   try {
-    const isCA = new X509Certificate(rawData).getExtension(BasicConstraintsExtension)?.ca;
+    const isCA = new X509Certificate(requireDer(rawData)).getExtension(BasicConstraintsExtension)?.ca;
     return isCA ? undefined : 'does not have the CA bit set';
   } catch {
     return 'does not parse as X.509';
@@ -26,7 +27,7 @@ function anchorError({ type, headers, rawData }: PemBlock): string | undefined {
 }
 
 function bundleErrors(bundle: string): string[] {
-  const blocks = pemBlocks(bundle);
+  const blocks = decodePem(bundle);
   if (blocks.length === 0) return ['at least one trust anchor must be provided'];
   const errors = blocks.flatMap((block, i) => {
     const error = anchorError(block);
