@@ -149,6 +149,36 @@ test('a lease that nobody renews causes no heartbeats, and a distant deadline se
   expect(loops.counts.writes).toBe(writes);
 });
 
+test('the simulated nodes follow their limit', async () => {
+  const loops = await host.create('nodes', { settings: { simulatedNodes: 3 } });
+  await host.update('nodes', { limits: { simulatedNodes: 1 } });
+  await loops.run();
+  expect(await loops.count('/api/v1/nodes')).toBe(1);
+});
+
+test('a workload that a quota rejects is retried rarely', async () => {
+  const loops = await host.create('quota', { settings: { workloadControllers: true } });
+  await loops.api.create('/api/v1/namespaces/default/resourcequotas', {
+    metadata: { name: 'few' },
+    spec: { hard: { pods: '2' } },
+  });
+  await loops.run();
+  await loops.api.create(`${APPS}/deployments`, workload('web', HUGE));
+  await loops.run(HOUR / 2);
+  const { writes } = loops.counts;
+  await loops.pass(HOUR);
+  expect(await loops.count(PODS)).toBe(2);
+  expect(loops.counts.writes - writes).toBeLessThan(20);
+});
+
+test('the Cluster controller works on when system has used up its limit', async () => {
+  await host.update('system', { limits: { controllerWritesPerHour: 1 } });
+  for (let i = 0; i < 230; i++) await host.system.api.create('/api/v1/namespaces', { metadata: { name: `n${i}` } });
+  await host.system.run(60_000);
+  await host.create('late', {});
+  expect([await throttled('system'), (await host.condition('late', 'Ready'))?.status]).toEqual(['True', 'True']);
+});
+
 test('one run plans a bounded amount, whatever the workload asks for', () => {
   const volumeClaimTemplates = Array.from({ length: 500 }, (_, i) => ({ metadata: { name: `v${i}` } }));
   const set = workload('db', HUGE, { podManagementPolicy: 'Parallel', volumeClaimTemplates }) as never;
