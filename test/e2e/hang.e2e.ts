@@ -2,7 +2,7 @@
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { Client } from '../../src/cli/client.ts';
 import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
 import { CHECKOUT } from '../runner/execute.ts';
@@ -49,7 +49,7 @@ beforeAll(async () => {
   for (const path of ['package.json', 'wrangler.toml', 'build', 'src/local/start.mjs', 'src/local/launch.mjs'])
     cpSync(join(CHECKOUT, path), join(root, path), { recursive: true });
   symlinkSync(join(CHECKOUT, 'node_modules'), join(root, 'node_modules'));
-  edit('build/worker.js', (text) => FAULT + text);
+  for (const bundle of ['build/worker.js', 'build/cluster.txt']) edit(bundle, (text) => FAULT + text);
   edit('build/local.mjs', (text) => text.replace('SILENT_SECONDS = 15;', 'SILENT_SECONDS = 2;'));
   edit('build/local.mjs', (text) => text.replace('CHECK_MS = 2e3;', 'CHECK_MS = 200;'));
   server = await startLocalCluster([], root, root);
@@ -64,6 +64,12 @@ const blamed = (): string[] =>
   [...server.output().matchAll(/It was running cluster "(\w+)"/g)].map(([, name]) => name!);
 const answers = (client: Client): Promise<string> => client.text('GET', MAPS).catch(String);
 
+async function restart(flags: string[]): Promise<void> {
+  const { port } = server.run();
+  await server.stop();
+  server = await startLocalCluster(['--port', String(port), ...flags], root, root);
+}
+
 /** Keeps cluster b busy, so that it is not enough to name the last request. */
 async function withTraffic(work: () => Promise<unknown>): Promise<void> {
   let isDone = false;
@@ -75,9 +81,14 @@ async function withTraffic(work: () => Promise<unknown>): Promise<void> {
 }
 
 test.each([
-  ['small', 1],
-  ['large', 500_000],
-])('a %s request that hangs is named, and the server returns', async (_, size) => {
+  ['a small request', 1, []],
+  ['a large request', 500_000, []],
+  ["a request in its cluster's isolate", 500_000, ['--isolate-clusters']],
+])('%s that hangs is named, and the server returns', async (_, size, flags) => {
+  if (flags.length > 0) {
+    await restart(flags);
+    onTestFinished(() => restart([]), 60_000);
+  }
   const before = blamed();
   const body = { metadata: { name: 'x' }, data: { text: `${'x'.repeat(size)}hang-request` } };
   await withTraffic(() => expect(clients.a.json('POST', MAPS, body)).rejects.toThrow());
@@ -103,7 +114,9 @@ test('a control loop that hangs is named, SIGTERM ends the server, and --suspend
   await expect(startLocalCluster(['--suspend', 'typo'], root, root)).rejects.toThrow('"typo" not found');
   server = await startLocalCluster(['--port', String(port), '--suspend', 'a', '--suspend=default'], root, root);
   expect(await answers(clients.a)).toContain('cluster "a" is suspended');
-  await expect.poll(async () => (await gunwale(deployment, 'cluster', 'get', 'a', '-o', 'json')).stdout, POLL).toContain('"Suspended"');
+  await expect
+    .poll(async () => (await gunwale(deployment, 'cluster', 'get', 'a', '-o', 'json')).stdout, POLL)
+    .toContain('"Suspended"');
   expect(await server.stop()).toBe(0);
   expect(blamed()).toEqual([]);
 
