@@ -4,12 +4,17 @@ import type { StoredSettings } from '../tenants/settings.ts';
 
 export const noSuchCluster = (name: string): StatusError => notFound({ group: TENANCY_GROUP, name: 'clusters' }, name);
 
+/** Without Retry-After, so that clients report it at once. kubectl drops the message of a failed discovery, but prints a warning. */
+function suspended(name: string): StatusError {
+  const error = serviceUnavailable(`cluster "${name}" is suspended: "gunwale cluster resume ${name}" starts it again`);
+  error.headers.Warning = `299 - "cluster ${name} is suspended"`;
+  return error;
+}
+
 /** The error for a request to a cluster that is in a state, or has no settings yet. */
 export function notServing(name: string, state: StoredSettings['state']): StatusError {
   if (state === 'deleted') return noSuchCluster(name);
-  // Without Retry-After, so that clients report it at once.
-  if (state === 'suspended')
-    return serviceUnavailable(`cluster "${name}" is suspended: "gunwale cluster resume ${name}" starts it again`);
+  if (state === 'suspended') return suspended(name);
   if (state === undefined && name === 'default')
     return serviceUnavailable('The cluster has not been created yet: run "gunwale deploy" to create it.');
   // The operator token would have created it.

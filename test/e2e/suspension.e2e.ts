@@ -106,6 +106,7 @@ test('suspension and deletion end the streams of a cluster, and its agent return
   await expect.poll(() => [...open], POLL).toEqual([]);
   await expect(admin.text('GET', `${CORE}/pods`)).rejects.toThrow('cluster "a" is suspended');
   await expect.poll(agent.output, POLL).toContain('The tunnel is down (the cluster is suspended)');
+  expect(await run('cluster', 'list')).toMatch(/^a +True +Suspended /m);
 
   expect(await run('cluster', 'resume', 'a')).toBe('Cluster a is resumed.\n');
   await expect.poll(agent.output, POLL).toContain('The tunnel is up');

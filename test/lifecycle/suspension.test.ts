@@ -39,7 +39,8 @@ test('suspension refuses requests and ends watches, and resuming serves the same
   await m.update('a', { suspended: true });
   expect(await watch.next()).toMatchObject([{ type: 'compacted' }]);
   expect(await read()).toMatchObject(SUSPENDED);
-  expect((await read()).headers.has('retry-after')).toBe(false);
+  const { headers } = await read();
+  expect([headers.get('retry-after'), headers.get('warning')]).toEqual([null, '299 - "cluster a is suspended"']);
   expect(await m.call('POST', MAPS, { metadata: { name: 'new' } }, 't')).toMatchObject(SUSPENDED);
   expect(await m.call('GET', `${CLUSTERS}/a/overview`)).toMatchObject(SUSPENDED);
   expect((await m.call('GET', '/clusters/b/api', undefined, 't')).status).toBe(200);
