@@ -252,7 +252,13 @@ function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number 
     return {
       role: plan.role,
       binary,
-      args: ['serve', file, ...(plan.api && inspect ? ['--inspector-addr', `127.0.0.1:${inspect}`] : [])],
+      args: [
+        'serve',
+        file,
+        // workerd offers the Worker Loader binding only with this flag.
+        ...(plan.api && wiring.isolatesClusters ? ['--experimental'] : []),
+        ...(plan.api && inspect ? ['--inspector-addr', `127.0.0.1:${inspect}`] : []),
+      ],
       sockets: plan.api ? [wiring.socket('api'), wiring.socket('loops')] : [wiring.socket(plan.role)],
       logFile: join(runFolder, `${plan.role}.log`),
       marker: plan.api ? wiring.variables?.GUNWALE_MARKER : undefined,

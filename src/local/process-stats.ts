@@ -51,6 +51,7 @@ export async function activityOf(pid: number): Promise<Activity> {
     measureProcess(pid),
     readFile(`/proc/${pid}/io`, 'utf8').catch(() => ''),
   ]);
+  // regex-dynamic: the field is one of the names below.
   const count = (field: string): number => Number(new RegExp(`^${field}: (\\d+)`, 'm').exec(io)?.[1] ?? 0);
   return { cpuSeconds, ioCalls: count('syscr') + count('syscw') };
 }
