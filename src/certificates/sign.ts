@@ -11,6 +11,7 @@ import {
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509';
+import { firstDer } from '../util/pem-der.ts';
 import { issuedBy } from './authority.ts';
 import { alternativeNames } from './requests.ts';
 
@@ -73,7 +74,7 @@ export async function signRequest(
   authority: SigningAuthority,
   now: Date,
 ): Promise<string> {
-  const issuer = new X509Certificate(authority.certificate);
+  const issuer = new X509Certificate(firstDer(authority.certificate));
   if (!(await request.verify().catch(() => false))) {
     throw new SigningError('unable to verify certificate request signature');
   }
