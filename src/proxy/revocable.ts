@@ -8,6 +8,7 @@ import type { RequestContext } from '../context/context.ts';
 import { type Outbound, unreachable } from '../outbound/index.ts';
 import { type IssuedCredential, remainingMs } from '../policy/issued-credentials.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
+import { COMPRESSED } from './headers.ts';
 
 /** A shorter response is not worth a watch of its credential. */
 const UNWATCHED_MS = 500;
@@ -19,17 +20,33 @@ export function revocableOutbound({ outbound = unreachable, policy, now, request
   const { issued, bare } = policy;
   return async (sent) => {
     const backend = new AbortController();
-    const response = await outbound({ ...sent, signal: AbortSignal.any([request.signal, backend.signal]) });
-    const { webSocket, body, headers, status, statusText } = response;
-    if (webSocket || body === null || headers.has('content-length')) return response;
     const lifetime = lifetimeOf(issued, bare, now());
-    lifetime.signal.addEventListener('abort', () => backend.abort());
-    request.signal.addEventListener('abort', () => lifetime.abort());
-    const { readable, writable } = new IdentityTransformStream();
     const end = (): void => lifetime.abort();
+    const disconnect = (): void => backend.abort();
+    lifetime.signal.addEventListener('abort', disconnect);
+    request.signal.addEventListener('abort', end);
+    const signal = AbortSignal.any([request.signal, backend.signal]);
+    const response = await outbound({ ...sent, signal }).catch((error: unknown) => {
+      end();
+      throw error;
+    });
+    const { webSocket, body, headers, status, statusText } = response;
+    if (webSocket || body === null || sent.method === 'HEAD') {
+      lifetime.signal.removeEventListener('abort', disconnect);
+      end();
+      return response;
+    }
+    const { readable, writable } = pipeFor(headers);
     body.pipeTo(writable).then(end, end);
     return new Response(readable, { status, statusText, headers });
   };
+}
+
+/** Keeps the response's length, unless reading the body decompresses it. */
+function pipeFor(headers: Headers): IdentityTransformStream {
+  const length = headers.get('content-length') ?? '';
+  const isKnown = /^\d{1,15}$/.test(length) && !COMPRESSED.test(headers.get('content-encoding') ?? '');
+  return isKnown ? new FixedLengthStream(Number(length)) : new IdentityTransformStream();
 }
 
 /** Aborted when the credential ends. The caller aborts it when the stream ends first. */

@@ -1,6 +1,7 @@
-/** Issued credentials across isolates and regions, with a loopback mock as the kubelet. */
+/** Issued credentials across isolates and regions, with a loopback mock as the kubelet and as an aggregated API server. */
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
@@ -14,6 +15,8 @@ import { createCluster, systemOf } from './tenant-support.ts';
 const MAPS = `${CORE}/configmaps`;
 const EXEC = `${CORE}/pods/app/exec?command=cat&stdin=true&stdout=true`;
 const LOG = `${CORE}/pods/app/log?follow=true`;
+const API_SERVICES = '/apis/apiregistration.k8s.io/v1/apiservices';
+const PROXY = '/apis/mock.example/v1';
 const ISOLATES = [0, 1, 2];
 
 let rig: Rig;
@@ -21,16 +24,36 @@ let kubelet: Server;
 let commands: WebSocketServer;
 
 beforeAll(async () => {
-  rig = await startRig({ settings: { controlLoops: 'none' } });
   kubelet = createServer(await (await authority('kubelet')).issue(['127.0.0.1']), ({ url }, response) => {
+    if (url!.includes('silent')) return;
+    if (url!.includes('previous')) {
+      response.writeHead(400).write('µ'.repeat(50_000));
+      return;
+    }
+    if (url!.includes('gzip')) {
+      const packed = gzipSync('line\n');
+      response.writeHead(200, { 'content-encoding': 'gzip', 'content-length': packed.length }).end(packed);
+      return;
+    }
+    if (url!.includes('sized')) response.setHeader('content-length', url!.includes('follow') ? 1000 : 5);
     response.write('line\n');
     if (!url!.includes('follow')) response.end();
   });
   commands = new WebSocketServer({ server: kubelet });
   commands.on('connection', (socket) => socket.on('message', (data) => socket.send(data)));
+  const port = await listen(kubelet);
+  rig = await startRig({ settings: { controlLoops: 'none', serviceRoutes: { 'default/mock': `127.0.0.1:${port}` } } });
+  const service = { namespace: 'default', name: 'mock' };
+  const spec = { group: 'mock.example', version: 'v1', groupPriorityMinimum: 1, versionPriority: 1, service };
+  const body = named('v1.mock.example', { spec: { ...spec, insecureSkipTLSVerify: true } });
+  const created = await rig.json<object>(API_SERVICES, { body });
+  await rig.json(`${API_SERVICES}/v1.mock.example/status`, {
+    method: 'PUT',
+    body: { ...created, status: { conditions: [{ type: 'Available', status: 'True' }] } },
+  });
   const status = {
     addresses: [{ type: 'InternalIP', address: '127.0.0.1' }],
-    daemonEndpoints: { kubeletEndpoint: { Port: await listen(kubelet) } },
+    daemonEndpoints: { kubeletEndpoint: { Port: port } },
   };
   await rig.json('/api/v1/nodes', { body: named('node', { status }) });
   await rig.json(`${CORE}/serviceaccounts`, { body: named('default') });
@@ -72,10 +95,12 @@ async function openStreams(token: string): Promise<Set<string>> {
     expect(response.status).toBe(200);
     track(name, response.text());
   };
+  track('response without headers yet', rig.fetch(`${PROXY}/silent`, { token, isolate: 1 }));
   await Promise.all([
     read('watch', `${MAPS}?watch=1`),
     read('impersonated watch', `${MAPS}?watch=1`, { 'impersonate-user': 'ann', 'impersonate-group': 'system:masters' }),
     read('log', LOG),
+    read('response with a length', `${PROXY}/sized?follow`),
     openSocket(token, `${MAPS}?watch=1`).then((socket) => track('WebSocket watch', once(socket, 'close'))),
   ]);
   return open;
@@ -94,7 +119,7 @@ test('revocation ends the streams of that credential only', async () => {
   await revoke(first.id);
   await expect.poll(() => [...ending]).toEqual([]);
   await issue();
-  expect(staying.size).toBe(4);
+  expect(staying.size).toBe(6);
   await revoke(second.id);
   await expect.poll(() => [...staying]).toEqual([]);
 });
@@ -111,6 +136,13 @@ test('expiry ends streams', async () => {
 test('proxied streams keep their data and their end', async () => {
   const { token } = await issue();
   expect(await (await rig.fetch(`${CORE}/pods/app/log`, { token })).text()).toBe('line\n');
+  for (const method of ['GET', 'HEAD']) {
+    const sized = await rig.fetch(`${PROXY}/sized`, { token, method, headers: { 'accept-encoding': 'identity' } });
+    expect([sized.headers.get('content-length'), await sized.text()]).toEqual(['5', method === 'GET' ? 'line\n' : '']);
+  }
+  const packed = await rig.fetch(`${PROXY}/gzip`, { token, headers: { 'accept-encoding': 'gzip' } });
+  expect(packed.headers.get('content-encoding')).toBe('gzip');
+  expect(String(gunzipSync(await packed.arrayBuffer()))).toBe('line\n');
   const socket = await exec(token);
   socket.send(Buffer.of(0, 255));
   expect(await once(socket, 'message')).toEqual([Buffer.of(0, 255), true]);
@@ -146,4 +178,9 @@ test('a revocation succeeds without one replica and reports it', async () => {
   await rig.configure({ faults: [{ kind: 'retryable', to: 'default/main/3' }] });
   expect(await revoke(id)).toMatchObject({ items: [{ id }], unconfirmedReplicas: 1 });
   expect(await everywhere(token, MAPS)).toEqual([401, 401, 401]);
+});
+
+test("a kubelet's refusal that streams without end is cut short", async () => {
+  const response = await rig.fetch(`${CORE}/pods/app/log?previous=true`, { token: (await issue()).token });
+  expect(await response.json()).toMatchObject({ code: 400, message: 'µ'.repeat(1024) });
 });
