@@ -36,6 +36,8 @@ export class YamlDocument {
   readonly #handles = new Map([['!!', CORE]]);
   readonly #tokens: Tokens;
   #depth = 0;
+  /** Keys do not count as values. */
+  #keys = 0;
   /** Line of the last token consumed. */
   #line = 0;
 
@@ -121,8 +123,7 @@ export class YamlDocument {
   }
 
   #add(kind: NodeKind, content: string, line: number): number {
-    // Each value may have a key.
-    if (this.#heads.length >= 2 * this.maxValues) throw this.tooManyValues();
+    if (this.#heads.length - this.#keys >= this.maxValues) throw this.tooManyValues();
     this.#contents.push(content);
     return this.#heads.push((line << 3) | KINDS.indexOf(kind)) - 1;
   }
@@ -204,6 +205,7 @@ export class YamlDocument {
     const node = this.#open('map', line);
     this.#take('blockMap');
     while (this.#take('?')) {
+      this.#keys++;
       this.#optional(AFTER_ENTRY_PART, true, true);
       if (this.#take(':')) this.#optional(AFTER_ENTRY_PART, true, true);
       else this.#empty();
@@ -238,6 +240,7 @@ export class YamlDocument {
 
   /** Unlike libyaml, takes a colon at any distance from its key, so that all JSON is YAML. */
   #flowPair(ends: readonly TokenType[]): void {
+    this.#keys++;
     if (this.#take('?') && (this.#at(':') || ends.includes(this.#tokens.peek().type))) this.#empty();
     else this.#node(false);
     if (this.#take(':')) this.#optional(ends);
