@@ -5,6 +5,7 @@
 
 import * as v from 'valibot';
 import { bootstrap } from '../bootstrap/index.ts';
+import { expressionLimitError } from '../config/expression-limits.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
 import { resyncOperation } from '../protocol/controller-work.ts';
@@ -52,9 +53,12 @@ async function apply(update: ClusterUpdate, tenant: Tenant): Promise<StoredSetti
         NAME,
         `its replicas cannot be moved by a deploy; deploy with the placement it was created with, ${created}`,
       );
+    const settings = { ...(update.replace ? {} : before.settings), ...update.settings };
+    const excess = expressionLimitError(settings, before.settings);
+    if (excess !== undefined) throw badRequest(excess);
     return {
       ...before,
-      settings: { ...(update.replace ? {} : before.settings), ...update.settings },
+      settings,
       adminToken: update.rotateAdminToken ? generateAdminToken() : before.adminToken,
     };
   };

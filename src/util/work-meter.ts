@@ -52,6 +52,16 @@ export function bounded<T>(work: () => T, exceeded: (error: WorkExceeded) => T):
   }
 }
 
+/** As {@link bounded}, but it handles an excess itself, and shares only the steps with the caller. */
+export function contained<T>(work: () => T, exceeded: (error: WorkExceeded) => T): T {
+  try {
+    return metered(scope?.meter ?? newMeter(), work);
+  } catch (error) {
+    if (!(error instanceof WorkExceeded)) throw error;
+    return exceeded(error);
+  }
+}
+
 export function spend(steps: number): void {
   if (scope === undefined) return;
   scope.meter.steps -= steps;

@@ -1,12 +1,10 @@
 import type { JsonObject } from '../../api/object.ts';
-import { check } from '../../cel/check.ts';
-import { CompileError } from '../../cel/environment.ts';
 import { spendOnMessage } from '../../cel/expressions.ts';
-import { type Program, ProgramError, planProgram } from '../../cel/interpreter.ts';
 import { dynValue } from '../../cel/json-values.ts';
 import { environmentWith } from '../../cel/kubernetes.ts';
 import { type CelType, listOf, mapOf, STRING, struct } from '../../cel/types.ts';
 import { bounded, temporary } from '../../util/work-meter.ts';
+import { compileSetting, type SettingExpression } from '../expression-program.ts';
 
 /** Cost at which an expression ends (k8s.io/apiserver, pkg/apis/cel, PerCallLimit). */
 const CALL_LIMIT = 1_000_000;
@@ -32,22 +30,13 @@ const environment = environmentWith({
   }),
 });
 
-export interface MatchCondition {
-  source: string;
-  program: Program;
-}
+export type MatchCondition = SettingExpression;
 
 /** Compiles a condition of a webhook authorizer. Throws TypeError with the reason, also where it makes no bool. */
-export function compileMatchCondition(source: string): MatchCondition {
-  try {
-    const { expr, type } = check(environment, source);
-    if (type.kind !== 'bool') throw new TypeError(`must evaluate to bool but got ${type.name}`);
-    return { source, program: planProgram(environment, expr) };
-  } catch (error) {
-    if (error instanceof ProgramError) throw new TypeError(`program instantiation failed: ${error.message}`);
-    throw error instanceof CompileError ? new TypeError(`compilation failed: ${error.message}`) : error;
-  }
-}
+export const compileMatchCondition = (source: string): MatchCondition =>
+  compileSetting(environment, source, ({ kind, name }) =>
+    kind === 'bool' ? undefined : `must evaluate to bool but got ${name}`,
+  );
 
 /** The spec with every text that it may leave out, as conditions see it. */
 function whole(spec: JsonObject): JsonObject {
