@@ -75,5 +75,5 @@ test('patterns count towards the policy size with their repetitions expanded', a
 
 test('OpenAPI documents are encoded in pieces as they are whole', () => {
   const document = { a: { b: undefined, 'c"': struct(times(10, template)), d: {} }, e: ['é😀'], f: null };
-  expect(new TextDecoder().decode(encodeInPieces(document, 3))).toBe(JSON.stringify(document));
+  expect(Buffer.concat([...encodeInPieces(document, 3)]).toString()).toBe(JSON.stringify(document));
 });

@@ -1,6 +1,7 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import type { GroupVersionRows } from '../catalog.ts';
+import { lazyObject } from './lazy.ts';
 import { camelGroup, type Definition, JSON_TYPES, type Operation, type PathOperations, type Paths } from './model.ts';
 
 /** The API that custom resources add: paths and definitions made from their rows. */
@@ -35,7 +36,7 @@ function asObject(schema: JsonValue | undefined): JsonObject {
 }
 
 /** A structural schema with what embedded objects and int-or-string values imply spelled out. */
-function spelledOut(schema: JsonObject, common: JsonObject): JsonObject {
+function spelledOut(schema: JsonObject, common: () => JsonObject): JsonObject {
   const out: JsonObject = { ...schema };
   const inner = (part: JsonObject) => spelledOut(part, common);
   if (isObject(schema.properties)) out.properties = mapObject(schema.properties, inner);
@@ -43,7 +44,7 @@ function spelledOut(schema: JsonObject, common: JsonObject): JsonObject {
   if (isObject(schema.additionalProperties)) out.additionalProperties = inner(schema.additionalProperties);
   if (schema['x-kubernetes-int-or-string'] === true) out.anyOf ??= [{ type: 'integer' }, { type: 'string' }];
   if (schema['x-kubernetes-embedded-resource'] === true) {
-    out.properties = { ...asObject(out.properties), ...common };
+    out.properties = { ...asObject(out.properties), ...common() };
     const required = Array.isArray(schema.required) ? schema.required : [];
     out.required = [...new Set([...required, 'kind', 'apiVersion'])];
   }
@@ -64,10 +65,16 @@ function extensions(row: Resource, kind: string): JsonObject {
   };
 }
 
+/** Embedded resources of a kind whose common properties have descriptions, which are ten times their size. */
+const MAX_DESCRIBED = 100;
+
 /** The definition of a custom resource's kind. */
 export function objectDefinition(row: Resource, builtin: Builtins): Definition {
   const common = commonProperties(builtin, false);
-  const schema = spelledOut(asObject(row.custom?.schema as JsonValue | undefined), common);
+  const bare = commonProperties(() => undefined, false);
+  let embedded = 0;
+  const ofEmbedded = (): JsonObject => (++embedded > MAX_DESCRIBED ? bare : common);
+  const schema = spelledOut(asObject(row.custom?.schema as JsonValue | undefined), ofEmbedded);
   return {
     ...schema,
     type: 'object',
@@ -89,12 +96,15 @@ function listDefinition(row: Resource, builtin: Builtins): Definition {
   };
 }
 
-/** Definitions of the kinds of a custom group version, by name. */
-export function customDefinitions({ rows }: GroupVersionRows, builtin: Builtins): ReadonlyMap<string, Definition> {
+/** Makers of the definitions of the kinds of a custom group version, by name. */
+export function customDefinitions(
+  { rows }: GroupVersionRows,
+  builtin: Builtins,
+): ReadonlyMap<string, () => Definition> {
   return new Map(
     rows.flatMap((row) => [
-      [definitionName(row, row.kind), objectDefinition(row, builtin)] as const,
-      [definitionName(row, row.listKind), listDefinition(row, builtin)] as const,
+      [definitionName(row, row.kind), () => objectDefinition(row, builtin)] as const,
+      [definitionName(row, row.listKind), () => listDefinition(row, builtin)] as const,
     ]),
   );
 }
@@ -202,34 +212,35 @@ function operation(form: Form, { row, namespaced, suffix, self }: Target): Opera
 const operationsOn = (forms: Record<string, Form>, target: Target): PathOperations =>
   Object.fromEntries(Object.entries(forms).map(([method, form]) => [method, operation(form, target)]));
 
-function pathsOf(row: Resource): [string, PathOperations][] {
+type PathForms = [path: string, { forms: Record<string, Form>; target: Target }];
+
+function pathsOf(row: Resource): PathForms[] {
   const base = `/apis/${row.groupVersion}`;
   const self = definitionName(row, row.kind);
-  const target: Target = { row, namespaced: row.namespaced, suffix: '', self };
+  const at = (path: string, forms: Record<string, Form>, changes: Partial<Target> = {}): PathForms => [
+    path,
+    { forms, target: { row, namespaced: row.namespaced, suffix: '', self, ...changes } },
+  ];
   const collection = row.namespaced ? `${base}/namespaces/{namespace}/${row.resource}` : `${base}/${row.resource}`;
-  const everywhere = { get: onCollection.get! };
+  const everywhere = { namespaced: false, suffix: 'ForAllNamespaces' };
   return [
-    ...(row.namespaced
-      ? [
-          [
-            `${base}/${row.resource}`,
-            operationsOn(everywhere, { ...target, namespaced: false, suffix: 'ForAllNamespaces' }),
-          ] as [string, PathOperations],
-        ]
-      : []),
-    [collection, operationsOn(onCollection, target)],
-    [`${collection}/{name}`, operationsOn(onObject, target)],
-    ...[...row.subresources.keys()].map((name): [string, PathOperations] => [
-      `${collection}/{name}/${name}`,
-      operationsOn(readAndWrite, {
-        ...target,
+    ...(row.namespaced ? [at(`${base}/${row.resource}`, { get: onCollection.get! }, everywhere)] : []),
+    at(collection, onCollection),
+    at(`${collection}/{name}`, onObject),
+    ...[...row.subresources.keys()].map((name) =>
+      at(`${collection}/{name}/${name}`, readAndWrite, {
         suffix: capital(name),
         self: name === 'scale' ? scaleDefinition : self,
       }),
-    ]),
+    ),
   ];
 }
 
-/** Paths of a custom group version, sorted. */
-export const customPaths = ({ rows }: GroupVersionRows): Paths =>
-  Object.fromEntries(rows.flatMap(pathsOf).sort(([a], [b]) => (a < b ? -1 : 1)));
+/** Paths of custom group versions, sorted. */
+export function customPaths(versions: readonly GroupVersionRows[]): Paths {
+  const paths = new Map(versions.flatMap(({ rows }) => rows.flatMap(pathsOf)));
+  return lazyObject([...paths.keys()].sort(), (path) => {
+    const { forms, target } = paths.get(path)!;
+    return operationsOn(forms, target);
+  });
+}

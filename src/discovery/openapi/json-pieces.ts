@@ -10,7 +10,8 @@ function* piecesOf(value: JsonValue, levels: number): Generator<string> {
   }
   let separator = '';
   yield '{';
-  for (const [key, member] of Object.entries(value)) {
+  for (const key of Object.keys(value)) {
+    const member = value[key];
     if (member === undefined) continue;
     yield `${separator}${JSON.stringify(key)}:`;
     yield* piecesOf(member, levels - 1);
@@ -19,27 +20,7 @@ function* piecesOf(value: JsonValue, levels: number): Generator<string> {
   yield '}';
 }
 
-const CHUNK = 64 << 10;
-
-/**
- * Encodes JSON without holding its whole text, which takes twice the bytes as soon as one description is not Latin-1.
- * Values below `levels` of objects are one piece each.
- */
-export function encodeInPieces(document: JsonValue, levels: number): Uint8Array {
-  const chunks: Uint8Array[] = [];
-  let text = '';
-  for (const piece of piecesOf(document, levels)) {
-    text += piece;
-    if (text.length < CHUNK) continue;
-    chunks.push(encoder.encode(text));
-    text = '';
-  }
-  chunks.push(encoder.encode(text));
-  const out = new Uint8Array(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    out.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return out;
+/** Encodes JSON without holding its whole text. Values below `levels` of objects are one piece each. */
+export function* encodeInPieces(document: JsonValue, levels: number): Generator<Uint8Array> {
+  for (const piece of piecesOf(document, levels)) yield encoder.encode(piece);
 }

@@ -127,10 +127,10 @@ export function closure(names: Iterable<string>, definition: Specification['defi
 
 /** Definitions that operations name. */
 export function namedDefinitions(paths: Paths): string[] {
-  return Object.values(paths).flatMap((operations) =>
-    Object.values(operations).flatMap(({ body, responses }) => [
-      ...(body === undefined ? [] : [body]),
-      ...Object.values(responses).filter((name) => name !== null && name !== 'string'),
-    ]),
-  ) as string[];
+  const names = new Set<string>();
+  for (const path of Object.keys(paths)) {
+    for (const { body, responses } of Object.values(paths[path]!))
+      for (const name of [body, ...Object.values(responses)]) if (name && name !== 'string') names.add(name);
+  }
+  return [...names];
 }

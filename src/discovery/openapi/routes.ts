@@ -1,19 +1,20 @@
-import { gzipSync } from 'node:zlib';
 import type { AggregatedDocuments } from '../../aggregation/documents.ts';
-import { mergeSwagger } from '../../aggregation/swagger.ts';
 import type { JsonObject } from '../../api/object.ts';
 import { defaultApis } from '../../config/served-apis.ts';
-import { bufferedResponse } from '../../request/buffered-response.ts';
 import type { ClientHeaders } from '../../request/client-request.ts';
-import { allowsGzip, GZIP_THRESHOLD, gzipInit, isNotModified } from '../../request/compression.ts';
+import { allowsGzip, isNotModified } from '../../request/compression.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { type Catalog, derived, type GroupVersionRows } from '../catalog.ts';
 import { sha512 } from '../document.ts';
+import { type Bodies, documentResponse } from './body.ts';
 import { builtinFacts, builtinPaths, builtinTexts, pathsOf } from './builtin.ts';
 import { customDefinitions, customPaths } from './custom.ts';
 import { encodeInPieces } from './json-pieces.ts';
+import { lazyUnion } from './lazy.ts';
+import { mergeLazily } from './merged.ts';
 import { closure, namedDefinitions, type Paths, type Specification } from './model.ts';
 import { encodeV2, encodeV3 } from './protobuf.ts';
+import { protobufPieces } from './protobuf-pieces.ts';
 import { writeV2 } from './v2.ts';
 import { withOwnKinds, writeV3 } from './v3.ts';
 
@@ -37,7 +38,7 @@ const PREFIX = '/openapi/v3/';
 
 interface Encoding {
   contentType: string;
-  encode(document: JsonObject): Uint8Array;
+  encode(document: JsonObject): Iterable<Uint8Array>;
 }
 
 const json: Encoding = {
@@ -48,7 +49,10 @@ const json: Encoding = {
 /** Media types by what Accept may call them: the protobuf types have an old name with `@`. */
 function encodings(version: 'v2' | 'v3', encode: (document: JsonObject) => Uint8Array): ReadonlyMap<string, Encoding> {
   const name = `application/com.github.proto-openapi.spec.${version}`;
-  const protobuf: Encoding = { contentType: `${name}.v1.0+protobuf`, encode };
+  const protobuf: Encoding = {
+    contentType: `${name}.v1.0+protobuf`,
+    encode: (document) => protobufPieces(document, encode),
+  };
   return new Map([
     ['application/json', json],
     [`${name}.v1.0+protobuf`, protobuf],
@@ -83,11 +87,6 @@ interface OpenApiDocument {
   bodies: Bodies;
 }
 
-interface Bodies {
-  get(contentType: string): Uint8Array | undefined;
-  set(contentType: string, body: Uint8Array): void;
-}
-
 /** One CRD gives a tenant its own OpenAPI 2 document of several megabytes. */
 const tenantBodies = new BudgetedCache<string, Uint8Array>(16 << 20, (body) => body.buffer.byteLength);
 let lastDocumentId = 0;
@@ -98,22 +97,6 @@ function evictableBodies(): Bodies {
     get: (contentType) => tenantBodies.get(`${id} ${contentType}`),
     set: (contentType, body) => tenantBodies.set(`${id} ${contentType}`, body),
   };
-}
-
-/** Caches only the form that was asked for: most clients accept gzip, which takes a tenth of the memory. */
-function bodyOf(
-  { bodies, specification }: OpenApiDocument,
-  encoding: Encoding,
-  mayCompress: boolean,
-): { body: Uint8Array; gzip: boolean } {
-  const gzipKey = `${encoding.contentType} gzip`;
-  const cached = mayCompress ? bodies.get(gzipKey) : undefined;
-  if (cached !== undefined) return { body: cached, gzip: true };
-  const plain = bodies.get(encoding.contentType) ?? encoding.encode(specification());
-  const gzip = mayCompress && plain.length >= GZIP_THRESHOLD;
-  const body = gzip ? gzipSync(plain) : plain;
-  bodies.set(gzip ? gzipKey : encoding.contentType, body);
-  return { body, gzip };
 }
 
 const builtinSpecification = (paths: Paths): Specification => ({
@@ -130,9 +113,9 @@ function customSpecification(rows: GroupVersionRows): Specification {
   return {
     title: 'Kubernetes CRD Swagger',
     version: 'v0.1.0',
-    paths: customPaths(rows),
+    paths: customPaths([rows]),
     ...builtin,
-    definition: (name) => own.get(name) ?? builtin.definition(name),
+    definition: (name) => own.get(name)?.() ?? builtin.definition(name),
     secured: false,
   };
 }
@@ -140,12 +123,17 @@ function customSpecification(rows: GroupVersionRows): Specification {
 const customVersions = (catalog: Catalog): GroupVersionRows[] =>
   [...catalog.byGroupVersion.values()].filter(({ rows }) => rows.some((row) => row.custom !== undefined));
 
-/** What a custom group version's documents depend on. */
-const customFacts = ({ rows }: GroupVersionRows): string =>
-  JSON.stringify(
-    rows.map(({ custom, subresources, ...row }) => [row, [...subresources.keys()], custom?.schema]),
-    (_, value: unknown) => (value instanceof Set ? [...value] : typeof value === 'bigint' ? String(value) : value),
-  );
+/** The hash of what a custom group version's documents depend on. One row at a time, since each is as large as its schema. */
+async function customHash({ rows }: GroupVersionRows): Promise<string> {
+  const hashes: string[] = [];
+  for (const { custom, subresources, ...row } of rows) {
+    const facts = JSON.stringify([row, [...subresources.keys()], custom?.schema], (_, value: unknown) =>
+      value instanceof Set ? [...value] : typeof value === 'bigint' ? String(value) : value,
+    );
+    hashes.push(await hashOf(facts));
+  }
+  return hashOf(hashes.join());
+}
 
 const hashOf = (...parts: string[]): Promise<string> => sha512(encoder.encode([String(FORMAT), ...parts].join('\n')));
 
@@ -177,9 +165,8 @@ async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenAp
   const known = catalog.memo.get('openapi v3') as ReadonlyMap<string, OpenApiDocument> | undefined;
   if (known !== undefined) return known;
   const custom: [string, OpenApiDocument][] = [];
-  // One at a time, since the facts are as large as the schemas.
   for (const rows of customVersions(catalog)) {
-    const hash = await hashOf(customFacts(rows));
+    const hash = await customHash(rows);
     const specification = (): JsonObject => writeV3(customSpecification(rows));
     custom.push([`apis/${rows.groupVersion}`, { hash, specification, bodies: evictableBodies() }]);
   }
@@ -191,12 +178,9 @@ function writeAll(catalog: Catalog): JsonObject {
   const custom = customVersions(catalog);
   const builtin = builtinTexts();
   const own = new Map(custom.flatMap((rows) => [...customDefinitions(rows, builtin.definition)]));
-  const paths = [...pathsOf(catalog.apis).map(([, served]) => served), ...custom.map(customPaths)].flatMap(
-    Object.entries,
-  );
-  paths.sort(([a], [b]) => (a < b ? -1 : 1));
-  const specification = builtinSpecification(Object.fromEntries(paths) as Paths);
-  const definition: Specification['definition'] = (name) => own.get(name) ?? builtin.definition(name);
+  const paths = lazyUnion([...pathsOf(catalog.apis).map(([, served]) => served), customPaths(custom)]);
+  const specification = builtinSpecification(paths);
+  const definition: Specification['definition'] = (name) => own.get(name)?.() ?? builtin.definition(name);
   const names = closure([...namedDefinitions(specification.paths), ...own.keys()], definition);
   return writeV2({ ...specification, definition }, names);
 }
@@ -207,7 +191,7 @@ async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   if (known !== undefined) return known;
   const served = [...catalog.apis].map(([groupVersion, rows]) => [groupVersion, ...rows.keys()].join());
   const custom: string[] = [];
-  for (const rows of customVersions(catalog)) custom.push(await hashOf(customFacts(rows)));
+  for (const rows of customVersions(catalog)) custom.push(await customHash(rows));
   const hash = await hashOf('v2', builtinFacts(), ...served, ...custom);
   const isShared = catalog.apis === defaultApis && catalog.custom.size + catalog.aggregated.length === 0;
   const bodies = isShared ? new Map() : evictableBodies();
@@ -252,7 +236,7 @@ async function merged(
   const hash = await hashOf(own.hash, ...others.map(({ document }) => JSON.stringify(document)));
   const known = catalog.memo.get('openapi v2 merged') as OpenApiDocument | undefined;
   if (known?.hash === hash) return known;
-  const made = { hash, specification: () => mergeSwagger(own.specification(), others), bodies: evictableBodies() };
+  const made = { hash, specification: () => mergeLazily(own.specification(), others), bodies: evictableBodies() };
   catalog.memo.set('openapi v2 merged', made);
   return made;
 }
@@ -289,18 +273,23 @@ async function answerV3(request: OpenApiRequest, catalog: Catalog, name: string)
   return send(request, document, encoding, headers);
 }
 
-function send(request: OpenApiRequest, document: OpenApiDocument, encoding: Encoding, headers: Headers): Response {
+async function send(
+  request: OpenApiRequest,
+  document: OpenApiDocument,
+  encoding: Encoding,
+  headers: Headers,
+): Promise<Response> {
   const etag = `"${document.hash}"`;
   headers.set('ETag', etag);
   if (isNotModified(request.headers, etag)) return new Response(null, { status: 304, headers });
   headers.set('Content-Type', encoding.contentType);
   document.since ??= request.now;
   headers.set('Last-Modified', document.since.toUTCString());
-  const { body, gzip } = bodyOf(document, encoding, allowsGzip(request));
-  return bufferedResponse(
-    body,
-    gzip ? gzipInit(headers) : { headers },
+  const pieces = (): Iterable<Uint8Array> => encoding.encode(document.specification());
+  const { contentType } = encoding;
+  return documentResponse(
+    { bodies: document.bodies, contentType, mayCompress: allowsGzip(request), pieces },
+    headers,
     request,
-    document.bodies instanceof Map ? 'static' : 'page',
   );
 }

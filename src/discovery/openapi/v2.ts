@@ -1,6 +1,7 @@
 import { isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { ownValue } from '../../util/own.ts';
 import { definitionInV2 } from './builtin.ts';
+import { lazyObject } from './lazy.ts';
 import {
   type Definition,
   type Operation,
@@ -17,16 +18,15 @@ const reference = (name: string): JsonObject => ({ $ref: `#/definitions/${name}`
 /** Writes a specification, with the definitions of these names, as one Swagger 2.0 document. */
 export function writeV2(spec: Specification, definitions: readonly string[]): JsonObject {
   const shared: SharedParameters = { written: new Map(), textOf: spec.parameter };
-  const paths = Object.fromEntries(
-    Object.entries(spec.paths).map(([path, operations]) => [path, pathItem(path, operations, shared)]),
-  );
+  const itemOf = (path: string): JsonObject => pathItem(path, spec.paths[path]!, shared);
+  const paths = lazyObject(Object.keys(spec.paths), itemOf);
+  // Collects the shared parameters.
+  for (const path of Object.keys(spec.paths)) itemOf(path);
   return {
     swagger: '2.0',
     info: { title: spec.title, version: spec.version },
     paths,
-    definitions: Object.fromEntries(
-      [...definitions].sort().map((name) => [name, schema(definitionInV2(name) ?? spec.definition(name)!)]),
-    ),
+    definitions: lazyObject([...definitions].sort(), (name) => schema(definitionInV2(name) ?? spec.definition(name)!)),
     parameters: Object.fromEntries([...shared.written].sort(([a], [b]) => (a < b ? -1 : 1))),
     securityDefinitions: { BearerToken: { type: 'apiKey', name: 'authorization', in: 'header' } },
     security: [{ BearerToken: [] }],

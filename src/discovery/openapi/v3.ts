@@ -1,4 +1,5 @@
 import { type GroupVersionKind, isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
+import { lazyObject } from './lazy.ts';
 import {
   closure,
   type Definition,
@@ -19,13 +20,9 @@ export function writeV3(spec: Specification): JsonObject {
   return {
     openapi: '3.0.0',
     info: { title: spec.title, version: spec.version },
-    paths: Object.fromEntries(
-      Object.entries(spec.paths).map(([path, operations]) => [path, pathItem(path, operations, spec.parameter)]),
-    ),
+    paths: lazyObject(Object.keys(spec.paths), (path) => pathItem(path, spec.paths[path]!, spec.parameter)),
     components: {
-      ...(names.length === 0
-        ? {}
-        : { schemas: Object.fromEntries(names.map((name) => [name, schema(spec.definition(name)!)])) }),
+      ...(names.length === 0 ? {} : { schemas: lazyObject(names, (name) => schema(spec.definition(name)!)) }),
       ...(spec.secured
         ? { securitySchemes: { BearerToken: { type: 'apiKey', name: 'authorization', in: 'header' } } }
         : {}),
