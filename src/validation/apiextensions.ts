@@ -3,6 +3,7 @@ import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject }
 import { defaultFaults } from '../extensions/default-rules.ts';
 import { ruleFaults } from '../extensions/rule-faults.ts';
 import { schemaFaults } from '../extensions/schema-rules.ts';
+import { MAX_PROPERTIES, widestObject } from '../extensions/schema-width.ts';
 import { shownSchema, shownVersions } from '../extensions/shown.ts';
 import { isUnreadable, type RawSchema, schemaAt, structuralFaults } from '../extensions/structural-rules.ts';
 import { bundleFault } from '../meta/ca-bundle.ts';
@@ -185,6 +186,9 @@ const NAMES = ['plural', 'singular', 'kind', 'listKind'];
 
 /** `old`: the spec before an update; versions that had no schema then may go on without. */
 function specFaults(spec: JsonObject, old?: JsonObject): StatusCause[] {
+  const width = widestObject(spec.versions);
+  if (width > MAX_PROPERTIES && width > widestObject(old?.versions))
+    return [causes.forbidden('spec.versions', `an object of a schema may have at most ${MAX_PROPERTIES} properties`)];
   const versions = parts(spec, 'versions');
   const shared = new Set(SHARED.filter((key) => isShared(versions, key)));
   const names = part(spec, 'names');

@@ -63,6 +63,12 @@ describe('through the API', () => {
     expect((await app.call('GET', DEFINITION)).status).toBe(404);
   });
 
+  test('an object may have 10,000 properties', async () => {
+    const wide = (n: number): Structural => list(fields(n, { type: 'string' }));
+    expect(refusal(await define(wide(10_001)))).toEqual([422, expect.stringContaining('at most 10000 properties')]);
+    expect((await define(wide(10_000))).status).toBe(201);
+  });
+
   const padded = list(struct({ a: { type: 'string', default: 'x'.repeat(10_000) } }));
   const nested = (depth: number): Structural =>
     depth === 0 ? struct({}) : struct({ a: { ...list(nested(depth - 1)), default: times(10, () => ({})) } });
