@@ -2,6 +2,7 @@
 import { deepEqual, type JsonValue } from '../../api/object.ts';
 import { treeSize } from '../../codec/limits.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
+import { expressionLimitError } from '../../config/expression-limits.ts';
 import { advertiseError, serviceRanges } from '../../config/fields/network.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
 import { LOCATIONS_WITHIN } from '../../protocol/placement.ts';
@@ -85,7 +86,7 @@ function settingsErrors(
     return [
       causes.forbidden('spec.settings', `may have at most ${MAX_SETTINGS_VALUES} values (maps, lists and scalars)`),
     ];
-  const error = tenantSettingsError(settings);
+  const error = tenantSettingsError(settings) ?? expressionLimitError(settings, old?.spec.settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
     return [{ reason: 'FieldValueInvalid', field: 'spec.settings', message: `Invalid value: ${error}` }];
