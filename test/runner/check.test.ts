@@ -53,7 +53,7 @@ describe('data folders of the first release', () => {
       node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly'),
     ].map((command) => ({ name: 'inputs', command, cwd, parse: oneTest }));
     const { passed, output } = await run([...checks(cwd), ...listings]);
-    expect(passed, output).toBe(6);
+    expect(passed, output).toBe(7);
     expect(output).not.toMatch(/PRIVATE-KEY|service-account\.json|run\/worker\.js/);
   });
 
@@ -77,4 +77,17 @@ test.each<[string, Record<string, string>]>([
   const { failed, output } = await run(select(checks(checkout(files)), ['layers']));
   expect(failed).toBe(1);
   expect(output).toContain(`${rule}:`);
+});
+
+test('the regex check names patterns that backtrack, and dynamic ones without a reason', async () => {
+  const files = {
+    'src/util/a.ts': "const END = ' +$';\nexport const a = new RegExp(END);",
+    'src/util/b.ts': '// regex-dynamic: the caller escapes it.\nexport const b = (text: string) => new RegExp(text);',
+    'durable-objects/raft/a.ts': 'export const a = (text: string) => new RegExp(text);',
+  };
+  const { failed, output } = await run(select(checks(checkout(files)), ['regex']));
+  expect(failed).toBe(1);
+  expect(output).toContain('src/util/a.ts:2: / +$/: 2nd degree polynomial');
+  expect(output).toContain('durable-objects/raft/a.ts:1: built at run time');
+  expect(output).toContain('Checked 3 regular expressions, 2 rejected.');
 });
