@@ -428,10 +428,10 @@ export class StateMachine {
   }
 
   #index(key: string, replaced: Version | undefined, record: Uint8Array): void {
-    const before = replaced === undefined ? [] : termsOf(replaced.record);
-    const after = termsOf(record);
-    for (const term of before) if (!after.includes(term)) this.#unwritten.setTerm(term, key, false);
-    for (const term of after) if (!before.includes(term)) this.#unwritten.setTerm(term, key, true);
+    const before = new Set(replaced === undefined ? [] : termsOf(replaced.record));
+    const after = new Set(termsOf(record));
+    for (const term of before) if (!after.has(term)) this.#unwritten.setTerm(term, key, false);
+    for (const term of after) if (!before.has(term)) this.#unwritten.setTerm(term, key, true);
   }
 
   #hasTerm(term: string): boolean {
