@@ -65,7 +65,8 @@ export class SchemaPool {
       (typeof type === 'string' && type !== 'object' ? NODE_BYTES : OBJECT_NODE_BYTES) + fields * PROPERTY_BYTES;
     if (typeof pattern !== 'string' || this.#patterns.has(pattern)) return bytes;
     this.#patterns.add(pattern);
-    // A larger pattern is never compiled.
-    return bytes + INSTRUCTION_BYTES * Math.min(regexSize(pattern), MAX_REGEX_SIZE);
+    const size = regexSize(pattern);
+    // A larger pattern is never compiled, and must not keep an older snapshot from being restored.
+    return size > MAX_REGEX_SIZE ? bytes : bytes + INSTRUCTION_BYTES * size;
   }
 }

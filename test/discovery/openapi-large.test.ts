@@ -5,6 +5,7 @@ import { lazyObject } from '../../src/discovery/openapi/lazy.ts';
 import { encodeV2, encodeV3 } from '../../src/discovery/openapi/protobuf.ts';
 import { protobufPieces } from '../../src/discovery/openapi/protobuf-pieces.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
+import { testApp } from '../support/app.ts';
 
 const MIB = 1 << 20;
 const names = Array.from({ length: 20 }, (_, i) => `name${i}`);
@@ -54,4 +55,17 @@ test('its compressed form is cached', async () => {
   for (const _ of ['made', 'cached'])
     expect(gunzipSync(await (await document.get()).arrayBuffer()).length).toBe(30 * MIB);
   expect(document.made).toBe(30);
+});
+
+test('version 2 has the definitions of all served versions, and the paths of 1,000', async () => {
+  const { call } = await testApp();
+  const schema = { openAPIV3Schema: { type: 'object' } };
+  const versions = Array.from({ length: 1001 }, (_, i) => ({ name: `v${i + 1}`, served: true, storage: !i, schema }));
+  await call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+    metadata: { name: 'gizmos.a.test' },
+    spec: { group: 'a.test', scope: 'Cluster', names: { plural: 'gizmos', kind: 'Gizmo' }, versions },
+  });
+  const { body } = await call('GET', '/openapi/v2');
+  const count = (part: object, end: string): number => Object.keys(part).filter((key) => key.endsWith(end)).length;
+  expect([count(body.definitions, '.Gizmo'), count(body.paths, '/gizmos')]).toEqual([1001, 1000]);
 });

@@ -60,6 +60,10 @@ test.each<[string, JsonObject]>([
   expect(await expansion(object)).toBeGreaterThan(4);
 });
 
+test('a stored pattern that is too large to compile counts only as text', async () => {
+  expect(await expansion(definition({ type: 'string', pattern: 'a{1000}'.repeat(400) }))).toBeLessThan(4);
+});
+
 test('patterns count towards the policy size with their repetitions expanded', async () => {
   const tenant = { uid: crypto.randomUUID(), name: 't', replicas: [1] };
   const settings = parseConfig(JSON.stringify({ tenant, staticTokens: 'admin,admin,,system:masters' }));

@@ -236,9 +236,9 @@ function pathsOf(row: Resource): PathForms[] {
   ];
 }
 
-/** Paths of custom group versions, sorted. */
-export function customPaths(versions: readonly GroupVersionRows[]): Paths {
-  const paths = new Map(versions.flatMap(({ rows }) => rows.flatMap(pathsOf)));
+/** Paths of custom resources, sorted. */
+export function customPaths(rows: readonly Resource[]): Paths {
+  const paths = new Map(rows.flatMap(pathsOf));
   return lazyObject([...paths.keys()].sort(), (path) => {
     const { forms, target } = paths.get(path)!;
     return operationsOn(forms, target);

@@ -113,7 +113,7 @@ function customSpecification(rows: GroupVersionRows): Specification {
   return {
     title: 'Kubernetes CRD Swagger',
     version: 'v0.1.0',
-    paths: customPaths([rows]),
+    paths: customPaths(rows.rows),
     ...builtin,
     definition: (name) => own.get(name)?.() ?? builtin.definition(name),
     secured: false,
@@ -174,11 +174,15 @@ async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenAp
   return derived(catalog, 'openapi v3', () => new Map(all));
 }
 
+/** Each has 10 KB of paths, however small its schema. Version 3 has the paths of all. */
+const MAX_ROWS_WITH_PATHS = 1000;
+
 function writeAll(catalog: Catalog): JsonObject {
   const custom = customVersions(catalog);
   const builtin = builtinTexts();
   const own = new Map(custom.flatMap((rows) => [...customDefinitions(rows, builtin.definition)]));
-  const paths = lazyUnion([...pathsOf(catalog.apis).map(([, served]) => served), customPaths(custom)]);
+  const withPaths = custom.flatMap(({ rows }) => rows).slice(0, MAX_ROWS_WITH_PATHS);
+  const paths = lazyUnion([...pathsOf(catalog.apis).map(([, served]) => served), customPaths(withPaths)]);
   const specification = builtinSpecification(paths);
   const definition: Specification['definition'] = (name) => own.get(name)?.() ?? builtin.definition(name);
   const names = closure([...namedDefinitions(specification.paths), ...own.keys()], definition);
