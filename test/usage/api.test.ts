@@ -61,3 +61,10 @@ test.each(['month=2026-13', 'month=2020-01', 'month=9999-01', 'month=', 'owner='
     message: expect.stringMatching(/^(month|owner) must/),
   });
 });
+
+test('requests that fail authentication count too', async () => {
+  const { usage } = m.deployment.systemRuntime.instruments!.metrics;
+  usage.take();
+  for (const token of ['', 'wrong']) expect((await get('', token)).status).toBeGreaterThanOrEqual(401);
+  expect(usage.take()).toMatchObject({ requests: 2, writes: 0 });
+});
