@@ -58,6 +58,8 @@ test('ordinary settings need no escalate', async () => {
 
 test('settings have a bounded number of values', async () => {
   expect(await tryCreate({ settings: { apiAudiences: Array(10_000).fill('a') } })).toContain('at most 10000 values');
+  const auditPolicy = `{apiVersion: audit.k8s.io/v1, rules: [{level: None, resources: [${'{},'.repeat(80_000)}]}]}`;
+  expect(await tryCreate({ settings: { auditPolicy } })).toContain('auditPolicy: Forbidden: may have at most 150000');
 });
 
 test('metadata counts toward the size of a Cluster', async () => {

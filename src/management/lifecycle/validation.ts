@@ -1,6 +1,6 @@
 /** The rules for a Cluster beyond its schema, which has been checked before. */
 import { deepEqual, type JsonValue } from '../../api/object.ts';
-import { treeSize } from '../../codec/limits.ts';
+import { estimateValues, MAX_VALUES, treeSize } from '../../codec/limits.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import { expressionLimitError } from '../../config/expression-limits.ts';
 import { advertiseError, serviceRanges } from '../../config/fields/network.ts';
@@ -86,6 +86,10 @@ function settingsErrors(
     return [
       causes.forbidden('spec.settings', `may have at most ${MAX_SETTINGS_VALUES} values (maps, lists and scalars)`),
     ];
+  const { auditPolicy } = settings;
+  const isNewPolicy = typeof auditPolicy === 'string' && auditPolicy !== old?.spec.settings?.auditPolicy;
+  if (isNewPolicy && estimateValues(new TextEncoder().encode(auditPolicy)) >= MAX_VALUES)
+    return [causes.forbidden('spec.settings.auditPolicy', `may have at most ${MAX_VALUES} lines, maps and list items`)];
   const error = tenantSettingsError(settings) ?? expressionLimitError(settings, old?.spec.settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
