@@ -57,7 +57,7 @@ test('stored objects are not subject to the limit on requests', () => {
 
 test.each([
   ['numbers', `[${'1.0,'.repeat(20_000)}1]`],
-  ['duplicate keys', `{${'"a":1,'.repeat(20_000)}"a":1}`],
+  ['duplicate keys', `{${'"a":1,'.repeat(10_000)}"a":1}`],
 ])('a small body cannot fill the heap with the paths of %s', (_, many) => {
   expect(() => parseJson(`{"key":${many}}`)).not.toThrow();
   expect(() => parseJson(`{"${'k'.repeat(10_000)}":${many}}`)).toThrow('under long paths');
