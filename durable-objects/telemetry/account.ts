@@ -1,4 +1,6 @@
 /** A cluster's account in the ledger: the latest value of each counter, from which a reading's growth follows. */
+
+import type { UsageTotals } from '../../src/protocol/activity.ts';
 import {
   type ClusterIdentity,
   type Footprint,
@@ -7,7 +9,6 @@ import {
   RETAINED_MONTHS,
   type Reading,
   type Traffic,
-  type UsageTotals,
 } from '../../src/protocol/usage.ts';
 
 /** No cluster writes more than this at once, plus the rate. */

@@ -1,3 +1,4 @@
+import type { UsageTotals } from '../../src/protocol/activity.ts';
 import {
   type LedgerEntry,
   type LedgerPage,
@@ -6,7 +7,6 @@ import {
   monthStart,
   RETAINED_MONTHS,
   type Reading,
-  type UsageTotals,
 } from '../../src/protocol/usage.ts';
 import { type Account, addTotals, advance, NO_USAGE, newAccount, storageSince } from './account.ts';
 

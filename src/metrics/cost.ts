@@ -1,6 +1,5 @@
 /** What Cloudflare would bill for a cluster, estimated from its counted requests. docs/console.md gives the method. */
-import { type Activity, HISTORY_SECONDS, INTERVAL_SECONDS } from '../protocol/activity.ts';
-import type { UsageTotals } from '../protocol/usage.ts';
+import { type Activity, HISTORY_SECONDS, INTERVAL_SECONDS, type UsageTotals } from '../protocol/activity.ts';
 
 /**
  * Workers Paid, in millions a month and dollars per million.

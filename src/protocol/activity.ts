@@ -52,3 +52,14 @@ export function mergeIntervals(intervals: readonly Interval[], now: number): Int
   }
   return [...byTime.values()].sort((a, b) => a.time - b.time);
 }
+
+/** Of one cluster, under one owner, in one month. */
+export interface UsageTotals {
+  requests: number;
+  writes: number;
+  /** These three are summed over the replicas. */
+  replicaWrites: number;
+  activeSeconds: number;
+  storedByteSeconds: number;
+  snapshotByteSeconds: number;
+}

@@ -1,4 +1,5 @@
 /** What is counted for `gunwale usage`, on its way from isolates to a cluster's meter and on to the deployment's ledger. */
+import type { UsageTotals } from './activity.ts';
 import type { Bindings } from './bindings.ts';
 import { type Placement, tenantObject } from './placement.ts';
 import { within } from './within.ts';
@@ -60,17 +61,6 @@ export interface Reading {
   isNew?: boolean;
   snapshotBytes?: number | undefined;
   deleted?: boolean;
-}
-
-/** Of one cluster, under one owner, in one month. */
-export interface UsageTotals {
-  requests: number;
-  writes: number;
-  /** These three are summed over the replicas. */
-  replicaWrites: number;
-  activeSeconds: number;
-  storedByteSeconds: number;
-  snapshotByteSeconds: number;
 }
 
 export interface LedgerEntry extends ClusterIdentity {

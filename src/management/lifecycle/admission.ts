@@ -25,7 +25,7 @@ import { inheritedBy, privilegedClone } from './clone-limits.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
 import { setMarks } from './marks.ts';
-import { ownerId } from './owners.ts';
+import { isServer, ownerId } from './owners.ts';
 import { costlyChange, mayEscalate, objectBytes, privilegedChange, requireEscalate } from './privileges.ts';
 import { differs, nameErrors, specErrors } from './validation.ts';
 
@@ -33,8 +33,6 @@ export { requireEscalate };
 
 /** Enough to suspend a cluster or change its TTL. */
 const SMALL_CHANGE_BYTES = 1024;
-
-const isServer = (user: UserInfo): boolean => user.name === 'system:apiserver' && isSuperuser(user);
 
 export const clusterAdmission = (deployment: Deployment): Plugin => ({
   name: 'ClusterLifecycle',

@@ -5,8 +5,6 @@ import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { limitsOf } from '../../tenants/limits.ts';
 import { type OwnerQuotaSpec, UNLIMITED_TTL } from '../../tenants/owner-quota.ts';
 
-const BINARY_UNITS = ['', 'Ki', 'Mi', 'Gi', 'Ti'];
-
 export const DIMENSIONS = ['clusters', 'replicas', 'storage', 'maxTTL'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 /** Storage in bytes, the TTL in ms. */
@@ -39,10 +37,4 @@ export function amountsOf({ spec, status }: ClusterObject): Amounts {
     storage: Math.max(limitsOf(spec, false).storage, status?.sizeBytes ?? 0),
     maxTTL: durationMilliseconds(spec.ttl ?? '') ?? Infinity,
   };
-}
-
-/** An exact quantity. */
-export function formatBytes(bytes: number): string {
-  const power = BINARY_UNITS.findLastIndex((_, i) => bytes % 1024 ** i === 0 && bytes >= 1024 ** i);
-  return power < 0 ? String(bytes) : `${bytes / 1024 ** power}${BINARY_UNITS[power]}`;
 }

@@ -21,9 +21,10 @@ import {
   OWNER_LABEL,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
+import { formatBytes } from '../../tenants/limits.ts';
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
-import { type Amounts, amountsOf, DIMENSIONS, type Dimension, formatBytes, limitOf, NOTHING } from './amounts.ts';
+import { type Amounts, amountsOf, DIMENSIONS, type Dimension, limitOf, NOTHING } from './amounts.ts';
 
 /** Written with every quota. Absent if there has never been one. */
 const QUOTAS_KEY = '/gunwale/quotas/changed';
