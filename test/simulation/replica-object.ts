@@ -15,6 +15,9 @@ const SLEEPY_MS = 10_000;
 const MAX_ALARM_TRIES = 6;
 const MAX_DEPTH = 8;
 
+/** `storage.kv` holds only statistics, so a crash does not roll it back here. */
+const keyValues = new WeakMap<Disk, Map<string, unknown>>();
+
 /** One life of the object's code. */
 export class Life extends Actor {
   readonly object: ReplicaObject;
@@ -315,8 +318,11 @@ export class ReplicaObject implements Server {
         return this.disk.exec(query, bindings, () => this.#beforeWrite(life));
       },
     };
+    const values = keyValues.get(this.disk) ?? new Map<string, unknown>();
+    keyValues.set(this.disk, values);
     const storage = {
       sql,
+      kv: { get: (key: string) => values.get(key), put: (key: string, value: unknown) => void values.set(key, value) },
       transactionSync: <T>(write: () => T) => {
         alive();
         return this.disk.transaction(write);
