@@ -51,6 +51,8 @@ function runtimeOf({ ref, grant }: CallProps): TenantRuntime {
     environment.configured = grant.configured === undefined ? undefined : parseConfig(grant.configured);
   environment.delegated = grant.secrets;
   granted = grant;
+  // The cached settings record may be wrapped by a key that has been removed since.
+  runtime.release();
   runtime.resetServer();
   return runtime;
 }
