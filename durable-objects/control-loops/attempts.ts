@@ -49,6 +49,7 @@ export class Attempts {
   /** Whether many interruptions make all work suspect. */
   readonly #widens: boolean;
   readonly #running = new Set<string>();
+  readonly #aborted = new Set<string>();
   readonly #trials = new Map<string, number>();
   readonly #suspects: Map<string, number>;
   /** Includes `#running`. Work that is in it starts without another write. */
@@ -91,6 +92,11 @@ export class Attempts {
     if (this.#history !== undefined) this.#history.convicted = true;
   }
 
+  /** The running work took down another isolate, which counts as if it had been this one. */
+  noteAborted(key: string): void {
+    this.#aborted.add(key);
+  }
+
   /** Allows one more trial. */
   reprieve(key: string): void {
     this.#suspects.set(key, MAX_STRIKES - STRIKES.prompt);
@@ -122,6 +128,7 @@ export class Attempts {
       return await work();
     } finally {
       this.#running.delete(key);
+      if (this.#aborted.delete(key)) this.#addStrikes(key, 0);
     }
   }
 
@@ -147,7 +154,8 @@ export class Attempts {
     try {
       await this.rest();
       const result = await work();
-      if (isFinished?.(result) ?? true) this.#suspects.delete(key);
+      if (this.#aborted.delete(key)) this.#addStrikes(key, STRIKES.prompt);
+      else if (isFinished?.(result) ?? true) this.#suspects.delete(key);
       return result;
     } finally {
       clearTimeout(timer);

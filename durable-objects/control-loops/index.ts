@@ -13,7 +13,6 @@ import { Supervisor } from './supervisor.ts';
 import { Task } from './task.ts';
 import { TrialQueue } from './trial-queue.ts';
 import { type Entry, type Row, WorkQueue } from './work-queue.ts';
-import { priorityOf } from './write-budget.ts';
 
 /** Items handled side by side. */
 const PARALLEL = 8;
@@ -259,7 +258,7 @@ export class ControlLoopsObject {
     };
     if (entry.task === undefined && hold(false)) return false;
     this.#allowance.steps--;
-    const connection = supervisor.connections[priorityOf(entry.loop)];
+    const connection = supervisor.connectionFor(entry);
     entry.task ??= new Task((pause) =>
       this.#meter.run(entry, connection.metrics, () => handleRow(entry, connection, pause)),
     );

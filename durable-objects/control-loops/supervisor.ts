@@ -1,5 +1,6 @@
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import type { LoopHealth } from '../../src/tenants/conditions.ts';
+import { IsolateLimitError } from '../../src/tenants/isolate-errors.ts';
 import { Attempts, attemptKey } from './attempts.ts';
 import { Cluster } from './cluster.ts';
 import { ClusterRuns } from './cluster-runs.ts';
@@ -79,6 +80,17 @@ export class Supervisor {
     this.#mayProbe = false;
     await budget.charge('essential', RUN_COST);
     return undefined;
+  }
+
+  /** For the handler of the row's item. */
+  connectionFor(row: Row): LoopConnection {
+    const connection = this.connections[priorityOf(row.loop)];
+    const api = (request: Request): Promise<Response> =>
+      connection.api(request).catch((error: unknown) => {
+        if (error instanceof IsolateLimitError) this.attempts.noteAborted(keyOfRow(row));
+        throw error;
+      });
+    return Object.create(connection, { api: { value: api } });
   }
 
   load<T>(work: () => Promise<T>): Promise<T> {

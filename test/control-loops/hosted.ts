@@ -4,6 +4,7 @@ import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts
 import type { TenantUid } from '../../src/api/identity.ts';
 import { loopConnection } from '../../src/deployment/objects.ts';
 import type { ClusterCondition } from '../../src/tenants/cluster-resource.ts';
+import { isolateError } from '../../src/tenants/isolate-errors.ts';
 import { CLUSTERS, Management, manifest } from '../lifecycle/support.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);
@@ -16,6 +17,8 @@ export class HostedLoops {
   readonly counts = { crashes: 0, writes: 0, rows: 0, alarms: 0, passes: 0 };
   /** Gets `load`, or the method, path and body of an API call. True makes the isolate hang there. */
   hangsAt: (action: string) => boolean = () => false;
+  /** As `hangsAt`, for a call that ends at the CPU limit of the cluster's own isolate. */
+  exceedsLimitAt: (action: string) => boolean = () => false;
   readonly #host: Host;
   readonly #connection: LoopConnection;
   #disk = new Map<string, unknown>();
@@ -123,6 +126,7 @@ export class HostedLoops {
       const action = `${request.method} ${new URL(request.url).pathname} ${await request.clone().text()}`;
       if (dead) return never();
       if (this.hangsAt(action)) return this.crash();
+      if (this.exceedsLimitAt(action)) throw isolateError('test', new Error('Worker exceeded CPU time limit.'));
       if (request.method !== 'GET') counts.writes++;
       return real.api(request);
     });

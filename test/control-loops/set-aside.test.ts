@@ -67,6 +67,16 @@ test('an item that hangs three times is set aside, and comes back when it change
   expect([loops.counts.crashes, (await host.condition('one', 'WorkSetAside'))?.status]).toEqual([5, 'False']);
 });
 
+test("an item whose calls exceed the limits of the cluster's own isolate is set aside too", async () => {
+  const loops = await host.create('isolated', WORKLOADS);
+  let calls = 0;
+  loops.exceedsLimitAt = (action) => createsBadPod(action) && ++calls > 0;
+  for (const name of ['a', 'bad']) await replicaSet(loops, name);
+  await loops.run(HOUR);
+  expect([calls, await loops.count(PODS), await loops.outbox(), loops.alarm]).toEqual([3, 1, [], undefined]);
+  expect((await host.condition('isolated', 'WorkSetAside'))?.message).toContain('replicaset "default/bad"');
+});
+
 test('many bad items stop all of the loops, until the cluster is resumed', async () => {
   const loops = await host.create('many', WORKLOADS);
   loops.hangsAt = createsBadPod;

@@ -7,7 +7,8 @@ import type { LauncherBindings } from '../../protocol/launcher.ts';
 import { isManagedTenant } from '../../protocol/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { LARGE_BYTES } from '../../request/memory.ts';
-import { type Status, StatusError, serviceUnavailable } from '../../status/status.ts';
+import { type Status, StatusError } from '../../status/status.ts';
+import { isolateError } from '../../tenants/isolate-errors.ts';
 import { type ShutdownMessage, shutdown } from '../../util/shutdown.ts';
 import { type Call, isServerAccess } from '../call.ts';
 import type { Environment, Isolates, RoutedTenant } from '../environment.ts';
@@ -61,9 +62,7 @@ export class ClusterIsolates implements Isolates {
       .fetch('https://cluster/', { ...init, redirect: 'manual' })
       .catch((error: unknown) => {
         if (!request.signal.aborted) logPlatformError(`the isolate of cluster ${ref.name}`, error);
-        throw serviceUnavailable(
-          `the request exceeded the CPU or memory limit of cluster "${ref.name}", or its server was restarted`,
-        );
+        throw isolateError(ref.name, error);
       });
     // A controller may leave the body unread, which would keep the invocation open.
     if (response.status < 400)
