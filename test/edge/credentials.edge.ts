@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
 import type { CredentialRequest, NewCredential, Revocation } from '../../src/tenants/credentials.ts';
@@ -46,11 +46,10 @@ beforeAll(async () => {
   const service = { namespace: 'default', name: 'mock' };
   const spec = { group: 'mock.example', version: 'v1', groupPriorityMinimum: 1, versionPriority: 1, service };
   const body = named('v1.mock.example', { spec: { ...spec, insecureSkipTLSVerify: true } });
-  const created = await rig.json<object>(API_SERVICES, { body });
-  await rig.json(`${API_SERVICES}/v1.mock.example/status`, {
-    method: 'PUT',
-    body: { ...created, status: { conditions: [{ type: 'Available', status: 'True' }] } },
-  });
+  await rig.json(API_SERVICES, { body });
+  // Its status is policy, so a later change would add a call to some request.
+  const described = async () => JSON.stringify(await rig.json(`${API_SERVICES}/v1.mock.example`));
+  await vi.waitFor(async () => expect(await described()).toContain('all checks passed'), 60_000);
   const status = {
     addresses: [{ type: 'InternalIP', address: '127.0.0.1' }],
     daemonEndpoints: { kubeletEndpoint: { Port: port } },
