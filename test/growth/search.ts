@@ -11,6 +11,7 @@ const EXCESS = 3.5;
 /** Smaller costs are too noisy for a ratio. */
 const CPU_FLOOR_MS = 150;
 const MEMORY_FLOOR = 24 * MIB;
+const BODY_COPIES = 5;
 const STOP_AFTER_MS = 1_500;
 /** The calibration workload on a machine for which the CPU limit holds as it is. Slower ones get more. */
 const REFERENCE_MS = 20;
@@ -127,7 +128,9 @@ class Suspect {
   async memory(hasty: boolean): Promise<Finding | undefined> {
     const estimate = this.#rung.costs[this.#index]!.bytes;
     // Screening counts garbage, so it can only clear a step.
-    const screened = Math.max(this.#below?.costs[this.#index]?.bytes ?? Infinity, MIB / 4);
+    // It also misses what a collection during the step has freed, such as the copies that any request makes of its body.
+    const copies = this.#below === undefined ? 0 : BODY_COPIES * sizeOf(this.#below.steps);
+    const screened = Math.max(this.#below?.costs[this.#index]?.bytes ?? Infinity, copies, MIB / 4);
     if (judge(estimate, screened, this.#growth, MEMORY_LIMIT, MEMORY_FLOOR) === undefined) return undefined;
     const live = async (rung: Rung): Promise<number> => (await this.#repeat(rung, 'memory', 40)).bytes;
     const first = await live(this.#rung);
