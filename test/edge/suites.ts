@@ -9,6 +9,18 @@ const FULL_RTT = ['--rtt', '100'];
 const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
 /** Long files that tolerate a busy machine. */
 const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge.ts'];
+/** Files for the full tier: they fill an isolate's memory, or wait for hibernation and compaction. */
+const SLOW = [
+  'cost',
+  'doctor',
+  'indexes',
+  'lists',
+  'replica-memory',
+  'replication',
+  'watch-count',
+  'watch-memory',
+  'write-memory',
+].map((name) => `test/edge/${name}.edge.ts`);
 const ISOLATION = 'test/edge/isolation.edge.ts';
 const ISOLATED = '--isolate-clusters';
 const AGENT = 'test/edge/agent.edge.ts';
@@ -24,10 +36,8 @@ function isolated(name: string, files: readonly string[]): Suite {
 
 export function edgeShort(): Suite[] {
   return [
-    edgeTests([DEPLOY, DELETION, AGENT].map((file) => `--exclude=${file}`)),
+    edgeTests([DEPLOY, DELETION, AGENT, ...SLOW].map((file) => `--exclude=${file}`)),
     { ...edgeTests([DEPLOY]), name: 'edge-deploy', alongside: 'package' },
-    { ...edgeTests([DELETION]), name: 'edge-deletion', alongside: 'wrangler-dev' },
-    { ...edgeTests([AGENT]), name: 'edge-agent', alongside: 'transcripts-slow' },
     { ...isolated('edge-isolated', [ISOLATION]), alongside: 'upgrade' },
     {
       name: 'egress',
@@ -43,6 +53,9 @@ export function edgeShort(): Suite[] {
 
 export function edgeFull(): Suite[] {
   return [
+    { ...edgeTests(SLOW), name: 'edge-slow' },
+    { ...edgeTests([DELETION]), name: 'edge-deletion' },
+    { ...edgeTests([AGENT]), name: 'edge-agent' },
     { name: 'edge-mutations', command: node('test/robustness/mutations.ts', '--rig'), isolate: true },
     clients('edge-clients-far', FULL_RTT),
     clients('edge-rollout-far', [...FULL_RTT, '--simulated-nodes=3'], ROLLOUT),

@@ -15,6 +15,8 @@ import { measurement, node, type Suite, select, vitest, withCluster } from './su
 /** What `npm test` runs of the transcripts and the end-to-end files. The CI tier runs all the others. */
 const QUICK_AREAS = ['authn', 'bootstrap', 'builtin', 'discovery', 'negotiation', 'patch', 'rest'];
 const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
+/** For the full tier. */
+const SLOW_E2E = ['test/e2e/user-reports-watch.e2e.ts'];
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
 const excluding = (files: readonly string[]): string[] => files.map((file) => `--exclude=${file}`);
@@ -57,7 +59,7 @@ export function ciTier(): Suite[] {
   const areas = readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !QUICK_AREAS.includes(area));
   return withTimeout(25, [
     dialing(transcripts('transcripts-slow', areas)),
-    dialing(endToEnd('e2e', excluding(QUICK_E2E))),
+    dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
     suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts')),
     ...edgeShort(),
     ...previewSuites,
@@ -74,22 +76,23 @@ export function ciTier(): Suite[] {
     { ...suite('growth', node('test/growth/main.ts', '--short')), alongside: 'kill-storage' },
     suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
     suite('kill-storage', node('test/robustness/kill-storage.ts')),
-    { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
     { ...suite('sleep', node('test/robustness/sleep.ts')), alongside: 'e2e' },
     nodeShort(),
     suite('replace', node('test/robustness/replace.ts')),
     { ...suite('simulation', node('test/simulation/main.ts', '--seeds', '150')), alongside: 'transcripts-slow' },
     suite('simulation-sqlite', node('test/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500')),
-    suite('mutations', node('test/robustness/mutations.ts')),
-    ...select(clientSuites, ['client-node', 'client-go', 'python']),
-    { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
+    ...select(clientSuites, ['client-node', 'python']),
   ]);
 }
 
 /** What `npm run test:full` adds to the other two tiers. */
 export function fullTier(): Suite[] {
   return withTimeout(120, [
-    ...select(clientSuites, ['operator', 'controller-runtime']),
+    dialing(endToEnd('e2e-slow', SLOW_E2E)),
+    { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
+    suite('mutations', node('test/robustness/mutations.ts')),
+    { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
+    ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
     ...nodeClientSuites,
     ...edgeFull(),
     suite('growth-sensitivity', node('test/growth/sensitivity.ts')),
