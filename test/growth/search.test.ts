@@ -25,7 +25,7 @@ it.each(['linear', 'garbage'])('passes %s work', async (path) => {
 });
 
 it('reports quadratic CPU time, and where it went', async () => {
-  const [finding] = await grow(subject, planted('quadraticTime', 20_000));
+  const [finding] = await grow(subject, planted('quadraticTime', 200_000));
   expect(finding).toMatchObject({ resource: 'CPU', detail: expect.stringContaining('planted.ts') });
 });
 

@@ -141,7 +141,7 @@ test('the runner rejects an unknown suite', async () => {
 });
 
 test('the runner exits with 1 after a failure, and ends with the counts', async () => {
-  const { error, stdout } = await execute(node('test/runner/main.ts', 'ci', 'client-go'), { print, env: { PATH: '' } });
+  const { error, stdout } = await execute(node('test/runner/main.ts', 'ci', 'python'), { print, env: { PATH: '' } });
   expect(error).toBe('exit code 1');
-  expect(stdout).toMatch(/\nfailed: client-go: needs go on PATH\n0 passed, 1 failed\n$/);
+  expect(stdout).toMatch(/\nfailed: python: needs python3 with venv\n0 passed, 1 failed\n$/);
 });
