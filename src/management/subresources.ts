@@ -4,8 +4,8 @@ import { METHOD_VERBS } from '../request/info.ts';
 import { badRequest, conflict, methodNotSupported, notFound } from '../status/status.ts';
 import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
-import { requireEscalate } from './lifecycle/admission.ts';
 import { publishedTenant, readCluster } from './lifecycle/objects.ts';
+import { requireEscalate } from './lifecycle/privileges.ts';
 import type { Subresource } from './operations.ts';
 
 /** Loaded on first use. */

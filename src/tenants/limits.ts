@@ -52,7 +52,7 @@ export const limitCause = (name: keyof Limits): StatusCause[] => [
 ];
 
 /** NaN for text that is not a quantity. */
-function amountOf(value: string | number): number {
+export function amountOf(value: string | number): number {
   try {
     return typeof value === 'number' ? value : Number(unitsOf(value, 0));
   } catch (error) {

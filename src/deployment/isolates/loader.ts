@@ -2,7 +2,6 @@
 import { digest } from '../../authn/static-token.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../../protocol/compatibility.ts';
-
 import type { LauncherBindings } from '../../protocol/launcher.ts';
 import { isManagedTenant } from '../../protocol/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';

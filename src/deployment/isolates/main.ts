@@ -4,7 +4,6 @@ import { env, WorkerEntrypoint, waitUntil } from 'cloudflare:workers';
 import { format } from 'node:util';
 import { parseConfig } from '../../config/index.ts';
 import { keyspaceClient } from '../../keyspace/client.ts';
-
 import { answerError } from '../../request/error-response.ts';
 import { ReplayableRequest } from '../../request/replayable.ts';
 import { StatusError } from '../../status/status.ts';

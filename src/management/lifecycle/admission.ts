@@ -29,8 +29,6 @@ import { isServer, ownerId } from './owners.ts';
 import { costlyChange, mayEscalate, objectBytes, privilegedChange, requireEscalate } from './privileges.ts';
 import { differs, nameErrors, specErrors } from './validation.ts';
 
-export { requireEscalate };
-
 /** Enough to suspend a cluster or change its TTL. */
 const SMALL_CHANGE_BYTES = 1024;
 

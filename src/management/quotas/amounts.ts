@@ -1,8 +1,7 @@
 /** What a quota allows and what a cluster takes of it, as numbers. */
-import { QuantityError, unitsOf } from '../../api/quantity.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
-import { limitsOf } from '../../tenants/limits.ts';
+import { amountOf, limitsOf } from '../../tenants/limits.ts';
 import { type OwnerQuotaSpec, UNLIMITED_TTL } from '../../tenants/owner-quota.ts';
 
 export const DIMENSIONS = ['clusters', 'replicas', 'storage', 'maxTTL'] as const;
@@ -12,20 +11,11 @@ export type Amounts = Record<Dimension, number>;
 
 export const NOTHING: Readonly<Amounts> = { clusters: 0, replicas: 0, storage: 0, maxTTL: 0 };
 
-function bytesOf(quantity: string): number {
-  try {
-    return Number(unitsOf(quantity, 0));
-  } catch (error) {
-    if (error instanceof QuantityError) return Number.NaN;
-    throw error;
-  }
-}
-
 /** Undefined if the quota does not set it, NaN if it is invalid. */
 export function limitOf(spec: OwnerQuotaSpec, dimension: Dimension): number | undefined {
   const value = spec[dimension];
   if (typeof value !== 'string') return value;
-  if (dimension === 'storage') return bytesOf(value);
+  if (dimension === 'storage') return amountOf(value);
   return value === UNLIMITED_TTL ? Infinity : (durationMilliseconds(value) ?? Number.NaN);
 }
 
