@@ -22,6 +22,7 @@ const { values: flags } = parseArgs({
     'max-bytes': { type: 'string', default: 'Infinity' },
     hasty: { type: 'boolean' },
     from: { type: 'string', default: '1' },
+    part: { type: 'string', default: '1/1' },
     list: { type: 'boolean' },
     verbose: { type: 'boolean' },
   },
@@ -40,11 +41,14 @@ function printTrial(n: number, steps: readonly Step[], costs: readonly Cost[]): 
 
 function select(families: Record<string, Case[]>): Case[] {
   const filter = new RegExp(flags.filter);
-  return Object.entries(families).flatMap(([family, all]) => {
+  const [, part = 0, parts = 0] = flags.part.match(/^(\d+)\/(\d+)$/)?.map(Number) ?? [];
+  if (part < 1 || part > parts) throw new Error(`--part must be K/N with K from 1 to N, not ${flags.part}`);
+  const selected = Object.entries(families).flatMap(([family, all]) => {
     if (flags.family && !flags.family.includes(family)) return [];
     const cases = all.filter(({ id }) => filter.test(id) && (flags.case?.includes(id) ?? true));
     return flags.short ? sample(cases, SHORT[family]!, flags.seed, ({ id }) => id) : cases;
   });
+  return selected.filter((_, i) => i % parts === part - 1);
 }
 
 async function main(): Promise<void> {
@@ -71,7 +75,7 @@ async function main(): Promise<void> {
   const reported = new Set<string>();
   for (const [i, grown] of cases.entries()) {
     if (i + 1 < Number(flags.from)) continue;
-    if (i % 100 === 0) console.log(`case ${i + 1} of ${cases.length}`);
+    if (i % 100 === 0) console.log(`case ${i + 1} of ${cases.length}, ${process.uptime().toFixed(0)} s`);
     // The other fillers of a string mostly find the same fault again.
     if (grown.screened && reported.has(placeOf(grown))) continue;
     if (flags.verbose) console.log(grown.id);

@@ -68,8 +68,10 @@ export function ladder(
   { steps, limit = BODY_LIMIT, most = Infinity, smallest = SMALLEST_BYTES }: Case,
   maxBytes = Infinity,
 ): number[] {
-  const [small, large] = [sizeOf(steps(100)), sizeOf(steps(200))];
-  const unit = (large - small) / 100;
+  const [before, after] = [steps(100).map(sizeOfStep), steps(200).map(sizeOfStep)];
+  const small = Math.max(...before);
+  // The step that grows fastest need not be the largest yet.
+  const unit = Math.max(...after.map((size, i) => size - (before[i] ?? 0))) / 100;
   const top = Math.min(most, Math.floor((0.98 * Math.min(limit, maxBytes) - small) / Math.max(unit, 1e-9)));
   const rungs = [Math.max(top, 1)];
   const goesOn = (n: number): boolean => n >= 10 && (top === most || (n / 10) * unit >= smallest);
