@@ -125,7 +125,11 @@ export abstract class CelList implements Iterable<Value> {
   /** A copy of the items from `from` up to `to`. */
   toArray(from = 0, to: number = this.size): Value[] {
     allocate((to - from) * ITEM_BYTES);
-    return Array.from({ length: to - from }, (_, i) => this.at(from + i));
+    // Unlike an ArrayList, this list computes each item.
+    spend((to - from) * 10);
+    const items: Value[] = [];
+    for (let i = from; i < to; i++) items.push(this.at(i));
+    return items;
   }
 
   /** Equality with a list of the same size. */

@@ -45,6 +45,7 @@ describe("work that upstream's cost does not see", () => {
     loop(times(500, () => 'true').join(' && ')),
     loop(`[i${', 1'.repeat(1000)}].size() > 0`),
     loop('1 / 0 == 1 || true'),
+    'lists.range(200).all(i, size(lists.range(1000) + [i]) > 0)',
     loop('size(object.text) > 0'),
     loop('size(object.map) > 0'),
     loop('object.map.exists(k, true)'),
