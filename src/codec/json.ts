@@ -184,6 +184,17 @@ function plainKeyCount(text: string, maxValues: number): number {
   return values > maxValues ? -1 : keys;
 }
 
+/** The values of a JSON text, counted without building them. */
+export function countValues(text: string): number {
+  let values = 1;
+  for (let i = 0; i < text.length; i++) {
+    const c = text.charCodeAt(i);
+    if (c === QUOTE) i = endOfString(text, i + 1);
+    else if (c === 0x2c || ((c === 0x7b || c === 0x5b) && text.charCodeAt(i + 1) !== c + 2)) values++;
+  }
+  return values;
+}
+
 function countKeys(value: JsonValue): number {
   if (typeof value !== 'object' || value === null) return 0;
   let total = 0;

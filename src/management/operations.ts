@@ -15,6 +15,8 @@ export interface SubresourceRequest extends ManagedCluster {
   request: ClientRequest;
   url: URL;
   user: UserInfo;
+  /** Whether the user has the verb `escalate` on the cluster. */
+  mayEscalate(): Promise<boolean>;
 }
 
 /** Handlers by HTTP method. They throw status errors. */

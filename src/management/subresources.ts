@@ -5,7 +5,7 @@ import { badRequest, conflict, methodNotSupported, notFound } from '../status/st
 import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { publishedTenant, readCluster } from './lifecycle/objects.ts';
-import { requireEscalate } from './lifecycle/privileges.ts';
+import { mayEscalate, requireEscalate } from './lifecycle/privileges.ts';
 import type { Subresource } from './operations.ts';
 
 /** Loaded on first use. */
@@ -39,5 +39,5 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
     throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is being deleted');
   const tenant = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
   if (tenant === undefined) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is not ready yet');
-  return handler({ deployment, cluster, tenant, request, url, user });
+  return handler({ deployment, cluster, tenant, request, url, user, mayEscalate: () => mayEscalate(ctx, info.name) });
 }

@@ -260,3 +260,19 @@ it('clones objects and settings, but no credentials and nothing of an earlier at
   expect(config.serviceClusterIPRange).toBe('10.9.0.0/16');
   expect(JSON.stringify(config)).not.toContain('of-the-source');
 });
+
+it('restores an object beyond the limit of values only for a user who may escalate', async () => {
+  const cluster = await create();
+  const fileWith = (items: number): Buffer => {
+    const line = JSON.parse(WIDGET);
+    line.object.spec = { items: Array(items).fill(1), text: '[{,'.repeat(60_000) };
+    return fileOf([HEADER, JSON.stringify(line)]);
+  };
+  await cluster.restore(fileWith(149_900));
+  await expect(cluster.upload(fileWith(150_100))).rejects.toThrow(
+    'object 1 of the snapshot exceeded the limit of 150000 values (maps, lists and scalars): restoring it requires the verb "escalate"',
+  );
+  cluster.escalates = true;
+  await cluster.restore(fileWith(150_100));
+  expect(Object.values(await cluster.records()).join()).toContain(`[${'1,'.repeat(150_099)}1]`);
+});

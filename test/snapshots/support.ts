@@ -29,6 +29,8 @@ export class TestCluster implements ManagedCluster {
   readonly deployment: MemoryDeployment;
   readonly tenant: Tenant;
   readonly cluster: ClusterObject;
+  /** Whether its requests have the verb `escalate`. */
+  escalates = false;
 
   private constructor(deployment: MemoryDeployment, tenant: Tenant) {
     this.deployment = deployment;
@@ -99,6 +101,7 @@ export class TestCluster implements ManagedCluster {
   #request(method: string, query: string, body?: Uint8Array): SubresourceRequest {
     const url = new URL(`https://test/?${query}`);
     const request = new Request(url, { method, body: body ?? null });
-    return { ...this, url, request, user: { name: 'test', uid: '', groups: [], extra: {} } };
+    const user = { name: 'test', uid: '', groups: [], extra: {} };
+    return { ...this, url, request, user, mayEscalate: async () => this.escalates };
   }
 }

@@ -4,7 +4,8 @@ import * as v from 'valibot';
 import { toStorage } from '../../api/conversion.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
-import { parseRawJson, parseTree, plainValue } from '../../codec/json.ts';
+import { countValues, parseRawJson, parseTree, plainValue } from '../../codec/json.ts';
+import { MAX_VALUES } from '../../codec/limits.ts';
 import { keepsRawJson } from '../../codec/plan.ts';
 import { encodeStored } from '../../codec/stored.ts';
 import { decodeTyped, decodeUntyped } from '../../codec/typed.ts';
@@ -21,6 +22,8 @@ export interface Entry extends PlainRecord {
   object: KubeObject;
 }
 
+/** The most values that a line has beside its object. */
+const ENVELOPE_VALUES = 13;
 const OBJECT_END = Buffer.from('}');
 const CUSTOM_API_VERSION = /^[a-z0-9-]+(\.[a-z0-9-]+)+\/[a-z0-9-]+$/;
 
@@ -76,6 +79,10 @@ export function lineOf({ key, value, meta }: PlainRecord): Buffer {
       : { resource: key.split('/')[3], definition: { generation, selectableFields } };
   return Buffer.concat([Buffer.from(`${JSON.stringify(head).slice(0, -1)},"object":`), value, OBJECT_END]);
 }
+
+/** Earlier releases stored objects of any number of values, which can cost seconds and 100 MiB to handle. */
+export const isOversized = (line: Buffer): boolean =>
+  line.length > MAX_VALUES && countValues(line.toString()) > MAX_VALUES + ENVELOPE_VALUES;
 
 /** Checks identity and field types, but not the rules for new objects, which existing ones need not meet. */
 export function entryOf(bytes: Buffer): Entry {

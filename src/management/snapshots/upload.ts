@@ -1,6 +1,7 @@
 /** Subresource `restore`: receives a snapshot in parts, and stages it without touching any object. */
 import type { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
+import { TOO_MANY_VALUES } from '../../codec/limits.ts';
 import type { Config } from '../../config/index.ts';
 import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
 import { MAX_VALUE } from '../../keyspace/client.ts';
@@ -13,7 +14,7 @@ import { badRequest, conflict, forbidden } from '../../status/status.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
-import { entryOf } from './entries.ts';
+import { entryOf, isOversized } from './entries.ts';
 import {
   initialReadState,
   joinLines,
@@ -109,7 +110,7 @@ async function receivePart(request: SubresourceRequest): Promise<RestoreStatus> 
     if (index !== String(parts)) throw conflictOf(request, `expected part ${parts} of the snapshot`);
     const next = { ...structuredClone(record.value), parts: parts + 1, lastPart, expiresAt: expiry(request) };
     try {
-      const value = gzipSync(joinLines(await acceptLines(next, body, config)), { level: 1 });
+      const value = gzipSync(joinLines(await acceptLines(request, next, body, config)), { level: 1 });
       await record.update(next, [{ type: 'put', key: partKey(parts), value, meta: PLAIN_META }]);
     } catch (error) {
       if (error instanceof NoSpaceError)
@@ -125,12 +126,23 @@ async function receivePart(request: SubresourceRequest): Promise<RestoreStatus> 
 }
 
 /** Advances `restore` by a part, and returns its object lines. */
-async function acceptLines(restore: Restore, body: Uint8Array, config: Config): Promise<Buffer[]> {
+async function acceptLines(
+  request: SubresourceRequest,
+  restore: Restore,
+  body: Uint8Array,
+  config: Config,
+): Promise<Buffer[]> {
   const { read } = restore;
   const policySize = config.limits?.policySize ?? Infinity;
   const accepted: Buffer[] = [];
   for await (const line of linesOf([body])) {
     if (!readLine(read, line)) continue;
+    if (isOversized(line) && !(await request.mayEscalate()))
+      throw forbidden(
+        CLUSTER_RESOURCE,
+        request.cluster.metadata.name,
+        `object ${read.objects} of the snapshot ${TOO_MANY_VALUES}: restoring it requires the verb "escalate"`,
+      );
     const { bytes, policyBytes } = await measure(line, read.objects, config);
     restore.bytes += bytes;
     if (restore.bytes > config.storageQuotaBytes)

@@ -6,7 +6,7 @@ import { formatType } from '../../../src/cel/types.ts';
 import { encodeProtobuf } from '../../../src/codec/protobuf.ts';
 import { parseConfig } from '../../../src/config/index.ts';
 import { clusterDefinition } from '../../../src/management/lifecycle/definition.ts';
-import { entryOf } from '../../../src/management/snapshots/entries.ts';
+import * as entries from '../../../src/management/snapshots/entries.ts';
 import type { Operation, StoredRecord } from '../../../src/protocol/keyspace.ts';
 import { portableSettings, tenantSettingsError } from '../../../src/tenants/settings.ts';
 import { fileOf, TestCluster } from '../../snapshots/support.ts';
@@ -78,7 +78,13 @@ function currentVersion(path: string): string {
 function bodyOf({ body, protobuf, path = '' }: Step): Uint8Array | null {
   if (typeof body !== 'string') return body ?? null;
   const text = body.replace(CURRENT_VERSION, () => currentVersion(path));
-  return protobuf ? encodeProtobuf(JSON.parse(text), protobuf.apiVersion, protobuf.kind) : Buffer.from(text);
+  if (protobuf === undefined) return Buffer.from(text);
+  try {
+    return encodeProtobuf(JSON.parse(text), protobuf.apiVersion, protobuf.kind);
+  } catch {
+    // Protobuf has no form for this value, such as a malformed time. Its text goes in place of the message.
+    return Buffer.from(`k8s\0${text}`);
+  }
 }
 
 /** Reads a response as a client would, without keeping it. */
@@ -119,7 +125,10 @@ const actions: Record<NonNullable<Step['action']>, (body: string) => Promise<unk
     await tenant.updateSettings((stored) => ({ ...stored, settings: { staticTokens: TOKEN_FILE, ...settings } }));
   },
   async entry(body) {
-    const { key, value, meta } = entryOf(Buffer.from(body));
+    const line = Buffer.from(body);
+    // Older commits have no such limit.
+    if ({ ...entries }.isOversized?.(line)) throw new Error('only the operator may restore this object');
+    const { key, value, meta } = entries.entryOf(line);
     await tenant.keyspace().propose({ conditions: [], operations: [{ type: 'put', key, value, meta }] });
   },
   upload: (body) => restored.upload(fileOf(body.split('\n')), 3 << 20),
