@@ -1,6 +1,7 @@
 import type { AggregatedVersion } from '../api/api-service.ts';
 import type { UserInfo } from '../api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { countValues } from '../codec/json.ts';
 import type { Config } from '../config/index.ts';
 import { type Outbound, OutboundError } from '../outbound/index.ts';
 import { boundedText } from '../outbound/response-text.ts';
@@ -16,6 +17,7 @@ const FAILED_MS = 5_000;
 const TIMEOUT_MS = 5_000;
 const MAX_DOCUMENTS = 1000;
 const MAX_DOCUMENT_BYTES = 8 << 20;
+const MAX_DOCUMENT_VALUES = 300_000;
 
 const DISCOVERY_FORM = (version: string) =>
   `application/json;g=apidiscovery.k8s.io;v=${version};as=APIGroupDiscoveryList`;
@@ -145,7 +147,7 @@ export class AggregatedDocuments {
       const { status, headers } = answer;
       const told = { status, type: headers.get('content-type') ?? '', etag: headers.get('etag') ?? '' };
       const text = await boundedText(answer, MAX_DOCUMENT_BYTES);
-      if (text === undefined) return undefined;
+      if (text === undefined || countValues(text) > MAX_DOCUMENT_VALUES) return undefined;
       return { ...told, value: status === 200 ? (JSON.parse(text) as JsonValue) : undefined };
     } catch (error) {
       const isTheirs = error instanceof OutboundError || error instanceof ServiceError || error instanceof SyntaxError;

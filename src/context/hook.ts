@@ -7,6 +7,7 @@ import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outboun
 import { boundedText } from '../outbound/response-text.ts';
 import { resolveService, ServiceError, SimulatedServiceError, viaOf } from '../outbound/service.ts';
 import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
+import { MemoryExhaustedError } from '../util/memory-budget.ts';
 import type { RequestContext } from './context.ts';
 
 /** The hook is served by a simulated pod, and was not called. */
@@ -110,11 +111,12 @@ async function bodyWithin(request: OutboundRequest, response: Response, timeout:
   });
   try {
     const maxBytes = MAX_RESPONSE_BYTES + 2 * (typeof request.body === 'string' ? request.body.length : 0);
-    const text = await Promise.race([boundedText(response, maxBytes), limit]);
+    const text = await Promise.race([boundedText(response, maxBytes, request.signal), limit]);
     if (text === undefined) throw new HookError(`the response is larger than ${maxBytes} bytes`, UNREACHABLE_CODE);
     return text;
   } catch (error) {
-    if (error instanceof HookError) throw error;
+    // The client repeats a 429, whereas a webhook with failurePolicy Ignore would be skipped.
+    if (error instanceof HookError || error instanceof MemoryExhaustedError) throw error;
     throw new HookError(
       `unexpected error when reading response body. Please retry. Original error: ${new OutboundError(request, 'unexpected EOF').reason}`,
       UNREACHABLE_CODE,

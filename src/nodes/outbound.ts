@@ -2,7 +2,6 @@
 
 import type { TenantUid } from '../api/identity.ts';
 import type { Config } from '../config/index.ts';
-import { withBoundedText } from '../outbound/bounded-text.ts';
 import { egressOutbound } from '../outbound/egress.ts';
 import { NO_EGRESS, outboundOf } from '../outbound/index.ts';
 import { CANCELED, type Outbound, OutboundError, type OutboundRequest } from '../outbound/types.ts';
@@ -125,5 +124,5 @@ function throughAgent(
     if (failure !== null) throw new TunnelError(request, decodeURIComponent(failure));
     return response;
   }
-  return withBoundedText(egressOutbound({ fetch }))(request);
+  return egressOutbound({ fetch })(request);
 }

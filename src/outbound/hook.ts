@@ -1,5 +1,6 @@
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { JsonSyntaxError, parseJson, REQUEST_LIMITS } from '../codec/json.ts';
+import { MAX_VALUES, treeSize } from '../codec/limits.ts';
 import { parseYaml, YamlSyntaxError } from '../codec/yaml.ts';
 
 /** Why a hook gave no usable answer; `code` is that of its answer, or of the Status that upstream makes of the failure. */
@@ -12,8 +13,6 @@ export class HookError extends Error {
 }
 /** Go prints only so much of a body in an error. */
 const MAX_SHOWN = 2048;
-/** A conversion webhook returns a page of stored objects, with up to one value in two bytes. */
-const RESPONSE_LIMITS: typeof REQUEST_LIMITS = { ...REQUEST_LIMITS, values: 1_000_000 };
 
 /** client-go cleans the path of a hook's URL, as Go's path.Join does. envtest relies on it: its paths start with `//`. */
 export function withCleanPath(url: string): string {
@@ -30,7 +29,9 @@ export function withCleanPath(url: string): string {
 /** What a peer answers to a review, decoded but unverified. Throws {@link HookError} in client-go's words. */
 export function answerTo(review: JsonObject, response: Response, body: string): JsonObject {
   if (response.status < 200 || response.status > 206) throw refusal(response, body);
-  return asKind(decodeAnswer(response, body), review);
+  // A conversion webhook returns the objects that it was sent.
+  const maxValues = body.length > MAX_VALUES ? MAX_VALUES + treeSize(review).values : MAX_VALUES;
+  return asKind(decodeAnswer(response, body, maxValues), review);
 }
 
 const SENTENCES: ReadonlyMap<number, string> = new Map([
@@ -93,16 +94,16 @@ function asKind(answer: JsonObject, review: JsonObject): JsonObject {
 }
 
 /** What a body says: JSON, or YAML, which client-go takes as well. */
-function parsed(body: string): JsonValue {
+function parsed(body: string, values: number): JsonValue {
   try {
-    return parseJson(body, RESPONSE_LIMITS).value;
+    return parseJson(body, { ...REQUEST_LIMITS, values }).value;
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
-    return parseYaml(body).value;
+    return parseYaml(body, values).value;
   }
 }
 
-function decodeAnswer(response: Response, body: string): JsonObject {
+function decodeAnswer(response: Response, body: string, maxValues: number): JsonObject {
   const bad = (message: string) => new HookError(message, UNREACHABLE_CODE);
   if (body === '') {
     const type = response.headers.get('content-type') ?? 'application/json';
@@ -110,7 +111,7 @@ function decodeAnswer(response: Response, body: string): JsonObject {
   }
   let value: JsonValue;
   try {
-    value = parsed(body);
+    value = parsed(body, maxValues);
   } catch (error) {
     if (!(error instanceof YamlSyntaxError)) throw error;
     throw bad(`couldn't get version/kind; json parse error: ${error.message}`);

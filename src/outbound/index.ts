@@ -1,7 +1,6 @@
 import { parseLeniently } from '../meta/cidr.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { within } from '../protocol/within.ts';
-import { withBoundedText } from './bounded-text.ts';
 import { withDeadline } from './deadline.ts';
 import {
   allowsAddress,
@@ -35,10 +34,9 @@ export interface Ways {
  */
 export function outboundOf(ways: Ways, policy?: EgressPolicy, tenant?: string): Outbound {
   const service = serviceOf(ways);
-  const transport = service
+  return service
     ? egressOutbound(...service, policy, tenant)
     : fetchOutbound(policy, Boolean(ways.GUNWALE_LOCAL_FETCH));
-  return policy ? withBoundedText(transport) : transport;
 }
 
 /** Ends a tenant's calls through the egress service. A failure is only logged: a service that is down has none. */

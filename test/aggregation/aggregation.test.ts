@@ -57,6 +57,19 @@ test('an endless discovery document is cancelled, and its group is stale', async
   expect(cancelled()).toBe(true);
 });
 
+test.each([
+  [1_000, 'Current'],
+  [300_000, 'Stale'],
+])('a discovery document with %i further values is %s', async (values, freshness) => {
+  const items = [{ metadata: { name: GROUP }, versions: [{ version: 'v1', resources: [] }] }];
+  const type = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
+  const text = JSON.stringify({ kind: 'APIGroupDiscoveryList', items, more: Array(values).fill({}) });
+  const { call } = await garden(() => new Response(text, { headers: { 'content-type': type } }));
+  const { body } = await call('GET', '/apis', undefined, { accept: type });
+  const versions = [expect.objectContaining({ freshness })];
+  expect(body.items).toContainEqual({ metadata: expect.objectContaining({ name: GROUP }), versions });
+});
+
 describe('requests for a group version of another server', () => {
   test('go to its endpoint, verified by the bundle, with the identity of this server and the name of the user', async () => {
     const { call, sent, proxyClient } = await garden(rose);

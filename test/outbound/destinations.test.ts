@@ -3,7 +3,6 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { guardedConnection } from '../../src/local/egress-guard.ts';
 import { allowsAddress, allowsName, isDestinationRule } from '../../src/outbound/destinations.ts';
 import { outboundOf } from '../../src/outbound/index.ts';
-import { isolateMemory } from '../../src/util/memory-budget.ts';
 
 const { lookup } = vi.hoisted(() => ({ lookup: vi.fn() }));
 vi.mock('node:dns', () => ({ lookup }));
@@ -74,14 +73,4 @@ it.each([
       expect(message).toContain('spec.egress.allow'),
     );
   expect(fetch.mock.calls.map(([url]) => new URL(url).host)).toEqual(expected);
-});
-
-it("stops reading an endless response of a tenant's webhook", async () => {
-  const endless = new ReadableStream({ pull: (controller) => controller.enqueue(new Uint8Array(1 << 20)) });
-  const bodies = ['größe', endless];
-  const outbound = outboundOf({ EGRESS: { fetch: async () => new Response(bodies.shift()) } }, policy());
-  const read = async () => (await outbound({ method: 'GET', url: 'https://hook.example' })).text();
-  expect(await read()).toBe('größe');
-  await expect(read()).rejects.toThrow('the response is larger than 8388608 bytes');
-  expect(isolateMemory.usage.reserved).toBe(0);
 });
