@@ -26,18 +26,18 @@ const DURATION_UNITS: Readonly<Record<string, number>> = {
 /** Milliseconds of a duration, or what is wrong with it in the words of Go's time.ParseDuration. */
 export function parseDuration(text: string): number | string {
   const quoted = JSON.stringify(text);
-  let rest = text.replace(/^[+-]/, '');
-  if (rest === '0') return 0;
+  const unsigned = text.replace(/^[+-]/, '');
+  if (unsigned === '0') return 0;
+  const term = /(\d*(?:\.\d*)?)([^\d.]*)/y;
   let sum = 0;
   do {
-    const [, number = '', unit = '', more = ''] = /^(\d*(?:\.\d*)?)([^\d.]*)(.*)$/s.exec(rest)!;
+    const [, number = '', unit = ''] = term.exec(unsigned)!;
     if (!/\d/.test(number)) return `time: invalid duration ${quoted}`;
     if (unit === '') return `time: missing unit in duration ${quoted}`;
     const milliseconds = Object.hasOwn(DURATION_UNITS, unit) ? DURATION_UNITS[unit] : undefined;
     if (milliseconds === undefined) return `time: unknown unit ${JSON.stringify(unit)} in duration ${quoted}`;
     sum += Number(number) * milliseconds;
-    rest = more;
-  } while (rest !== '');
+  } while (term.lastIndex < unsigned.length);
   return text.startsWith('-') ? -sum : sum;
 }
 
