@@ -5,6 +5,7 @@ import { finish, result } from '../runner/result.ts';
 import { plan } from './plan.ts';
 import type { Cost, Step } from './protocol.ts';
 import { sample } from './random.ts';
+import { REGRESSIONS } from './regressions.ts';
 import { type Case, grow, MIB, sizeOf } from './search.ts';
 import { OWN_CHECKOUT, Subject } from './subject.ts';
 
@@ -46,7 +47,9 @@ function select(families: Record<string, Case[]>): Case[] {
   const selected = Object.entries(families).flatMap(([family, all]) => {
     if (flags.family && !flags.family.includes(family)) return [];
     const cases = all.filter(({ id }) => filter.test(id) && (flags.case?.includes(id) ?? true));
-    return flags.short ? sample(cases, SHORT[family]!, flags.seed, ({ id }) => id) : cases;
+    if (!flags.short) return cases;
+    const sampled = sample(cases, SHORT[family]!, flags.seed, ({ id }) => id);
+    return [...new Set([...sampled, ...cases.filter(({ id }) => REGRESSIONS.includes(id))])];
   });
   return selected.filter((_, i) => i % parts === part - 1);
 }
@@ -62,6 +65,9 @@ async function main(): Promise<void> {
     outcome.failed++;
     outcome.failures.push(name);
   };
+  const known = new Set(Object.values(families).flatMap((all) => all.map(({ id }) => id)));
+  if (flags.short && flags.seed === '1')
+    for (const id of REGRESSIONS) if (!known.has(id)) fail(`regressions.ts names an unknown case: ${id}`);
   for (const step of seeds) {
     const [cost] = await subject.trial([step], 60_000);
     if (cost!.status >= 300) fail(`the seed of ${step.name} is refused: ${cost!.error}`);

@@ -62,6 +62,15 @@ test('settings have a bounded number of values', async () => {
   expect(await tryCreate({ settings: { auditPolicy } })).toContain('auditPolicy: Forbidden: may have at most 150000');
 });
 
+test('an ABAC policy has a bounded number of lines', async () => {
+  const withLines = (lines: number) => {
+    const authorization = { authorizers: [{ type: 'ABAC', name: 'abac' }], abacPolicy: '{}\n'.repeat(lines) };
+    return tryCreate({ settings: { authorization } });
+  };
+  expect(await withLines(5_000)).toBe('allowed');
+  expect(await withLines(5_001)).toContain('abacPolicy: Forbidden: may have at most 5000 lines');
+});
+
 test('metadata counts toward the size of a Cluster', async () => {
   const labels = Object.fromEntries(Array.from({ length: 2_500 }, (_, i) => [`label-${i}`.padEnd(60, 'x'), '']));
   expect(await tryCreate({}, 'ann', { labels })).toContain('more than 256Ki');

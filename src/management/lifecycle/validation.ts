@@ -1,9 +1,11 @@
 /** The rules for a Cluster beyond its schema, which has been checked before. */
-import { deepEqual, type JsonValue } from '../../api/object.ts';
+import { at, text } from '../../api/fields.ts';
+import { deepEqual, type JsonObject, type JsonValue } from '../../api/object.ts';
 import { estimateValues, MAX_VALUES, treeSize } from '../../codec/limits.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import { expressionLimitError } from '../../config/expression-limits.ts';
 import { advertiseError, serviceRanges } from '../../config/fields/network.ts';
+import { normalizeLines } from '../../config/text.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
 import { LOCATIONS_WITHIN } from '../../protocol/placement.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
@@ -14,6 +16,7 @@ import { tenantSettingsError } from '../../tenants/settings.ts';
 
 const MIN_TTL_MS = 1_000;
 const MAX_TTL_HOURS = 87_600;
+const MAX_ABAC_LINES = 5_000;
 const MAX_SETTINGS_VALUES = 10_000;
 /** Values that an update may add to stored settings that have more. */
 const SMALL_CHANGE = 100;
@@ -90,6 +93,8 @@ function settingsErrors(
   const isNewPolicy = typeof auditPolicy === 'string' && auditPolicy !== old?.spec.settings?.auditPolicy;
   if (isNewPolicy && estimateValues(new TextEncoder().encode(auditPolicy)) >= MAX_VALUES)
     return [causes.forbidden('spec.settings.auditPolicy', `may have at most ${MAX_VALUES} lines, maps and list items`)];
+  if (abacLines(settings) > Math.max(MAX_ABAC_LINES, abacLines(old?.spec.settings)))
+    return [causes.forbidden('spec.settings.authorization.abacPolicy', `may have at most ${MAX_ABAC_LINES} lines`)];
   const error = tenantSettingsError(settings) ?? expressionLimitError(settings, old?.spec.settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
@@ -100,6 +105,11 @@ function settingsErrors(
   const ranges = rangesOf(settings);
   if (old === undefined || rangesOf(old.spec.settings).every((range, i) => range === ranges[i])) return [];
   return [causes.forbidden(RANGE_FIELD, 'field is immutable, except that a range of the other IP family may be added')];
+}
+
+function abacLines(settings: ClusterSpec['settings']): number {
+  const policy = text(at(settings as JsonObject | undefined, 'authorization', 'abacPolicy'));
+  return normalizeLines(policy).trimEnd().split('\n').length;
 }
 
 const rangesOf = (settings: ClusterSpec['settings']): string[] =>
