@@ -50,7 +50,8 @@ export function hasFormat(text: string, format: string): boolean {
   return formats[plain(format)]?.(text) ?? true;
 }
 
-const plain = (format: string) => format.replaceAll('-', '');
+/** Runs for each value, so a name that is too long to be known is not read. */
+const plain = (format: string) => (format.length > 64 ? '' : format.replaceAll('-', ''));
 
 /** Formats of the other types that have any. */
 const NUMBER_FORMATS: Readonly<Record<string, readonly string[]>> = {
