@@ -57,7 +57,7 @@ test('its compressed form is cached', async () => {
   expect(document.made).toBe(30);
 });
 
-test('version 2 has the definitions of all served versions, and the paths of 1,000', async () => {
+test('version 2 has 1,000 served versions', async () => {
   const { call } = await testApp();
   const schema = { openAPIV3Schema: { type: 'object' } };
   const versions = Array.from({ length: 1001 }, (_, i) => ({ name: `v${i + 1}`, served: true, storage: !i, schema }));
@@ -67,5 +67,5 @@ test('version 2 has the definitions of all served versions, and the paths of 1,0
   });
   const { body } = await call('GET', '/openapi/v2');
   const count = (part: object, end: string): number => Object.keys(part).filter((key) => key.endsWith(end)).length;
-  expect([count(body.definitions, '.Gizmo'), count(body.paths, '/gizmos')]).toEqual([1001, 1000]);
+  expect([count(body.definitions, '.Gizmo'), count(body.paths, '/gizmos')]).toEqual([1000, 1000]);
 });

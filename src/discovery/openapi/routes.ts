@@ -174,14 +174,23 @@ async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenAp
   return derived(catalog, 'openapi v3', () => new Map(all));
 }
 
-/** Each has 10 KB of paths, however small its schema. Version 3 has the paths of all. */
-const MAX_ROWS_WITH_PATHS = 1000;
+/** Each has 10 KB of paths, however small its schema. Version 3 has all of them. */
+const MAX_V2_ROWS = 1000;
+
+function customVersionsOfV2(catalog: Catalog): GroupVersionRows[] {
+  let left = MAX_V2_ROWS;
+  return customVersions(catalog).flatMap((version) => {
+    const rows = version.rows.slice(0, left);
+    left -= rows.length;
+    return rows.length === 0 ? [] : [{ ...version, rows }];
+  });
+}
 
 function writeAll(catalog: Catalog): JsonObject {
-  const custom = customVersions(catalog);
+  const custom = customVersionsOfV2(catalog);
   const builtin = builtinTexts();
   const own = new Map(custom.flatMap((rows) => [...customDefinitions(rows, builtin.definition)]));
-  const withPaths = custom.flatMap(({ rows }) => rows).slice(0, MAX_ROWS_WITH_PATHS);
+  const withPaths = custom.flatMap(({ rows }) => rows);
   const paths = lazyUnion([...pathsOf(catalog.apis).map(([, served]) => served), customPaths(withPaths)]);
   const specification = builtinSpecification(paths);
   const definition: Specification['definition'] = (name) => own.get(name)?.() ?? builtin.definition(name);
@@ -195,7 +204,7 @@ async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   if (known !== undefined) return known;
   const served = [...catalog.apis].map(([groupVersion, rows]) => [groupVersion, ...rows.keys()].join());
   const custom: string[] = [];
-  for (const rows of customVersions(catalog)) custom.push(await customHash(rows));
+  for (const rows of customVersionsOfV2(catalog)) custom.push(await customHash(rows));
   const hash = await hashOf('v2', builtinFacts(), ...served, ...custom);
   const isShared = catalog.apis === defaultApis && catalog.custom.size + catalog.aggregated.length === 0;
   const bodies = isShared ? new Map() : evictableBodies();
