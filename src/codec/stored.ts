@@ -4,10 +4,11 @@
  */
 
 import { isObject, type JsonObject, type JsonValue, type KubeObject, setKey } from '../api/object.ts';
-import type { StoredRecord, ValueTag } from '../protocol/keyspace.ts';
+import { type StoredRecord, TooLargeError, type ValueTag } from '../protocol/keyspace.ts';
 import { compareText } from '../util/go-strings.ts';
 import { arrange } from './arrange.ts';
-import { parseRawJson, parseTree, stringifyJson } from './json.ts';
+import { escapeGrowth, escapeHtml, jsonText, parseRawJson, parseTree, stringifyJson } from './json.ts';
+import { MAX_BODY_BYTES } from './limits.ts';
 import { keepsRawJson } from './plan.ts';
 import { hasProtobuf } from './protobuf.ts';
 import { recordEncoder } from './stored-protobuf.ts';
@@ -54,7 +55,13 @@ export function encodeStored(object: KubeObject, schema = 0): { value: Uint8Arra
 }
 
 /** The members of an object as JSON, without the braces around them. */
-const members = (object: JsonObject): string => stringifyJson(object).slice(1, -1);
+function members(object: JsonObject): string {
+  const text = jsonText(object);
+  // Escaping can make it six times as long, which no replica would store.
+  if (text.length > MAX_BODY_BYTES / 5 && escapeGrowth(text) > MAX_BODY_BYTES)
+    throw new TooLargeError('value is too large');
+  return escapeHtml(text).slice(1, -1);
+}
 
 const after = (text: string): string => (text === '' ? '' : `,${text}`);
 

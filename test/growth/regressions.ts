@@ -1,6 +1,8 @@
 /** Cases that have found a fault. The short form always runs them. */
 export const REGRESSIONS: readonly string[] = [
   'cel add_list | n calls | loop',
+  'schema .format | "k8"+"s-"*n+"s-long-name!" | write',
+  'escaped characters | < | write',
   'settings .authorization.authorizers[].webhook.timeout | ""+"33s"*n+"3s!" | store',
   'settings .authorization.abacPolicy | "{\\"apiVersion\\":\\"abac.a..."+"a: b\\n"*n+"!" | store',
   'v1 Pod .metadata.managedFields | distinct | snapshot',

@@ -235,4 +235,25 @@ function* directiveCases(): Generator<Case> {
     };
 }
 
-export const syntaxCases = (): Case[] => [...textCases(), ...protobufCases(), ...jsonPatchCases(), ...directiveCases()];
+/** Characters that take more bytes in the stored JSON than in the request. */
+function* escapeCases(): Generator<Case> {
+  for (const character of ['<', '\u2028'])
+    yield {
+      id: `escaped characters | ${character === '<' ? character : 'line separator'} | write`,
+      steps(n) {
+        const pod = {
+          metadata: { name: 'a' },
+          spec: { containers: [{ name: 'a', image: 'a', args: [character.repeat(n)] }] },
+        };
+        return [write('dry run', 'POST', `${CORE}/pods?dryRun=All`, pod), write('create', 'POST', `${CORE}/pods`, pod)];
+      },
+    };
+}
+
+export const syntaxCases = (): Case[] => [
+  ...escapeCases(),
+  ...textCases(),
+  ...protobufCases(),
+  ...jsonPatchCases(),
+  ...directiveCases(),
+];
