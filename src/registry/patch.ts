@@ -10,6 +10,7 @@ import { strategicMergePatch } from '../apply/strategic-merge-patch.ts';
 import { otherKind } from '../codec/body.ts';
 import { jsonPatchLiterals } from '../codec/floats.ts';
 import { type ParsedValue, parseJson, plainValue, stringifyJson } from '../codec/json.ts';
+import { MAX_BODY_BYTES, treeSize } from '../codec/limits.ts';
 import { numberFault } from '../codec/numbered.ts';
 import {
   type Decoded,
@@ -22,8 +23,9 @@ import {
   strictError,
 } from '../codec/typed.ts';
 import { parseYaml } from '../codec/yaml.ts';
+import { TooLargeError } from '../protocol/keyspace.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { reserveForTree } from '../request/memory.ts';
+import { LARGE_BYTES, reserveForTree } from '../request/memory.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { pruneCustom } from '../resources/custom.ts';
 import { checkName, defaulted } from '../resources/endpoint.ts';
@@ -143,10 +145,19 @@ function jsonMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): 
   return (existing) => finish(scope, options, jsonPatch(existing, parsed.value), own);
 }
 
+/** A large patch of a large object can give twice what may be stored. That is refused before it is copied again. */
+function withinSize<T extends JsonValue>(patch: Uint8Array, merged: T): T {
+  if (patch.length < LARGE_BYTES || !isObject(merged)) return merged;
+  const { metadata: _, ...rest } = merged as JsonObject;
+  if (treeSize(rest).characters > MAX_BODY_BYTES) throw new TooLargeError('value is too large');
+  return merged;
+}
+
 function mergeMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
   const parsed = parse(bytes, parseJson, 'error decoding patch: ');
   scope.ctx.literals = parsed.literals;
-  return (existing) => finish(scope, options, mergePatch(existing, parsed.value), duplicates(parsed));
+  return (existing) =>
+    finish(scope, options, withinSize(bytes, mergePatch(existing, parsed.value)), duplicates(parsed));
 }
 
 function strategicMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
@@ -154,7 +165,7 @@ function strategicMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptio
   const kind = kindTypeOf(scope.resource);
   const shown = () => goText(parsed.value);
   return (existing) => {
-    const patched = strategicMergePatch(existing, parsed.value, kind);
+    const patched = withinSize(bytes, strategicMergePatch(existing, parsed.value, kind));
     return settle(scope, options, restored(scope, patched, shown), duplicates(parsed), shown);
   };
 }
@@ -250,11 +261,16 @@ function patchTransform(
   bytes: Uint8Array,
   options: WriteOptions,
 ): Transform {
-  let mechanism: Mechanism | undefined;
+  let kept: Mechanism | undefined;
+  const patch: Mechanism = (existing) => {
+    const mechanism = kept ?? mechanisms[kind](scope, bytes, options);
+    // A large patch is parsed again after a conflict, so that its tree is garbage while the object is stored.
+    if (bytes.length < LARGE_BYTES) kept = mechanism;
+    return mechanism(existing);
+  };
   return (existing) => {
     if (existing === undefined) throw notFound(subject(scope), scope.name);
-    mechanism ??= mechanisms[kind](scope, bytes, options);
-    return managed(scope, options, existing, mechanism(existing));
+    return managed(scope, options, existing, patch(existing));
   };
 }
 

@@ -1,6 +1,7 @@
 /** Cases that have found a fault. The short form always runs them. */
 export const REGRESSIONS: readonly string[] = [
   'cel add_list | n calls | loop',
+  'policy/v1 PodDisruptionBudget .status.disruptedPods | distinct | merge patch',
   'schema .format | "k8"+"s-"*n+"s-long-name!" | write',
   'escaped characters | < | write',
   'settings .authorization.authorizers[].webhook.timeout | ""+"33s"*n+"3s!" | store',
