@@ -2,11 +2,13 @@ import { DurableObject } from 'cloudflare:workers';
 import { parseReplicaUrl, type ReplicaCalls, replicaName } from '../src/protocol/address.ts';
 import type { Bindings } from '../src/protocol/bindings.ts';
 import { serveChannel } from '../src/protocol/channel.ts';
-import type { Identity, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
+import { epochOf, parseTag } from '../src/protocol/group.ts';
+import type { Forwarding, Identity, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
 import { recordedIds } from '../src/protocol/layout.ts';
 import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';
 import { deployedPlacement, isInFirstLocation, isManagedTenant } from '../src/protocol/placement.ts';
 import { logPlatformError } from '../src/protocol/platform-errors.ts';
+import type { RecoverRequest } from '../src/protocol/recovery.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
 import { isolateMemory } from '../src/util/memory-budget.ts';
 import { Alarm } from './replica/alarm.ts';
@@ -14,6 +16,7 @@ import { CallDepth } from './replica/call-depth.ts';
 import { DamagedError, damage, noteDamage } from './replica/damage.ts';
 import { DatabaseSize } from './replica/database-size.ts';
 import { Driver } from './replica/driver.ts';
+import { mayPurge, rejectStranger } from './replica/fence.ts';
 import type { Host } from './replica/host.ts';
 import { IdentityStore } from './replica/identity.ts';
 import { LoopNotifier } from './replica/loop-notifier.ts';
@@ -25,6 +28,7 @@ import { type Life, peerTransport } from './replica/peer-transport.ts';
 import { Peers } from './replica/peers.ts';
 import { StorageQuota } from './replica/quota.ts';
 import { RaftLog } from './replica/raft-log.ts';
+import { forceNewGroup, standingOf } from './replica/recovery.ts';
 import { Refusal } from './replica/refusal.ts';
 import { Settings } from './replica/settings.ts';
 import { WatchSockets } from './replica/sockets.ts';
@@ -42,12 +46,13 @@ const STATE_TIMEOUT_MS = 5_000;
 const RETRY_MS = 3_000;
 
 interface Running {
+  identity: Identity;
+  log: RaftLog;
   peers: Peers;
   driver: Driver;
   transport: Transport;
   life: Life;
   settings: Settings;
-  tenant: string;
   size: DatabaseSize | undefined;
 }
 
@@ -134,7 +139,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   /**
    * Serves an operation; the answer is encoded, refusals included. `?suspect=ID` names a leader that the caller could not
-   * reach, `raft?from=ID` the peer that the frame comes from.
+   * reach, `raft?from=ID` the peer that the frame comes from. A peer's group tag precedes either.
    */
   async #serve(operation: string, body: Uint8Array): Promise<Uint8Array> {
     const [name, query] = operation.split('?');
@@ -145,12 +150,17 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (this.#damaged) return encodeFailure('unavailable', 0);
     if (name === 'join') return this.#join(fromJson(body));
     if (this.#running === undefined) return encodeFailure(this.#restAt > Date.now() ? 'unavailable' : 'notReplica', 0);
-    const { driver, transport } = this.#running;
+    const { driver, transport, log, peers } = this.#running;
     const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
+    const isPeer = name === 'raft' || name === 'state';
+    const rejection = rejectStranger(driver, isPeer ? peer : 0, parseTag(query));
+    if (rejection !== undefined) return rejection;
+    if (name === 'recover') return this.#recover(this.#running, fromJson(body));
     if (name === 'raft') return transport.serve(peer, body);
     if (name === 'peeksize') return jsonResponse(this.#bytes(), driver.leader);
     if (name === 'status') return this.#status(this.#running);
     try {
+      if (name === 'peekstanding') return jsonResponse(standingOf(log, driver.state, driver.group));
       if (name === 'peekstats')
         return jsonResponse(
           statsOf({ ...this.#running, writeCount: this.#writeCount }, this.#bytes(), this.#dormant !== undefined),
@@ -161,7 +171,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       const serve = OPERATIONS.get(name!);
       if (serve === undefined) throw new Refusal('malformed');
       if (passive && driver.replaying) await driver.replay();
-      return await serve(driver, body, peer);
+      const response = await serve(driver, body, peer);
+      const { introduced } = peers;
+      if (introduced !== undefined) await introduced;
+      return this.#tombstone === undefined ? response : encodeFailure('unknown', 0);
     } catch (error) {
       if (this.#tombstone !== undefined) return encodeFailure('unknown', 0);
       if (error instanceof Refusal) return refusalResponse(driver, error);
@@ -236,6 +249,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   async #purge({ tenant, shard, id, ...request }: PurgeRequest): Promise<Uint8Array> {
     if (this.ctx.id.name !== replicaName(tenant, shard, id)) return encodeFailure('malformed', 0);
     const driver = this.#running?.driver;
+    if (request.forwarding && !mayPurge(driver?.group, request.forwarding)) return encodeFailure('malformed', 0);
     const known = driver === undefined ? [] : [driver.status().highestId, ...recordedIds(driver.layout.current)];
     const tombstone = nextTombstone(this.#tombstone, request, known);
     this.#stop();
@@ -245,6 +259,32 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#damaged = false;
     await purgeStorage(this.ctx.storage, { tenant, shard, id, ...tombstone });
     return jsonResponse(tombstone);
+  }
+
+  #fenced({ tenant, shard, id }: Identity, forwarding: Forwarding): void {
+    if (this.#tombstone !== undefined) return;
+    console.error(`replica ${this.ctx.id.name} erases itself: its group was recovered without it`);
+    const purge = this.#purge({ tenant, shard, id, highestId: id, forwarding });
+    this.ctx.waitUntil(purge.catch((error) => logPlatformError('erasing a fenced replica', error)));
+  }
+
+  #recover({ identity, log, driver }: Running, { from, recovery }: RecoverRequest): Uint8Array {
+    const epoch = epochOf(identity.group);
+    if (epoch === recovery.epoch) return jsonResponse(null);
+    if (epoch !== from || recovery.survivor !== identity.id) return encodeFailure('malformed', 0);
+    try {
+      this.ctx.storage.transactionSync(() => {
+        const stored = { log, state: driver.state, writeCount: this.#writeCount };
+        forceNewGroup(stored, recovery, { isMain: identity.shard === 'main', now: Date.now() });
+        this.#identity.setGroup({ id: identity.group?.id, recovery });
+      });
+    } catch (error) {
+      this.#fail(error);
+      return encodeFailure('unavailable', 0);
+    }
+    this.#stop();
+    this.#startIfMember(this.#identity.read());
+    return jsonResponse(null);
   }
 
   #startIfMember(identity: Identity | undefined): void {
@@ -323,20 +363,22 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     );
     const transport = peerTransport(driver, peers, life, settings.together);
     const size = isManagedTenant(identity.tenant) ? new DatabaseSize(this.#bytes) : undefined;
-    this.#running = { peers, driver, transport, life, settings, tenant: identity.tenant, size };
+    this.#running = { identity, log, peers, driver, transport, life, settings, size };
     this.#sockets.start(driver);
   }
 
   #peersOf(identity: Identity): Peers {
-    return new Peers(this.env, identity, this.#depth, (work) => this.ctx.waitUntil(work));
+    const keep = (work: Promise<unknown>): void => this.ctx.waitUntil(work);
+    return new Peers(this.env, identity, this.#depth, keep, (successor) => this.#fenced(identity, successor));
   }
 
-  #host({ tenant, id }: Identity, life: Life, peers: Peers, settings: Settings): Host {
+  #host({ tenant, id, group }: Identity, life: Life, peers: Peers, settings: Settings): Host {
     const { storage } = this.ctx;
     const placement = deployedPlacement(this.env, tenant);
     const quota = new StorageQuota(this.#bytes);
     return {
       id,
+      group,
       checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
       memory: isolateMemory,
       writeCount: this.#writeCount,
@@ -389,7 +431,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     try {
       const running = this.#running;
       running?.driver.tick(stalledMs);
-      if (running?.driver.isLeader && running.size?.crossedStep()) this.#notifier.request(running.tenant);
+      if (running?.driver.isLeader && running.size?.crossedStep()) this.#notifier.request(running.identity.tenant);
     } catch (error) {
       this.#fail(error);
     }

@@ -53,6 +53,7 @@ export class Driver {
   readonly #host: Host;
   readonly #log: RaftLog;
   readonly #node: RawNode;
+  readonly group: Host['group'];
   readonly reading: Reading;
   readonly readServer: ReadServer;
   readonly #indexBuilder: IndexBuilder;
@@ -87,6 +88,7 @@ export class Driver {
   constructor(host: Host, log: RaftLog, storage: Storage, sink: HubSink, limits?: RetentionLimits, staging?: Staging) {
     const now = host.now();
     this.#host = host;
+    this.group = host.group;
     this.#format = host.format ?? FORMAT;
     this.#log = log;
     this.#storage = storage;

@@ -1,4 +1,5 @@
 import type { Format } from '../../src/protocol/commands.ts';
+import type { Group } from '../../src/protocol/group.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { StateMachine } from '../keyspace/state.ts';
 import type { Message } from '../raft/types.ts';
@@ -7,6 +8,7 @@ import type { WriteCount } from './write-count.ts';
 /** What the driver needs of the Durable Object. */
 export interface Host {
   id: number;
+  group?: Group | undefined;
   /** The isolate's budget. Absent: memory is bounded but not counted. */
   memory?: MemoryBudget;
   writeCount?: WriteCount;

@@ -1,3 +1,4 @@
+import { foundedGroup, type Group } from '../../src/protocol/group.ts';
 import type { Identity, JoinRequest, JoinState, PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
 import { firstRow, type Sql } from './sql.ts';
 
@@ -37,7 +38,14 @@ export class IdentityStore {
     ];
     const identity = { tenant, shard, id: Number(id), token: token ?? '', state: (state ?? 'started') as JoinState };
     if (identity.state === 'retired' && token === PURGED) return { ...identity, tombstone: this.#tombstone() };
-    return founders === null || founders === undefined ? identity : { ...identity, founders: parseFounders(founders) };
+    const first = typeof founders === 'string' ? parseFounders(founders) : undefined;
+    // The column exists once migration 6 has run.
+    const group = typeof row[7] === 'string' ? (JSON.parse(row[7]) as Group) : first && foundedGroup(first);
+    return { ...identity, ...(first && { founders: first }), ...(group && { group }) };
+  }
+
+  setGroup(group: Group): void {
+    this.#sql.exec('UPDATE identity SET raft_group = ?', JSON.stringify(group));
   }
 
   /** For an emptied database, in the caller's transaction. The first release reads the row as that of a retired replica. */
@@ -72,7 +80,7 @@ export class IdentityStore {
     }
     if (present === undefined || present.token !== request.token) return present;
     if (request.step === 'adopt') this.#adopt(present, request.founders);
-    else if (request.step === 'start') this.#start(present, request.founders);
+    else if (request.step === 'start') this.#start(present, request, migrate);
     else this.#sql.exec("UPDATE identity SET state = 'retired'");
     return this.read();
   }
@@ -83,9 +91,13 @@ export class IdentityStore {
   }
 
   /** A first member starts with the list it agreed to, one that joins later without any. */
-  #start({ founders, state }: Identity, asked: Founders | undefined): void {
-    if (state !== 'prepared' || !sameFounders(founders, asked)) return;
+  #start({ founders, state }: Identity, asked: JoinRequest & { step: 'start' }, migrate: () => void): void {
+    if (state !== 'prepared' || !sameFounders(founders, asked.founders)) return;
     this.#sql.exec("UPDATE identity SET state = 'started'");
+    if (asked.group === undefined) return;
+    // An earlier release may have prepared it.
+    migrate();
+    this.setGroup(asked.group);
   }
 }
 

@@ -1,10 +1,13 @@
 import { DIAL_MS, dialCalls, linkTo, type ReplicaLink, replicaName } from '../../src/protocol/address.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import { Channel, type Keep } from '../../src/protocol/channel.ts';
-import type { Identity } from '../../src/protocol/join.ts';
+import { tagOf, withTag } from '../../src/protocol/group.ts';
+import type { Forwarding, Identity } from '../../src/protocol/join.ts';
 import { isOverloaded, logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { within } from '../../src/protocol/within.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import type { CallDepth } from './call-depth.ts';
+import { successorIn } from './fence.ts';
 
 /** An unused connection is closed after this long, or as soon as the replica quiesces. */
 const IDLE_MS = 5_000;
@@ -12,11 +15,14 @@ const IDLE_MS = 5_000;
 const OVERLOAD_PAUSE_MS = 1_000;
 /** Smaller frames are not charged to the memory budget. */
 const LARGE_FRAME_BYTES = 64 << 10;
+/** How long after its first call a new instance waits to hear from a slow peer. */
+const INTRODUCTION_MS = 500;
 
 interface Peer {
   channel: Channel;
   /** The last call failed: no connection is dialled until one succeeds. */
   failing: boolean;
+  called: boolean;
   overload: { error: unknown; until: number } | undefined;
 }
 
@@ -27,12 +33,28 @@ export class Peers {
   readonly #depth: CallDepth;
   readonly #waitUntil: Keep;
   readonly #peers = new Map<number, Peer>();
+  readonly #fenced: (successor: Forwarding) => void;
+  /** The first call to each peer, while it is in progress. */
+  readonly #introductions = new Set<Promise<unknown>>();
+  #introducedBy: number | undefined;
 
-  constructor(env: Bindings, identity: Identity, depth: CallDepth, waitUntil: Keep) {
+  /** `fenced` is called when a peer reports that the group was recovered without this replica. */
+  constructor(env: Bindings, identity: Identity, depth: CallDepth, waitUntil: Keep, fenced: (by: Forwarding) => void) {
+    this.#fenced = fenced;
     this.#env = env;
     this.#identity = identity;
     this.#depth = depth;
     this.#waitUntil = waitUntil;
+  }
+
+  /**
+   * Defined while a peer that this instance has just called has not responded. Old members that return after a recovery
+   * can be a majority, and elect a leader sooner than the survivor can fence them.
+   */
+  get introduced(): Promise<unknown> | undefined {
+    const left = this.#introductions.size > 0 ? this.#introducedBy! - Date.now() : 0;
+    if (left <= 0) return undefined;
+    return within(Math.min(left, INTRODUCTION_MS), Promise.allSettled(this.#introductions)).catch(() => undefined);
   }
 
   isConnected(id: number): boolean {
@@ -43,7 +65,15 @@ export class Peers {
   call(id: number, operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     // RPC serializes the whole buffer of a view, and a forwarded proposal is a small part of a frame.
     const own = body.buffer.byteLength > 2 * body.length ? body.slice() : body;
-    return this.#guarded(id, () => this.#request(id, timeoutMs, (link) => link.call(operation, own, timeoutMs)));
+    const tagged = withTag(operation, tagOf(this.#identity.group));
+    const peer = this.#peer(id);
+    const response = this.#guarded(id, () => this.#request(id, timeoutMs, (link) => link.call(tagged, own, timeoutMs)));
+    if (peer.called) return response;
+    peer.called = true;
+    this.#introducedBy ??= Date.now() + INTRODUCTION_MS;
+    const introduction = response.finally(() => this.#introductions.delete(introduction));
+    this.#introductions.add(introduction);
+    return introduction;
   }
 
   /**
@@ -61,7 +91,8 @@ export class Peers {
   #post(id: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const operation = `raft?from=${this.#identity.id}`;
     const { channel, failing } = this.#peer(id);
-    if (channel.isOpen) return this.#guarded(id, () => channel.call(operation, frame, timeoutMs));
+    if (channel.isOpen)
+      return this.#guarded(id, () => channel.call(withTag(operation, tagOf(this.#identity.group)), frame, timeoutMs));
     if (!failing) channel.connect();
     return this.call(id, operation, frame, timeoutMs);
   }
@@ -77,6 +108,8 @@ export class Peers {
     try {
       const response = await send();
       peer.failing = false;
+      const successor = successorIn(response, this.#identity);
+      if (successor !== undefined) this.#fenced(successor);
       return response;
     } catch (error) {
       peer.failing = true;
@@ -98,7 +131,7 @@ export class Peers {
     if (peer === undefined) {
       const dial = () => this.#request(id, DIAL_MS, dialCalls);
       const channel = new Channel({ dial, keep: this.#waitUntil, idleMs: IDLE_MS, lifeMs: Number.POSITIVE_INFINITY });
-      peer = { channel, failing: false, overload: undefined };
+      peer = { channel, failing: false, called: false, overload: undefined };
       this.#peers.set(id, peer);
     }
     return peer;

@@ -31,6 +31,7 @@ function membersOf(driver: Driver): Members {
     term,
     roundTrips: driver.roundTrips.list(),
     layout: driver.layout.current,
+    group: driver.group,
   };
 }
 

@@ -25,6 +25,7 @@ export function statsOf(
     votersOutgoing,
     learners,
     layout: driver.layout.current,
+    group: driver.group,
     idle: dormant || quiescent,
     revision: scalars.revision,
     compacted: scalars.compacted,

@@ -1,3 +1,4 @@
+import { compareViews } from '../../src/protocol/group.ts';
 import type { Forwarding, PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
 import { encodeFailure } from '../../src/protocol/messages.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
@@ -8,9 +9,9 @@ import type { Refusal } from './refusal.ts';
 /** The tombstone after a purge. A late request never replaces a deletion or a newer forwarding. */
 export function nextTombstone(present: Tombstone | undefined, request: Tombstone, knownIds: number[]): Tombstone {
   const highestId = Math.max(request.highestId, present?.highestId ?? 0, ...knownIds);
-  const age = ({ forwarding }: Tombstone) => forwarding?.applied ?? Number.POSITIVE_INFINITY;
-  const { forwarding } = present !== undefined && age(present) >= age(request) ? present : request;
-  return { highestId, forwarding };
+  if (present === undefined || request.forwarding === undefined) return { highestId, forwarding: request.forwarding };
+  const stays = present.forwarding === undefined || compareViews(present.forwarding, request.forwarding) >= 0;
+  return { highestId, forwarding: stays ? present.forwarding : request.forwarding };
 }
 
 /** Replaces all storage by a tombstone. Nothing is awaited in between, so no request finds an empty disk to found. */
@@ -31,8 +32,12 @@ export function tombstoneResponse({ forwarding }: Tombstone): Uint8Array {
 export function refusalResponse(driver: Driver, { status, revision }: Refusal): Uint8Array {
   const failure = encodeFailure(status, driver.leader, revision);
   if (driver.leader !== 0 || driver.layout.cached === undefined) return failure;
-  const { membership, applied } = driver.status();
-  return withForwarding(failure, { voters: membership.voters, leader: 0, applied });
+  return withForwarding(failure, forwardingOf(driver));
+}
+
+export function forwardingOf(driver: Driver): Forwarding {
+  const { membership, applied, leader } = driver.status();
+  return { voters: membership.voters, leader, applied, group: driver.group };
 }
 
 function withForwarding(failure: Uint8Array, forwarding: Forwarding): Uint8Array {

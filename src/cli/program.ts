@@ -29,7 +29,9 @@ export function createProgram(): Command {
   addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
   for (const declare of [...managementCommands, declareQuota, declareUsage]) declare(program);
   addDoctor(program.command('doctor').description('check a running cluster from outside'));
-  addReplicas(program.command('replicas').description('list or replace Raft replicas, or transfer leadership'));
+  addReplicas(
+    program.command('replicas').description('list, replace or recover Raft replicas, or transfer leadership'),
+  );
   program
     .command('defrag')
     .description('return the free disk space of a stopped local cluster')
@@ -104,9 +106,10 @@ function addDoctor(command: Command): void {
 
 function addReplicas(command: Command): void {
   withClusterFlags(command)
-    .argument('[action]', 'list (default), replace or transfer')
+    .argument('[action]', 'list (default), replace, transfer or recover')
     .argument('[id]', 'the replica to replace, or the new leader')
     .option('--shard <name>', 'the Raft group (main)')
+    .option('--yes', 'recover without asking for confirmation')
     .action(async () => {
       process.exitCode = await (await import('./replicas.ts')).replicas(command.args, command.opts());
     });

@@ -4,15 +4,17 @@ import { UsageError } from '../local/usage.ts';
 import { Client } from './client.ts';
 import { type Members, membersPath } from './cluster-api.ts';
 import { printJson } from './output.ts';
-import { findCluster, type TargetFlags } from './target.ts';
+import { RECOVER_TIMEOUT_MS, recover } from './recover.ts';
+import { clusterUrl, findCluster, findTarget, type TargetFlags } from './target.ts';
 
 const USAGE =
-  'Usage: npm run replicas -- [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID]';
+  'Usage: npm run replicas -- [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | recover [--yes]]';
 
 export interface ReplicasFlags extends TargetFlags {
   cluster?: string;
   shard?: string;
   output?: 'json';
+  yes?: boolean;
 }
 
 interface Answer {
@@ -22,7 +24,7 @@ interface Answer {
   members?: Members;
 }
 
-/** `npm run replicas`: shows the members of a running cluster, replaces one, or hands leadership over. */
+/** `npm run replicas`: shows the members of a running cluster, replaces one, hands leadership over, or recovers it. */
 export async function replicas(args: string[], flags: ReplicasFlags): Promise<number> {
   const { action, id } = parse(args);
   const { shard = MAIN } = flags;
@@ -32,6 +34,15 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
   const print = flags.output === 'json' ? printJson : printTable;
   if (action === 'list') {
     print((await send('GET')).members!);
+    return 0;
+  }
+  if (action === 'recover') {
+    const operator = findTarget(flags).connection;
+    const client = new Client({ ...operator, server: clusterUrl(operator.server, name) }, RECOVER_TIMEOUT_MS);
+    const members = await recover(client, { name, shard, yes: flags.yes === true });
+    if (flags.output !== 'json') process.stdout.write(`Cluster ${name} is recovered.\n`);
+    print(members);
+    if (localData !== undefined && name === 'default') noteMembers(localData, shard, members.voters);
     return 0;
   }
   for (let last = ''; ; ) {
@@ -51,7 +62,10 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
 
 function parse([action = 'list', id]: string[]): { action: string; id: number } {
   const takesId = action === 'replace' || action === 'transfer';
-  if ((action !== 'list' && !takesId) || (takesId && !/^[1-9]\d*$/.test(id ?? ''))) throw new UsageError(USAGE);
+  const isValid = takesId
+    ? /^[1-9]\d*$/.test(id ?? '')
+    : action === 'list' || (action === 'recover' && id === undefined);
+  if (!isValid) throw new UsageError(USAGE);
   return { action, id: Number(id) };
 }
 

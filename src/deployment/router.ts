@@ -5,6 +5,7 @@ import type { Config } from '../config/index.ts';
 import { passiveOf } from '../keyspace/view.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError } from '../request/error-response.ts';
+import { releaseMemory } from '../request/memory.ts';
 import { ReplayableRequest } from '../request/replayable.ts';
 import { requestUrl, writtenPath } from '../request/url.ts';
 import { serveCluster } from '../routes/cluster.ts';
@@ -19,10 +20,11 @@ import type { ClientCall } from './call.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
 import { noSuchCluster } from './not-serving.ts';
-import { hasCredentials } from './runtime.ts';
+import { hasCredentials, type TenantRuntime } from './runtime.ts';
 
 const CLUSTER_NAME = /^[a-z0-9-]{1,63}$/;
 const REPLICA_ROUTE = /^(\/clusters\/[^/]+)?\/gunwale\/shards\/[a-z0-9-]+\/replicas$/;
+const RECOVERY_ROUTE = /^(?:\/clusters\/[^/]+)?\/gunwale\/shards\/([a-z0-9-]+)\/recovery$/;
 
 export const errorResponse = (error: unknown, request: ClientRequest): Response =>
   answerError(error, request, new URLSearchParams());
@@ -41,6 +43,8 @@ export class Router {
     const { baseHost, configured, rootKey } = this.deployment.environment;
     const name = clusterNameOf(original.url, baseHost);
     if (name === undefined && writtenPath(original.url) === CLUSTER_PATH) return this.#manageDefault(original);
+    const shard = RECOVERY_ROUTE.exec(writtenPath(original.url))?.[1];
+    if (shard !== undefined) return this.#recover(original, name, shard);
     const redirect = consoleRedirect(original, name);
     if (redirect !== undefined) return Promise.resolve(redirect);
     const request = new ReplayableRequest(original);
@@ -62,11 +66,33 @@ export class Router {
   async #manageDefault(request: ClientRequest): Promise<Response> {
     const { configured, defaultRef } = this.deployment.environment;
     if (configured) throw conflict(CLUSTERS, 'default', 'its settings come from GUNWALE_CONFIG; change them there');
-    if (!(await this.#isOperator(request)))
-      throw unauthorized(
-        'This is not the operator token of this deployment: use the root key that it was deployed with.',
-      );
+    await this.#requireOperator(request);
     return serveCluster(request, this.deployment.open(defaultRef));
+  }
+
+  async #requireOperator(request: ClientRequest): Promise<void> {
+    if (await this.#isOperator(request)) return;
+    throw unauthorized(
+      'This is not the operator token of this deployment: use the root key that it was deployed with.',
+    );
+  }
+
+  /** The runtime of a cluster, found without a quorum in it or in `system`. */
+  async #runtimeNamed(name: string | undefined): Promise<TenantRuntime> {
+    const { environment, defaultRuntime, systemRuntime, directory } = this.deployment;
+    if (name === undefined || name === 'default' || name === environment.configured?.tenant.name) return defaultRuntime;
+    if (name === 'system') return systemRuntime;
+    const ref = CLUSTER_NAME.test(name) ? await directory.lookUp(name, true) : undefined;
+    if (ref === undefined) throw noSuchCluster(name);
+    return this.deployment.runtimeOf(ref);
+  }
+
+  async #recover(request: ClientRequest, name: string | undefined, shard: string): Promise<Response> {
+    await this.#requireOperator(request);
+    const { serveRecovery } = await import('./recovery.ts');
+    return serveRecovery(request, this.deployment, await this.#runtimeNamed(name), shard).finally(() =>
+      releaseMemory(request),
+    );
   }
 
   #serveDefault(request: ReplayableRequest): Promise<Response> {

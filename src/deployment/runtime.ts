@@ -113,16 +113,16 @@ export class TenantRuntime {
   }
 
   readonly keyspace = (): KeyspaceView => {
-    this.#connection ??= this.#deps.platform.connect(this.#shards());
+    this.#connection ??= this.#deps.platform.connect(this.shards());
     return this.#connection();
   };
 
   /** Creates the shard on first use. */
   creatingKeyspace(): KeyspaceView {
-    return this.#deps.platform.connect({ ...this.#shards(), create: true })();
+    return this.#deps.platform.connect({ ...this.shards(), create: true })();
   }
 
-  readonly #shards = (): ShardedTenant => ({
+  readonly shards = (): ShardedTenant => ({
     uid: this.#ref.uid,
     replicas: this.#ref.members,
     together: this.#deps.environment.configured?.tenant.together ?? false,
@@ -212,13 +212,13 @@ export class TenantRuntime {
   #build(config: Config, stored: StoredSettings | undefined, revision: Revision): Server {
     const { platform, deployment } = this.#deps;
     const { env, keep, fanOut } = platform;
-    this.#instruments ??= instrumentsOf(env, this.#shards(), keep);
+    this.#instruments ??= instrumentsOf(env, this.shards(), keep);
     return createServer(env, {
       ...this.#instruments,
       config,
       stored,
       keyspace: this.keyspace,
-      shards: this.#shards,
+      shards: this.shards,
       settingsRevision: this.#hasKeys ? revision : undefined,
       onError: this.noteError,
       deployment,

@@ -49,6 +49,7 @@ import { Remembering } from './recent-records.ts';
 import { awaitShard } from './replicated.ts';
 import { resumedPage } from './resumed-page.ts';
 import type { Route } from './route.ts';
+import { findGroup, lossOf } from './search.ts';
 import { claimSeats } from './seats.ts';
 import { ShardedKeyspace } from './sharded.ts';
 import { MAIN } from './shards.ts';
@@ -288,7 +289,7 @@ export class Client implements Keyspace {
     }
     if (progress.mayBeDone)
       throw new OutcomeUnknownError('the shard did not answer in time; the write may have happened');
-    throw new UnavailableError('no replica of the shard could answer in time');
+    throw lossOf(this.#route, now()) ?? new UnavailableError('no replica of the shard could answer in time');
   }
 
   /** One attempt; undefined when there was no answer of a replica. */
@@ -337,7 +338,7 @@ export class Client implements Keyspace {
       return;
     }
     if (answer?.status === 'notReplica') {
-      if (await this.#route.join()) return;
+      if (await findGroup(this.#route, now)) return;
       this.#route.failed(progress.target, now);
     }
     if (answer === undefined || answer.status === 'notReplica') await this.#route.learn(now);

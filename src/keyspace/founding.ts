@@ -1,5 +1,4 @@
 import type { JoinAnswer } from '../protocol/join.ts';
-import { ShardAbsentError } from '../protocol/keyspace.ts';
 
 /** Tokens of first members by id; integer keys, so that equal lists have equal JSON. */
 type Founders = Record<number, string>;
@@ -14,22 +13,27 @@ export type AskMember = (id: number, step: FoundingStep) => Promise<JoinAnswer>;
 
 /**
  * What became of an attempt: `lost` names members whose disk is not the one that the group began with; `outdated`: the
- * group has gone on without some of them.
+ * group has gone on without some of them; `empty`: none of them has agreed to a group.
  */
 export type Founding =
   | { type: 'founded' }
   | { type: 'unreachable' }
   | { type: 'outdated' }
+  | { type: 'empty' }
   | { type: 'lost'; ids: number[] };
 
 /**
  * Makes the first members of a new group out of empty objects, or completes what a broken-off attempt began. Harmless
  * at any time and from many callers at once: a member starts only with a list of tokens, one for each disk, to which all
  * members have durably agreed, so a member whose disk was lost since stays out (see `replica/identity.ts`). The others
- * start without it as long as they are a majority; it is to be replaced like any other. Without `create`, a group that
- * does not exist yet is left untouched and ShardAbsentError is thrown.
+ * start without it as long as they are a majority; it is to be replaced like any other. Empty objects are left
+ * untouched unless `mayCreate` says otherwise.
  */
-export async function found(members: readonly number[], ask: AskMember, create = true): Promise<Founding> {
+export async function found(
+  members: readonly number[],
+  ask: AskMember,
+  mayCreate: () => Promise<boolean> = async () => true,
+): Promise<Founding> {
   const seen = await askAll(members, (id) => ask(id, { step: 'peek' }));
   if (seen === undefined) return { type: 'unreachable' };
   const identities = [...seen.values()];
@@ -42,7 +46,7 @@ export async function found(members: readonly number[], ask: AskMember, create =
     const waiting = members.some((id) => !lost.includes(id) && seen.get(id)?.state === 'prepared');
     return waiting ? agree(members, agreed, ask) : outcome(lost);
   }
-  if (!create) throw new ShardAbsentError('the shard has not been created');
+  if (!(await mayCreate())) return { type: 'empty' };
   const prepared = await askAll(members, (id) => ask(id, { step: 'prepare' }));
   if (prepared === undefined) return { type: 'unreachable' };
   return agree(members, Object.fromEntries(members.map((id) => [id, prepared.get(id)!.token])), ask);

@@ -1,3 +1,4 @@
+import { type Group, isForeign, tagOf } from '../protocol/group.ts';
 import type { JoinAnswer } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
@@ -5,10 +6,11 @@ import type { Location } from '../protocol/placement.ts';
 import { joinStep } from './join.ts';
 import type { LayoutStore } from './layout-store.ts';
 import { measureRoundTrip } from './nearest.ts';
-import { purgeRemoved } from './purge.ts';
+import { purgeFormerMembers } from './purge.ts';
 import { keyCounts, type ReplicaReport, replicaReports } from './replica-stats.ts';
 import type { Route } from './route.ts';
 import { askMembers, locationIn } from './route.ts';
+import { findGroup } from './search.ts';
 import type { Surroundings } from './surroundings.ts';
 import { followTombstone } from './tombstone.ts';
 
@@ -118,9 +120,9 @@ export class ShardMembers {
       // The others must know of the change before the old one may go: else they could not elect a leader without it.
       if (id > 0 && !(await this.ask({ action: 'replace', id, old })))
         return { done: false, id, phase: 'changing', members };
-      if (members.layout === undefined) await this.#retire(old);
-      // The old one may be gone for good. The next move or the shard's deletion tries again.
-      else if (id > 0) await purgeRemoved(this.#route, old, members).catch(() => undefined);
+      // The old one may be gone for good, or run the first release. The next change of members tries again.
+      const unpurged = id === 0 || (await purgeFormerMembers(this.#route, members)).has(old);
+      if (unpurged && members.layout === undefined) await this.#retire(old);
       return { done: true, id, phase: 'done', members };
     }
     const learner = learners.find(sameSlot);
@@ -128,7 +130,7 @@ export class ShardMembers {
       const id = await this.add(members, slot, members.layout?.locations[old], deadline);
       return { done: false, id, phase: 'joining', members };
     }
-    const state = await this.start(learner);
+    const state = await this.start(learner, members);
     if (state === 'lost') await this.ask({ action: 'remove', id: learner });
     if (state !== 'started') return { done: false, id: learner, phase: state, members };
     const changed = await this.ask({ action: 'replace', id: learner, old });
@@ -138,12 +140,12 @@ export class ShardMembers {
   }
 
   /** Tries to add a learner and returns its id. A shard with a layout needs the `location`. */
-  async add({ highestId }: Members, slot: number, location: Location | undefined, deadline: number): Promise<number> {
-    let id = this.#route.spare(highestId, slot);
-    // An abandoned move may have created the object of this id elsewhere.
-    while (location !== undefined && !(await this.#assign(id, location))) id = this.#route.spare(id, slot);
-    await this.#join(id, deadline);
-    return id;
+  async add(members: Members, slot: number, location: Location | undefined, deadline: number): Promise<number> {
+    for (let id = this.#route.spare(members.highestId, slot); ; id = this.#route.spare(id, slot)) {
+      // An abandoned move may have created the object of this id elsewhere.
+      if (location !== undefined && !(await this.#assign(id, location))) continue;
+      if (await this.#join(id, members, deadline)) return id;
+    }
   }
 
   async #assign(id: number, location: Location): Promise<boolean> {
@@ -153,25 +155,30 @@ export class ShardMembers {
     return layout.locations[id] === location;
   }
 
-  /** The new one gets its identity first, becomes a member, and only then takes part. */
-  async #join(id: number, deadline: number): Promise<void> {
+  /** The new one gets its identity first and becomes a member; {@link start} lets it take part. False if the id is taken. */
+  async #join(id: number, { group }: Members, deadline: number): Promise<boolean> {
     const prepared = await this.#joinStep(id, 'prepare').catch(() => undefined);
-    if (prepared === undefined) return;
-    if (prepared?.state === 'retired') throw new MembershipError(`replica ${id} was used before`);
+    if (prepared === undefined || prepared === null) return true;
+    // Started by a concurrent operator if it is of this group. No other reason is a safe one.
+    const isOwn =
+      group !== undefined && prepared.group !== undefined && !isForeign(tagOf(group), tagOf(prepared.group));
+    if (prepared.state === 'retired' || prepared.founders !== undefined || (prepared.state === 'started' && !isOwn))
+      return (await this.show(deadline)).highestId >= id;
     await this.#leader({ action: 'add', id }, deadline);
-    await this.start(id);
+    return true;
   }
 
   /**
-   * Lets a member that was prepared take part; `starting` as long as it cannot be reached, `lost` when its disk is: it
-   * can never take part then.
+   * Lets a member that was prepared take part; `starting` as long as it cannot be reached, `lost` when its disk is
+   * lost or belongs to another group: it can never take part then.
    */
-  async start(id: number): Promise<'started' | 'starting' | 'lost'> {
+  async start(id: number, { group }: Members): Promise<'started' | 'starting' | 'lost'> {
     try {
       const identity = await this.#joinStep(id, 'peek');
-      if (identity === null) return 'lost';
+      if (identity === null || identity.state === 'retired' || isForeign(tagOf(group), tagOf(identity.group)))
+        return 'lost';
       if (identity.state === 'started') return 'started';
-      return (await this.#joinStep(id, 'start', identity.token))?.state === 'started' ? 'started' : 'starting';
+      return (await this.#joinStep(id, 'start', identity.token, group))?.state === 'started' ? 'started' : 'starting';
     } catch {
       return 'starting';
     }
@@ -187,10 +194,10 @@ export class ShardMembers {
     }
   }
 
-  #joinStep(id: number, step: 'peek' | 'prepare' | 'start' | 'retire', token = ''): Promise<JoinAnswer> {
+  #joinStep(id: number, step: 'peek' | 'prepare' | 'start' | 'retire', token = '', group?: Group): Promise<JoinAnswer> {
     const { tenant, shard } = this.#route;
     const named = { tenant, shard, id };
-    const request = step === 'start' || step === 'retire' ? { ...named, step, token } : { ...named, step };
+    const request = step === 'start' || step === 'retire' ? { ...named, step, token, group } : { ...named, step };
     return joinStep(this.#route.link(id), request);
   }
 
@@ -217,7 +224,8 @@ export class ShardMembers {
       memory.leader = answer?.leader === id ? 0 : (answer?.leader ?? 0);
       // A sole voter that replaced itself never hears of the new leader.
       if (answer?.members?.voters.includes(id) === false) this.#route.know(answer.members);
-      if (answer !== undefined) followTombstone(this.#route, answer);
+      const forwarded = answer !== undefined && followTombstone(this.#route, answer);
+      if (answer?.status === 'notReplica' && !forwarded) await findGroup(this.#route, this.#surroundings.now());
       await this.#pause(deadline);
     }
   }

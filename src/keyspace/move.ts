@@ -1,11 +1,12 @@
-import { firstLayout, type Layout, recordedIds } from '../protocol/layout.ts';
+import { isFenced } from '../protocol/group.ts';
+import { firstLayout, type Layout } from '../protocol/layout.ts';
 import type { Members } from '../protocol/members.ts';
 import { type Placement, replicaLocations } from '../protocol/placement.ts';
 import { Client } from './client.ts';
 import { LayoutStore } from './layout-store.ts';
 import { ShardMembers } from './members.ts';
 import { isHealthy, planMove } from './move-plan.ts';
-import { purgeRemoved } from './purge.ts';
+import { purgeFormerMembers } from './purge.ts';
 import type { Route } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
 
@@ -70,10 +71,10 @@ export class ShardMove {
     }
   }
 
-  /** Purges the removed replicas and ends the move. Those of earlier moves are included, so that each forwards in one hop. */
-  async finish(members: Members): Promise<void> {
-    const removed = recordedIds(members.layout).filter((id) => id <= members.highestId && !members.voters.includes(id));
-    await Promise.all(removed.map((id) => purgeRemoved(this.#route, id, members)));
+  /** Purges the removed replicas and ends the move. It does not wait for `lost` ones, nor for those that a recovery fenced. */
+  async finish(members: Members, lost: readonly number[] = []): Promise<void> {
+    for (const [id, error] of await purgeFormerMembers(this.#route, members))
+      if (!lost.includes(id) && !isFenced(members.group?.recovery, id, undefined)) throw error;
     const reached = JSON.stringify(members.layout);
     await this.#layouts.update((layout) =>
       layout && JSON.stringify(layout) === reached ? { ...layout, moving: undefined } : layout,
@@ -85,7 +86,7 @@ export class ShardMove {
     if (votersOutgoing.length > 0) return 'changing the voters';
     const { kept, missing } = planMove(layout, members);
     for (const id of learners) {
-      if (kept.includes(id) && (await this.#members.start(id)) !== 'lost') continue;
+      if (kept.includes(id) && (await this.#members.start(id, members)) !== 'lost') continue;
       await this.#members.ask({ action: 'remove', id });
       return `removing replica ${id}`;
     }

@@ -1,6 +1,7 @@
 import type { Bindings } from '../protocol/bindings.ts';
 import type { PurgeRequest, Tombstone } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
+import { recordedIds } from '../protocol/layout.ts';
 import type { Members } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
 import type { Route } from './route.ts';
@@ -8,7 +9,16 @@ import { mainRoute, type ShardRef } from './tenant-routes.ts';
 
 const PURGE_MS = 10_000;
 
-/** Replaces one replica's storage by a tombstone. Throws UnavailableError. */
+export class PurgeError extends UnavailableError {
+  readonly id: number;
+
+  constructor(id: number, cause: unknown) {
+    super(`replica ${id} could not be purged: ${String(cause)}`, { cause });
+    this.id = id;
+  }
+}
+
+/** Replaces one replica's storage by a tombstone. Throws PurgeError. */
 async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Promise<Tombstone> {
   const request: PurgeRequest = { tenant: route.tenant, shard: route.shard, id, ...tombstone };
   try {
@@ -17,7 +27,7 @@ async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Pro
     if (status !== 'ok') throw new Error(status);
     return JSON.parse(new TextDecoder().decode(payload)) as Tombstone;
   } catch (cause) {
-    throw new UnavailableError(`replica ${id} could not be purged: ${String(cause)}`, { cause });
+    throw new PurgeError(id, cause);
   }
 }
 
@@ -25,20 +35,44 @@ async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Pro
 export async function purgeRemoved(
   route: Route,
   id: number,
-  { highestId, voters, leader, applied }: Members,
+  { highestId, voters, leader, applied, group }: Members,
 ): Promise<void> {
-  await purgeReplica(route, id, { highestId, forwarding: { voters, leader, applied } });
+  await purgeReplica(route, id, { highestId, forwarding: { voters, leader, applied, group } });
+}
+
+/**
+ * Purges every id up to `through` that is no longer a member, and returns the errors by id. Earlier tombstones are written
+ * again, so that each forwards in one hop and a lost disk gets its own back. The last change of members must be settled.
+ */
+export async function purgeFormerMembers(
+  route: Route,
+  members: Members,
+  through: number = members.highestId,
+): Promise<Map<number, Error>> {
+  const current = [...members.voters, ...members.votersOutgoing, ...members.learners];
+  const used = members.layout ? recordedIds(members.layout) : Array.from({ length: through }, (_, index) => index + 1);
+  const former = used.filter((id) => id <= through && !current.includes(id));
+  const errors = new Map<number, Error>();
+  await Promise.all(
+    former.map((id) => purgeRemoved(route, id, members).catch((error: Error) => errors.set(id, error))),
+  );
+  return errors;
 }
 
 /**
  * Purges every replica that a tenant's `main` shard ever had. Ids only grow, and each replica names the highest that it knew,
- * so `ref` may be outdated. Idempotent; throws UnavailableError until all are purged.
+ * so `ref` may be outdated. Idempotent; throws UnavailableError until all but the `lost` ones are purged.
  */
-export async function purgeShard(env: Bindings, ref: ShardRef): Promise<void> {
+export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly number[] = []): Promise<void> {
   const route = mainRoute(env, ref);
   for (let purged = 0, highestId = Math.max(...ref.members); purged < highestId; ) {
     const ids = Array.from({ length: highestId - purged }, (_, index) => purged + index + 1);
-    const tombstones = await Promise.all(ids.map((id) => purgeReplica(route, id, { highestId })));
+    const purge = (id: number): Promise<Tombstone> =>
+      purgeReplica(route, id, { highestId }).catch((error: unknown) => {
+        if (!lost.includes(id)) throw error;
+        return { highestId };
+      });
+    const tombstones = await Promise.all(ids.map(purge));
     purged = highestId;
     highestId = Math.max(...tombstones.map((tombstone) => tombstone.highestId));
   }

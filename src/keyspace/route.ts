@@ -1,7 +1,8 @@
 import { linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../protocol/address.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Keep } from '../protocol/channel.ts';
-import type { Revision } from '../protocol/keyspace.ts';
+import { compareViews, type Group } from '../protocol/group.ts';
+import { type Revision, ShardAbsentError, type StorageLostError } from '../protocol/keyspace.ts';
 import type { Layout } from '../protocol/layout.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
 import { type Answer, decodeAnswer } from '../protocol/messages.ts';
@@ -28,7 +29,9 @@ export interface ShardMemory {
   /** Replicas that could not be reached, with the time in ms until which they are asked last. */
   avoid: Map<number, number>;
   /** Members by the word of a replica that had applied the log up to `as of`; the configuration's are only a first hint. */
-  members: { ids: readonly number[]; asOf: number } | undefined;
+  members: { ids: readonly number[]; asOf: number; group?: Group | undefined } | undefined;
+  /** The last search for the group, and what it found to be lost. */
+  search?: { at: number; loss?: StorageLostError | undefined };
   /** Overrides the placement that the route was made with. */
   layout?: Layout;
   /** When to ask for the members again at the earliest. */
@@ -74,8 +77,10 @@ export interface Route {
   readonly keep?: Keep;
   /** How to reach a member. Throws TypeError when the configuration does not say. */
   link(id: number): ReplicaLink;
-  /** Makes the first members of a new shard out of empty objects, if it is new; false if that cannot be, or not yet. */
+  /** Founds the shard if it is new and may be created; false if that cannot be, or not yet. Throws ShardAbsentError. */
   join(): Promise<boolean>;
+  /** Whether the shard is known to have been created. */
+  existed(): Promise<boolean>;
   /**
    * Members in the order in which to ask for a relaxed read: those of this process first, and of them the leader where all
    * run together, else the nearest; lately unreachable ones last.
@@ -84,7 +89,7 @@ export interface Route {
   /** Notes that a replica could not be reached. */
   failed(id: number, now: number): void;
   /** Takes note of a membership, unless a newer one is known. */
-  know(members: Pick<Members, 'voters' | 'votersOutgoing' | 'applied' | 'layout'>): void;
+  know(members: Pick<Members, 'voters' | 'votersOutgoing' | 'applied' | 'layout' | 'group'>): void;
   /** Asks who the members are, not too often: a replica that was asked is gone, or is none (any more). */
   learn(now: number): Promise<void>;
   /**
@@ -105,6 +110,8 @@ export interface RouteOptions {
   together?: boolean;
   /** Whether the first call creates a shard that does not exist; true if absent. */
   create?: boolean;
+  /** Whether the shard's creation is on record. Then it is never created again, and empty objects mean lost storage. */
+  existed?: (() => Promise<boolean>) | undefined;
   /** Absent: that of the bindings. */
   placement?: Placement;
 }
@@ -119,7 +126,8 @@ export function routeTo(
     memory = newMemory(),
     keep,
     together = false,
-    create,
+    create = true,
+    existed,
     placement = deployedPlacement(env, tenant),
   }: RouteOptions = {},
 ): Route {
@@ -147,11 +155,13 @@ export function routeTo(
     },
     keep,
     link,
-    know({ voters, votersOutgoing, applied, layout }) {
+    know({ voters, votersOutgoing, applied, layout, group }) {
       const ids = [...new Set([...voters, ...votersOutgoing])];
-      if (ids.length === 0 || applied < (memory.members?.asOf ?? 0)) return;
+      const known = { applied: memory.members?.asOf ?? 0, group: memory.members?.group };
+      if (ids.length === 0 || compareViews({ applied, group }, known) < 0) return;
       if (ids.some((id) => !route.members.includes(id))) memory.measureAt = 0;
-      memory.members = { ids, asOf: applied };
+      if (ids.join() !== route.members.join()) delete memory.search;
+      memory.members = { ids, asOf: applied, group };
       memory.layout = layout ?? memory.layout;
     },
     async learn(now) {
@@ -168,11 +178,20 @@ export function routeTo(
     spare: (highest, slot) => spareId(env, highest, slot),
     async join() {
       const listed = [...members]; // as they are now: an operator may change the list meanwhile
-      const founding = await found(listed, (id, step) => joinStep(direct(id), { ...step, tenant, shard, id }), create);
+      const founding = await found(
+        listed,
+        (id, step) => joinStep(direct(id), { ...step, tenant, shard, id }),
+        async () => {
+          if (await existed?.()) return false;
+          if (!create) throw new ShardAbsentError('the shard has not been created');
+          return true;
+        },
+      );
       if (founding.type === 'lost')
-        console.error('the disks of these replicas are lost', `${tenant}/${shard}`, founding.ids.join(' '));
-      return founding.type === 'founded';
+        logPlatformError(`shard ${tenant}/${shard}`, new Error(`the disks of replicas ${founding.ids} are lost`));
+      return founding.type === 'founded' && route.members.every((id) => listed.includes(id));
     },
+    existed: async () => memory.members !== undefined || ((await existed?.()) ?? false),
     spread(now, random) {
       const rank = (id: number) =>
         (memory.avoid.get(id) ?? 0) > now ? 3 : !ownsReplica(env, id) ? 2 : together && id !== memory.leader ? 1 : 0;

@@ -21,7 +21,8 @@ export class TenantMemory {
     if (move === undefined || JSON.stringify(move) === this.#lastMove) return;
     this.#lastMove = JSON.stringify(move);
     const memory = this.shard(MAIN);
-    memory.members = { ids: move.members, asOf: 0 };
+    // The settings may be older than a recovery, and name replicas that it has left behind.
+    if (memory.members?.group?.recovery === undefined) memory.members = { ids: move.members, asOf: 0 };
     memory.layout = { placement: move.placement, locations: memory.layout?.locations ?? {} };
     memory.measureAt = 0;
   }

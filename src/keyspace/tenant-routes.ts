@@ -14,6 +14,7 @@ export interface ShardedTenant {
   together: boolean;
   /** See `RouteOptions`. */
   create?: boolean;
+  existed?: ((shard: string) => Promise<boolean>) | undefined;
   placement?: Placement;
   shards: readonly ShardSpec[];
   /** Shared by all of the tenant's clients in an isolate. Absent: each has its own. */
@@ -25,9 +26,11 @@ export interface ShardedTenant {
 /** The route to a tenant's shard; undefined where it has none of that name. */
 export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep?: Keep): Route | undefined {
   const { uid, replicas, together, create, placement, shards, memory } = tenant;
+  const existed = tenant.existed?.bind(undefined, name);
   const members = name === MAIN ? replicas : shards.find((spec) => spec.name === name)?.replicas;
   return (
-    members && routeTo(env, uid, name, members, { keep, together, create, placement, memory: memory?.shard(name) })
+    members &&
+    routeTo(env, uid, name, members, { keep, together, create, existed, placement, memory: memory?.shard(name) })
   );
 }
 

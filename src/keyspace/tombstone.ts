@@ -15,8 +15,8 @@ export class ShardDeletedError extends ShardAbsentError {
 export function followTombstone(route: Route, { status, payload }: Answer): boolean {
   if (status === 'deleted') throw new ShardDeletedError();
   if (status === 'ok' || payload.length === 0) return false;
-  const { leader, voters, applied } = JSON.parse(new TextDecoder().decode(payload)) as Forwarding;
-  route.know({ voters, votersOutgoing: [], applied });
+  const { leader, voters, applied, group } = JSON.parse(new TextDecoder().decode(payload)) as Forwarding;
+  route.know({ voters, votersOutgoing: [], applied, group });
   // A replica without a leader also names the voters, since it may have been removed without knowing.
   if (status !== 'notReplica') return false;
   const { memory, members } = route;

@@ -11,6 +11,7 @@ import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../pr
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { locateReplicas } from './nearest.ts';
 import type { Route } from './route.ts';
+import { findGroup, lossOf } from './search.ts';
 import type { Surroundings } from './surroundings.ts';
 import { followTombstone } from './tombstone.ts';
 import { WatchInbox } from './watch-inbox.ts';
@@ -134,7 +135,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
         }
         const { status, revision, response } = error instanceof DialError ? error : new DialError('unavailable');
         if (response !== undefined && followTombstone(this.#route, response)) order = this.#route.spread(now(), random);
-        else if (status === 'notReplica' && !(await this.#route.join())) {
+        else if (status === 'notReplica' && !(await findGroup(this.#route, now()))) {
           this.#route.failed(order[failures % order.length]!, now());
           const { members } = this.#route;
           await this.#route.learn(now());
@@ -148,7 +149,10 @@ class ReplicaWatch implements WatchStream, SocketListener {
           throw new FutureRevisionError(wanted, revision);
         }
         if (status === 'malformed') throw new TypeError('the replica could not read the watch', { cause: error });
-        if (exhausted) throw new UnavailableError('no replica could serve the watch', { cause: error });
+        if (exhausted)
+          throw (
+            lossOf(this.#route, now()) ?? new UnavailableError('no replica could serve the watch', { cause: error })
+          );
         const ceiling = Math.min(MAX_BACKOFF_MS, 20 * 2 ** failures);
         await sleep(random() * ceiling);
       }

@@ -1,4 +1,5 @@
 /** How an empty object becomes a replica: rare, hence JSON. */
+import type { Group } from './group.ts';
 
 /**
  * - `prepared`: it has a token and takes no part.
@@ -12,6 +13,7 @@ export interface Forwarding {
   voters: number[];
   leader: number;
   applied: number;
+  group?: Group | undefined;
 }
 
 /** All that a purged replica keeps. */
@@ -32,6 +34,8 @@ export interface Identity {
   state: JoinState;
   /** The tokens of all first members by id, once this one has agreed to them. Absent on a replica that joined later. */
   founders?: Record<number, string>;
+  /** Absent on a replica that joined under an earlier release. */
+  group?: Group;
   /** Set once a `retired` replica's data is gone. */
   tombstone?: Tombstone;
 }
@@ -44,15 +48,15 @@ interface Named {
 
 /**
  * The steps of a join. `peek` writes nothing; `prepare` gives an empty disk its row; `adopt` makes it agree to the list
- * of first members; `start` lets it take part, as a first member (`founders`) or as one that learns the members from the
- * log; `retire` ends that. All are idempotent; all but the first two act only on the disk whose token they name.
+ * of first members; `start` lets it take part, as a first member (`founders`) or as one that joins `group` and learns the
+ * members from the log; `retire` ends that. All are idempotent; all but the first two act only on the disk whose token they name.
  */
 export type JoinRequest = Named &
   (
     | { step: 'peek' }
     | { step: 'prepare' }
     | { step: 'adopt'; token: string; founders: Record<number, string> }
-    | { step: 'start'; token: string; founders?: Record<number, string> }
+    | { step: 'start'; token: string; founders?: Record<number, string>; group?: Group | undefined }
     | { step: 'retire'; token: string }
   );
 

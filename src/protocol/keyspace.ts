@@ -326,6 +326,30 @@ export class UnavailableError extends Error {}
 /** The shard has no members yet, and this client may not create it. */
 export class ShardAbsentError extends UnavailableError {}
 
+/** The replicas of a shard by id. `missing` are voters without data, and `survivors` any that have some. */
+export interface StorageLoss {
+  shard: string;
+  missing: readonly number[];
+  survivors: readonly number[];
+  unreachable: readonly number[];
+}
+
+/** The shard existed, and so many replicas have lost their storage that waiting cannot bring a quorum back. */
+export class StorageLostError extends UnavailableError {
+  readonly loss: StorageLoss;
+
+  constructor(loss: StorageLoss) {
+    const { shard, missing, survivors, unreachable } = loss;
+    const remedy =
+      survivors.length + unreachable.length > 0
+        ? 'rebuild it from a surviving replica with "gunwale replicas recover"'
+        : 'no replica has its data, so restore a snapshot or a backup';
+    const replicas = `replica${missing.length > 1 ? 's' : ''} ${missing.join(', ')}`;
+    super(`shard ${shard} has no quorum because the storage of ${replicas} is missing: ${remedy} (docs/recovery.md)`);
+    this.loss = loss;
+  }
+}
+
 /** The request is larger than the keyspace takes (a value over 3 MiB): 413 or 500. */
 export class TooLargeError extends Error {}
 

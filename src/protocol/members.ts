@@ -1,4 +1,5 @@
 /** Changes of a group's membership: the operation `members` of a replica. Rare, hence JSON. */
+import type { Group } from './group.ts';
 import type { Layout } from './layout.ts';
 
 /**
@@ -37,4 +38,5 @@ export interface Members {
   /** Smoothed round trips from this replica to the peers that respond, their disk writes included. */
   roundTrips?: { id: number; ms: number }[];
   layout?: Layout;
+  group?: Group | undefined;
 }

@@ -3,7 +3,7 @@ import type { Members } from './members.ts';
 
 /** The response to a replica's `peekstats` operation. */
 export interface ReplicaStats
-  extends Pick<Members, 'leader' | 'applied' | 'voters' | 'votersOutgoing' | 'learners' | 'layout'> {
+  extends Pick<Members, 'leader' | 'applied' | 'voters' | 'votersOutgoing' | 'learners' | 'layout' | 'group'> {
   term: number;
   commit: number;
   /** Quiescent, or loaded from disk and not needed since. In the second case it knows no leader. */

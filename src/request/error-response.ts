@@ -4,6 +4,7 @@ import {
   NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
+  StorageLostError,
   TooLargeError,
   UnavailableError,
 } from '../protocol/keyspace.ts';
@@ -34,6 +35,7 @@ function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof MemoryExhaustedError) return tooManyRequests(`${error.message}, please try again later`, 1);
   if (error instanceof NoSpaceError) return plainError('etcdserver: mvcc: database space exceeded');
   if (error instanceof TooLargeError) return requestEntityTooLarge(`Request entity too large: ${error.message}`);
+  if (error instanceof StorageLostError) return plainError(error.message);
   if (error instanceof UnavailableError) return plainError('the keyspace has no quorum of replicas');
   return undefined;
 }

@@ -28,6 +28,7 @@ function clientOf(replicas: Record<number, Reply>) {
     multiRegion: false,
     timeoutScale: 1,
     know: () => undefined,
+    existed: async () => false,
     learn: async () => undefined,
     slotOf: (id) => id,
     spare: (highest) => highest + 1,

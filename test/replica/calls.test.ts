@@ -50,7 +50,7 @@ it.each([
   const stub = { call: vi.fn().mockRejectedValue(failure(flag)), fetch: vi.fn().mockRejectedValue(failure(flag)) };
   const env = { REPLICA: { getByName: () => stub } };
   const identity = { tenant: 't', shard: 'main', id: 1, token: '', state: 'started' } as const;
-  const peers = new Peers(env as never, identity, new CallDepth(() => undefined), () => undefined);
+  const peers = new Peers(env as never, identity, new CallDepth(() => undefined), vi.fn(), vi.fn());
   for (let n = 0; n < 30; n++) {
     await expect(peers.post(2, EMPTY, 2_000)).rejects.toMatchObject({ [flag]: true });
     await vi.advanceTimersByTimeAsync(100);

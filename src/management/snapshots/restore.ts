@@ -3,6 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import type { Config } from '../../config/index.ts';
 import { visitPage } from '../../keyspace/single-page.ts';
 import { type Operation, STAGING_PREFIX, type StoredRecord, UnavailableError } from '../../protocol/keyspace.ts';
+import { REVISIONS_PER_MS } from '../../protocol/recovery.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { type Entry, entryOf } from './entries.ts';
@@ -13,11 +14,6 @@ import { shardKeys } from './reader.ts';
 import { isCommitted, partKey, RESTORE_KEY, RestoreRecord } from './restore-record.ts';
 import { clearObjects, deletesOf, putJson, writeEntries } from './writer.ts';
 
-/**
- * A restore advances the revision to the clock in these units. No cluster writes that fast, so the result also exceeds
- * what the source has served since the snapshot, even on another deployment.
- */
-const REVISIONS_PER_MS = 100;
 /** A part as bytes, text, tree, records and proposal. */
 const PART_MEMORY = 16 << 20;
 

@@ -22,18 +22,29 @@ export async function run<T>(work: Promise<T>): Promise<T> {
   return work;
 }
 
+const never = (): Promise<never> => new Promise(() => undefined);
+const CRASHED = { call: never, fetch: never };
+
 export class StoredObject {
   readonly location: string | undefined;
   readonly #create: () => Replica;
   #sql = emptySql();
+  readonly #values = new Map<string, unknown>();
   #replica: Replica | undefined;
+  /** A crashed instance still has timers, but reaches neither its disk nor its peers. */
+  #life = { over: false };
   alarm: ReturnType<typeof setTimeout> | undefined;
   unreachable = false;
 
   constructor(name: string, location: string | undefined, env: Bindings) {
     this.location = location;
-    const ctx = { id: { name }, storage: this.#storage(), getWebSockets: () => [], waitUntil: () => undefined };
-    this.#create = () => new Replica(ctx as never, env);
+    this.#create = () => {
+      const life = { over: false };
+      this.#life = life;
+      const ctx = { id: { name }, storage: this.#storage(life), getWebSockets: () => [], waitUntil: () => undefined };
+      const getByName = (...args: [string]) => (life.over ? CRASHED : env.REPLICA!.getByName(...args));
+      return new Replica(ctx as never, { ...env, REPLICA: { getByName } as never });
+    };
   }
 
   get replica(): Replica {
@@ -42,7 +53,18 @@ export class StoredObject {
   }
 
   get isPurged(): boolean {
-    return this.#column('SELECT name FROM sqlite_master').join() === 'identity' && this.alarm === undefined;
+    return this.column('SELECT name FROM sqlite_master').join() === 'identity' && this.alarm === undefined;
+  }
+
+  /** The object ends, as in a crash. With `wipe`, its disk is empty afterwards. */
+  crash({ wipe = false } = {}): void {
+    this.#life.over = true;
+    clearTimeout(this.alarm);
+    this.alarm = undefined;
+    this.#replica = undefined;
+    if (!wipe) return;
+    this.#sql = emptySql();
+    this.#values.clear();
   }
 
   /** Only for an object without timers. */
@@ -50,31 +72,38 @@ export class StoredObject {
     this.#replica = undefined;
   }
 
-  #column(query: string): unknown[] {
+  column(query: string): unknown[] {
     return [...this.#sql.exec(query).raw()].flat();
   }
 
-  #storage(): object {
-    const size = () => Number(this.#column('PRAGMA page_count')[0]) * 4096;
+  #storage(life: { over: boolean }): object {
+    const scratch = emptySql();
+    const disk = (): Sql => (life.over ? scratch : this.#sql);
+    const size = () => Number(this.column('PRAGMA page_count')[0]) * 4096;
     const deleteAlarm = async () => {
       clearTimeout(this.alarm);
       this.alarm = undefined;
     };
     return {
       sql: {
-        exec: (...query: Parameters<Sql['exec']>) => this.#sql.exec(...query),
+        exec: (...query: Parameters<Sql['exec']>) => disk().exec(...query),
         get databaseSize() {
           return size();
         },
       },
       transactionSync: (write: () => unknown) => {
         const results: unknown[] = [];
-        transactionSync(this.#sql, () => results.push(write()));
+        transactionSync(disk(), () => results.push(write()));
         return results[0];
+      },
+      kv: {
+        get: (key: string) => this.#values.get(key),
+        put: (key: string, value: unknown) => this.#values.set(key, value),
       },
       sync: async () => undefined,
       deleteAlarm,
       setAlarm: async (at: number) => {
+        if (life.over) return;
         clearTimeout(this.alarm);
         this.alarm = setTimeout(() => deleteAlarm().then(() => this.replica.alarm()), at - Date.now());
       },

@@ -20,13 +20,12 @@ export class TenantShard {
   readonly objects: Objects;
   readonly ref: ShardRef;
   readonly written: string[] = [];
-  readonly #writer: Client;
+  #writer: Client | undefined;
 
   constructor(locations: string, bindings?: Bindings) {
     const placement = at(locations);
     this.objects = new Objects(bindings);
     this.ref = { uid: tenantUidOf('test'), placement, members: firstMembers(placement) };
-    this.#writer = this.client();
   }
 
   route(env: Bindings = this.objects.env()): Route {
@@ -41,6 +40,7 @@ export class TenantShard {
   async write(bytes = 1, ttlSeconds?: number): Promise<void> {
     const key = `/registry/a/${1000 + this.written.length}`;
     const put = { type: 'put', key, value: new Uint8Array(bytes), meta: PLAIN_META, ttlSeconds } as const;
+    this.#writer ??= this.client();
     const { ok } = await this.#writer.propose({ conditions: [{ type: 'absent', key }], operations: [put] });
     if (!ok) throw new Error(`${key} was written twice`);
     this.written.push(key);

@@ -1,0 +1,43 @@
+/** The operator's route for a Raft group without a quorum. Authentication and routing must not need one either. */
+import * as v from 'valibot';
+import { MembershipError } from '../keyspace/members.ts';
+import { ShardRecovery } from '../keyspace/recovery.ts';
+import { WORKER } from '../keyspace/surroundings.ts';
+import { routeOf } from '../keyspace/tenant-routes.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import { receiveBody } from '../request/upload.ts';
+import { badRequest, methodNotAllowed, notFound } from '../status/status.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+/** How long one request works on a recovery; a client that finds it pending asks again. */
+const WORK_MS = 5_000;
+const MAX_BODY_BYTES = 1 << 10;
+
+const schema = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.strictObject({ survivor: v.optional(v.pipe(v.number(), v.integer(), v.minValue(1))) }),
+);
+
+/** GET: the plan. POST `{"survivor": ID}` rebuilds the group from that replica, and POST `{}` continues. */
+export async function serveRecovery(
+  request: ClientRequest,
+  deployment: IsolateDeployment,
+  runtime: TenantRuntime,
+  shard: string,
+): Promise<Response> {
+  const route = routeOf(deployment.env, { ...runtime.shards(), create: false }, shard);
+  if (route === undefined) throw notFound({ group: '', name: 'shard' }, shard);
+  const recovery = new ShardRecovery(route, WORKER);
+  try {
+    if (request.method === 'GET') return Response.json(await recovery.plan());
+    if (request.method !== 'POST') throw methodNotAllowed();
+    const wanted = v.safeParse(schema, new TextDecoder().decode(await receiveBody(request, MAX_BODY_BYTES)));
+    if (!wanted.success) throw badRequest('expected {"survivor": ID} or {}');
+    if (wanted.output.survivor !== undefined) await recovery.force(wanted.output.survivor);
+    return Response.json(await recovery.advance(WORKER.now() + WORK_MS));
+  } catch (error) {
+    throw error instanceof MembershipError ? badRequest(error.message) : error;
+  }
+}

@@ -1,0 +1,109 @@
+import { describe, expect, it } from 'vitest';
+import { Client } from '../../src/keyspace/client.ts';
+import { routeTo } from '../../src/keyspace/route.ts';
+import { WORKER } from '../../src/keyspace/surroundings.ts';
+import { withTag } from '../../src/protocol/group.ts';
+import { StorageLostError } from '../../src/protocol/keyspace.ts';
+import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { run } from './support/objects.ts';
+import { RepairedShard, useFakeWorld } from './support/repaired-shard.ts';
+
+useFakeWorld();
+
+/** Release f110e01 only retired a replaced replica of a shard without a layout. */
+const withoutPurges = ({ objects }: RepairedShard) =>
+  objects.env((operation) => {
+    if (operation === 'purge') throw new Error('not sent');
+  });
+
+async function joinsOfANewIsolate(shard: RepairedShard): Promise<number> {
+  let joins = 0;
+  const env = shard.objects.env((operation) => operation === 'join' && joins++);
+  await run(new Client(shard.route(env), WORKER).get(['/a'], { type: 'linearizable' }));
+  return joins;
+}
+
+describe.each([
+  ['three replicas', 'wnam enam weur'],
+  ['one replica', 'wnam'],
+])('a new isolate finds a group of %s', (_, locations) => {
+  it('whose first members were all replaced', async () => {
+    const shard = await RepairedShard.create(locations);
+    for (const id of shard.ref.members) await shard.replace(id);
+    shard.restart();
+    expect(await joinsOfANewIsolate(shard)).toBe(0);
+    expect(await run(shard.keys())).toEqual(shard.written);
+  });
+
+  it('that an earlier release left without forwarding addresses, and adds them', async () => {
+    const shard = await RepairedShard.create(locations);
+    let voters = shard.ref.members;
+    for (let round = 0; round < 2; round++)
+      for (const id of voters) ({ voters } = await shard.replace(id, withoutPurges(shard)));
+    shard.wipe(1);
+    shard.restart();
+    const before = shard.objects.size;
+    expect(await run(shard.keys())).toEqual(shard.written);
+    expect(shard.objects.size).toBe(before);
+    expect(await joinsOfANewIsolate(shard)).toBe(0);
+  });
+});
+
+describe('lost disks', () => {
+  it.each([
+    ['this release', () => undefined],
+    ['an earlier release', withoutPurges],
+  ])('that were each repaired by %s never lead to a new group', async (_, envOf) => {
+    const shard = await RepairedShard.create();
+    for (let id = 1; id <= 6; id++) {
+      shard.wipe(id, id - 3);
+      shard.restart();
+      expect(await run(shard.keys())).toEqual(shard.written);
+      await shard.replace(id, envOf(shard));
+      await run(shard.write());
+    }
+    shard.restart();
+    expect(await run(shard.keys())).toEqual(shard.written);
+    expect((await run(shard.members().show(Date.now() + 10_000))).voters).toEqual([7, 8, 9]);
+  });
+
+  it.each([
+    [[1, 2], 'replicas 1, 2 is missing: rebuild it from a surviving replica with "gunwale replicas recover"'],
+    [[1, 2, 3], 'replicas 1, 2, 3 is missing: no replica has its data, so restore a snapshot or a backup'],
+  ])('of replicas %j give an error that names the way to recover', async (ids, message) => {
+    const shard = await RepairedShard.create();
+    shard.wipe(...ids);
+    shard.restart();
+    const error = await run(shard.keys()).catch((thrown) => thrown);
+    expect([error.constructor, error.message]).toEqual([StorageLostError, expect.stringContaining(message)]);
+    for (const id of ids) expect(shard.objects.get(id)!.column('SELECT name FROM sqlite_master')).toEqual([]);
+  });
+});
+
+describe('two groups of one name', () => {
+  it('do not share a replica', async () => {
+    const shard = await RepairedShard.create();
+    for (const id of [1, 2, 3]) await shard.replace(id);
+    shard.wipe(1, 2, 3);
+    const { uid } = shard.ref;
+    const get = (members: number[]) =>
+      run(new Client(routeTo(shard.objects.env(), uid, 'main', members), WORKER).get(shard.written, { type: 'any' }));
+    expect((await get([1, 2, 3])).records).toEqual([undefined]);
+
+    expect((await shard.replace(3)).voters).toEqual([1, 2, 9]);
+    expect((await get([4, 5, 6])).records).toMatchObject([{ key: shard.written[0] }]);
+  });
+
+  it("reject each other's frames", async () => {
+    const shard = await RepairedShard.create();
+    const operation = withTag('raft?from=2', { id: 'another', epoch: 0 });
+    const response = await shard.objects.get(1)!.replica.call(operation, new Uint8Array());
+    expect(decodeAnswer(response).status).toBe('notReplica');
+  });
+});
+
+it('earlier releases read the same peer from a tagged operation', () => {
+  const peerOf = (operation: string) => Number(operation.slice(operation.indexOf('=') + 1));
+  const tag = { id: 'a1', epoch: 17 };
+  expect(['raft?from=2', 'propose'].map((operation) => peerOf(withTag(operation, tag)))).toEqual([2, 0]);
+});
