@@ -20,11 +20,11 @@ import type { ClientCall } from './call.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
 import { noSuchCluster } from './not-serving.ts';
+import { type OperatorRoute, operatorRouteOf } from './operator-routes.ts';
 import { hasCredentials, type TenantRuntime } from './runtime.ts';
 
 const CLUSTER_NAME = /^[a-z0-9-]{1,63}$/;
 const REPLICA_ROUTE = /^(\/clusters\/[^/]+)?\/gunwale\/shards\/[a-z0-9-]+\/replicas$/;
-const RECOVERY_ROUTE = /^(?:\/clusters\/[^/]+)?\/gunwale\/shards\/([a-z0-9-]+)\/recovery$/;
 
 export const errorResponse = (error: unknown, request: ClientRequest): Response =>
   answerError(error, request, new URLSearchParams());
@@ -42,9 +42,10 @@ export class Router {
   route(original: ClientRequest): Promise<Response> {
     const { baseHost, configured, rootKey } = this.deployment.environment;
     const name = clusterNameOf(original.url, baseHost);
-    if (name === undefined && writtenPath(original.url) === CLUSTER_PATH) return this.#manageDefault(original);
-    const shard = RECOVERY_ROUTE.exec(writtenPath(original.url))?.[1];
-    if (shard !== undefined) return this.#recover(original, name, shard);
+    const path = writtenPath(original.url);
+    if (name === undefined && path === CLUSTER_PATH) return this.#manageDefault(original);
+    const operatorRoute = operatorRouteOf(path);
+    if (operatorRoute !== undefined) return this.#serveOperator(original, name, operatorRoute);
     const redirect = consoleRedirect(original, name);
     if (redirect !== undefined) return Promise.resolve(redirect);
     const request = new ReplayableRequest(original);
@@ -87,12 +88,10 @@ export class Router {
     return this.deployment.runtimeOf(ref);
   }
 
-  async #recover(request: ClientRequest, name: string | undefined, shard: string): Promise<Response> {
+  async #serveOperator(request: ClientRequest, name: string | undefined, route: OperatorRoute): Promise<Response> {
     await this.#requireOperator(request);
-    const { serveRecovery } = await import('./recovery.ts');
-    return serveRecovery(request, this.deployment, await this.#runtimeNamed(name), shard).finally(() =>
-      releaseMemory(request),
-    );
+    const [serve, runtime] = await Promise.all([route.load(), this.#runtimeNamed(name)]);
+    return serve(request, this.deployment, runtime, route.parameter).finally(() => releaseMemory(request));
   }
 
   #serveDefault(request: ReplayableRequest): Promise<Response> {

@@ -1,0 +1,36 @@
+/** Routes for emergencies. They take the operator token, and reach a cluster without a quorum in it or in `system`. */
+import type { ClientRequest } from '../request/client-request.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+/** `parameter` is what the route's pattern has captured. */
+export type OperatorHandler = (
+  request: ClientRequest,
+  deployment: IsolateDeployment,
+  runtime: TenantRuntime,
+  parameter: string,
+) => Promise<Response>;
+
+type Load = () => Promise<OperatorHandler>;
+
+const OWN_PATH = /^(?:\/clusters\/[^/]+)?\/gunwale(\/.*)$/;
+
+/** By path below `[/clusters/NAME]/gunwale`. */
+const ROUTES: [path: RegExp, load: Load][] = [
+  [/^\/shards\/([a-z0-9-]+)\/recovery$/, async () => (await import('./recovery.ts')).serveRecovery],
+];
+
+export interface OperatorRoute {
+  load: Load;
+  parameter: string;
+}
+
+export function operatorRouteOf(path: string): OperatorRoute | undefined {
+  const below = OWN_PATH.exec(path)?.[1];
+  if (below === undefined) return undefined;
+  for (const [pattern, load] of ROUTES) {
+    const match = pattern.exec(below);
+    if (match !== null) return { load, parameter: match[1] ?? '' };
+  }
+  return undefined;
+}
