@@ -12,7 +12,7 @@ import { ShardMove } from './move.ts';
 import { peek } from './passive.ts';
 import { purgeFormerMembers } from './purge.ts';
 import type { Route } from './route.ts';
-import { peekIdentity, scanIds } from './search.ts';
+import { mayHaveMovedOn, peekIdentity, scanIds } from './search.ts';
 import type { Surroundings } from './surroundings.ts';
 
 const POLL_MS = 100;
@@ -148,15 +148,17 @@ export class ShardRecovery {
     return settled && learners.length === 0 ? undefined : 'changing the voters';
   }
 
-  /** Every id that any replica knows of. If none of those has data, further ones. */
+  /** Every id that any replica knows of. Further ones too, if the group may be there: a recovery would erase it. */
   async #survey(): Promise<ReplicaState[]> {
     const states = new Map<number, ReplicaState>();
+    const identities: (JoinAnswer | undefined)[] = [];
     let highest = Math.max(...this.#route.members);
-    const note = async (id: number, identity: JoinAnswer | undefined): Promise<boolean> => {
+    const note = async (id: number, identity: JoinAnswer | undefined): Promise<false> => {
       const replica = await this.#stateOf(id, identity);
       states.set(id, replica);
+      identities.push(identity);
       highest = Math.max(highest, replica.standing?.highestId ?? 0, identity?.tombstone?.highestId ?? 0);
-      return survivorsOf([replica]).length > 0;
+      return false;
     };
     const readKnown = async (): Promise<void> => {
       for (;;) {
@@ -166,7 +168,7 @@ export class ShardRecovery {
       }
     };
     await readKnown();
-    if (survivorsOf([...states.values()]).length === 0) await scanIds(this.#route, note).then(readKnown);
+    if (mayHaveMovedOn(this.#route, identities)) await scanIds(this.#route, note).then(readKnown);
     return [...states.values()].sort((a, b) => a.id - b.id);
   }
 

@@ -70,6 +70,8 @@ export interface Route {
   readonly members: readonly number[];
   readonly memory: ShardMemory;
   readonly placement?: Placement;
+  /** Whether all replicas run on one machine. */
+  readonly together?: boolean;
   /** Whether the replicas are in more than one location. */
   readonly multiRegion: boolean;
   /** Factor for timeouts: elections and quorum rounds take longer between regions. */
@@ -153,6 +155,7 @@ export function routeTo(
     get timeoutScale() {
       return route.multiRegion ? 2 : 1;
     },
+    together,
     keep,
     link,
     know({ voters, votersOutgoing, applied, layout, group }) {

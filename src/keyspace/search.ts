@@ -22,17 +22,30 @@ export function peekIdentity(route: Route, id: number): Promise<JoinAnswer | und
   return joinStep(route.link(id), { tenant, shard, id, step: 'peek' }).catch(() => undefined);
 }
 
-/** A first call fixes an object's location, so the ids are tried one at a time, and none beyond the one that is accepted. */
+/**
+ * Whether the group may have gone on at ids that none of these replicas knows. Even a survivor may have been replaced
+ * without learning of it. Elsewhere than on one machine it takes evidence, because a first call fixes an object's location.
+ */
+export function mayHaveMovedOn({ together }: Route, seen: Iterable<JoinAnswer | undefined>): boolean {
+  const all = [...seen];
+  const isUnforwarded = (identity: JoinAnswer | undefined): boolean =>
+    identity?.state === 'retired' && !identity.tombstone;
+  if (all.some(isUnforwarded) || !all.some((identity) => identity?.state === 'started')) return true;
+  return together === true && all.includes(null);
+}
+
+/** Tries one id at a time until one is accepted, or `gap` ids in a row beyond the known ones are empty. */
 export async function scanIds(
   route: Route,
   accept: (id: number, identity: JoinAnswer | undefined) => Promise<boolean> | boolean,
+  gap: number = MAX_GAP,
 ): Promise<void> {
-  let [end, unreachable] = [Math.max(...route.members) + MAX_GAP, 0];
+  let [end, unreachable] = [Math.max(...route.members) + gap, 0];
   for (let id = 1; id <= end; id++) {
     const identity = await peekIdentity(route, id);
     if (await accept(id, identity)) return;
-    if (identity) end = Math.max(end, id + MAX_GAP, identity.tombstone?.highestId ?? 0);
-    if (identity === undefined && id > end - MAX_GAP && ++unreachable >= MAX_UNREACHABLE) return;
+    if (identity) end = Math.max(end, id + gap, identity.tombstone?.highestId ?? 0);
+    if (identity === undefined && id > end - gap && ++unreachable >= MAX_UNREACHABLE) return;
   }
 }
 
@@ -76,13 +89,14 @@ async function search(route: Route): Promise<StorageLostError | undefined> {
   if (!hasBegun && !(await route.existed())) return undefined;
   let newest: Members | undefined;
   const isAlive = (): boolean => newest !== undefined && !lacksQuorum(newest.voters);
-  await scanIds(route, async (id, identity) => {
+  const accept = async (id: number, identity: JoinAnswer | undefined): Promise<boolean> => {
     seen.set(id, identity);
     const members =
       identity?.state === 'started' ? (await askMembers(route, id, { action: 'show' }))?.members : undefined;
     if (members?.voters.length && (newest === undefined || compareViews(members, newest) > 0)) newest = members;
     return isAlive();
-  });
+  };
+  await scanIds(route, accept, mayHaveMovedOn(route, seen.values()) ? MAX_GAP : 0);
   if (newest !== undefined) route.know(newest);
   if (isAlive()) return void (await leaveForwarding(route, newest!, seen));
   const voters = newest?.voters ?? known;

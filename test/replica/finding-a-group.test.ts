@@ -10,12 +10,6 @@ import { RepairedShard, useFakeWorld } from './support/repaired-shard.ts';
 
 useFakeWorld();
 
-/** Release f110e01 only retired a replaced replica of a shard without a layout. */
-const withoutPurges = ({ objects }: RepairedShard) =>
-  objects.env((operation) => {
-    if (operation === 'purge') throw new Error('not sent');
-  });
-
 async function joinsOfANewIsolate(shard: RepairedShard): Promise<number> {
   let joins = 0;
   const env = shard.objects.env((operation) => operation === 'join' && joins++);
@@ -39,7 +33,7 @@ describe.each([
     const shard = await RepairedShard.create(locations);
     let voters = shard.ref.members;
     for (let round = 0; round < 2; round++)
-      for (const id of voters) ({ voters } = await shard.replace(id, withoutPurges(shard)));
+      for (const id of voters) ({ voters } = await shard.replace(id, shard.withoutPurges()));
     shard.wipe(1);
     shard.restart();
     const before = shard.objects.size;
@@ -52,7 +46,7 @@ describe.each([
 describe('lost disks', () => {
   it.each([
     ['this release', () => undefined],
-    ['an earlier release', withoutPurges],
+    ['an earlier release', (shard: RepairedShard) => shard.withoutPurges()],
   ])('that were each repaired by %s never lead to a new group', async (_, envOf) => {
     const shard = await RepairedShard.create();
     for (let id = 1; id <= 6; id++) {

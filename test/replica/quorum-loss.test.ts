@@ -40,6 +40,9 @@ describe('recovery', () => {
     const shard = await written();
     const { voters } = await run(shard.move('oc me afr'));
     shard.wipe(voters[0]!, voters[1]!);
+    const before = shard.objects.size;
+    await expect(run(shard.keys())).rejects.toThrow('gunwale replicas recover');
+    expect(shard.objects.size).toBe(before);
     const after = await run(shard.recover());
     expect(after.voters.map((id) => shard.objects.get(id)!.location).sort()).toEqual(['afr', 'me', 'oc']);
     expect((await run(shard.recovery().plan())).action).toBe('none');
@@ -57,6 +60,16 @@ describe('recovery', () => {
     expect(await run(shard.recovery().plan())).toMatchObject({ action: 'recover', survivor: 5 });
     await expect(run(shard.recovery().force(4))).rejects.toThrow('replica 5 is now the most advanced');
     await run(shard.recover());
+    expect(await run(shard.keys())).toEqual(shard.written);
+  });
+
+  it('does not mistake a replica that was replaced without knowing for the last one', async () => {
+    const shard = await written();
+    shard.setUnreachable(true, 1);
+    for (const id of [1, 2, 3]) await shard.replace(id, shard.withoutPurges());
+    shard.setUnreachable(false, 1);
+    shard.restart();
+    await expect(run(shard.recovery().force(1))).rejects.toThrow('the group has a quorum');
     expect(await run(shard.keys())).toEqual(shard.written);
   });
 

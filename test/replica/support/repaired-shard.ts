@@ -54,6 +54,13 @@ export class RepairedShard extends TenantShard {
     return members;
   }
 
+  /** Release f110e01 only retired a replaced replica of a shard without a layout. */
+  withoutPurges(): Bindings {
+    return this.objects.env((operation) => {
+      if (operation === 'purge') throw new Error('not sent');
+    });
+  }
+
   wipe(...ids: number[]): void {
     for (const id of ids) this.objects.get(id)?.crash({ wipe: true });
   }
