@@ -5,7 +5,7 @@ import { sendAccepted, wantsSnapshot } from './follower.ts';
 import { invariant } from './invariant.ts';
 import * as leading from './leader.ts';
 import { nextDeadline, step, tick, wake } from './raft.ts';
-import { readRoundDue, requestRead, startReadRound } from './reads.ts';
+import { confirmReads, readRoundDue, requestRead, startReadRound } from './reads.ts';
 import { advanceCommit, appendsOwed, flushAppends, ownLogDurable } from './replication.ts';
 import { RaftState } from './state.ts';
 import type {
@@ -324,7 +324,11 @@ export class RawNode {
   #enterMembership(membership: Membership): void {
     const raft = this.#raft;
     raft.tracker.setMembership(membership, raft.log.lastIndex + 1);
-    if (raft.role === 'leader') advanceCommit(raft);
+    if (raft.role === 'leader') {
+      // What waits for a quorum may have one now, and no further response may come to show it.
+      advanceCommit(raft);
+      confirmReads(raft);
+    }
     if (raft.transferee !== NONE && !membership.voters.includes(raft.transferee)) raft.transferee = NONE;
   }
 }

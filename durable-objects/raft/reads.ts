@@ -72,6 +72,8 @@ export function confirmReads(raft: RaftState): void {
   if (raft.roundReads.length === 0 || raft.tracker.quorumRound(raft.id) < raft.round) return;
   for (const { context, from, index } of raft.roundReads) {
     if (from === raft.id) raft.readStates.push({ context, index });
+    // A removed replica gets no more entries, and would wait for the index for ever.
+    else if (raft.tracker.get(from) === undefined) refuseRead(raft, from, context);
     else raft.send({ type: 'read-index-response', to: from, context, index, rejected: false });
   }
   raft.roundReads = [];
