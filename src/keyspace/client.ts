@@ -267,18 +267,29 @@ export class Client implements Keyspace {
     const payload =
       this.#passive && !call.writes && (await readPassively(this.#route, call.operation, call.body, now()));
     if (payload) return { payload, mayBeDone: false };
+    const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0, overloaded: [] };
+    try {
+      return { payload: await this.#attempts(call, progress), mayBeDone: progress.mayBeDone };
+    } catch (cause) {
+      // Every other error promises that nothing was written, and clients repeat the request on that promise.
+      if (!progress.mayBeDone) throw cause;
+      throw new OutcomeUnknownError(`the write may have happened: ${(cause as Error).message}`, { cause });
+    }
+  }
+
+  async #attempts(call: Call, progress: Progress): Promise<Uint8Array> {
+    const { now } = this.#surroundings;
     const { timeoutScale } = this.#route;
     let deadline = now() + DEADLINE_MS * timeoutScale;
-    const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0, overloaded: [] };
     for (;;) {
-      if (progress.overloaded.includes(progress.target)) throw overloadError(progress);
+      if (progress.overloaded.includes(progress.target)) throw overloadError();
       const timeout = Math.max(MIN_ATTEMPT_MS, Math.min(call.attemptMs * timeoutScale, deadline - now()));
       const over = now() + timeout;
       const answer = await this.#attempt(call, progress, timeout);
       // While this process stood still nobody could have answered: that time does not count.
       deadline += Math.max(0, now() - over);
-      if (answer?.status === 'ok') return { payload: answer.payload, mayBeDone: progress.mayBeDone };
-      if (answer !== undefined) throwFinal(answer, progress);
+      if (answer?.status === 'ok') return answer.payload;
+      if (answer !== undefined) throwFinal(answer);
       if (now() >= deadline && progress.failures + 1 >= MIN_ATTEMPTS) break;
       const before = progress.target;
       if (!progress.repeat) await this.#next(progress, answer);
@@ -287,8 +298,6 @@ export class Client implements Keyspace {
       if (!redirected || progress.failures > 3) await this.#backOff(progress.failures);
       progress.failures++;
     }
-    if (progress.mayBeDone)
-      throw new OutcomeUnknownError('the shard did not answer in time; the write may have happened');
     throw lossOf(this.#route, now()) ?? new UnavailableError('no replica of the shard could answer in time');
   }
 
@@ -321,7 +330,7 @@ export class Client implements Keyspace {
     else {
       // The next request asks another replica who leads, in case this one has lost the leadership.
       this.#route.failed(progress.target, this.#surroundings.now());
-      throw overloadError(progress);
+      throw overloadError();
     }
     this.#route.failed(progress.target, this.#surroundings.now());
   }
@@ -360,27 +369,21 @@ export class Client implements Keyspace {
 }
 
 /** Throws for answers that no other replica would better. */
-function throwFinal(answer: Answer, progress: Progress): void {
+function throwFinal(answer: Answer): void {
   const final = FINAL[answer.status];
-  if (final !== undefined) throw final(answer, progress);
+  if (final !== undefined) throw final(answer);
 }
 
-const FINAL: Partial<Record<Status, (answer: Answer, progress: Progress) => Error>> = {
+const FINAL: Partial<Record<Status, (answer: Answer) => Error>> = {
   compacted: ({ revision }) => new CompactedError(revision),
   future: ({ revision }) => new FutureRevisionError(revision, revision),
   tooLarge: ({ revision: bytes }) =>
     bytes > 0 ? new ResponseTooLargeError(bytes) : new TooLargeError('the request is too large'),
-  noSpace: (_, { mayBeDone }) =>
-    mayBeDone
-      ? new OutcomeUnknownError('the write may have happened')
-      : new NoSpaceError('the storage quota is reached'),
+  noSpace: () => new NoSpaceError('the storage quota is reached'),
   malformed: () => new TypeError('the replica could not read the request'),
-  overloaded: (_, progress) => overloadError(progress),
+  overloaded: overloadError,
 };
 
-/** Clients repeat what gets 429, so that is only for a request that certainly had no effect. */
-function overloadError({ mayBeDone }: Progress): Error {
-  return mayBeDone
-    ? new OutcomeUnknownError('the write may have happened')
-    : new OverloadedError('the shard is overloaded');
+function overloadError(): Error {
+  return new OverloadedError('the shard is overloaded');
 }

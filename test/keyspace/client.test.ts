@@ -7,6 +7,7 @@ import {
   FutureRevisionError,
   OutcomeUnknownError,
   OverloadedError,
+  StorageLostError,
   TooLargeError,
   UnavailableError,
 } from '../../src/protocol/keyspace.ts';
@@ -165,6 +166,31 @@ describe('keyspace client', () => {
     await expect(lost.client.get([], { type: 'leader' })).rejects.toThrow(UnavailableError);
     const leaderless = clientOf({ 1: follows(0), 2: follows(0), 3: follows(0) });
     await expect(leaderless.client.propose(batch)).rejects.toThrow(UnavailableError);
+  });
+
+  describe.each(['noSpace', 'overloaded', 'tooLarge', 'malformed', 'deleted'] as const)('refused as %s', (status) => {
+    it('is final for the first attempt', async () => {
+      const { client } = clientOf({ 1: fails(status), 2: done, 3: done });
+      await expect(client.propose(batch)).rejects.not.toBeInstanceOf(OutcomeUnknownError);
+    });
+
+    it.each([down, fails('unknown')])(
+      'leaves the outcome open after an attempt that may have counted',
+      async (first) => {
+        const { client } = clientOf({ 1: first, 2: fails(status), 3: fails(status) });
+        await expect(client.propose(batch)).rejects.toThrow(OutcomeUnknownError);
+      },
+    );
+  });
+
+  it('leaves the outcome open when the storage turns out to be lost after an attempt that may have counted', async () => {
+    const { client, route, memory } = clientOf({ 1: down, 2: fails('notReplica'), 3: fails('notReplica') });
+    route.join = async () => false;
+    const loss = new StorageLostError({ shard: 'main', missing: [1, 2, 3], survivors: [], unreachable: [] });
+    memory.search = { at: 0, loss };
+    const error = await client.propose(batch).catch((thrown: unknown) => thrown);
+    expect(error).toBeInstanceOf(OutcomeUnknownError);
+    expect(error).toHaveProperty('cause', loss);
   });
 
   it('turns refusals into errors', async () => {
