@@ -102,7 +102,8 @@ export class Disk {
       statement.setReturnArrays(true);
       const counted = Object.entries(COUNTED_WRITES).find(([start]) => query.startsWith(start))?.[1];
       known = { statement, writes: WRITES.test(query), counted };
-      this.#statements.set(query, known);
+      // A compiled statement keeps its number of columns when the table is made anew.
+      if (!query.startsWith('SELECT *')) this.#statements.set(query, known);
     }
     if (known.writes) {
       before();
@@ -114,6 +115,14 @@ export class Disk {
     }
     const rows = known.statement.all(...bindings) as unknown as Row[];
     return { raw: () => rows };
+  }
+
+  /** Drops every table. That needs no room, and is lost in a crash only together with the rest of its unit. */
+  deleteAll(): void {
+    const tables = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite%'";
+    this.#openUnit();
+    for (const [name] of this.exec(tables, [], () => undefined).raw())
+      this.#write({ statement: this.#database.prepare(`DROP TABLE ${name}`), bindings: [] });
   }
 
   /** Leaves the label index as writes of the first release do: out of date, and marked as such. */

@@ -1,7 +1,9 @@
 // Plays simulated clusters, one for each seed, and checks everything that they did. A seed tells the whole run.
-// usage: npm run simulate -- [--seeds N] [--seed FIRST] [--operations N] [--seconds N] [--sqlite] [--bail]
+// usage: npm run simulate -- [--seeds N] [--seed FIRST] [--operations N] [--seconds N] [--jobs N]
+//   [--random] [--sqlite] [--bail]
 // --seed alone plays that one and tells its story; --seconds: no further seed is begun after so long;
-// --bail: nor after a failure.
+// --bail: nor after a failure; --random: begins at a new seed; --jobs: processes, one per core by default.
+import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,6 +18,8 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     operations: { type: 'string', default: '2000' },
     seconds: { type: 'string' },
+    jobs: { type: 'string', default: String(availableParallelism()) },
+    random: { type: 'boolean', default: false },
     bail: { type: 'boolean', default: false },
     sqlite: { type: 'boolean', default: false },
   },
@@ -24,9 +28,16 @@ const { values } = parseArgs({
 const ENOUGH_SEEDS = 50;
 /** Of so many seeds one is played twice, to see that nothing but the seed decides the run. */
 const AGAIN_EVERY = 100;
-const first = Number(values.seed ?? 1);
+const first = Number(values.seed ?? (values.random ? randomInt(1, 2 ** 31) : 1));
 const seeds = Number(values.seeds ?? (values.seed === undefined ? (values.sqlite ? 20 : 1_000) : 1));
 const operations = Number(values.operations);
+const jobs = Number(values.jobs);
+for (const [name, value] of Object.entries({ seed: first, seeds, operations, jobs })) {
+  if (Number.isInteger(value) && value >= (name === 'seed' ? 0 : 1)) continue;
+  console.error(`--${name} takes a positive integer`);
+  process.exit(2);
+}
+if (values.random) console.log(`first seed ${first}; again: ${commandFor(first)} --seeds ${seeds}`);
 const startedAt = performance.now();
 const deadline = values.seconds === undefined ? Number.POSITIVE_INFINITY : startedAt + Number(values.seconds) * 1_000;
 const report = new Report();
@@ -34,7 +45,7 @@ let next = first;
 /** Plays seeds that others have played before, and no more than those: it begins warm with each but the first. */
 let repeater: Promise<Player> | undefined;
 
-const players = Math.min(seeds, availableParallelism());
+const players = Math.min(seeds, jobs);
 await Promise.all(Array.from({ length: players }, () => playOn()));
 (await repeater)?.end();
 const seconds = (performance.now() - startedAt) / 1_000;
@@ -94,6 +105,9 @@ function tell({ seed, error, story }: Outcome): void {
   console.log(`FAIL seed ${seed}: ${error?.slice(0, 4_000)}`);
   for (const line of story.slice(-25)) console.log(`     ${line.slice(0, 400)}`);
   console.log(`     the whole story: ${file}`);
-  const sqlite = values.sqlite ? ' --sqlite' : '';
-  console.log(`     again: npm run simulate -- --seed ${seed} --operations ${operations}${sqlite}`);
+  console.log(`     again: ${commandFor(seed)}`);
+}
+
+function commandFor(seed: number): string {
+  return `npm run simulate -- --seed ${seed} --operations ${operations}${values.sqlite ? ' --sqlite' : ''}`;
 }

@@ -106,15 +106,21 @@ export class Network {
             () => undefined,
           ),
       };
-      const serve = () => to.serve(operation, body, reply, chain);
-      from.gate(() => this.#there(from, to, body, serve, () => settle(() => reject(LOST()))));
+      const lost = () => settle(() => reject(LOST()));
+      from.gate(() => {
+        const copies = this.#world.chance(this.weather.duplication) ? 2 : 1;
+        // The platform runs a call at most once, so a write arrives twice only where its sender has seen it fail. Otherwise
+        // no refusal could be final: one copy's would say nothing about the other.
+        const isBroken = copies === 2 && operation.startsWith('propose');
+        if (isBroken) this.#maybeNotice(lost);
+        this.#there(from, to, body, copies, () => to.serve(operation, body, isBroken ? UNHEARD : reply, chain), lost);
+      });
     });
   }
 
-  #there(from: Place, to: Server, body: Uint8Array, serve: () => void, lost: () => void): void {
+  #there(from: Place, to: Server, body: Uint8Array, copies: number, serve: () => void, lost: () => void): void {
     const world = this.#world;
     world.note(crc32(body));
-    const copies = world.chance(this.weather.duplication) ? 2 : 1;
     if (copies === 2) world.count('fault: message duplicated');
     for (let copy = 0; copy < copies; copy++) {
       const ms = this.transit(from, to);
@@ -152,4 +158,5 @@ export const chainFrom = (from: Place, header: string | undefined): Chain => ({
   depth: (from.depth?.() ?? 1) + 1,
 });
 
+const UNHEARD: Reply = { answer: () => undefined, refuse: () => undefined };
 const LOST = () => new Error('connection lost');

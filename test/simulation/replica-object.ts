@@ -68,6 +68,8 @@ export class ReplicaObject implements Server {
   knewNext = false;
   /** Its disk was lost: it is of no use to its group any more. */
   lost = false;
+  /** It has durably erased its own storage. */
+  purged = false;
   /** Neither calls nor messages reach it while it is down. */
   down = false;
   skew = 0;
@@ -335,6 +337,17 @@ export class ReplicaObject implements Server {
       deleteAlarm: async () => {
         alive();
         this.disk.setAlarm(undefined);
+      },
+      deleteAll: async () => {
+        alive();
+        this.disk.deleteAll();
+        this.disk.note(() => {
+          values.clear();
+          this.purged = true;
+          world.count('storage: replica purged');
+        });
+        world.tell(() => `${this.name}: is purged`);
+        this.#around.observer.ended(this);
       },
       getAlarm: async () => this.disk.alarm ?? null,
       sync: () => new Promise<void>((resolve) => this.disk.gate(life, () => world.after(0, life, resolve))),
