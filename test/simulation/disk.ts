@@ -94,6 +94,14 @@ export class Disk {
     return this.#durable < this.#units.length;
   }
 
+  /** Bytes of the pages in use. */
+  get size(): number {
+    const query =
+      'SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size';
+    const [row] = this.exec(query, [], () => undefined).raw();
+    return row![0] as number;
+  }
+
   /** Runs a statement. `before` is called ahead of a write: a crash may come there. */
   exec(query: string, bindings: readonly Value[], before: () => void): { raw(): Iterable<Row> } {
     let known = this.#statements.get(query);

@@ -65,6 +65,14 @@ class PlainResponse {
     this.webSocket = init.webSocket ?? null;
   }
 
+  static json(value: unknown, init?: { status?: number }): PlainResponse {
+    return new PlainResponse(JSON.stringify(value), init);
+  }
+
+  async json(): Promise<unknown> {
+    return JSON.parse(this.#body as string);
+  }
+
   async arrayBuffer(): Promise<ArrayBuffer> {
     if (this.#body === null || this.#body === undefined) return new ArrayBuffer(0);
     const bytes = typeof this.#body === 'string' ? new TextEncoder().encode(this.#body) : (this.#body as Uint8Array);

@@ -8,7 +8,7 @@ export * from '../../src/util/watch-quota.ts';
 export let isolateMemory: MemoryBudget;
 export let watchQuota: WatchQuota;
 
-export function resetIsolateState(): void {
-  isolateMemory = new MemoryBudget(48 << 20);
+export function resetIsolateState(bytes: number = 48 << 20): void {
+  isolateMemory = new MemoryBudget(bytes);
   watchQuota = new WatchQuota(isolateMemory);
 }

@@ -42,7 +42,7 @@ export class Life extends Actor {
 export interface Surroundings {
   world: World;
   network: Network;
-  observer: Observer;
+  observer: Pick<Observer, 'starting' | 'ended' | 'driverOf'>;
   /** The `GUNWALE_CONFIG` binding. */
   config: string;
   /** The `GUNWALE_PLACEMENT` binding. */
@@ -73,8 +73,8 @@ export class ReplicaObject implements Server {
   /** Neither calls nor messages reach it while it is down. */
   down = false;
   skew = 0;
-  /** What its database reports as its size. */
-  databaseSize = 0;
+  /** What its database reports as its size; undefined: the real one. */
+  databaseSize: number | undefined = 0;
   /** Its next start finds the label index invalid, as after a rollback. */
   indexLost = false;
   readonly #around: Surroundings;
@@ -313,7 +313,7 @@ export class ReplicaObject implements Server {
     };
     const sql = {
       get databaseSize() {
-        return life.object.databaseSize;
+        return life.object.databaseSize ?? life.object.disk.size;
       },
       exec: (query: string, ...bindings: Parameters<Disk['exec']>[1]) => {
         alive();
