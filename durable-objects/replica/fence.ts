@@ -1,5 +1,5 @@
 /** Keeps replicas of different groups apart, and ends those that a recovery has left behind. */
-import { type Group, type GroupTag, isFenced, isForeign, tagOf } from '../../src/protocol/group.ts';
+import { type Group, type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../src/protocol/group.ts';
 import type { Forwarding, Identity } from '../../src/protocol/join.ts';
 import { decodeAnswer, encodeFailure, STATUSES } from '../../src/protocol/messages.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
@@ -7,9 +7,6 @@ import type { Driver } from './driver.ts';
 import { forwardingOf, tombstoneResponse } from './tombstone.ts';
 
 const NOT_REPLICA = STATUSES.indexOf('notReplica');
-
-const isRelated = (a: Group | undefined, b: Group | undefined): boolean =>
-  !isForeign({ id: a?.id, epoch: 0 }, { id: b?.id, epoch: 0 });
 
 /** The response to a peer that is not of this replica's group; undefined if it may be served. */
 export function rejectStranger(driver: Driver, peer: number, tag: GroupTag | undefined): Uint8Array | undefined {

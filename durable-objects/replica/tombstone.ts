@@ -1,4 +1,4 @@
-import { compareViews } from '../../src/protocol/group.ts';
+import { compareViews, isRelated } from '../../src/protocol/group.ts';
 import type { Forwarding, PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
 import { encodeFailure } from '../../src/protocol/messages.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
@@ -10,8 +10,9 @@ import type { Refusal } from './refusal.ts';
 export function nextTombstone(present: Tombstone | undefined, request: Tombstone, knownIds: number[]): Tombstone {
   const highestId = Math.max(request.highestId, present?.highestId ?? 0, ...knownIds);
   if (present === undefined || request.forwarding === undefined) return { highestId, forwarding: request.forwarding };
-  const stays = present.forwarding === undefined || compareViews(present.forwarding, request.forwarding) >= 0;
-  return { highestId, forwarding: stays ? present.forwarding : request.forwarding };
+  const [old, next] = [present.forwarding, request.forwarding];
+  const stays = old === undefined || (isRelated(old.group, next.group) && compareViews(old, next) >= 0);
+  return { highestId, forwarding: stays ? old : next };
 }
 
 /** Replaces all storage by a tombstone. Nothing is awaited in between, so no request finds an empty disk to found. */

@@ -1,7 +1,7 @@
 import { linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../protocol/address.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Keep } from '../protocol/channel.ts';
-import { compareViews, type Group } from '../protocol/group.ts';
+import { compareViews, type Group, isRelated } from '../protocol/group.ts';
 import { type Revision, ShardAbsentError, type StorageLostError } from '../protocol/keyspace.ts';
 import type { Layout } from '../protocol/layout.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
@@ -65,6 +65,8 @@ const UNMEASURED_MS = 10_000;
 /** Members and whereabouts of one shard. */
 export interface Route {
   readonly tenant: string;
+  /** The tenant's name, for messages. */
+  readonly cluster?: string | undefined;
   readonly shard: string;
   /** Who votes, as far as known. */
   readonly members: readonly number[];
@@ -104,6 +106,7 @@ export interface Route {
 
 /** How a route is used, where not as by default. */
 export interface RouteOptions {
+  cluster?: string | undefined;
   /** Absent: the route has its own. */
   memory?: ShardMemory;
   /** The runtime's `waitUntil`; with it the calls of all requests share one connection to each replica. */
@@ -125,6 +128,7 @@ export function routeTo(
   shard: string,
   members: readonly number[],
   {
+    cluster,
     memory = newMemory(),
     keep,
     together = false,
@@ -141,6 +145,7 @@ export function routeTo(
   };
   const route: Route = {
     tenant,
+    cluster,
     shard,
     get members() {
       return memory.members?.ids ?? members;
@@ -161,7 +166,9 @@ export function routeTo(
     know({ voters, votersOutgoing, applied, layout, group }) {
       const ids = [...new Set([...voters, ...votersOutgoing])];
       const known = { applied: memory.members?.asOf ?? 0, group: memory.members?.group };
-      if (ids.length === 0 || compareViews({ applied, group }, known) < 0) return;
+      // A cluster that lost all its storage is founded again at the same ids, and its log starts over.
+      const isRefounded = !isRelated(group, known.group) && ids.some((id) => route.members.includes(id));
+      if (ids.length === 0 || (compareViews({ applied, group }, known) < 0 && !isRefounded)) return;
       if (ids.some((id) => !route.members.includes(id))) memory.measureAt = 0;
       if (ids.join() !== route.members.join()) delete memory.search;
       memory.members = { ids, asOf: applied, group };

@@ -103,7 +103,7 @@ async function search(route: Route): Promise<StorageLostError | undefined> {
   const survivors = [...seen].filter(([, identity]) => identity?.state === 'started').map(([id]) => id);
   const unreachable = voters.filter((id) => seen.get(id) === undefined);
   const missing = voters.filter((id) => isGone(seen.get(id)));
-  return new StorageLostError({ shard: route.shard, missing, survivors, unreachable });
+  return new StorageLostError({ cluster: route.cluster, shard: route.shard, missing, survivors, unreachable });
 }
 
 /** Spares other isolates the search. It touches no replica that could still be needed. */

@@ -10,6 +10,7 @@ import type { TenantMemory } from './tenant-memory.ts';
 /** A tenant's shards; `replicas` are the first members of `main`. */
 export interface ShardedTenant {
   uid: string;
+  name?: string;
   replicas: readonly number[];
   together: boolean;
   /** See `RouteOptions`. */
@@ -30,18 +31,27 @@ export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep
   const members = name === MAIN ? replicas : shards.find((spec) => spec.name === name)?.replicas;
   return (
     members &&
-    routeTo(env, uid, name, members, { keep, together, create, existed, placement, memory: memory?.shard(name) })
+    routeTo(env, uid, name, members, {
+      cluster: tenant.name,
+      keep,
+      together,
+      create,
+      existed,
+      placement,
+      memory: memory?.shard(name),
+    })
   );
 }
 
 /** What a directory entry says about a tenant's `main` shard. */
 export interface ShardRef {
   uid: string;
+  name?: string;
   placement: Placement;
   members: readonly number[];
 }
 
 /** A route for one management task. It shares no memory and never creates the shard. */
-export function mainRoute(env: Bindings, { uid, members, placement }: ShardRef): Route {
-  return routeTo(env, uid, MAIN, members, { placement, create: false });
+export function mainRoute(env: Bindings, { uid, name, members, placement }: ShardRef): Route {
+  return routeTo(env, uid, MAIN, members, { cluster: name, placement, create: false });
 }

@@ -36,10 +36,14 @@ export const foundedGroup = (founders: Record<number, string>): Group => ({
   id: Object.values(founders)[0]!.replace(/\W/g, '').slice(0, ID_LENGTH),
 });
 
+/** False for groups that were founded separately. */
+export const isRelated = (a: { id?: string | undefined } | undefined, b: typeof a): boolean =>
+  a?.id === undefined || b?.id === undefined || a.id === b.id;
+
 /** Whether two replicas are known to belong to different groups. */
 export function isForeign(a: GroupTag | undefined, b: GroupTag | undefined): boolean {
   if (a === undefined || b === undefined) return false;
-  return a.epoch !== b.epoch || (a.id !== undefined && b.id !== undefined && a.id !== b.id);
+  return a.epoch !== b.epoch || !isRelated(a, b);
 }
 
 /** Whether a recovery has left a replica behind. Without a tag, only its id can tell. */

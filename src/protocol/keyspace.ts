@@ -328,6 +328,7 @@ export class ShardAbsentError extends UnavailableError {}
 
 /** The replicas of a shard by id. `missing` are voters without data, and `survivors` any that have some. */
 export interface StorageLoss {
+  cluster?: string | undefined;
   shard: string;
   missing: readonly number[];
   survivors: readonly number[];
@@ -339,13 +340,15 @@ export class StorageLostError extends UnavailableError {
   readonly loss: StorageLoss;
 
   constructor(loss: StorageLoss) {
-    const { shard, missing, survivors, unreachable } = loss;
+    const { cluster, shard, missing, survivors, unreachable } = loss;
+    const flags = `${cluster && cluster !== 'default' ? ` --cluster ${cluster}` : ''}${shard === 'main' ? '' : ` --shard ${shard}`}`;
     const remedy =
       survivors.length + unreachable.length > 0
-        ? 'rebuild it from a surviving replica with "gunwale replicas recover"'
+        ? `rebuild it from a surviving replica with "gunwale replicas recover${flags}"`
         : 'no replica has its data, so restore a snapshot or a backup';
     const replicas = `replica${missing.length > 1 ? 's' : ''} ${missing.join(', ')}`;
-    super(`shard ${shard} has no quorum because the storage of ${replicas} is missing: ${remedy} (docs/recovery.md)`);
+    const subject = `shard ${shard}${cluster ? ` of cluster ${cluster}` : ''}`;
+    super(`${subject} has no quorum because the storage of ${replicas} is missing: ${remedy} (docs/recovery.md)`);
     this.loss = loss;
   }
 }

@@ -88,6 +88,20 @@ describe('two groups of one name', () => {
     expect((await get([4, 5, 6])).records).toMatchObject([{ key: shard.written[0] }]);
   });
 
+  it('are told apart by an isolate that knew the lost one', async () => {
+    const shard = await RepairedShard.create('wnam');
+    for (let n = 0; n < 20; n++) await run(shard.write());
+    const route = shard.route();
+    route.know(await run(shard.members().show(Date.now() + 5_000)));
+    shard.wipe(1);
+    const refounded = new Client(routeTo(shard.objects.env(), shard.ref.uid, 'main', [1]), WORKER);
+    await run(refounded.get([], { type: 'linearizable' }));
+    await run(route.learn(Date.now()));
+    await shard.replace(1);
+    expect((await run(new Client(route, WORKER).get(shard.written, { type: 'linearizable' }))).revision).toBe(0);
+    expect(route.members).toEqual([2]);
+  });
+
   it("reject each other's frames", async () => {
     const shard = await RepairedShard.create();
     const operation = withTag('raft?from=2', { id: 'another', epoch: 0 });
