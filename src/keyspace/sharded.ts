@@ -26,6 +26,7 @@ import type { KeyspaceView } from './view.ts';
 const NAMESPACES = '/registry/namespaces/';
 /** Index of `main` among a tenant's shards. */
 const HOME = 0;
+const ATTEMPTS = 10;
 
 type Refused = Extract<ProposeResult, { ok: false }>;
 type Committed = Extract<ProposeResult, { ok: true }>;
@@ -45,7 +46,7 @@ interface Part {
  *
  * - policy: a change of it in `main` raises the floor of every other shard before it is answered;
  * - a namespace: a write into another shard is conditioned on the namespace in `main` by reading it, and fenced by its uid
- *   once the namespace is removed;
+ *   once the namespace is removed. A restore brings uids back, so a fence of a namespace that is alive is removed;
  * - the outbox: the rows of all shards are one list, and a row that depends on records elsewhere is always written;
  * - quota: it is charged in `main` first, and given back where the write fails. A Worker lost between leaves a charge too
  *   many, until the next recount.
@@ -136,13 +137,28 @@ export class ShardedKeyspace implements Keyspace {
 
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
     const parts = await this.#split(batch);
-    const result = await this.#proposeParts(batch, parts, policyRevision);
-    const policy = result.ok && batch.operations.some((operation) => 'key' in operation && isPolicyKey(operation.key));
-    if (!policy) return result;
+    const writesPolicy = batch.operations.some((operation) => 'key' in operation && isPolicyKey(operation.key));
+    // A condition on policy, such as the epoch, holds in another shard only by that shard's floor.
+    const spansPolicy = !writesPolicy && parts.length > 1 && batch.conditions.some(({ key }) => isPolicyKey(key));
+    const needsFloor = spansPolicy && policyRevision === undefined;
+    const result = await (needsFloor
+      ? this.#proposeAtFloor(batch, parts)
+      : this.#proposeParts(batch, parts, policyRevision));
+    if (!result.ok || !writesPolicy) return result;
     await Promise.all(this.#sides.map((side) => side.raise(result.policyRevision))).catch((cause: unknown) => {
       throw new OutcomeUnknownError('the write is committed, but not yet in force in every shard', { cause });
     });
     return result;
+  }
+
+  async #proposeAtFloor(batch: Batch, parts: Part[]): Promise<ProposeResult> {
+    let policyRevision = await this.#main.policyRevision();
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const result = await this.#proposeParts(batch, parts, policyRevision);
+      if (!('policyMoved' in result)) return result;
+      ({ policyRevision } = result);
+    }
+    throw new OverloadedError('the policy keeps changing');
   }
 
   async #proposeParts(batch: Batch, parts: Part[], policyRevision: Revision | undefined): Promise<ProposeResult> {
@@ -157,7 +173,7 @@ export class ShardedKeyspace implements Keyspace {
       const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, policyRevision);
       if (!result.ok) {
         if (committed !== undefined) await this.#takeBack(committed.part, committed.result);
-        return 'policyMoved' in result ? result : this.#refusal(batch, part, result);
+        return 'policyMoved' in result ? result : this.#refusal(batch, parts, part, result, policyRevision);
       }
       if (part.shard === HOME && !onlyChecked) committed = { part, result };
       for (const [i, at] of part.operationsAt.entries()) {
@@ -216,8 +232,9 @@ export class ShardedKeyspace implements Keyspace {
       const fenced = { ...batch, conditions: [...batch.conditions, ...fences] };
       return this.#side(shard).propose(fenced, policyRevision);
     }
-    for (const operation of batch.operations) {
-      if (operation.type === 'delete' && operation.key.startsWith(NAMESPACES)) await this.#close(operation.key);
+    for (const key of removedNamespaces(batch)) {
+      const refusal = await this.#close(key, policyRevision);
+      if (refusal !== undefined) return refusal;
     }
     return this.#main.propose(batch, policyRevision);
   }
@@ -243,13 +260,23 @@ export class ShardedKeyspace implements Keyspace {
   }
 
   /** The refusal in terms of the whole batch. A fence that failed is the namespace's condition, as it stands by now. */
-  async #refusal(batch: Batch, part: Part, result: Exclude<Refused, { policyMoved: true }>): Promise<ProposeResult> {
+  async #refusal(
+    batch: Batch,
+    parts: Part[],
+    part: Part,
+    result: Exclude<Refused, { policyMoved: true }>,
+    policyRevision: Revision | undefined,
+  ): Promise<ProposeResult> {
     const failed = part.conditionsAt[result.failed];
     if (failed !== undefined) return { ...result, failed };
     const at = batch.conditions.findIndex(({ key }) => key.startsWith(NAMESPACES));
     const [current] = (await this.#main.get([batch.conditions[at]!.key], { type: 'linearizable' })).records;
-    if (holds(batch.conditions[at]!, current)) throw new OverloadedError('the namespace is being replaced');
-    return { ...result, failed: at, current };
+    if (!holds(batch.conditions[at]!, current)) return { ...result, failed: at, current };
+    const fence = result.current;
+    const isStale = current?.meta.fields['status.phase'] === 'Active' && openNamespace(current)[0]?.key === fence?.key;
+    if (fence === undefined || !isStale) throw new OverloadedError('the namespace is being replaced');
+    await this.#side(part.shard).reopen(fence);
+    return this.#proposeParts(batch, parts, policyRevision);
   }
 
   /** Restores what a part of the batch changed in `main`, where nobody has changed it since. */
@@ -265,15 +292,22 @@ export class ShardedKeyspace implements Keyspace {
     if (operations.length > 0) await this.#main.propose({ conditions, operations });
   }
 
-  async #close(key: string): Promise<void> {
+  async #close(key: string, policyRevision: Revision | undefined): Promise<ProposeResult | undefined> {
     const [record] = (await this.#main.get([key], { type: 'linearizable' })).records;
-    if (record === undefined) return;
-    await Promise.all(this.#sides.map((side) => side.close(record, key.slice(NAMESPACES.length))));
+    if (record === undefined) return undefined;
+    const name = key.slice(NAMESPACES.length);
+    return (await Promise.all(this.#sides.map((side) => side.close(record, name, policyRevision)))).find(Boolean);
   }
 
   #side(shard: number): SideShard {
     return this.#sides[shard - 1]!;
   }
+}
+
+/** None for a restore, the only batch that deletes and compacts: the epoch stops earlier writes, and it clears every shard. */
+function removedNamespaces({ operations }: Batch): string[] {
+  if (operations.some(({ type }) => type === 'compact')) return [];
+  return operations.flatMap((each) => (each.type === 'delete' && each.key.startsWith(NAMESPACES) ? [each.key] : []));
 }
 
 /** Whether a condition holds for the record at its key. */

@@ -3,6 +3,7 @@ import type {
   Condition,
   Keyspace,
   ListRequest,
+  Operation,
   ProposeResult,
   Revision,
   StoredRecord,
@@ -111,15 +112,32 @@ export class SideShard {
   /**
    * Closes a namespace that is about to be removed from `main`: no write is committed any more that was begun while the
    * namespace was alive, and what such a one has left is deleted.
+   * Stops at the first write that the policy floor refuses, and returns that refusal.
    */
-  async close(namespace: StoredRecord, name: string): Promise<void> {
+  async close(namespace: StoredRecord, name: string, policyRevision?: Revision): Promise<ProposeResult | undefined> {
     const uid = uidOf(namespace);
-    if (uid === undefined) return;
-    await this.#inner.propose({ conditions: [], operations: [put(CLOSED + uid, {}, CLOSED_SECONDS)] });
-    for (const prefix of this.#prefixes) await this.#sweep(`${prefix}${name}/`);
+    if (uid === undefined) return undefined;
+    for await (const operations of this.#closing(uid, name)) {
+      const result = await this.propose({ conditions: [], operations }, policyRevision);
+      if (!result.ok) return result;
+    }
+    return undefined;
   }
 
-  async #sweep(prefix: string): Promise<void> {
+  /** Removes a fence, unless it has been set again since it was read. */
+  async reopen({ key, modRevision: revision }: StoredRecord): Promise<void> {
+    await this.#inner.propose({
+      conditions: [{ type: 'revision', key, revision }],
+      operations: [{ type: 'delete', key }],
+    });
+  }
+
+  async *#closing(uid: string, name: string): AsyncGenerator<Operation[], void> {
+    yield [put(CLOSED + uid, {}, CLOSED_SECONDS)];
+    for (const prefix of this.#prefixes) yield* this.#sweep(`${prefix}${name}/`);
+  }
+
+  async *#sweep(prefix: string): AsyncGenerator<Operation[], void> {
     for (;;) {
       const page = await this.#inner.list({
         prefix,
@@ -129,7 +147,7 @@ export class SideShard {
         keysOnly: true,
       });
       const operations = page.records.map(({ key }) => ({ type: 'delete' as const, key }));
-      if (operations.length > 0) await this.#inner.propose({ conditions: [], operations });
+      if (operations.length > 0) yield operations;
       if (!page.more) return;
     }
   }
