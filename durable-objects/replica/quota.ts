@@ -15,6 +15,7 @@ import { Refusal } from './refusal.ts';
 export const HEADROOM_BYTES: number = 768 << 20;
 /** Growth per update of an object that is being deleted: its deletion mark, conditions and their managed fields. */
 const TERMINATION_BYTES = 4 << 10;
+const PUBLISHED_CAS = '/registry/configmaps/kube-system/extension-apiserver-authentication';
 
 /** Far below the quota the size is read only once per this many proposals or bytes, because reading it runs a query. */
 const UNMEASURED = { proposals: 64, bytes: 1 << 20, below: 64 << 20 };
@@ -38,7 +39,7 @@ export class StorageQuota {
     this.#since = { proposals: 0, bytes: 0 };
     const excess = this.#size - quota;
     const operations = excess >= 0 ? proposalOperations(proposal) : [];
-    if (!operations.some(isRestore) && !operations.every((operation) => permitted(state, operation, excess))) {
+    if (!operations.some(isCopy) && !operations.every((operation) => permitted(state, operation, excess, quota))) {
       const cause = `the database has ${this.#size} bytes and its quota is ${quota}: delete objects or raise the quota`;
       logPlatformError('storage quota', new Error(cause));
       throw new Refusal('noSpace');
@@ -46,20 +47,27 @@ export class StorageQuota {
   }
 }
 
-/** A committed restore must finish. Its objects passed the quota when they were staged. */
-const isRestore = (operation: AppliedOperation): boolean =>
-  operation.type === 'compact' && Boolean(operation.advanceTo);
+/** A restore or clone counts its objects against the quota itself. */
+const isCopy = (operation: AppliedOperation): boolean => operation.type === 'compact' && Boolean(operation.advanceTo);
 
 /**
  * Graceful deletion and finalizers need updates, and the controllers that carry them out need to renew their leases.
- * A full cluster can also be encrypted.
+ * A full cluster can also be encrypted and restored, and its CAs rotated.
  */
-function permitted(state: Pick<StateMachine, 'get'>, operation: AppliedOperation, excess: number): boolean {
+function permitted(
+  state: Pick<StateMachine, 'get'>,
+  operation: AppliedOperation,
+  excess: number,
+  quota: number,
+): boolean {
   // The server's own records include the settings that raise the quota.
   if (operation.type !== 'put' || ![REGISTRY_PREFIX, STAGING_PREFIX].some((prefix) => operation.key.startsWith(prefix)))
     return true;
+  // An upload is at most as large as the quota, and counts twice while it is in the log.
+  if (operation.key.startsWith(STAGING_PREFIX) && excess <= Math.min(HEADROOM_BYTES, 2 * quota)) return true;
   const current = excess <= HEADROOM_BYTES ? state.get(operation.key)?.record : undefined;
   if (current === undefined) return false;
+  if (operation.key === PUBLISHED_CAS) return true;
   const growth = HEADER + operation.body.length - current.length;
   if (growth <= 0 || growth > TERMINATION_BYTES) return growth <= 0;
   const record = decodeRecord(stampRecord(operation.body, 0, 0));

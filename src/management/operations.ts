@@ -34,5 +34,8 @@ export interface StepResult {
   dueAt?: number;
 }
 
+/** A failure of provisioning that a retry cannot cure. The controller reports it, and waits for a change of the Cluster. */
+export class PermanentError extends Error {}
+
 /** Idempotent, and bounded to a few seconds. The controller reports an error in a condition and retries with backoff. */
 export type ReconcileStep = (managed: ManagedCluster) => Promise<StepResult>;

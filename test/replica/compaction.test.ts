@@ -72,10 +72,13 @@ it('keeps expired history while a snapshot reads pages', async () => {
   expect(await compactedAfter(70_000)).toBe(3);
 });
 
-it('applies the quota to an upload, but not to a committed restore', () => {
+it('lets an upload exceed the quota by a bounded amount, and a committed restore by any', () => {
   const group = new Group([1]);
-  const check = (batch: Batch) => () =>
-    new StorageQuota(() => 2).check({ get: () => undefined }, group.encode(batch), 1);
+  const check =
+    (batch: Batch, size = 31) =>
+    () =>
+      new StorageQuota(() => size).check({ get: () => undefined }, group.encode(batch), 10);
+  expect(check(putBatch(`${STAGING_PREFIX}0`), 30)).not.toThrow();
   expect(check(putBatch(`${STAGING_PREFIX}0`))).toThrow();
   expect(check(putAndCompact())).toThrow();
   expect(check(putAndCompact(FAR))).not.toThrow();

@@ -32,8 +32,8 @@ export const rotate: Subresource = {
     const supplied = wanted.keys.filter((kind) => configured || isSupplied(kind, stored));
     if (supplied.length > 0) throw notGenerated(tenant, supplied, configured);
     const result = await applyPhase(tenant, wanted, stored?.keys);
-    // A suspended cluster publishes its CAs when it is resumed.
-    if (wanted.keys.includes('ca') && stored?.state !== 'suspended')
+    // A cluster that is suspended or being restored publishes its CAs when it serves again.
+    if (wanted.keys.includes('ca') && stored?.state === undefined)
       await publishAuthentication(tenant).catch(askToRepeat);
     return respondJson(result);
   },

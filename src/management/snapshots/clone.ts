@@ -7,12 +7,14 @@ import { requestFields } from '../../config/fields/requests.ts';
 import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
 import { controllerWork, enqueue, resyncOperation } from '../../protocol/controller-work.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import { type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
+import { formatBytes } from '../../tenants/limits.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
-import type { ManagedCluster, StepResult } from '../operations.ts';
+import { type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { type Job, runJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
+import { addObject, type CopySize, fitsQuota, storedBytes } from './storage-limit.ts';
 import { type Commit, clearObjects, writeEntries } from './writer.ts';
 
 const INHERITED: readonly (keyof Config)[] = [
@@ -64,8 +66,12 @@ function* entriesOf(records: StoredRecord[]): Generator<Entry> {
   }
 }
 
+/** As in a restore, it frees the space of an earlier attempt and lifts the storage quota. */
+const ADVANCE: Operation = { type: 'compact', key: REGISTRY_PREFIX, advanceTo: 1 };
+
 async function* copy({ deployment, tenant: target }: ManagedCluster, source: Tenant): Job {
-  const commit: Commit = (operations) => target.keyspace().propose({ conditions: [], operations });
+  const commit: Commit = (operations) =>
+    target.keyspace().propose({ conditions: [], operations: [...operations, ADVANCE] });
   // An earlier attempt may have copied a part of another revision.
   yield* clearObjects(target.keyspace(), commit);
   // With the marker, bootstrap adds nothing that the source does not have.
@@ -74,7 +80,18 @@ async function* copy({ deployment, tenant: target }: ManagedCluster, source: Ten
   const inherited = await inheritedSettings(deployment, source);
   await target.updateSettings((current) => ({ ...current, inherited }));
   const config = await target.config();
-  for (; !reader.done; yield) await reader.nextPage((records) => writeEntries(entriesOf(records), config, commit));
+  const size: CopySize = { bytes: 0 };
+  const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
+  for (let quota = config.storageQuotaBytes; !reader.done; yield) {
+    await reader.nextPage((records) => writeEntries(entriesOf(records), config, commit, measure));
+    // The limit may have been raised meanwhile.
+    if (!fitsQuota(size, quota)) quota = (await target.config()).storageQuotaBytes;
+    if (fitsQuota(size, quota)) continue;
+    yield* clearObjects(target.keyspace(), commit);
+    throw new PermanentError(
+      `the objects of cluster "${source.ref.name}" do not fit the storage limit of ${formatBytes(quota)}: raise spec.limits.storage, or delete this cluster`,
+    );
+  }
   if (marker === undefined) return {};
   const synced = syncedFor(config);
   const apis = parseMarker(marker)?.synced?.apis ?? '';

@@ -96,11 +96,14 @@ export async function writeEntries(
   entries: AsyncIterable<Entry> | Iterable<Entry>,
   config: Config,
   commit: Commit,
+  measure?: (ofObject: Operation[]) => void,
 ): Promise<void> {
   const batch: Operation[] = [];
   let bytes = 0;
   for await (const entry of entries) {
-    for (const operation of operationsOf(entry, config)) {
+    const operations = operationsOf(entry, config);
+    measure?.(operations);
+    for (const operation of operations) {
       batch.push(operation);
       if (operation.type === 'put') bytes += operation.value.length;
       if (bytes < BATCH.bytes && batch.length < BATCH.operations) continue;
