@@ -6,7 +6,7 @@ import { parseTree, stringifyJson } from '../../src/codec/json.ts';
 import type { Config } from '../../src/config/index.ts';
 import type { LoopMetrics } from '../../src/metrics/loop-metrics.ts';
 import type { Outbound } from '../../src/outbound/index.ts';
-import type { Keyspace } from '../../src/protocol/keyspace.ts';
+import type { Keyspace, Revision } from '../../src/protocol/keyspace.ts';
 import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
 import type { LoopHealth } from '../../src/tenants/conditions.ts';
 import type { Deployment } from '../../src/tenants/tenant.ts';
@@ -15,8 +15,8 @@ import type { SizeReports } from './size-reporter.ts';
 /** What the control loops need of the process that they live in. */
 export interface LoopConnection {
   config: Config;
-  /** Brings `config` and `api` up to the stored settings; called before each pass. */
-  refresh?: () => Promise<void>;
+  /** Brings `config` and `api` up to the stored settings; called before each pass. Returns the cluster's epoch. */
+  refresh?: () => Promise<Revision>;
   /** The bare keyspace: the outbox, index terms and linearizable reads of owners. */
   keyspace: Keyspace;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */

@@ -1,10 +1,12 @@
 import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
+import { EpochEndedError, FIRST_EPOCH } from '../../src/protocol/epoch.ts';
 import type { Operation } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
 import { attemptKey } from './attempts.ts';
 import type { LoopConnection } from './connection.ts';
 import { handleRow, queueNames, rowOf } from './dispatch.ts';
+import { fenced } from './fenced.ts';
 import { QueueMeter } from './queue-meter.ts';
 import { keyOfRow } from './set-aside.ts';
 import { SizeReporter } from './size-reporter.ts';
@@ -40,7 +42,9 @@ const MAX_HELD_ROWS = 5_000;
 export class ControlLoopsObject {
   readonly #ctx: DurableObjectState;
   readonly #connection: LoopConnection;
-  readonly #queue = new WorkQueue();
+  #queue = new WorkQueue();
+  /** In which the queue's rows were read. */
+  #epoch = FIRST_EPOCH.revision;
   readonly #meter = new QueueMeter(() => this.#now());
   /** Only in `system`. */
   readonly #clusters: ClusterScheduler | undefined;
@@ -218,7 +222,12 @@ export class ControlLoopsObject {
     const entries = this.#queue.due(this.#now());
     if (entries.length + finished.length === 0) return undefined;
     await this.#arm(this.#now() + BACKSTOP);
-    await this.#connection.refresh?.();
+    const epoch = (await this.#connection.refresh?.()) ?? this.#epoch;
+    if (epoch !== this.#epoch) {
+      // The rows, and the tasks and delays that belong to them, may be from before a restore.
+      [this.#epoch, this.#queue] = [epoch, new WorkQueue()];
+      return { due: [], finished: [] };
+    }
     supervisor.budget.setRate(this.#connection.config.limits?.controllerWritesPerHour ?? Infinity);
     const lastRow = rows.reduce((last, { id }) => Math.max(last, id), 0);
     const due: Entry[] = [];
@@ -244,9 +253,17 @@ export class ControlLoopsObject {
     );
     await advanceAll(suspect);
     await Promise.all(Array.from({ length: PARALLEL }, () => advanceAll(healthy)));
-    const operations: Operation[] = finished.map((id) => ({ type: 'done', id }));
-    if (operations.length > 0) await supervisor.connections.essential.keyspace.propose({ conditions: [], operations });
+    if (finished.length > 0) await this.#acknowledge(supervisor, finished);
     return true;
+  }
+
+  async #acknowledge({ connections }: Supervisor, ids: number[]): Promise<void> {
+    const operations: Operation[] = ids.map((id) => ({ type: 'done', id }));
+    try {
+      await fenced(connections.essential, this.#epoch).keyspace.propose({ conditions: [], operations });
+    } catch (error) {
+      if (!(error instanceof EpochEndedError)) throw error;
+    }
   }
 
   /** Returns whether the item is finished. */
@@ -258,7 +275,7 @@ export class ControlLoopsObject {
     };
     if (entry.task === undefined && hold(false)) return false;
     this.#allowance.steps--;
-    const connection = supervisor.connectionFor(entry);
+    const connection = fenced(supervisor.connectionFor(entry), this.#epoch);
     entry.task ??= new Task((pause) =>
       this.#meter.run(entry, connection.metrics, () => handleRow(entry, connection, pause)),
     );

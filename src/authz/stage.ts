@@ -5,6 +5,7 @@ import { unauthenticatedBudget } from '../keyspace/view.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { Verdict } from '../policy/authorizer.ts';
 import { RequestPolicy } from '../policy/guard.ts';
+import { EPOCH_HEADER } from '../protocol/epoch.ts';
 import { isAgentPath } from '../protocol/tunnel.ts';
 import { pause, refuse } from '../request/stage.ts';
 import { isSignInPath } from '../tenants/sign-in.ts';
@@ -30,6 +31,8 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
     const checkPolicyWrite = policySizeCheck(config.limits, c.get('info'), loopback !== undefined);
     const options = { budget, checkPolicyWrite, credential: c.get('credential'), issued: c.get('issued'), keep };
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
+    const epoch = loopback && c.req.raw.headers.get(EPOCH_HEADER);
+    if (epoch) c.get('policy').pinEpoch(Number(epoch));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();
   };

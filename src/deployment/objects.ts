@@ -6,7 +6,7 @@ import { webhookBackend } from '../audit/webhook.ts';
 import type { Config } from '../config/index.ts';
 import { clusterOutbound } from '../nodes/outbound.ts';
 import { outboundOf } from '../outbound/index.ts';
-import { currentPolicy, passivePolicy } from '../policy/bundle.ts';
+import { currentPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
 import type { Keyspace } from '../protocol/keyspace.ts';
 import { isManagedTenant } from '../protocol/placement.ts';
 import type { LoopHealth } from '../tenants/conditions.ts';
@@ -56,6 +56,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
       const server = await runtime().server(currentPolicy);
       if (server === undefined || server.stored?.state !== undefined) throw runtime().notServing();
       ({ config } = server);
+      return (await policyFor(uid, runtime().keyspace())).epoch.revision;
     },
     get config() {
       return config;

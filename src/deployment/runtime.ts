@@ -5,6 +5,7 @@ import { TenantMemory } from '../keyspace/tenant-memory.ts';
 import { ShardDeletedError } from '../keyspace/tombstone.ts';
 import { type KeyspaceView, unauthenticatedBudget } from '../keyspace/view.ts';
 import { currentPolicy, forgetPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
+import { EPOCH_HEADER, EpochEndedError } from '../protocol/epoch.ts';
 import { type Revision, type StoredRecord, UnavailableError } from '../protocol/keyspace.ts';
 import { isManagedTenant } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
@@ -33,6 +34,8 @@ export interface RuntimeDeps {
   environment: DeploymentConfig;
   /** For `system` only. */
   deployment?: Deployment;
+  /** Whether the creation of one of the tenant's shards is on record. */
+  existed?: (shard: string) => Promise<boolean>;
 }
 
 type PolicySource = typeof policyFor;
@@ -128,6 +131,7 @@ export class TenantRuntime {
     together: this.#deps.environment.configured?.tenant.together ?? false,
     shards: this.configured?.tenant.shards ?? [],
     create: this.configured !== undefined,
+    existed: this.#deps.existed,
     placement: this.#placement,
     memory: this.#memory,
     decorate: (client) => encryptingKeyspace(observer.keyspace?.(this.#ref.name, client) ?? client, this.#dataKeys),
@@ -249,6 +253,7 @@ export class TenantRuntime {
 
   /** Serves a request, and again if the settings turn out to have changed. Throws if the tenant is not serving. */
   async fetch(request: ReplayableRequest, entry: Entry = 'fetch'): Promise<Response> {
+    const startedAt = Date.now();
     const server = await this.servingServer(hasCredentials(request));
     if (server === undefined) throw this.notServing();
     const response = await server[entry](request);
@@ -257,8 +262,18 @@ export class TenantRuntime {
     const newer = await this.server(response.status === 401 ? this.#afterUnauthorized(request) : policyFor).catch(
       () => server,
     );
+    if (newer !== server) await this.#requireSameEpoch(request, startedAt);
     if (newer === undefined || !isServing(newer)) throw this.notServing();
     return newer !== server && request.canReplay ? newer[entry](request) : response;
+  }
+
+  /**
+   * For a request that met newer settings. The cached epoch may have been outdated when it arrived, so only the clock tells
+   * whether it began before a restore. Clock skew matters only if it exceeds the duration of the restore.
+   */
+  async #requireSameEpoch({ method }: Pick<Request, 'method'>, startedAt: number): Promise<void> {
+    if (method === 'GET' || method === 'HEAD' || this.#absent || this.deleted || this.suspended) return;
+    if (startedAt <= (await policyFor(this.#ref.uid, this.keyspace())).epoch.beganAt) throw new EpochEndedError();
   }
 
   #afterUnauthorized(request: ClientRequest): PolicySource {
@@ -270,11 +285,13 @@ export class TenantRuntime {
 
   /** Serves a call of the server itself on the server that `select` gives, and again after each change of the settings. */
   async call(request: Request, select: () => Promise<Server | undefined>): Promise<Response> {
+    const startedAt = Date.now();
     const body = request.body && (await request.arrayBuffer());
     for (let server = await select(); server !== undefined; ) {
       const response = await server.loopback(body === null ? request : new Request(request, { body }));
       const newer: Server | undefined = response.status === 429 ? await select() : server;
       if (newer === server) return response;
+      if (newer !== undefined && !request.headers.has(EPOCH_HEADER)) await this.#requireSameEpoch(request, startedAt);
       server = newer;
     }
     throw this.notServing();

@@ -5,6 +5,7 @@ import type { Resource } from '../api/resource.ts';
 import { parseTree } from '../codec/json.ts';
 import { PAGE_BYTES, requestAfter } from '../keyspace/pages.ts';
 import { passiveOf } from '../keyspace/view.ts';
+import { EPOCH_KEY, type Epoch, FIRST_EPOCH, parseEpoch } from '../protocol/epoch.ts';
 import {
   isPolicyKey,
   type Keyspace,
@@ -51,6 +52,7 @@ interface Parts {
   readonly flows: FlowIndex;
   /** The stored settings, still encrypted; undefined where `GUNWALE_CONFIG` supplies them. */
   readonly settings: StoredRecord | undefined;
+  readonly epoch: Epoch;
 }
 
 /** What a record gives to the part that it belongs to. */
@@ -65,6 +67,7 @@ interface Shares {
   admission: KubeObject;
   flows: NonNullable<ReturnType<typeof flowEntry>>;
   settings: StoredRecord;
+  epoch: Epoch;
 }
 
 type Part = keyof Parts;
@@ -87,6 +90,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
   admission: admissionPolicies,
   flows: (entries) => new FlowIndex(entries),
   settings: ([record]) => record,
+  epoch: ([epoch]) => epoch ?? FIRST_EPOCH,
 };
 
 /** What one policy record compiles to; kept between loads while its modRevision stays. */
@@ -150,6 +154,7 @@ async function shareOf(record: StoredRecord): Promise<Share> {
   const { key } = record;
   if (key === SETTINGS_KEY)
     return { part: 'settings', share: { ...record, value: record.value.slice(), meta: PLAIN_META } };
+  if (key === EPOCH_KEY) return { part: 'epoch', share: parseEpoch(record) };
   const quota = quotaOfMark(key);
   if (quota !== undefined) return { part: 'quotas', share: quota };
   if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
@@ -306,6 +311,7 @@ function build(
     agents: part('agents'),
     admission: part('admission'),
     settings: part('settings'),
+    epoch: part('epoch'),
   };
 }
 

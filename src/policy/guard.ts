@@ -1,6 +1,7 @@
 import type { TenantUid } from '../api/identity.ts';
 import { type Apis, builtins, type Resource } from '../api/resource.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
+import { EpochEndedError } from '../protocol/epoch.ts';
 import {
   type Batch,
   type Consistency,
@@ -97,6 +98,7 @@ export class RequestPolicy {
   readonly #checks = new Map<unknown, (bundle: PolicyBundle) => unknown>();
   readonly #followed = new Set<string>();
   #settingsRevision: Revision | undefined;
+  #epoch: Revision | undefined;
   readonly #options: GuardOptions;
   /** The bundle under which all checks last passed. */
   #checkedUnder: PolicyBundle;
@@ -161,13 +163,20 @@ export class RequestPolicy {
     this.#requireSettings(this.#bundle);
   }
 
-  #requireSettings({ settings }: PolicyBundle): void {
+  /** A later epoch cancels the request. Without this call, its first write ties it to the epoch of that write. */
+  pinEpoch(revision: Revision): void {
+    this.#epoch = revision;
+    this.#requireSettings(this.#bundle);
+  }
+
+  #requireSettings({ settings, epoch }: PolicyBundle): void {
+    if (this.#epoch !== undefined && epoch.revision > this.#epoch) throw new EpochEndedError();
     if (this.#settingsRevision !== undefined && (settings?.modRevision ?? 0) !== this.#settingsRevision)
       throw tooManyRequests('the settings of the cluster changed, please try again', 1);
   }
 
   get #dependsOnPolicy(): boolean {
-    return this.#checks.size > 0 || this.#settingsRevision !== undefined;
+    return this.#checks.size > 0 || (this.#settingsRevision ?? this.#epoch) !== undefined;
   }
 
   /** Whether the request has written something, and so must not be served again. */
@@ -356,6 +365,7 @@ export class RequestPolicy {
     this.#committed = true;
     this.#confirmed = true;
     this.#credential = undefined;
+    if (this.#dependsOnPolicy) this.#epoch ??= this.#bundle.epoch.revision;
     this.#settingsRevision = undefined;
   }
 

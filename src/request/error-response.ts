@@ -1,3 +1,4 @@
+import { EpochEndedError } from '../protocol/epoch.ts';
 import {
   CompactedError,
   FutureRevisionError,
@@ -16,6 +17,7 @@ import {
   requestEntityTooLarge,
   resourceVersionTooLarge,
   StatusError,
+  serviceUnavailable,
   timeout,
   tooManyRequests,
 } from '../status/status.ts';
@@ -33,6 +35,8 @@ function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof OutcomeUnknownError) return timeout('request did not complete within the allotted timeout');
   if (error instanceof OverloadedError) return tooManyRequests('the server has received too many requests', 1);
   if (error instanceof MemoryExhaustedError) return tooManyRequests(`${error.message}, please try again later`, 1);
+  // No Retry-After, which client-go follows, and no 409, after which kubectl repeats a patch.
+  if (error instanceof EpochEndedError) return serviceUnavailable(error.message);
   if (error instanceof NoSpaceError) return plainError('etcdserver: mvcc: database space exceeded');
   if (error instanceof TooLargeError) return requestEntityTooLarge(`Request entity too large: ${error.message}`);
   if (error instanceof StorageLostError) return plainError(error.message);

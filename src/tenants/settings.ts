@@ -56,6 +56,11 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   };
 }
 
+/** Begins or ends an operation that stops the cluster. A suspended cluster stays suspended. */
+export function withState(stored: StoredSettings, state: StoredSettings['interrupted']): StoredSettings {
+  return stored.state === 'suspended' ? { ...stored, interrupted: state } : { ...stored, state };
+}
+
 const OF_DEPLOYMENT = 'it belongs to the deployment';
 /** Settings that only `default` takes, and why. */
 const RESERVED: Readonly<Record<string, string>> = {

@@ -32,7 +32,7 @@ export class TestCluster implements ManagedCluster {
   /** Whether its requests have the verb `escalate`. */
   escalates = false;
 
-  private constructor(deployment: MemoryDeployment, tenant: Tenant) {
+  constructor(deployment: MemoryDeployment, tenant: Tenant) {
     this.deployment = deployment;
     this.tenant = tenant;
     const { name, uid } = tenant.ref;

@@ -33,6 +33,8 @@ export interface Restore extends RestoreStatus {
 
 export const isCommitted = ({ phase }: RestoreStatus): boolean => phase === 'Clearing' || phase === 'Writing';
 
+const changed = (): Error => applyConflict('another request has changed the restore of this cluster', []);
+
 export class RestoreRecord {
   readonly #tenant: Tenant;
   #revision: Revision | undefined;
@@ -51,11 +53,17 @@ export class RestoreRecord {
   }
 
   /** Throws 409 if the record has changed. */
+  async confirm(): Promise<void> {
+    const current = await RestoreRecord.read(this.#tenant);
+    if (current === undefined || current.#revision !== this.#revision) throw changed();
+  }
+
+  /** Throws 409 if the record has changed. */
   async commit(operations: Operation[]): Promise<Revision[]> {
     const [key, revision] = [RESTORE_KEY, this.#revision];
     const condition: Condition = revision === undefined ? { type: 'absent', key } : { type: 'revision', key, revision };
     const result = await this.#tenant.keyspace().propose({ conditions: [condition], operations });
-    if (!result.ok) throw applyConflict('another request has changed the restore of this cluster', []);
+    if (!result.ok) throw changed();
     return result.revisions;
   }
 

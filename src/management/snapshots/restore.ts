@@ -2,8 +2,10 @@
 import { gunzipSync } from 'node:zlib';
 import type { Config } from '../../config/index.ts';
 import { visitPage } from '../../keyspace/single-page.ts';
+import { beginEpoch } from '../../protocol/epoch.ts';
 import { type Operation, STAGING_PREFIX, type StoredRecord, UnavailableError } from '../../protocol/keyspace.ts';
 import { REVISIONS_PER_MS } from '../../protocol/recovery.ts';
+import { withState } from '../../tenants/settings.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { type Entry, entryOf } from './entries.ts';
@@ -71,8 +73,14 @@ async function* rollForward(
     return shardKeys(config).map((key) => ({ type: 'compact', key, advanceTo }));
   };
   const commit = (operations: Operation[]) => record.commit([...operations, ...advance()]);
+  // The last step changes the settings and the record together, so a run that another has overtaken changes neither.
+  const enter = (state: 'restoring' | undefined, alongside: Operation[]): Promise<unknown> =>
+    tenant.updateSettings(
+      (current) => record.confirm().then(() => withState(current, state)),
+      [beginEpoch(Date.now()), ...alongside],
+    );
   if (record.value.phase === 'Clearing') {
-    await tenant.updateSettings((current) => ({ ...current, state: 'restoring' }), advance());
+    await enter('restoring', advance());
     yield* clearObjects(tenant.keyspace(), commit);
     await record.update({ phase: 'Writing' });
   }
@@ -83,10 +91,7 @@ async function* rollForward(
     yield;
   }
   yield* removeStaged(managed, record);
-  await tenant.updateSettings(
-    ({ state: _, ...rest }) => rest,
-    [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })],
-  );
+  await enter(undefined, [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })]);
 }
 
 async function* stagedEntries({ tenant }: ManagedCluster, part: number): AsyncGenerator<Entry> {

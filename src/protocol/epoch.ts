@@ -1,0 +1,41 @@
+/**
+ * A restore or recovery replaces a cluster's state, and begins a new epoch. Work of an earlier epoch must not commit.
+ * The epoch is the revision of a policy record, so every check of the policy revision also covers it.
+ */
+import { type Condition, type Operation, PLAIN_META, type Revision, type StoredRecord } from './keyspace.ts';
+
+export const EPOCH_KEY = '/gunwale/settings/epoch';
+/** On a call of the control loops: the epoch in which its work began. */
+export const EPOCH_HEADER = 'gunwale-epoch';
+
+export interface Epoch {
+  /** 0 until the first restore or recovery. */
+  revision: Revision;
+  /** In ms. */
+  beganAt: number;
+}
+
+export const FIRST_EPOCH: Epoch = { revision: 0, beganAt: -Infinity };
+
+/** It goes in a batch that also writes the settings, which makes requests in progress notice it. */
+export const beginEpoch = (beganAt: number): Operation => ({
+  type: 'put',
+  key: EPOCH_KEY,
+  // Earlier releases parse it as a policy object, and ignore it for having no kind.
+  value: new TextEncoder().encode(JSON.stringify({ beganAt })),
+  meta: PLAIN_META,
+});
+
+export const parseEpoch = ({ value, modRevision }: StoredRecord): Epoch => ({
+  revision: modRevision,
+  beganAt: (JSON.parse(new TextDecoder().decode(value)) as Pick<Epoch, 'beganAt'>).beganAt,
+});
+
+export const inEpoch = (revision: Revision): Condition =>
+  revision === 0 ? { type: 'absent', key: EPOCH_KEY } : { type: 'revision', key: EPOCH_KEY, revision };
+
+export class EpochEndedError extends Error {
+  constructor() {
+    super('the request was cancelled because the cluster was restored or recovered while it was in progress');
+  }
+}
