@@ -222,7 +222,7 @@ describe('a restore that does not commit', async () => {
 
   it("applies the cluster's limits", async () => {
     await cluster.tenant.updateSettings((stored) => ({ ...stored, limits: { storage: '4Mi', policySize: '1Ki' } }));
-    const large = [...'abcde'].map((name) => CONFIG_MAP.replace('greeting', name).replace('dich', name.repeat(1e6)));
+    const large = [...'abcdef'].map((name) => CONFIG_MAP.replace('greeting', name).replace('dich', name.repeat(1e6)));
     await expect(cluster.upload(fileOf([HEADER, ...large]))).rejects.toThrow('storage limit');
     await expect(cluster.upload(await cluster.save())).rejects.toThrow('policy size limit');
   });

@@ -3,6 +3,7 @@ import { type Condition, type Operation, type Revision, STAGING_PREFIX } from '.
 import { applyConflict } from '../../status/status.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import type { ReadState } from './format.ts';
+import type { CopySize } from './storage-limit.ts';
 import { putJson } from './writer.ts';
 
 export const RESTORE_KEY = '/gunwale/restore';
@@ -19,9 +20,8 @@ export interface RestoreStatus {
   message?: string | undefined;
 }
 
-export interface Restore extends RestoreStatus {
+export interface Restore extends RestoreStatus, CopySize {
   read: ReadState;
-  bytes: number;
   policyBytes: number;
   /** Identifies the last part, so that a client can repeat it. */
   lastPart: string;
