@@ -1,0 +1,147 @@
+// Save, restore and clone.
+import type { TenantUid } from '../../../src/api/identity.ts';
+import { purgeShard } from '../../../src/keyspace/purge.ts';
+import { MAIN } from '../../../src/keyspace/shards.ts';
+import type { SubresourceRequest } from '../../../src/management/operations.ts';
+import { cloneInto } from '../../../src/management/snapshots/clone.ts';
+import { initialReadState, joinLines, verifiedLines } from '../../../src/management/snapshots/format.ts';
+import { ObjectReader, snapshotChunks } from '../../../src/management/snapshots/reader.ts';
+import { finishRestore } from '../../../src/management/snapshots/restore.ts';
+import type { RestoreStatus } from '../../../src/management/snapshots/restore-record.ts';
+import { restore as subresource } from '../../../src/management/snapshots/upload.ts';
+import { firstMembers, tenantUidOf } from '../../../src/protocol/placement.ts';
+import { Violation } from '../world.ts';
+import { objectsOf } from './history.ts';
+import { anyPlacement, moveTo } from './moves.ts';
+import { keyFor } from './objects.ts';
+import { hasCode, sleep, type Task } from './process.ts';
+import { hasData } from './site.ts';
+import type { Operation, Stage } from './stage.ts';
+import { newCluster, type Worker } from './worker.ts';
+
+const POLL_MS = 300;
+
+export const save: Operation = (stage) => async (worker) => {
+  const { site, ledger } = stage;
+  const since = site.world.now;
+  const reader = await ObjectReader.open(worker.tenant(ledger.cluster));
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshotChunks(reader, new Date(Date.now()))) {
+    chunks.push(chunk);
+    await sleep(site.world.between(0, 300));
+  }
+  const lines: Buffer[] = [];
+  for await (const line of verifiedLines(chunks, initialReadState())) lines.push(line);
+  const objects = objectsOf(lines.slice(1, -1).map(recordOf));
+  ledger.checkCopy('snapshot', objects, since);
+  stage.snapshots.push({ lines, objects });
+  site.count('snapshot saved');
+};
+
+function recordOf(line: Buffer): { key: string; value: Uint8Array } {
+  const { resource, object } = JSON.parse(line.toString());
+  const { namespace = '', name } = object.metadata;
+  return { key: keyFor(resource, namespace, name), value: Buffer.from(JSON.stringify(object)) };
+}
+
+/** The CLI's part. It outlives the Worker, and repeats the request that failed. */
+export const restore: Operation = (stage) => {
+  const { site, ledger, snapshots } = stage;
+  if (snapshots.length === 0) return save(stage);
+  const { lines, objects } = site.world.pick(snapshots);
+  const size = Math.min(site.world.pick([4, 10, 100]), lines.some(({ length }) => length > 10_000) ? 8 : 100);
+  let id: string | undefined;
+  let part = 0;
+  return async (worker) => {
+    id ??= (await request(stage, worker, 'POST', '')).id;
+    ledger.uploads.set(id, objects);
+    try {
+      for (; part * size < lines.length; part++)
+        await request(
+          stage,
+          worker,
+          'PUT',
+          `id=${id}&part=${part}`,
+          joinLines(lines.slice(part * size).slice(0, size)),
+        );
+      for (;;) {
+        const { phase } = await request(stage, worker, 'GET', `id=${id}`);
+        if (phase === 'Aborted') return site.count('restore aborted');
+        if (phase === 'Done') return;
+        await sleep(POLL_MS);
+      }
+    } catch (error) {
+      if (!hasCode(error, 403, 409)) throw error;
+      site.count(hasCode(error, 403) ? 'restore refused at the quota' : 'restore replaced by another');
+    }
+  };
+};
+
+async function request(
+  { ledger }: Stage,
+  worker: Worker,
+  method: keyof typeof subresource,
+  query: string,
+  body: Uint8Array = new Uint8Array(0),
+): Promise<RestoreStatus> {
+  const response = await subresource[method]!({
+    ...worker.managed(ledger.cluster),
+    url: new URL(`https://gunwale/restore?${query}`),
+    request: {
+      method,
+      headers: new Map([['content-length', `${body.length}`]]),
+      signal: new AbortController().signal,
+      body: [body],
+      arrayBuffer: async () => new Uint8Array(body).buffer,
+    },
+    mayEscalate: async () => false,
+  } as unknown as SubresourceRequest);
+  return response.json();
+}
+
+/** The cluster controller, as far as restores need it. It runs only when asked to, or when a step said it is due. */
+export function controller(stage: Stage): Task {
+  let dueAt = Number.POSITIVE_INFINITY;
+  return async (worker) => {
+    for (;;) {
+      while (!stage.reconcile && Date.now() < dueAt) await sleep(POLL_MS);
+      stage.reconcile = false;
+      dueAt = 0;
+      const result = await finishRestore(worker.managed(stage.ledger.cluster));
+      if (result.pending === undefined) dueAt = result.dueAt ?? Number.POSITIVE_INFINITY;
+    }
+  };
+}
+
+/** Clones the cluster with its own limits, perhaps moves the clone, and deletes it. */
+export const clone: Operation = (stage) => {
+  const { site, ledger } = stage;
+  const { storageQuotaBytes, compactionIntervalSeconds } = ledger.cluster.config;
+  const name = `clone-${++stage.clones}`;
+  const placement = anyPlacement(site.world, [1, 3]);
+  const ref = { name, uid: tenantUidOf(name) as TenantUid, placement, members: firstMembers(placement) };
+  const target = newCluster(ref, [], { storageQuotaBytes, compactionIntervalSeconds });
+  const shard = `${ref.uid}/${MAIN}`;
+  const since = site.world.now;
+  const steps: Task[] = [
+    async (worker) => {
+      await worker.tenant(target).updateSettings((current) => ({ ...current, state: 'provisioning' }));
+      target.created = true;
+    },
+    async (worker) => {
+      while ((await cloneInto(worker.managed(target), worker.tenant(ledger.cluster))).pending) await sleep(POLL_MS);
+      ledger.checkCopy('clone', site.recorder.history(shard).current.objects(), since);
+      site.count('cluster cloned');
+    },
+    ...(site.world.chance(0.3) ? [moveTo(stage, target, anyPlacement(site.world, [1, 3]))] : []),
+    async (worker) => {
+      await purgeShard(worker.env, ref);
+      const left = site.replicas(shard).filter(hasData);
+      if (left.length > 0) throw new Violation(`purge: ${left.map((object) => object.name).join()} still has data`);
+      site.count('cluster purged');
+    },
+  ];
+  return async (worker) => {
+    for (; steps[0] !== undefined; steps.shift()) await steps[0](worker);
+  };
+};

@@ -1,0 +1,142 @@
+import { Client } from '../../../src/keyspace/client.ts';
+import { ShardRecovery } from '../../../src/keyspace/recovery.ts';
+import { WORKER } from '../../../src/keyspace/surroundings.ts';
+import { epochOf } from '../../../src/protocol/group.ts';
+import { PLAIN_META } from '../../../src/protocol/keyspace.ts';
+import type { ReplicaObject } from '../replica-object.ts';
+import { Violation } from '../world.ts';
+import type { History, Timeline } from './history.ts';
+import { ifTransient, Process, sleep } from './process.ts';
+import { hasData } from './site.ts';
+import type { Operation, Stage } from './stage.ts';
+import type { Worker } from './worker.ts';
+
+const KINDS = ['disks lost', 'majority down', 'majority cut off'] as const;
+const WORK_MS = 5_000;
+/** Longer than any crash or delayed message lasts. */
+const CALM_MS = 4_000;
+/** Members that kept running serve until their next call reaches the survivor. */
+const RECONNECT_MS = 5_000;
+
+/** A shard loses its quorum, and the operator recovers it. */
+export const disaster: Operation = (stage) => {
+  const { site, ledger } = stage;
+  const shard = site.world.pick(ledger.shards);
+  const name = `${ledger.cluster.ref.uid}/${shard}`;
+  const { epoch } = site.recorder.history(name).current;
+  const [newest] = site
+    .replicas(name)
+    .flatMap((object) => (hasData(object) && site.recorder.driverOf(object)) || [])
+    .filter(({ group }) => epochOf(group) === epoch)
+    .map((driver) => driver.status())
+    .sort((a, b) => b.applied - a.applied);
+  if (stage.struck || newest === undefined || newest.membership.voters.length < 3) return undefined;
+  const { voters } = newest.membership;
+  const first = Math.floor(site.world.between(0, voters.length));
+  const spared = [...voters, ...voters].slice(first, first + (voters.length >> 1));
+  const struck = new Disaster(stage, shard, spared);
+  return (worker) => struck.recover(worker);
+};
+
+class Disaster {
+  readonly #stage: Stage;
+  readonly #shard: string;
+  readonly #kind: (typeof KINDS)[number];
+  readonly #history: History;
+  readonly #old: Timeline;
+  readonly #spared: readonly number[];
+  readonly #victims: readonly ReplicaObject[];
+  #returning = false;
+  #over = false;
+
+  constructor(stage: Stage, shard: string, spared: readonly number[]) {
+    const { site, ledger } = stage;
+    const name = `${ledger.cluster.ref.uid}/${shard}`;
+    this.#stage = stage;
+    this.#shard = shard;
+    this.#spared = spared;
+    this.#kind = site.world.pick(KINDS);
+    this.#history = site.recorder.history(name);
+    this.#old = this.#history.current;
+    this.#victims = site.replicas(name).filter((object) => hasData(object) && !spared.includes(object.id));
+    stage.struck = true;
+    site.count(this.#kind);
+    site.world.tell(() => `${name}: only ${spared} of its replicas are left`);
+    for (const victim of this.#victims) this.#strike(victim);
+    if (this.#kind === 'majority cut off') site.network.island.add(stage.isolates[0]!.name);
+  }
+
+  #strike(victim: ReplicaObject): void {
+    if (this.#kind === 'disks lost') victim.loseDisk();
+    // Those that are down are on the island too, since a crash ends with a restart.
+    else this.#stage.site.network.island.add(victim.name);
+    if (this.#kind !== 'majority down') return;
+    victim.crash('goes down');
+    victim.down = true;
+  }
+
+  async recover(worker: Worker): Promise<void> {
+    const { site, ledger } = this.#stage;
+    const recovery = new ShardRecovery(worker.route(ledger.cluster, this.#shard), WORKER);
+    if (this.#old.fork === undefined) await sleep(site.world.between(0, 5_000));
+    for (; this.#old.fork === undefined; await sleep(200)) {
+      const { action, survivor, replicas } = await recovery.plan();
+      site.world.tell(() => `plan: ${action} from ${survivor}: ${replicas.map(({ id, state }) => `${id} ${state}`)}`);
+      // An operator does not confirm while a replica that is known to be intact is missing from the plan.
+      const isComplete = this.#spared.every((id) => replicas.some((each) => each.id === id && each.standing));
+      if (isComplete && action === 'recover' && this.#old.fork === undefined) await recovery.force(survivor!);
+    }
+    this.#scheduleReturn();
+    const { action } = await recovery.plan();
+    if (action === 'resume') while ((await recovery.advance(Date.now() + WORK_MS)).pending !== undefined);
+    else if (action !== 'none') return sleep(500).then(() => this.recover(worker));
+    while (!this.#over) await sleep(500);
+    site.count('group recovered');
+    if (this.#old.at(this.#old.fork.index + 1) !== undefined) site.count('recovery dropped a suffix');
+    this.#stage.struck = false;
+  }
+
+  /** The old members come back while the network is reliable, so that they can reach the recovered group. */
+  #scheduleReturn(): void {
+    const { world, network } = this.#stage.site;
+    if (this.#returning) return;
+    this.#returning = true;
+    this.#over = this.#kind === 'disks lost';
+    if (this.#over) return;
+    world.after(world.between(0, 8_000), undefined, () => {
+      network.calm.add('return');
+      for (const { life } of this.#stage.site.replicas()) if (life) life.fuse = undefined;
+      world.after(CALM_MS, undefined, () => this.#return());
+    });
+  }
+
+  #return(): void {
+    const { site } = this.#stage;
+    const graceMs = this.#kind === 'majority cut off' ? RECONNECT_MS : 0;
+    site.count('old members returned');
+    site.network.island.clear();
+    for (const victim of this.#victims) victim.down = false;
+    this.#old.fencedAt = site.world.now + graceMs;
+    new Process('stale', this.#stage).run(async (worker) => {
+      await Promise.all(this.#victims.map(({ id }) => this.#writeTo(worker, id)));
+      await sleep(RECONNECT_MS);
+      await Promise.all(this.#victims.map(({ id }) => this.#writeTo(worker, id)));
+      const left = this.#victims.filter((object) => hasData(object) && site.recorder.driverOf(object)?.isLeader);
+      if (left.length > 0) throw new Violation(`fencing: ${left[0]!.name} still leads after a recovery without it`);
+      site.network.calm.delete('return');
+      this.#over = true;
+    });
+  }
+
+  /** As an isolate that knows only the old members. */
+  async #writeTo(worker: Worker, id: number): Promise<void> {
+    const { site, ledger } = this.#stage;
+    const route = worker.route(ledger.cluster, this.#shard);
+    route.memory.members = { ids: this.#victims.map((victim) => victim.id), asOf: 0 };
+    route.memory.leader = id;
+    const began = site.world.now;
+    const put = { type: 'put', key: '/gunwale/probe', value: Buffer.from(`${began} ${id}`), meta: PLAIN_META } as const;
+    const result = await new Client(route, WORKER).propose({ conditions: [], operations: [put] }).catch(ifTransient);
+    if (result?.ok) ledger.acknowledged(this.#history, put, result.revisions[0]!, began);
+  }
+}

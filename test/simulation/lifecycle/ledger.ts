@@ -1,0 +1,144 @@
+import { crc32 } from 'node:zlib';
+import { MAIN, Placement } from '../../../src/keyspace/shards.ts';
+import { RESTORE_KEY, type RestoreStatus } from '../../../src/management/snapshots/restore-record.ts';
+import { REGISTRY_PREFIX, SETTINGS_KEY, type StoredRecord } from '../../../src/protocol/keyspace.ts';
+import type { StoredSettings } from '../../../src/tenants/settings.ts';
+import { Violation } from '../world.ts';
+import { type Change, difference, type History, type Objects, type Step, type Timeline } from './history.ts';
+import type { Site } from './site.ts';
+import type { Cluster } from './worker.ts';
+
+/** A client's request to change something. */
+export interface Write {
+  /** How many restores had finished when it began. */
+  era: number;
+  began: number;
+}
+
+interface Deletion extends Write {
+  covers(key: string): boolean;
+}
+
+/** Where a shard stood when a restore began. */
+interface Start {
+  timeline: Timeline;
+  revision: number;
+}
+
+/** Checks the history of one cluster against what its clients and its operator did. */
+export class Ledger {
+  /** Restores that have finished. */
+  era = 0;
+  writes = 0;
+  readonly cluster: Cluster;
+  /** `main` first. */
+  readonly shards: readonly string[];
+  /** What each restore is to bring back, by its id. */
+  readonly uploads = new Map<string, Objects>();
+  readonly #site: Site;
+  readonly #placement: Placement;
+  readonly #histories: readonly History[];
+  readonly #puts = new Map<string, Write>();
+  readonly #deletions: Deletion[] = [];
+  #starts: Start[] | undefined;
+
+  constructor(site: Site, cluster: Cluster) {
+    this.#site = site;
+    this.cluster = cluster;
+    this.shards = [MAIN, ...cluster.shards.map(({ name }) => name)];
+    this.#placement = new Placement(cluster.shards);
+    this.#histories = this.shards.map((shard) => site.recorder.history(`${cluster.ref.uid}/${shard}`));
+    for (const history of this.#histories) {
+      history.isPartial = () => this.restoring;
+      history.onStep = (step) => this.#onStep(step);
+    }
+  }
+
+  get restoring(): boolean {
+    return this.#starts !== undefined;
+  }
+
+  historyOf(key: string): History {
+    return this.#histories[this.#placement.of(key)]!;
+  }
+
+  putting({ key, value }: Pick<StoredRecord, 'key' | 'value'>, write: Write): void {
+    this.#puts.set(`${key} ${crc32(value)}`, write);
+  }
+
+  deleting(covers: Deletion['covers'], write: Write): void {
+    this.#deletions.push({ ...write, covers });
+  }
+
+  /** An acknowledged write is in the history, and in a superseded one only while its members could not know that. */
+  acknowledged(history: History, put: Pick<StoredRecord, 'key' | 'value'>, revision: number, began: number): void {
+    const checksum = crc32(put.value);
+    const isPut = (change: Change): boolean => change.revision === revision && change.checksum === checksum;
+    const timeline = history.timelines.findLast(({ changes }) => changes.findLast(isPut)?.key === put.key);
+    if (timeline === undefined) throw new Violation(`lost write: ${put.key} was acknowledged at ${revision}`);
+    if (timeline === history.current) return;
+    if (began >= timeline.fencedAt)
+      throw new Violation(`fencing: members that a recovery left behind acknowledge ${put.key} at ${revision}`);
+    this.#site.count('write acknowledged by members that are cut off');
+  }
+
+  /** A copy that was begun at `since` equals the history at one revision of each shard. */
+  checkCopy(what: string, objects: Objects, since: number): void {
+    for (const [i, history] of this.#histories.entries()) {
+      const own = this.#within(history, objects);
+      if (history.timelines.some((timeline) => timeline.had(own, since))) continue;
+      const detail = difference(own, history.current.objects());
+      throw new Violation(`${what}: shard ${this.shards[i]} never was like it; compared with now, it ${detail}`);
+    }
+  }
+
+  checkRevisions(): void {
+    for (const history of this.#histories) history.checkRevisions();
+  }
+
+  #within(history: History, objects: Objects): Objects {
+    return new Map([...objects].filter(([key]) => this.historyOf(key) === history));
+  }
+
+  #onStep({ changes }: Step): void {
+    if (changes.some(({ key }) => key === SETTINGS_KEY)) this.#onSettings();
+    if (this.restoring) return;
+    for (const change of changes) if (change.key.startsWith(REGISTRY_PREFIX)) this.#checkOrigin(change);
+  }
+
+  #onSettings(): void {
+    const main = this.#histories[0]!.current;
+    if (main.json<StoredSettings>(SETTINGS_KEY)?.state === 'restoring') {
+      this.#starts ??= this.#histories.map(({ current }) => ({ timeline: current, revision: current.revision }));
+      // The revision has jumped in this very step.
+      if (this.#starts[0]!.revision === main.revision) this.#starts[0]!.revision = main.moments.at(-2)!.revision;
+      return;
+    }
+    const starts = this.#starts;
+    this.#starts = undefined;
+    const restore = main.json<RestoreStatus>(RESTORE_KEY);
+    if (starts === undefined || restore?.phase !== 'Done') return;
+    this.era++;
+    this.#site.count('restore finished');
+    for (const [i, start] of starts.entries()) this.#checkRestored(i, start, this.uploads.get(restore.id)!);
+  }
+
+  #checkRestored(shard: number, { timeline, revision }: Start, snapshot: Objects): void {
+    const history = this.#histories[shard]!;
+    const { current } = history;
+    current.moments.at(-1)!.partial = false;
+    current.barriers.push({ from: revision, to: current.revision, what: 'restore' });
+    // Only `main` knows how far the restore has come, so what a recovery of another shard drops stays lost.
+    if (shard > 0 && timeline.fork !== undefined && timeline.at(timeline.fork.index + 1) !== undefined) return;
+    const detail = difference(current.objects(), this.#within(history, snapshot));
+    if (detail) throw new Violation(`restored state: shard ${this.shards[shard]} ${detail}`);
+  }
+
+  /** Outside a restore, every change comes from a request that began after the last one. */
+  #checkOrigin({ key, value, checksum, revision }: Change): void {
+    const write = value ? this.#puts.get(`${key} ${checksum}`) : this.#deletions.findLast(({ covers }) => covers(key));
+    if (write?.era === this.era) return;
+    const what = `${value ? 'put' : 'deletion'} of ${key} at ${revision}`;
+    throw new Violation(`earlier work: the ${what} belongs to no request since the last restore`);
+  }
+}
