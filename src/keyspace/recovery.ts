@@ -28,7 +28,7 @@ export interface ReplicaState {
 }
 
 export interface RecoveryPlan {
-  /** The survivor's voters, and any other replica that has data. */
+  /** The survivor's voters, and any other replica that has data or may have newer data. */
   replicas: ReplicaState[];
   /** The most advanced intact replica. */
   survivor: number | undefined;
@@ -63,7 +63,12 @@ export class ShardRecovery {
     const all = await this.#survey();
     const [best] = survivorsOf(all);
     const { voters, votersOutgoing } = best?.standing ?? { voters: this.#route.members, votersOutgoing: [] };
-    const replicas = all.filter(({ id, state }) => state === 'intact' || [...voters, ...votersOutgoing].includes(id));
+    const known = best?.standing.highestId ?? 0;
+    const mayHaveData = ({ id, state }: ReplicaState): boolean =>
+      state === 'intact' || (state === 'unreachable' && id > known);
+    const replicas = all.filter(
+      (replica) => mayHaveData(replica) || [...voters, ...votersOutgoing].includes(replica.id),
+    );
     if (best === undefined) return { replicas, survivor: undefined, action: 'restore' };
     const { group } = best.standing;
     const intact = all.filter(({ standing }) => standing && epochOf(standing.group) === epochOf(group));

@@ -60,7 +60,7 @@ export async function findGroup(route: Route, now: number): Promise<boolean> {
   const { memory } = route;
   const before = route.members.join();
   const { at = -Infinity, loss: earlier } = memory.search ?? {};
-  if (Math.abs(now - at) >= (earlier === undefined ? PAUSE_MS : LOSS_MS)) {
+  if (Math.abs(now - at) >= (earlier?.loss.unreachable.length === 0 ? LOSS_MS : PAUSE_MS)) {
     memory.search = { at: now, loss: earlier };
     memory.search = { at: now, loss: await search(route) };
   }
@@ -88,11 +88,13 @@ async function search(route: Route): Promise<StorageLostError | undefined> {
   const hasBegun = [...seen.values()].some((identity) => identity && identity.state !== 'prepared');
   if (!hasBegun && !(await route.existed())) return undefined;
   let newest: Members | undefined;
+  const silent: number[] = [];
   const isAlive = (): boolean => newest !== undefined && !lacksQuorum(newest.voters);
   const accept = async (id: number, identity: JoinAnswer | undefined): Promise<boolean> => {
     seen.set(id, identity);
     const members =
       identity?.state === 'started' ? (await askMembers(route, id, { action: 'show' }))?.members : undefined;
+    if (identity === undefined || (identity?.state === 'started' && members === undefined)) silent.push(id);
     if (members?.voters.length && (newest === undefined || compareViews(members, newest) > 0)) newest = members;
     return isAlive();
   };
@@ -101,7 +103,10 @@ async function search(route: Route): Promise<StorageLostError | undefined> {
   if (isAlive()) return void (await leaveForwarding(route, newest!, seen));
   const voters = newest?.voters ?? known;
   const survivors = [...seen].filter(([, identity]) => identity?.state === 'started').map(([id]) => id);
-  const unreachable = voters.filter((id) => seen.get(id) === undefined);
+  // The group may live on at a later id that did not respond.
+  const unreachable = [...new Set([...voters.filter((id) => seen.get(id) === undefined), ...silent])].filter(
+    (id) => id >= Math.min(...voters),
+  );
   const missing = voters.filter((id) => isGone(seen.get(id)));
   return new StorageLostError({ cluster: route.cluster, shard: route.shard, missing, survivors, unreachable });
 }

@@ -348,7 +348,10 @@ export class StorageLostError extends UnavailableError {
         : 'no replica has its data, so restore a snapshot or a backup';
     const replicas = `replica${missing.length > 1 ? 's' : ''} ${missing.join(', ')}`;
     const subject = `shard ${shard}${cluster ? ` of cluster ${cluster}` : ''}`;
-    super(`${subject} has no quorum because the storage of ${replicas} is missing: ${remedy} (docs/recovery.md)`);
+    const doubt = unreachable.length > 0 ? `, and there is no response from ${unreachable.join(', ')}` : '';
+    super(
+      `${subject} has no quorum because the storage of ${replicas} is missing${doubt}: ${remedy} (docs/recovery.md)`,
+    );
     this.loss = loss;
   }
 }
