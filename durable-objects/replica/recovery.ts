@@ -1,8 +1,9 @@
 /** Rebuilds a group from this replica alone, as etcd's `--force-new-cluster` does. */
 import { COMMAND_LEVEL, encodeEntry, encodeProposal, KIND, proposalId } from '../../src/protocol/commands.ts';
 import { resyncOperation } from '../../src/protocol/controller-work.ts';
+import { beginEpoch } from '../../src/protocol/epoch.ts';
 import type { Group, Recovery } from '../../src/protocol/group.ts';
-import { type Operation, PLAIN_META, POLICY_FLOOR_KEY, SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
+import { type Operation, POLICY_FLOOR_KEY, SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { REVISIONS_PER_MS, type Standing } from '../../src/protocol/recovery.ts';
 import type { StateMachine } from '../keyspace/state.ts';
@@ -55,7 +56,7 @@ export function forceNewGroup(
   }
   const time = Math.max(now, state.scalars.time);
   const advanceTo = Math.max(time * REVISIONS_PER_MS, state.scalars.revision + LEAST_JUMP);
-  const batches = [[{ type: 'compact', key: '', advanceTo } as const], cacheInvalidations(state, isMain)];
+  const batches = [[{ type: 'compact', key: '', advanceTo } as const], cacheInvalidations(state, isMain, now)];
   for (const [i, operations] of batches.entries()) {
     const id = proposalId(time, crypto.getRandomValues(new Uint8Array(8)));
     const proposal = encodeProposal(id, { conditions: [], operations }, undefined);
@@ -70,13 +71,10 @@ export function forceNewGroup(
 }
 
 /** Isolates may hold settings and policy from lost writes, and replace them only with those of a higher revision. */
-function cacheInvalidations(state: StateMachine, isMain: boolean): Operation[] {
+function cacheInvalidations(state: StateMachine, isMain: boolean, now: number): Operation[] {
   const key = isMain ? SETTINGS_KEY : POLICY_FLOOR_KEY;
   const stored = state.get(key);
-  const resync = isMain ? [resyncOperation()] : [];
-  if (stored !== undefined) {
-    const { value, meta } = decodeRecord(stored.record);
-    return [{ type: 'put', key, value, meta }, ...resync];
-  }
-  return isMain ? [{ type: 'put', key, value: NO_DATA, meta: PLAIN_META }, { type: 'delete', key }, ...resync] : [];
+  const { value, meta } = stored === undefined ? {} : decodeRecord(stored.record);
+  const rewrite: Operation[] = value && meta ? [{ type: 'put', key, value, meta }] : [];
+  return isMain ? [...rewrite, beginEpoch(now), resyncOperation()] : rewrite;
 }

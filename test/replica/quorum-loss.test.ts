@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Client } from '../../src/keyspace/client.ts';
 import { purgeRemoved } from '../../src/keyspace/purge.ts';
 import { WORKER } from '../../src/keyspace/surroundings.ts';
+import { EPOCH_KEY } from '../../src/protocol/epoch.ts';
 import { CompactedError, PLAIN_META, SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
 import { RepairedShard, useFakeWorld } from './support/repaired-shard.ts';
@@ -94,10 +95,11 @@ describe('recovery', () => {
     await run(shard.recover());
 
     const { records, policyRevision } = await run(
-      client.get([SETTINGS_KEY, '/registry/roles/default/lost'], LINEARIZABLE),
+      client.get([SETTINGS_KEY, '/registry/roles/default/lost', EPOCH_KEY], LINEARIZABLE),
     );
     expect(policyRevision).toBeGreaterThan(lost.revision);
-    expect(records.map((record) => record?.modRevision)).toEqual([hasSettings ? policyRevision : undefined, undefined]);
+    const isNewer = records.map((record) => record && record.modRevision > lost.revision);
+    expect(isNewer).toEqual([hasSettings || undefined, undefined, true]);
     expect((await run(client.policyChanges(lost.policyRevision))).changed).toBeUndefined();
     const old = client.list({
       prefix: '/registry/',
