@@ -1,3 +1,4 @@
+import { CREATION_PATH, type CreationRequest } from '../../src/protocol/creation.ts';
 import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { AUDIT_ERRORS, type MetricsReport } from '../../src/protocol/telemetry.ts';
 import { LEDGER_NAME } from '../../src/protocol/usage.ts';
@@ -10,8 +11,8 @@ import { MetricsStore } from './metrics-store.ts';
 const PURGED = 'purged';
 
 /**
- * Holds what must outlive a Worker isolate but needs no consensus: a cluster's metric totals, usage and undelivered audit
- * events. One object of this class is the deployment's usage ledger instead.
+ * Holds what must outlive a Worker isolate but needs no consensus: a cluster's metric totals, usage, undelivered audit
+ * events and the record of its creation. One object of this class is the deployment's usage ledger instead.
  */
 export class TelemetryObject {
   readonly #storage: DurableObjectStorage;
@@ -49,6 +50,7 @@ export class TelemetryObject {
   async fetch(request: Request): Promise<Response> {
     if (this.#ledger !== undefined) return this.#ledger.fetch(request);
     const { pathname } = new URL(request.url);
+    if (pathname === CREATION_PATH) return Response.json(this.#creation(await request.json()));
     if (pathname === '/v1/activity') return Response.json(this.#metrics.activity(Date.now()));
     if (pathname === '/v1/purge') await this.#purge();
     else if (pathname === '/v1/audit') await this.#enqueue(await request.json());
@@ -67,6 +69,14 @@ export class TelemetryObject {
       this.#inAlarm = false;
     });
     await (this.#purged ? this.#erase() : this.#schedule(this.#queue.delay));
+  }
+
+  /** A reading of the replicas also proves a creation, which covers the clusters of earlier releases. */
+  #creation({ shard, record }: CreationRequest): boolean {
+    const key = `created/${shard}`;
+    if (this.#storage.kv.get(key) !== undefined) return true;
+    if (record) this.#storage.kv.put(key, true);
+    return record ?? (shard === 'main' && this.#metrics.usage()?.footprint !== undefined);
   }
 
   async #enqueue(events: string[]): Promise<void> {

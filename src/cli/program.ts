@@ -30,7 +30,7 @@ export function createProgram(): Command {
   for (const declare of [...managementCommands, declareQuota, declareUsage]) declare(program);
   addDoctor(program.command('doctor').description('check a running cluster from outside'));
   addReplicas(
-    program.command('replicas').description('list, replace or recover Raft replicas, or transfer leadership'),
+    program.command('replicas').description('list, replace, recover or abandon Raft replicas, or transfer leadership'),
   );
   program
     .command('defrag')
@@ -106,8 +106,8 @@ function addDoctor(command: Command): void {
 
 function addReplicas(command: Command): void {
   withClusterFlags(command)
-    .argument('[action]', 'list (default), replace, transfer or recover')
-    .argument('[id]', 'the replica to replace, or the new leader')
+    .argument('[action]', 'list (default), replace, transfer, recover or abandon')
+    .argument('[id]', 'the replica to replace or to abandon as lost, or the new leader')
     .option('--shard <name>', 'the Raft group (main)')
     .option('--yes', 'recover without asking for confirmation')
     .action(async () => {

@@ -1,14 +1,16 @@
 import { MAIN } from '../keyspace/shards.ts';
-import { noteMembers } from '../local/data-folder.ts';
 import { UsageError } from '../local/usage.ts';
+import type { Members as Membership } from '../protocol/members.ts';
+import { abandon } from './abandon.ts';
 import { Client } from './client.ts';
 import { type Members, membersPath } from './cluster-api.ts';
+import { systemClient } from './management.ts';
 import { printJson } from './output.ts';
 import { RECOVER_TIMEOUT_MS, recover } from './recover.ts';
 import { clusterUrl, findCluster, findTarget, type TargetFlags } from './target.ts';
 
 const USAGE =
-  'Usage: npm run replicas -- [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | recover [--yes]]';
+  'Usage: npm run replicas -- [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes]]';
 
 export interface ReplicasFlags extends TargetFlags {
   cluster?: string;
@@ -36,13 +38,17 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
     print((await send('GET')).members!);
     return 0;
   }
+  if (action === 'abandon') {
+    const members = async (): Promise<Membership> => (await send('GET')).members as Membership;
+    process.stdout.write(await abandon(systemClient(flags), { name, shard, id, members, localData }));
+    return 0;
+  }
   if (action === 'recover') {
     const operator = findTarget(flags).connection;
     const client = new Client({ ...operator, server: clusterUrl(operator.server, name) }, RECOVER_TIMEOUT_MS);
     const members = await recover(client, { name, shard, yes: flags.yes === true });
     if (flags.output !== 'json') process.stdout.write(`Cluster ${name} is recovered.\n`);
     print(members);
-    if (localData !== undefined && name === 'default') noteMembers(localData, shard, members.voters);
     return 0;
   }
   for (let last = ''; ; ) {
@@ -51,7 +57,6 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
       if (action === 'replace' && flags.output !== 'json')
         process.stdout.write(`Replica ${answer.id} has taken the place of ${id}.\n`);
       print(answer.members!);
-      if (localData !== undefined && name === 'default') noteMembers(localData, shard, answer.members!.voters);
       return 0;
     }
     const line = `replica ${answer.id}: ${answer.phase}`;
@@ -61,7 +66,7 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
 }
 
 function parse([action = 'list', id]: string[]): { action: string; id: number } {
-  const takesId = action === 'replace' || action === 'transfer';
+  const takesId = ['replace', 'transfer', 'abandon'].includes(action);
   const isValid = takesId
     ? /^[1-9]\d*$/.test(id ?? '')
     : action === 'list' || (action === 'recover' && id === undefined);

@@ -1,6 +1,8 @@
 import type { TenantUid } from '../api/identity.ts';
+import { MAIN } from '../keyspace/shards.ts';
 import { TenantCache } from '../policy/tenant-cache.ts';
 import type { Bindings } from '../protocol/bindings.ts';
+import { type CreationRecord, creationRecord } from '../protocol/creation.ts';
 import { type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
 import { Directory } from '../tenants/directory.ts';
@@ -11,6 +13,7 @@ import { deploymentSettingsOf } from '../tenants/tenant-config.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import type { Call } from './call.ts';
 import { type Environment, type Isolates, type Platform, readEnvironment } from './environment.ts';
+import { Repairs } from './repairs.ts';
 import { TenantRuntime } from './runtime.ts';
 import { serveCall } from './serve-call.ts';
 import { TenantHandle } from './tenant-handle.ts';
@@ -28,6 +31,8 @@ export class IsolateDeployment implements Deployment {
   /** These two are never evicted. */
   readonly defaultRuntime: TenantRuntime;
   readonly systemRuntime: TenantRuntime;
+  readonly creations: CreationRecord;
+  readonly repairs: Repairs;
   readonly #platform: Platform;
   readonly #runtimes = new TenantCache<TenantRuntime>(isolateMemory, (runtime) => runtime.release());
 
@@ -38,10 +43,40 @@ export class IsolateDeployment implements Deployment {
     this.env = platform.env;
     this.environment = environment;
     this.placement = environment.systemRef.placement;
-    this.defaultRuntime = new TenantRuntime(environment.defaultRef, { platform, environment });
-    this.systemRuntime = new TenantRuntime(environment.systemRef, { platform, environment, deployment: this });
+    this.creations = platform.creations ?? creationRecord(platform.env);
+    this.repairs = new Repairs(this, this.creations);
+    this.defaultRuntime = this.#newRuntime(environment.defaultRef);
+    this.systemRuntime = this.#newRuntime(environment.systemRef, this);
     this.system = this.open(environment.systemRef);
     this.directory = new Directory(this.systemRuntime.keyspace);
+  }
+
+  #newRuntime(ref: TenantRef, deployment?: Deployment): TenantRuntime {
+    const existed = (shard: string): Promise<boolean> => this.#existed(ref, shard);
+    return new TenantRuntime(ref, { platform: this.#platform, environment: this.environment, deployment, existed });
+  }
+
+  /** A created cluster serves only after it is published, so its directory entry is the record. */
+  async #existed({ name, uid }: TenantRef, shard: string): Promise<boolean> {
+    if (this.reserved(uid) !== undefined) return this.creations.has(uid, shard);
+    return this.directory.cached(name)?.uid === uid || (await this.directory.find(name))?.uid === uid;
+  }
+
+  /** Founds the shards of `default` or `system` that never existed, and records all. It must precede their first write. */
+  async recordCreation(runtime: TenantRuntime): Promise<void> {
+    const { uid, shards } = runtime.shards();
+    const names = [MAIN, ...shards.map(({ name }) => name)];
+    if ((await Promise.all(names.map((name) => this.creations.has(uid, name)))).every(Boolean)) return;
+    // This read goes to every shard.
+    await runtime.creatingKeyspace().work(1);
+    await Promise.all(names.map((name) => this.creations.add(uid, name)));
+  }
+
+  async foundAgain(ref: TenantRef): Promise<void> {
+    const { existed: _existed, memory: _memory, ...tenant } = this.runtimeOf(ref).shards();
+    const keyspace = this.#platform.connect({ ...tenant, replicas: ref.members, create: true })();
+    await keyspace.work(1);
+    if (this.reserved(ref.uid) !== undefined) await this.creations.add(ref.uid, MAIN, ref.members);
   }
 
   keep(work: Promise<unknown>): void {
@@ -68,8 +103,7 @@ export class IsolateDeployment implements Deployment {
     if (cached !== undefined) this.measure(cached);
     const existing = cached ?? this.reserved(ref.uid);
     if (existing !== undefined) return existing;
-    const deps = { platform: this.#platform, environment: this.environment };
-    const runtime = new TenantRuntime(ref, deps);
+    const runtime = this.#newRuntime(ref);
     this.#runtimes.set(ref.uid, runtime, runtime.bytes);
     return runtime;
   }
@@ -117,6 +151,8 @@ export class IsolateDeployment implements Deployment {
     const { configured } = this.environment;
     // Generating an RSA key would take most of the time that creating a cluster takes.
     const generated = await generateSettings(ref.placement, isDefault && !configured ? 'RS256' : 'ES256');
+    const builtIn = this.reserved(ref.uid);
+    if (builtIn !== undefined) await this.recordCreation(builtIn);
     // This cluster exists already, and is encrypted only on request.
     if (isDefault && configured) return generated;
     const source = isDefault ? undefined : (configured ?? (await this.defaultRuntime.server())?.config);
@@ -131,15 +167,16 @@ export class IsolateDeployment implements Deployment {
 
   async publish(ref: TenantRef): Promise<void> {
     if (this.reserved(ref.uid) === undefined) await this.directory.publish(ref);
+    else await this.creations.add(ref.uid, MAIN, ref.members);
   }
 
   unpublish(ref: TenantRef): Promise<void> {
     return this.directory.unpublish(ref);
   }
 
-  async purge(ref: TenantRef): Promise<void> {
+  async purge(ref: TenantRef, lost?: readonly number[]): Promise<void> {
     if (this.reserved(ref.uid) !== undefined) throw new TypeError(`cluster ${ref.name} cannot be purged`);
-    await this.#platform.purge(ref);
+    await this.#platform.purge(ref, lost);
     this.evict(ref.uid);
   }
 

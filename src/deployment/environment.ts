@@ -5,6 +5,7 @@ import type { FanOut } from '../context/fan-out.ts';
 import type { ShardedTenant } from '../keyspace/client.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import type { Bindings } from '../protocol/bindings.ts';
+import type { CreationRecord } from '../protocol/creation.ts';
 import { firstMembers, type Placement, parsePlacement } from '../protocol/placement.ts';
 import { serviceUnavailable } from '../status/status.ts';
 import { isRootKeyRing } from '../tenants/root-key.ts';
@@ -34,7 +35,9 @@ export interface Platform {
   fanOut?: FanOut | undefined;
   connect(tenant: ShardedTenant): () => KeyspaceView;
   /** Erases a tenant's Durable Objects. */
-  purge(ref: TenantRef): Promise<void>;
+  purge(ref: TenantRef, lost?: readonly number[]): Promise<void>;
+  /** Absent: that of the bindings. */
+  creations?: CreationRecord;
   /** Absent: all clusters share this isolate. */
   isolates?: Isolates | undefined;
 }
@@ -76,9 +79,9 @@ export function requireRootKey(env: Bindings): string {
   return rootKey;
 }
 
-function readPlacement({ GUNWALE_PLACEMENT: text }: Bindings, configured: Config | undefined): Placement {
+function readPlacement(text: string | undefined, configured: Config | undefined, replicas?: number): Placement {
   if (text === undefined && configured !== undefined) {
-    const { length } = configured.tenant.replicas;
+    const length = replicas ?? configured.tenant.replicas.length;
     return { replicas: length === 1 || length === 5 ? length : 3, locations: ['wnam'] };
   }
   if (text === undefined)
@@ -94,7 +97,8 @@ function readPlacement({ GUNWALE_PLACEMENT: text }: Bindings, configured: Config
 export function readEnvironment(env: Bindings): Environment {
   const configured = env.GUNWALE_CONFIG ? readConfig(env.GUNWALE_CONFIG) : undefined;
   const rootKey = configured && !isRootKeyRing(env.GUNWALE_ROOT_KEY ?? '') ? undefined : requireRootKey(env);
-  const placement = readPlacement(env, configured);
+  const local = JSON.parse(env.GUNWALE_SYSTEM ?? '{}') as { replicas?: number; members?: number[] };
+  const placement = readPlacement(env.GUNWALE_PLACEMENT, configured, local.replicas);
   const members = firstMembers(placement);
   const { uid = DEFAULT_TENANT, replicas = members } = configured?.tenant ?? {};
   if (rootKey !== undefined && (uid === SYSTEM_TENANT || configured?.tenant.name === SYSTEM_TENANT))
@@ -104,6 +108,6 @@ export function readEnvironment(env: Bindings): Environment {
     rootKey,
     baseHost: env.GUNWALE_HOST?.toLowerCase() || 'localhost',
     defaultRef: { name: 'default', uid: uid as TenantUid, placement, members: replicas },
-    systemRef: { name: 'system', uid: SYSTEM_TENANT, placement, members },
+    systemRef: { name: 'system', uid: SYSTEM_TENANT, placement, members: local.members ?? members },
   };
 }

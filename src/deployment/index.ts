@@ -34,8 +34,8 @@ export function useFanOut(local: FanOut): void {
 }
 
 /** The replicas go first, so that nothing notifies the control loops afterwards. */
-async function purge(env: Bindings, ref: TenantRef): Promise<void> {
-  await purgeShard(env, ref);
+async function purge(env: Bindings, ref: TenantRef, lost?: readonly number[]): Promise<void> {
+  await purgeShard(env, ref, lost);
   const loops = env.LOOPS && tenantObject(env, env.LOOPS, ref.uid, ref.uid);
   const response = await loops?.fetch('http://loops/purge', { method: 'POST' });
   if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
@@ -62,7 +62,7 @@ function routerOf(env: Bindings): Router {
       fanOut,
       keep: waitUntil,
       connect: (tenant) => keyspaceClient(env, tenant, waitUntil),
-      purge: (ref) => purge(env, ref),
+      purge: (ref, lost) => purge(env, ref, lost),
       isolates: isolatesOf(env),
     });
     router = new Router(deployment);

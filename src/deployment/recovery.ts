@@ -36,7 +36,9 @@ export async function serveRecovery(
     const wanted = v.safeParse(schema, new TextDecoder().decode(await receiveBody(request, MAX_BODY_BYTES)));
     if (!wanted.success) throw badRequest('expected {"survivor": ID} or {}');
     if (wanted.output.survivor !== undefined) await recovery.force(wanted.output.survivor);
-    return Response.json(await recovery.advance(WORKER.now() + WORK_MS));
+    const progress = await recovery.advance(WORKER.now() + WORK_MS);
+    await deployment.repairs.noteMembers(runtime, shard, progress.members);
+    return Response.json(progress);
   } catch (error) {
     throw error instanceof MembershipError ? badRequest(error.message) : error;
   }

@@ -2,7 +2,12 @@
 import { isSameSecret } from '../authn/static-token.ts';
 import { bootstrap, isBootstrapped } from '../bootstrap/index.ts';
 import type { Config } from '../config/index.ts';
+import { MAIN } from '../keyspace/shards.ts';
 import { passiveOf } from '../keyspace/view.ts';
+import { CreationRecordError } from '../protocol/creation.ts';
+import { StorageLostError } from '../protocol/keyspace.ts';
+import type { Members } from '../protocol/members.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError } from '../request/error-response.ts';
 import { releaseMemory } from '../request/memory.ts';
@@ -24,7 +29,7 @@ import { type OperatorRoute, operatorRouteOf } from './operator-routes.ts';
 import { hasCredentials, type TenantRuntime } from './runtime.ts';
 
 const CLUSTER_NAME = /^[a-z0-9-]{1,63}$/;
-const REPLICA_ROUTE = /^(\/clusters\/[^/]+)?\/gunwale\/shards\/[a-z0-9-]+\/replicas$/;
+const REPLICA_ROUTE = /^(\/clusters\/[^/]+)?\/gunwale\/shards\/([a-z0-9-]+)\/replicas$/;
 
 export const errorResponse = (error: unknown, request: ClientRequest): Response =>
   answerError(error, request, new URLSearchParams());
@@ -40,7 +45,7 @@ export class Router {
 
   /** Throws status errors. */
   route(original: ClientRequest): Promise<Response> {
-    const { baseHost, configured, rootKey } = this.deployment.environment;
+    const { baseHost } = this.deployment.environment;
     const name = clusterNameOf(original.url, baseHost);
     const path = writtenPath(original.url);
     if (name === undefined && path === CLUSTER_PATH) return this.#manageDefault(original);
@@ -48,7 +53,13 @@ export class Router {
     if (operatorRoute !== undefined) return this.#serveOperator(original, name, operatorRoute);
     const redirect = consoleRedirect(original, name);
     if (redirect !== undefined) return Promise.resolve(redirect);
-    const request = new ReplayableRequest(original);
+    const response = this.#serve(name, new ReplayableRequest(original));
+    const shard = REPLICA_ROUTE.exec(path)?.[2];
+    return shard === undefined ? response : response.then((done) => this.#noteMembers(name, shard, done));
+  }
+
+  #serve(name: string | undefined, request: ReplayableRequest): Promise<Response> {
+    const { configured, rootKey } = this.deployment.environment;
     if (name === undefined || name === 'default' || name === configured?.tenant.name)
       return this.#serveDefault(request);
     if (name === 'system') return this.#serveSystem(request);
@@ -68,7 +79,16 @@ export class Router {
     const { configured, defaultRef } = this.deployment.environment;
     if (configured) throw conflict(CLUSTERS, 'default', 'its settings come from GUNWALE_CONFIG; change them there');
     await this.#requireOperator(request);
-    return serveCluster(request, this.deployment.open(defaultRef));
+    const response = await serveCluster(request, this.deployment.open(defaultRef));
+    if (request.method === 'PUT') await this.#recordExisting(this.deployment.defaultRuntime);
+    return response;
+  }
+
+  /** For a cluster that an earlier release may have created. It has served already, so a failure does not stop it. */
+  #recordExisting(runtime: TenantRuntime): Promise<void> {
+    return this.deployment
+      .recordCreation(runtime)
+      .catch((error: unknown) => logPlatformError(`recording cluster ${runtime.ref.name}`, error));
   }
 
   async #requireOperator(request: ClientRequest): Promise<void> {
@@ -94,14 +114,39 @@ export class Router {
     return serve(request, this.deployment, runtime, route.parameter).finally(() => releaseMemory(request));
   }
 
+  /** The cluster's own isolate may have served the request, so the members are taken from the response. */
+  async #noteMembers(name: string | undefined, shard: string, response: Response): Promise<Response> {
+    if (!response.ok) return response;
+    const { done = true, members } = await response.clone().json<{ done?: boolean; members: Members }>();
+    const runtime = done ? await this.#runtimeNamed(name).catch(() => undefined) : undefined;
+    if (runtime !== undefined && (shard !== MAIN || members.voters.some((id) => !runtime.ref.members.includes(id))))
+      await this.deployment.repairs.noteMembers(runtime, shard, members);
+    return response;
+  }
+
+  /** Throws as the deployment does. */
+  async #serveClient(runtime: TenantRuntime, call: ClientCall): Promise<Response> {
+    const { doubts } = runtime;
+    let failed = true;
+    try {
+      const response = await this.deployment.serve(runtime, call);
+      failed = response.status === 500;
+      if (response.status < 400) this.deployment.repairs.catchUp(runtime);
+      return response;
+    } finally {
+      if (failed && runtime.doubts !== doubts) this.deployment.repairs.checkStorage(runtime);
+    }
+  }
+
   #serveDefault(request: ReplayableRequest): Promise<Response> {
     const runtime = this.deployment.defaultRuntime;
-    const serve = (access: ClientCall['access']): Promise<Response> =>
-      this.deployment.serve(runtime, { access, request });
+    const serve = (access: ClientCall['access']): Promise<Response> => this.#serveClient(runtime, { access, request });
     if (runtime.configured === undefined || this.#defaultCreated) return serve('client');
     return this.#createDefault(runtime.configured).then(
       () => serve('client'),
       (error: Error) => {
+        if (error instanceof StorageLostError) this.deployment.repairs.checkStorage(runtime);
+        if (error instanceof StorageLostError || error instanceof CreationRecordError) throw error;
         // The request continues and reports a missing quorum itself.
         console.error('bootstrap failed', error.message);
         return serve('unbootstrapped');
@@ -114,6 +159,7 @@ export class Router {
     const { defaultRef, rootKey } = this.deployment.environment;
     const tenant = this.deployment.open(defaultRef);
     if (!(await isBootstrapped(passiveOf(tenant.keyspace()))) && !(await isBootstrapped(tenant.keyspace()))) {
+      await this.deployment.recordCreation(this.deployment.defaultRuntime);
       if (rootKey !== undefined) await tenant.updateSettings((stored) => ({ encryption: newEncryption(), ...stored }));
       await bootstrap(config, defaultRef.uid, tenant.keyspace(), new Date());
     }
@@ -130,6 +176,7 @@ export class Router {
     const { system, systemRuntime } = this.deployment;
     const origin = `https://${requestUrl(request.url).host}`;
     const stored = (await system.settings()) ?? (await system.updateSettings((first) => ({ origin, ...first })));
+    await this.#recordExisting(systemRuntime);
     await bootstrap(await systemRuntime.configOf(stored), system.ref.uid, system.keyspace(), new Date(), {
       withLoopResults: true,
     });
@@ -140,12 +187,14 @@ export class Router {
   /** A cached directory entry is used until the tenant's response casts doubt on it. */
   async #serveNamed(name: string, request: ReplayableRequest): Promise<Response> {
     const { directory } = this.deployment;
-    const ref = directory.cached(name) ?? (await directory.lookUp(name, hasCredentials(request)));
+    const cached = directory.cached(name);
+    const ref = cached ?? (await directory.lookUp(name, hasCredentials(request)));
     if (ref === undefined) throw noSuchCluster(name);
     const runtime = this.deployment.runtimeOf(ref);
     const { doubts } = runtime;
     const response = await this.#serveTenant(ref, request);
     this.deployment.measure(runtime);
+    if (response.status < 400 && cached === undefined) this.deployment.repairs.checkDirectory(runtime);
     if (response.status < 400 || (!runtime.deleted && runtime.doubts === doubts)) return response;
     const current = await directory.lookUp(name, hasCredentials(request)).catch(() => ref);
     if (current?.uid === ref.uid && !runtime.deleted) return response;
@@ -159,7 +208,7 @@ export class Router {
     try {
       const byOperator = REPLICA_ROUTE.test(writtenPath(request.url)) && (await this.#isOperator(request));
       const access = byOperator ? 'operator' : 'client';
-      return await this.deployment.serve(this.deployment.runtimeOf(ref), { access, request });
+      return await this.#serveClient(this.deployment.runtimeOf(ref), { access, request });
     } catch (error) {
       return errorResponse(error, request);
     }

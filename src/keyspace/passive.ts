@@ -40,6 +40,8 @@ export async function readPassively(
     if (response === undefined) route.failed(id, now);
     else if (followTombstone(route, response) && !route.members.includes(id))
       return readPassively(route, operation, body, now);
+    // A replica that has lost its storage must not hide those that have not.
+    else if (response.status === 'notReplica') continue;
     else if (response.status !== 'ok') return undefined;
     else if (untried.has(response.leader)) [memory.leader, fromFollower] = [response.leader, response.payload];
     else return response.payload;

@@ -9,6 +9,7 @@ import { parseAuditPolicy, passedOver } from '../config/audit/policy.ts';
 import { operatorToken } from '../tenants/root-key.ts';
 import { openAuditLog } from './audit-log.ts';
 import type { ClusterKeys } from './certificates.ts';
+import { createdShards, openCreations } from './creations.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
 import { defragmentAtStart } from './defrag.ts';
 import { drain } from './drain.ts';
@@ -23,9 +24,10 @@ import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
 import { type Front, type FrontOptions, startFront } from './front/front.ts';
 import { cfBlob } from './front/request-head.ts';
 import { serverTls } from './host-certificates.ts';
-import { localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
+import { dataFlag, localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
 import { planProcesses } from './layout.ts';
 import { checkPort, listenError } from './listening.ts';
+import { lostQuorum } from './lost-quorum.ts';
 import { type Options, UsageError } from './options.ts';
 import { openProcessStats } from './process-stats.ts';
 import { buildFolder } from './project.ts';
@@ -43,6 +45,9 @@ import { CLUSTER_SCRIPT, type ClusterWiring, workerdConfig } from './workerd-con
 const DEFAULT_PROCESSES = 1;
 const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 10;
+/** A start that takes longer asks the replicas whether they can form a quorum. */
+const QUORUM_CHECK_MS = 3_000;
+const DEFAULT_MAIN = 'default/main';
 
 /** A running local cluster. */
 export interface LocalCluster {
@@ -75,6 +80,7 @@ export async function startCluster(
   const replicas = Array.from({ length: record.replicas }, (_, i) => i + 1);
   const plans = planProcesses(data, replicas, record.processes);
   const disks = plans.map(({ disk }) => disk);
+  const created = createdShards(data, plans);
   await defragmentAtStart(disks, say);
   const keys = await prepareKeys(options, firstServiceAddresses(options));
   const files = setupReloader(options, settings, keys);
@@ -93,11 +99,13 @@ export async function startCluster(
   const egress = await openEgress(socket('egress'), egressKey);
   const bucket = await openFolderBucket(join(data, 'snapshots'), socket('bucket'));
   const processStats = await openProcessStats(socket('stats'));
+  const creations = await openCreations(data, socket('record'));
   const url = localUrl(options.bindAddress, front.port);
   const { suspend = [] } = processFlags.values(options);
   const variables = {
     GUNWALE_ROOT_KEY: rootKey,
     GUNWALE_URL: url,
+    GUNWALE_SYSTEM: JSON.stringify({ replicas: record.replicas, members: record.systemMembers }),
     GUNWALE_MARKER: `running-${randomBytes(8).toString('hex')}:`,
     GUNWALE_HOLD: suspend.join(),
   };
@@ -169,12 +177,25 @@ export async function startCluster(
     egress.close();
     bucket.close();
     processStats.close();
+    creations.close();
     reaper.watch([]);
     reaper.end();
     rmSync(runFile, { force: true });
     rmSync(runFolder, { recursive: true, force: true });
     if (socketFolder !== runFolder) rmSync(socketFolder, { recursive: true, force: true });
     lock.close();
+  };
+  const startedAt = performance.now();
+  const reportLoss = async (entry: string): Promise<'lost' | undefined> => {
+    const message = await lostQuorum(get, entry, performance.now() - startedAt, dataFlag(data));
+    if (message !== undefined) say(message);
+    return message === undefined ? undefined : 'lost';
+  };
+  // Without a quorum the server must run all the same, because recovery goes through it.
+  const readiness = async (): Promise<'ready' | 'suspended' | 'lost' | undefined> => {
+    const state = await worker.readiness(administrator);
+    const isLate = performance.now() - startedAt > QUORUM_CHECK_MS && created.includes(DEFAULT_MAIN);
+    return state ?? (isLate ? reportLoss(DEFAULT_MAIN) : undefined);
   };
   supervisor.start();
   try {
@@ -185,7 +206,8 @@ export async function startCluster(
       writeConfigs(wiring, runFolder, options.inspect);
       for (const name of suspend) say(`Cluster ${name} is suspended until "gunwale cluster resume ${name}".`);
     }
-    const state = await ready(() => worker.readiness(administrator), logFile, stopping);
+    const state = await ready(readiness, logFile, stopping);
+    for (const entry of created) if (entry !== DEFAULT_MAIN) void reportLoss(entry);
     if (state === 'suspended' && !suspend.includes('default')) say('Cluster default is suspended.');
     if (state === 'ready')
       await certifyStoredService().catch(({ message }: Error) => {

@@ -31,6 +31,10 @@ const schema = v.object({
   shards: v.optional(v.array(v.object({ name: v.string(), resources: v.array(v.string()), members })), []),
   /** Ids of the replicas as last changed; without it the first ones, from 1. Only a hint: the log says who is a member. */
   members,
+  /** The same for `system`. */
+  systemMembers: members,
+  /** The shards that have been created, as `CLUSTER/SHARD`. Absent in the folders of earlier releases. */
+  created: v.optional(v.array(v.string())),
   /** Fingerprint of the root key, so that a lost or swapped key is noticed. */
   rootKeyId: v.optional(v.string()),
 });
@@ -80,6 +84,7 @@ function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
     replicas,
     processes: checkedProcesses(options.processes ?? defaultProcesses, replicas),
     shards,
+    created: [],
   };
   markDataFolder(data);
   chmodSync(data, 0o700);

@@ -11,15 +11,23 @@ export interface DiskUsage {
   after: number;
 }
 
+function fail(error: Error): never {
+  throw error;
+}
+
 /** The caller holds the folder's lock. An interrupted or failed run leaves every database intact. */
-export async function defragment(disks: string[], which: 'all' | 'mostly-free'): Promise<DiskUsage> {
+export async function defragment(
+  disks: string[],
+  which: 'all' | 'mostly-free',
+  onError: (error: UsageError) => void = fail,
+): Promise<DiskUsage> {
   const usage = { before: 0, after: 0 };
   for (const file of disks.filter((disk) => existsSync(disk)).flatMap(databasesIn)) {
     const size = sizeOf(file);
     const rewrite = which === 'all' || size >= WORTHWHILE_BYTES;
     if (rewrite)
       await vacuum(file, which === 'all' ? 0 : Math.max(WORTHWHILE_BYTES, size / 2)).catch((error: Error) => {
-        throw new UsageError(`${file} was not defragmented and keeps its data: ${error.message}`);
+        onError(new UsageError(`${file} was not defragmented and keeps its data: ${error.message}`));
       });
     usage.before += size;
     usage.after += rewrite ? sizeOf(file) : size;
@@ -30,7 +38,7 @@ export async function defragment(disks: string[], which: 'all' | 'mostly-free'):
 /** A failure does not prevent the start. */
 export async function defragmentAtStart(disks: string[], say: (line: string) => void): Promise<void> {
   try {
-    const usage = await defragment(disks, 'mostly-free');
+    const usage = await defragment(disks, 'mostly-free', ({ message }) => say(message));
     if (usage.before - usage.after >= WORTHWHILE_BYTES) say(describeUsage(usage));
   } catch (error) {
     say((error as Error).message);

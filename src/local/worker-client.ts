@@ -43,7 +43,8 @@ export class WorkerClient {
     const options = { method: 'POST', timeout: READ_TIMEOUT_MS, signal };
     const response = await this.#request(options, LAUNCHER, JSON.stringify(message));
     const body = await bodyOf(response);
-    if ([403, 404, 422].includes(response?.statusCode ?? 0) && body !== '')
+    const isStorageLost = body.includes('docs/recovery.md');
+    if (isStorageLost || ([403, 404, 422].includes(response?.statusCode ?? 0) && body !== ''))
       throw new UsageError(`--suspend: ${JSON.parse(body).message}`);
     return response?.statusCode === 204;
   }

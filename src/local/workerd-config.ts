@@ -1,6 +1,7 @@
 import { KEY_HEADER } from '../outbound/egress-protocol.ts';
 import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../protocol/compatibility.ts';
 import type { ProcessPlan } from './layout.ts';
+import { LOOPS_NAMESPACE_KEY, REPLICA_NAMESPACE_KEY } from './object-files.ts';
 
 export { COMPATIBILITY_DATE };
 
@@ -22,8 +23,6 @@ const REPLICA_V8_FLAGS = [
   '--heap-growing-percent=10',
   '--optimize-for-size',
 ];
-const REPLICA_NAMESPACE_KEY = 'gunwale-replica';
-const LOOPS_NAMESPACE_KEY = 'gunwale-control-loops';
 const TUNNEL_NAMESPACE_KEY = 'gunwale-tunnel';
 const TELEMETRY_NAMESPACE_KEY = 'gunwale-telemetry';
 
@@ -68,6 +67,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     ...(plan.api ? [binding('SNAPSHOTS', 'r2Bucket', quote('bucket'))] : []),
     ...(plan.api ? [binding('EGRESS', 'service', quote('egress'))] : []),
     ...(plan.api ? [binding('PROCESS_STATS', 'service', quote('stats'))] : []),
+    ...(plan.api ? [binding('CREATIONS', 'service', quote('record'))] : []),
     ...(isolating
       ? [
           binding('CLUSTER_LOADER', 'workerLoader', '()'),
@@ -90,6 +90,7 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
     ...(plan.api ? [external('bucket', wiring.socket('bucket'))] : []),
     ...(plan.api ? [external('egress', wiring.socket('egress'), egressHeaders(wiring.egressKey))] : []),
     ...(plan.api ? [external('stats', wiring.socket('stats'))] : []),
+    ...(plan.api ? [external('record', wiring.socket('record'))] : []),
     ...(plan.api ? [] : [external('loops', wiring.socket('loops'))]),
   ];
   return `using Workerd = import "/workerd/workerd.capnp";

@@ -37,6 +37,10 @@ export interface Bindings {
   CLUSTER_LOADER?: WorkerLoader;
   /** Under `gunwale start`: the launcher's measurements of the local processes. */
   PROCESS_STATS?: Fetcher;
+  /** Under `gunwale start`: the data folder's record of what has been created, see `protocol/creation.ts`. */
+  CREATIONS?: Fetcher;
+  /** Under `gunwale start`: JSON with the folder's number of `replicas`, and the last known `members` of `system`. */
+  GUNWALE_SYSTEM?: string;
   /** In a replica process: the service that leads to the API process's control loops. */
   LOOPS_GATEWAY?: Fetcher;
   /** Services that lead to the gateway of the process owning place N: `REPLICA_PROCESS_1` … */

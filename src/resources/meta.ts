@@ -5,7 +5,7 @@ import { builtins, type Resource } from '../api/resource.ts';
 import { namesDecided } from '../extensions/establish.ts';
 import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
 import type { RecordMeta, ValueTag, WorkItem } from '../protocol/keyspace.ts';
-import { isBuiltIn, OWNER_LABEL } from '../tenants/cluster-resource.ts';
+import { isBuiltIn, LOST_REPLICAS_ANNOTATION, OWNER_LABEL } from '../tenants/cluster-resource.ts';
 import { apiServiceTerms, apiServiceWork } from './api-service-work.ts';
 import { BOOTSTRAP_TOKEN_SECRET, isTerminal } from './controlled.ts';
 import { triggeredWork, triggerTerms } from './triggers.ts';
@@ -218,11 +218,13 @@ export function workOfPut(key: string, object: KubeObject, old: KubeObject | und
 
 /** A deletion raises the generation too. The built-in clusters exist before their objects do. */
 export function clusterWork(
-  { metadata: { name = '', generation, labels } }: KubeObject,
+  { metadata: { name = '', generation, labels, annotations } }: KubeObject,
   old: KubeObject | undefined,
 ): WorkItem[] {
   const transferred = labels?.[OWNER_LABEL] !== old?.metadata.labels?.[OWNER_LABEL];
-  const changed = old === undefined ? !isBuiltIn(name) : generation !== old.metadata.generation || transferred;
+  const abandoned = annotations?.[LOST_REPLICAS_ANNOTATION] !== old?.metadata.annotations?.[LOST_REPLICAS_ANNOTATION];
+  const changed =
+    old === undefined ? !isBuiltIn(name) : generation !== old.metadata.generation || transferred || abandoned;
   return changed ? [{ loop: 'cluster', item: name }] : [];
 }
 

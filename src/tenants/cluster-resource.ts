@@ -23,6 +23,8 @@ export const SOURCE_ANNOTATION: string = `${TENANCY_GROUP}/source-uid`;
 export const SUSPENDED_BY_ANNOTATION: string = `${TENANCY_GROUP}/suspended-by`;
 /** `false`: the cluster's scheduled snapshots may be removed some time after its deletion. */
 export const KEEP_SNAPSHOTS_ANNOTATION: string = `${TENANCY_GROUP}/keep-snapshots`;
+/** Replica ids, separated by commas, that moves and the deletion do not wait for. */
+export const LOST_REPLICAS_ANNOTATION: string = `${TENANCY_GROUP}/lost-replicas`;
 
 /** A DNS label. */
 export const CLUSTER_NAME: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -34,6 +36,12 @@ export const isBuiltIn = (name: string): boolean => BUILT_IN_CLUSTERS.includes(n
 
 export const isReady = ({ status }: ClusterObject): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
+
+export const isReplicaId = (text: string): boolean => /^[1-9]\d{0,8}$/.test(text);
+
+export const lostReplicas = ({ metadata }: ClusterObject): number[] => [
+  ...new Set(metadata.annotations?.[LOST_REPLICAS_ANNOTATION]?.split(',').filter(isReplicaId).map(Number)),
+];
 
 export interface ClusterLimits {
   /** A quantity such as `1Gi`. */

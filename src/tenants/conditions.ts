@@ -1,9 +1,10 @@
 /** Interprets the conditions of a Cluster. */
 import type { ClusterCondition, ClusterObject } from './cluster-resource.ts';
 
-/** These two are absent until they first apply, and True while they do. */
+/** These are absent until they first apply, and True while they do. */
 export const WORK_SET_ASIDE = 'WorkSetAside';
 export const CONTROLLERS_THROTTLED = 'ControllersThrottled';
+export const STORAGE_LOST = 'StorageLost';
 
 /** What holds back a cluster's control loops. */
 export interface LoopHealth {
@@ -41,6 +42,7 @@ export function progressOf(cluster: ClusterObject): string {
 /** One word for a table. */
 export function phaseOf(cluster: ClusterObject): string {
   if (cluster.metadata.deletionTimestamp) return 'Deleting';
+  if (conditionOf(cluster, STORAGE_LOST)?.status === 'True') return STORAGE_LOST;
   if (conditionOf(cluster, 'Suspended')?.status === 'True') return 'Suspended';
   const ready = conditionOf(cluster, 'Ready');
   if (ready?.status !== 'True') return ready?.reason ?? 'Provisioning';

@@ -28,7 +28,7 @@ export interface Tenant {
   settings(): Promise<StoredSettings | undefined>;
   /**
    * Validates and stores changed settings in one batch with `alongside`, retrying on conflict. The first call creates the
-   * shard and the keys. The change holds for the next request in every isolate.
+   * keys, and the shard unless its creation is on record. The change holds for the next request in every isolate.
    */
   updateSettings(change: SettingsChange, alongside?: Batch['operations']): Promise<StoredSettings>;
   /** Calls the tenant's Kubernetes API as the server itself. */
@@ -47,12 +47,14 @@ export interface Deployment {
   open(ref: TenantRef): Tenant;
   /** Reads the directory with a quorum. Also finds `default` and `system`. */
   find(name: string): Promise<Tenant | undefined>;
-  /** Writes a directory entry. Idempotent. */
+  /** Writes a directory entry, which also records the cluster's creation. Idempotent. */
   publish(ref: TenantRef): Promise<void>;
   /** Removes a directory entry, unless the name now belongs to another uid. */
   unpublish(ref: TenantRef): Promise<void>;
-  /** Erases the storage of all of a tenant's Durable Objects. Idempotent; throws until all are done. */
-  purge(ref: TenantRef): Promise<void>;
+  /** Erases the storage of all of a tenant's Durable Objects. Idempotent; throws until all but the `lost` replicas are done. */
+  purge(ref: TenantRef, lost?: readonly number[]): Promise<void>;
+  /** Founds the shards whose first replicas are all empty, even if they existed. Only for an operator's explicit request. */
+  foundAgain(ref: TenantRef): Promise<void>;
   /** Where clients reach a cluster. */
   urlOf(name: string): Promise<string>;
   /** Durably queues a run of the controller for a cluster. */

@@ -22,7 +22,7 @@ describe('layouts', () => {
     expect(config).toContain('className = "Replica"');
     expect(config).toContain('className = "ControlLoops"');
     expect(config).not.toContain('GUNWALE_OWN_REPLICAS');
-    expect(config!.match(/address = /g)).toHaveLength(4);
+    expect(config!.match(/address = /g)).toHaveLength(5);
   });
 
   test('two processes: the API owns no replica and reaches all through one socket', () => {

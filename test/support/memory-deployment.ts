@@ -2,10 +2,11 @@ import type { TenantUid } from '../../src/api/identity.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
 import { IsolateDeployment } from '../../src/deployment/deployment.ts';
 import { errorResponse, Router } from '../../src/deployment/router.ts';
+import { PurgeError } from '../../src/keyspace/purge.ts';
 import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
 import { forgetPolicy } from '../../src/policy/bundle.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
-import { type Keyspace, ShardAbsentError } from '../../src/protocol/keyspace.ts';
+import { type Keyspace, ShardAbsentError, StorageLostError } from '../../src/protocol/keyspace.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
 import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
 import type { Tenant } from '../../src/tenants/tenant.ts';
@@ -18,13 +19,19 @@ export class MemoryStorage {
   /** By tenant uid, with values as replicas would store them. */
   readonly shards = new Map<string, MemoryKeyspace>();
   readonly purged = new Set<string>();
+  /** By tenant uid, the replicas that cannot be purged. */
+  readonly damaged = new Map<string, number[]>();
+  /** The shards of `default` and `system` whose creation is on record. */
+  readonly created = new Set<string>();
   /** Runs before every call; throw to fail it. */
   intercept: ((uid: string, method: keyof Keyspace) => unknown) | undefined;
 
-  keyspace(uid: string, create = false): Keyspace {
+  keyspace(uid: string, create = false, existed?: (shard: string) => Promise<boolean>): Keyspace {
     const call = async (method: keyof Keyspace, args: unknown[]): Promise<unknown> => {
       await this.intercept?.(uid, method);
       if (this.purged.has(uid)) throw new ShardDeletedError();
+      if (!this.shards.has(uid) && (await existed?.('main')) && !this.shards.has(uid))
+        throw new StorageLostError({ shard: 'main', missing: [1, 2, 3], survivors: [], unreachable: [] });
       if (create && !this.shards.has(uid)) this.shards.set(uid, memoryKeyspace());
       const shard = this.shards.get(uid);
       if (shard === undefined) throw new ShardAbsentError('the shard has not been created');
@@ -44,11 +51,17 @@ export class MemoryDeployment extends IsolateDeployment {
     super({
       env,
       keep: () => undefined,
-      connect({ uid, create, decorate }) {
-        const keyspace = storage.keyspace(uid, create);
+      creations: {
+        has: async (uid, shard) => storage.created.has(`${uid}/${shard}`),
+        add: async (uid, shard) => void storage.created.add(`${uid}/${shard}`),
+      },
+      connect({ uid, create, existed, decorate }) {
+        const keyspace = storage.keyspace(uid, create, existed);
         return () => decorate?.(keyspace) ?? keyspace;
       },
-      async purge({ uid }) {
+      async purge({ uid }, lost = []) {
+        const damaged = storage.damaged.get(uid)?.find((id) => !lost.includes(id));
+        if (damaged !== undefined) throw new PurgeError(damaged, 'its file is damaged');
         storage.shards.delete(uid);
         storage.purged.add(uid);
       },
@@ -69,8 +82,8 @@ export class MemoryDeployment extends IsolateDeployment {
   async create(name: string, settings: Record<string, unknown> = {}): Promise<Tenant> {
     const ref = { ...this.system.ref, name, uid: tenantUidOf(crypto.randomUUID()) as TenantUid };
     const tenant = this.open(name === 'default' ? this.defaultRuntime.ref : ref);
-    await this.publish(tenant.ref);
     await tenant.updateSettings((stored) => ({ ...stored, settings }));
+    await this.publish(tenant.ref);
     await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), this.now());
     return tenant;
   }

@@ -1,6 +1,7 @@
 import { WorkerEntrypoint } from 'cloudflare:workers';
 import { linkTo, parseReplicaUrl, type ReplicaLink } from '../../protocol/address.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
+import { type CreationRequest, creationRecord } from '../../protocol/creation.ts';
 import { isManagedTenant, tenantObject } from '../../protocol/placement.ts';
 import {
   type GatewayCalls,
@@ -36,6 +37,11 @@ export class ClusterGateway extends WorkerEntrypoint<Bindings, GatewayProps> imp
       case 'PROCESS_STATS':
         if (isManagedTenant(uid)) throw this.#denied(target);
         return env.PROCESS_STATS!.fetch(request);
+      case 'CREATIONS': {
+        // It may only read, and only its own entries.
+        const { shard } = await request.json<CreationRequest>();
+        return Response.json(await creationRecord(env).has(uid, String(shard)));
+      }
       default:
         return tenantObject(env, this.#namespace(target), uid, target.name, target.location ?? null).fetch(request);
     }

@@ -4,6 +4,8 @@ import { env, WorkerEntrypoint, waitUntil } from 'cloudflare:workers';
 import { format } from 'node:util';
 import { parseConfig } from '../../config/index.ts';
 import { keyspaceClient } from '../../keyspace/client.ts';
+import { creationRecord } from '../../protocol/creation.ts';
+import { isManagedTenant } from '../../protocol/placement.ts';
 import { answerError } from '../../request/error-response.ts';
 import { ReplayableRequest } from '../../request/replayable.ts';
 import { StatusError } from '../../status/status.ts';
@@ -25,6 +27,7 @@ const platform: RuntimeDeps['platform'] = {
   connect: (tenant) => keyspaceClient(bindings, tenant, waitUntil),
 };
 const environment: DeploymentConfig = { configured: undefined, rootKey: undefined };
+const creations = creationRecord(bindings);
 let runtime: TenantRuntime | undefined;
 let granted: { digest: string; configured: string | undefined } | undefined;
 
@@ -43,7 +46,12 @@ for (const level of ['log', 'warn', 'error'] as const)
   };
 
 function runtimeOf({ ref, grant }: CallProps): TenantRuntime {
-  runtime ??= new TenantRuntime(ref, { platform, environment });
+  // A created cluster gets requests only once it has its keys, which it stores in its group.
+  runtime ??= new TenantRuntime(ref, {
+    platform,
+    environment,
+    existed: async (shard) => isManagedTenant(ref.uid) || creations.has(ref.uid, shard),
+  });
   runtime.relocate(ref);
   if (granted?.digest === grant.digest) return runtime;
   if (granted?.configured !== grant.configured)

@@ -38,7 +38,7 @@ export interface IsolateCalls {
 }
 
 export const NAMESPACES = ['REPLICA', 'LOOPS', 'TELEMETRY', 'TUNNEL'] as const;
-export const SERVICES = ['EGRESS', 'AUDIT_LOG', 'PROCESS_STATS'] as const;
+export const SERVICES = ['EGRESS', 'AUDIT_LOG', 'PROCESS_STATS', 'CREATIONS'] as const;
 
 export interface ObjectTarget {
   binding: (typeof NAMESPACES)[number];

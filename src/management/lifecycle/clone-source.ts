@@ -12,7 +12,7 @@ import {
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
-import type { ManagedCluster } from '../operations.ts';
+import { type ManagedCluster, PermanentError } from '../operations.ts';
 import { publishedTenant, readCluster } from './objects.ts';
 import { RANGE_FIELD } from './validation.ts';
 
@@ -47,6 +47,6 @@ export async function admitClone(attributes: Attributes, spec: JsonObject, deplo
 export async function sourceOf({ deployment, cluster: { metadata, spec } }: ManagedCluster): Promise<Tenant> {
   const source = await deployment.find(spec.from!);
   if (source === undefined || source.ref.uid !== metadata.annotations?.[SOURCE_ANNOTATION])
-    throw new Error(`cluster "${spec.from}" was deleted before it was copied; delete this cluster`);
+    throw new PermanentError(`cluster "${spec.from}" was deleted before it was copied; delete this cluster`);
   return source;
 }

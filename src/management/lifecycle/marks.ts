@@ -4,6 +4,7 @@ import type { RequestContext } from '../../context/context.ts';
 import {
   type ClusterObject,
   KEEP_SNAPSHOTS_ANNOTATION,
+  LOST_REPLICAS_ANNOTATION,
   SUSPENDED_BY_ANNOTATION,
 } from '../../tenants/cluster-resource.ts';
 import { mayEscalate } from './privileges.ts';
@@ -48,6 +49,9 @@ export async function setMarks(ctx: RequestContext, object: KubeObject, old: Kub
   const annotations = object.metadata.annotations!;
   const keep = await keepSnapshots(ctx, cluster, before);
   if (keep !== undefined) annotations[KEEP_SNAPSHOTS_ANNOTATION] = keep;
+  // `kubectl replace` sends no annotations. An empty value withdraws the declaration.
+  const lost = before?.metadata.annotations?.[LOST_REPLICAS_ANNOTATION];
+  if (lost !== undefined) annotations[LOST_REPLICAS_ANNOTATION] ??= lost;
   const by = await suspendedBy(ctx, cluster, before);
   if (by === undefined) delete annotations[SUSPENDED_BY_ANNOTATION];
   else annotations[SUSPENDED_BY_ANNOTATION] = by;

@@ -12,6 +12,7 @@ import {
   type ClusterSpec,
   isBuiltIn,
   KEEP_SNAPSHOTS_ANNOTATION,
+  LOST_REPLICAS_ANNOTATION,
   OWNER_ANNOTATION,
   SUSPENDED_BY_ANNOTATION,
   TENANCY_GROUP,
@@ -78,6 +79,8 @@ export function privilegedChange(
     return `lifting the suspension by ${JSON.stringify(earlier[SUSPENDED_BY_ANNOTATION])}`;
   if (earlier[KEEP_SNAPSHOTS_ANNOTATION] === 'false' && metadata.annotations?.[KEEP_SNAPSHOTS_ANNOTATION] !== 'false')
     return `changing the annotation ${KEEP_SNAPSHOTS_ANNOTATION}`;
+  if (metadata.annotations?.[LOST_REPLICAS_ANNOTATION] !== earlier[LOST_REPLICAS_ANNOTATION])
+    return 'declaring replicas lost';
   const allowed = new Set(before.egress?.allow);
   if (spec.egress?.allow?.some((destination) => !allowed.has(destination))) return 'adding to spec.egress';
   if (isBuiltIn(metadata.name) && before.egress?.allow !== undefined && spec.egress?.allow === undefined)

@@ -3,7 +3,7 @@
 import { deepEqual, type JsonObject } from '../../api/object.ts';
 import { bootstrap } from '../../bootstrap/index.ts';
 import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION, OWNER_LABEL } from '../../tenants/cluster-resource.ts';
-import type { StoredSettings } from '../../tenants/settings.ts';
+import { type StoredSettings, withState } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { publishAuthentication } from '../authentication-config-map.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
@@ -38,7 +38,7 @@ export async function provision(deployment: Deployment, cluster: ClusterObject):
   const tenant = published ?? deployment.open(initialRef(cluster));
   const managed = { deployment, cluster, tenant };
   if (published === undefined) {
-    await tenant.updateSettings((current) => ({ ...current, ...specified(cluster), state: 'provisioning' }));
+    await tenant.updateSettings((current) => withState({ ...current, ...specified(cluster) }, 'provisioning'));
     await deployment.publish(tenant.ref);
   } else if (!cluster.spec.suspended) await applySettings(managed);
   const conditions = await applySuspension(managed);
@@ -50,6 +50,6 @@ export async function provision(deployment: Deployment, cluster: ClusterObject):
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {
     withLoopResults: true,
   });
-  await tenant.updateSettings(({ state: _, ...rest }) => rest);
+  await tenant.updateSettings((current) => withState(current, undefined));
   return { ...managed, conditions };
 }

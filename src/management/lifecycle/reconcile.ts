@@ -1,12 +1,14 @@
 /** The Cluster controller. A run works only from what is stored, so it can be interrupted and repeated at any point. */
+import { StorageLostError } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { CLUSTERS_PATH, type ClusterObject, type ClusterStatus, isReady } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { type ManagedCluster, PermanentError, type ReconcileStep } from '../operations.ts';
 import { steps as featureSteps } from '../steps.ts';
 import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
 import { applySettings, provision } from './provision.ts';
 import { type Condition, expiryOf, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
+import { lossConditions, storageStep } from './storage-loss.ts';
 import { suspensionStep } from './suspension.ts';
 import { tearDown } from './teardown.ts';
 
@@ -83,7 +85,7 @@ async function runSteps(managed: ManagedCluster, steps: Steps): Promise<RunResul
   const first = cluster.spec.suspended
     ? { suspension: suspensionStep, settings: settingsStep }
     : { settings: settingsStep, suspension: suspensionStep };
-  for (const [name, step] of Object.entries({ ...first, ...steps })) {
+  for (const [name, step] of Object.entries({ storage: storageStep, ...first, ...steps })) {
     try {
       const result = await step(managed);
       const { conditions: own = [], ...fields } = result.status ?? {};
@@ -94,6 +96,9 @@ async function runSteps(managed: ManagedCluster, steps: Steps): Promise<RunResul
       dueAt = Math.min(dueAt, result.dueAt ?? soon);
     } catch (error) {
       errors.push(`${name}: ${messageOf(error)}`);
+      conditions.push(...lossConditions(error));
+      // Every further step would wait for the same quorum.
+      if (error instanceof StorageLostError) break;
     }
   }
   const failed = errors.length > 0;
@@ -110,7 +115,11 @@ async function reportFailure(deployment: Deployment, { metadata }: ClusterObject
     const message = messageOf(error);
     const provisioning = !isReady(current) && metadata.deletionTimestamp === undefined;
     const ready = provisioning ? [unmet(READY, 'ProvisioningFailed', message)] : [];
-    await updateStatus(deployment, { ...current, metadata }, {}, [...ready, unmet(RECONCILED, 'Failed', message)]);
+    await updateStatus(deployment, { ...current, metadata }, {}, [
+      ...ready,
+      unmet(RECONCILED, 'Failed', message),
+      ...lossConditions(error),
+    ]);
   }
-  return { dueAt: Infinity, failed: true };
+  return { dueAt: Infinity, failed: !(error instanceof PermanentError) };
 }

@@ -9,6 +9,7 @@ import {
   type ClusterStatus,
   isBuiltIn,
 } from '../../tenants/cluster-resource.ts';
+import { conditionOf, STORAGE_LOST } from '../../tenants/conditions.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
 
@@ -128,6 +129,9 @@ export async function reportSize(
   sizeBytes: number,
 ): Promise<boolean> {
   const cluster = await liveCluster(deployment, ref);
-  if (cluster !== undefined) await updateStatus(deployment, cluster, { sizeBytes });
-  return cluster !== undefined;
+  if (cluster === undefined) return false;
+  await updateStatus(deployment, cluster, { sizeBytes });
+  // Only a leader reports, so the storage is back.
+  if (conditionOf(cluster, STORAGE_LOST)?.status === 'True') await deployment.requestReconcile(ref.name);
+  return true;
 }

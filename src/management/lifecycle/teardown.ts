@@ -2,6 +2,7 @@ import { UnavailableError } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { CLUSTER_FINALIZER, CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';
 import { forgetRestore } from '../snapshots/marker.ts';
 import { closeAccount } from '../usage/accounts.ts';
 import { callSystem, initialRef, publishedTenant, readCluster } from './objects.ts';
@@ -21,7 +22,9 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
     });
   const ref = tenant?.ref ?? initialRef(cluster);
   await closeAccount(deployment, cluster, ref);
-  await deployment.purge(ref);
+  await deployment.purge(ref, await lostForDeletion(deployment, cluster, ref)).catch((error: unknown) => {
+    throw withRemedy(error, cluster);
+  });
   await forgetRestore(deployment, ref);
   await deployment.unpublish(ref);
   await (await import('../snapshots/leftovers.ts')).retireSnapshots(deployment, cluster);

@@ -9,7 +9,14 @@ import { normalizeLines } from '../../config/text.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
 import { LOCATIONS_WITHIN } from '../../protocol/placement.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { type ClusterObject, type ClusterSpec, isBuiltIn, isReady } from '../../tenants/cluster-resource.ts';
+import {
+  type ClusterObject,
+  type ClusterSpec,
+  isBuiltIn,
+  isReady,
+  isReplicaId,
+  LOST_REPLICAS_ANNOTATION,
+} from '../../tenants/cluster-resource.ts';
 import { restrictionErrors } from '../../tenants/limits.ts';
 import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
 import { tenantSettingsError } from '../../tenants/settings.ts';
@@ -27,6 +34,13 @@ export const differs = (a: unknown, b: unknown): boolean => !deepEqual(a as Json
 export function nameErrors(name: string): StatusCause[] {
   const errors = isBuiltIn(name) ? ['this name is reserved for a built-in cluster'] : dnsLabelErrors(name);
   return errors.map((error) => causes.invalid('metadata.name', name, error));
+}
+
+export function lostReplicaErrors({ metadata }: ClusterObject): StatusCause[] {
+  const ids = metadata.annotations?.[LOST_REPLICAS_ANNOTATION];
+  if (!ids || ids.split(',').every(isReplicaId)) return [];
+  const field = `metadata.annotations[${LOST_REPLICAS_ANNOTATION}]`;
+  return [causes.invalid(field, ids, 'must be replica ids separated by commas, such as "3,5"')];
 }
 
 export function specErrors(cluster: ClusterObject, old: ClusterObject | undefined): StatusCause[] {

@@ -8,14 +8,18 @@ import { routeOf } from '../../keyspace/tenant-routes.ts';
 import { firstLayout } from '../../protocol/layout.ts';
 import type { Members } from '../../protocol/members.ts';
 import { isManagedTenant, type Placement } from '../../protocol/placement.ts';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
+import { withRemedy } from './lost-replicas.ts';
+import { isSameMembers } from './members.ts';
 
 /** How long one run works on a move. */
 const WORK_MS = 2_000;
+/** A move never founds a group. */
+const EXISTING = { create: false, existed: async () => true };
 
 export async function reconcilePlacement(managed: ManagedCluster): Promise<StepResult> {
-  return isReconciled(managed.cluster) ? {} : replaceReplicas(managed, 0);
+  return isReconciled(managed.cluster) && !isRepaired(managed) ? {} : replaceReplicas(managed, 0);
 }
 
 /**
@@ -33,9 +37,19 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   const layout = (await new LayoutStore(tenant.keyspace()).update((stored) => stored ?? initial)) ?? first;
   if (layout.moving || !isSamePlacement(layout.placement, placement) || upToId > (layout.replaceThrough ?? 0))
     return move(managed, placement, upToId);
-  const { members } = (await tenant.settings())?.moved ?? ref;
-  return { status: { placement, members } };
+  const moved = (await tenant.settings())?.moved;
+  const { members } = moved ?? ref;
+  if (isSameMembers(members, cluster.status?.members ?? members) && !isRepaired(managed))
+    return { status: { placement, members } };
+  const current = await (await shardsOf(managed)).main.show();
+  // The first placement of `default` and `system` may be none, which `moved` cannot say.
+  if (moved !== undefined || isManagedTenant(ref.uid)) await publish(managed, placement, current);
+  return { status: { placement, members: current.voters } };
 }
+
+/** A repair reports the new members in the status, ahead of the directory. */
+const isRepaired = ({ cluster, tenant: { ref } }: ManagedCluster): boolean =>
+  isManagedTenant(ref.uid) && !isSameMembers(ref.members, cluster.status?.members ?? ref.members);
 
 /** A run that a TTL or a schedule causes must not wake the cluster. */
 function isReconciled({ metadata, status }: ClusterObject): boolean {
@@ -45,7 +59,14 @@ function isReconciled({ metadata, status }: ClusterObject): boolean {
 
 async function shardsOf({ deployment, tenant }: ManagedCluster): Promise<{ main: ShardMove; others: ShardMove[] }> {
   const { members: replicas, placement } = tenant.ref;
-  const sharded = { ...(await tenant.config()).tenant, replicas, placement, memory: new TenantMemory() };
+  const sharded = {
+    ...(await tenant.config()).tenant,
+    replicas,
+    placement,
+    name: tenant.ref.name,
+    memory: new TenantMemory(),
+    ...EXISTING,
+  };
   const open = (name: string) => new ShardMove(routeOf(deployment.env, sharded, name)!, WORKER);
   return { main: open(MAIN), others: sharded.shards.map(({ name }) => open(name)) };
 }
@@ -55,17 +76,21 @@ async function move(managed: ManagedCluster, placement: Placement, upToId: numbe
   const deadline = WORKER.now() + WORK_MS;
   const first = managed.tenant.ref.placement;
   const { main, others } = await shardsOf(managed);
+  const finish = (shard: ShardMove, members: Members): Promise<void> =>
+    shard.finish(members, lostReplicas(managed.cluster)).catch((error: unknown) => {
+      throw withRemedy(error, managed.cluster);
+    });
   await main.begin(first, placement, upToId);
   for (const shard of others) {
     await shard.begin(first, placement);
     const { members, pending } = await shard.advance(deadline);
     if (pending !== undefined) return { pending };
-    await shard.finish(members);
+    await finish(shard, members);
   }
   const { members, pending } = await main.advance(deadline);
   if (pending !== undefined) return { pending, status: { members: members.voters } };
   await publish(managed, placement, members);
-  await main.finish(members);
+  await finish(main, members);
   return { status: { placement, members: members.voters } };
 }
 

@@ -1,0 +1,65 @@
+/** `gunwale replicas abandon`: declares a replica lost, so that moves and deletions stop waiting for it. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { readRecord } from '../local/data-folder.ts';
+import { planProcesses } from '../local/layout.ts';
+import { objectFile, REPLICA_NAMESPACE_KEY } from '../local/object-files.ts';
+import { UsageError } from '../local/usage.ts';
+import { replicaName } from '../protocol/address.ts';
+import type { Members } from '../protocol/members.ts';
+import { firstMembers, type Placement, tenantUidOf } from '../protocol/placement.ts';
+import { type ClusterObject, LOST_REPLICAS_ANNOTATION, lostReplicas } from '../tenants/cluster-resource.ts';
+import { type Client, hasStatus } from './client.ts';
+import { clusterPath } from './management.ts';
+
+const ATTEMPTS = 5;
+
+export interface Abandonment {
+  name: string;
+  shard: string;
+  id: number;
+  /** Rejects if the cluster has no quorum. */
+  members(): Promise<Members>;
+  localData: string | undefined;
+}
+
+/** Returns the text for the operator. */
+export async function abandon(system: Client, wanted: Abandonment): Promise<string> {
+  const { name, id, localData } = wanted;
+  const { metadata } = await system.json<ClusterObject>('GET', clusterPath(name));
+  const members = metadata.deletionTimestamp ? undefined : await wanted.members().catch(() => undefined);
+  if (members !== undefined && id > members.highestId)
+    throw new UsageError(`Cluster ${name} never had a replica ${id}.`);
+  if (members?.voters.includes(id))
+    throw new UsageError(
+      `Replica ${id} is a voter of cluster ${name}. First run "gunwale replicas replace ${id} --cluster ${name}".`,
+    );
+  const cluster = await annotate(system, name, id);
+  const file = localData && fileOf(localData, cluster, wanted);
+  const remains = file
+    ? `Its data may remain in ${file}, which you can delete.`
+    : 'Its data may remain in its storage.';
+  return `Moves and the deletion of cluster ${name} no longer wait for replica ${id}. ${remains}\n`;
+}
+
+async function annotate(system: Client, name: string, id: number): Promise<ClusterObject> {
+  for (let attempt = 1; ; attempt++) {
+    const cluster = await system.json<ClusterObject>('GET', clusterPath(name));
+    const annotations = { [LOST_REPLICAS_ANNOTATION]: [...new Set([...lostReplicas(cluster), id])].join() };
+    const metadata = { resourceVersion: cluster.metadata.resourceVersion, annotations };
+    try {
+      return await system.json<ClusterObject>('PATCH', clusterPath(name), { metadata });
+    } catch (error) {
+      if (!hasStatus(error, 409) || attempt === ATTEMPTS) throw error;
+    }
+  }
+}
+
+function fileOf(data: string, { metadata, spec }: ClusterObject, { name, shard, id }: Abandonment): string | undefined {
+  const { tenant, replicas, processes } = readRecord(join(data, 'cluster.json'));
+  const builtIn = name === 'default' ? tenant.uid : name === 'system' ? name : undefined;
+  const object = replicaName(builtIn ?? tenantUidOf(metadata.uid!, spec.jurisdiction), shard, id);
+  return planProcesses(data, firstMembers({ replicas } as Placement), processes)
+    .map(({ disk }) => objectFile(disk, REPLICA_NAMESPACE_KEY, object))
+    .find((file) => existsSync(file));
+}

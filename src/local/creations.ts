@@ -1,0 +1,63 @@
+/** The record in `cluster.json` of the shards of `default` and `system` that have been created. */
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { MAIN } from '../keyspace/shards.ts';
+import { replicaName } from '../protocol/address.ts';
+import type { CreationRequest } from '../protocol/creation.ts';
+import { type ClusterRecord, noteMembers, readRecord, updateRecord } from './data-folder.ts';
+import { KUBECONFIG } from './kubeconfig.ts';
+import type { ProcessPlan } from './layout.ts';
+import { LOOPS_NAMESPACE_KEY, objectFile, REPLICA_NAMESPACE_KEY } from './object-files.ts';
+
+const SYSTEM = `system/${MAIN}`;
+
+const recordOf = (data: string): ClusterRecord => readRecord(join(data, 'cluster.json'));
+
+/**
+ * Returns what is on record, as `CLUSTER/SHARD`. Earlier releases kept no record, and drop it when they write the file, so
+ * then it follows from what a start leaves behind. Call it before the kubeconfig is written.
+ */
+export function createdShards(data: string, plans: ProcessPlan[]): string[] {
+  const record = recordOf(data);
+  if (record.created !== undefined) return record.created;
+  const isStored = (namespace: string, name: string): boolean =>
+    plans.some(({ disk }) => existsSync(objectFile(disk, namespace, name)));
+  const { uid } = record.tenant;
+  const created: string[] = [];
+  const hasServed = isStored(LOOPS_NAMESPACE_KEY, uid) || existsSync(join(data, KUBECONFIG));
+  if (hasServed) created.push(...[MAIN, ...record.shards.map(({ name }) => name)].map((name) => `default/${name}`));
+  // `system` is created on first use. If the other files are gone too, nothing tells that it never was.
+  const isWiped = plans.every(({ owns }) =>
+    owns.every((id) => !isStored(REPLICA_NAMESPACE_KEY, replicaName(uid, MAIN, id))),
+  );
+  if (isStored(LOOPS_NAMESPACE_KEY, 'system') || (hasServed && isWiped)) created.push(SYSTEM);
+  updateRecord(data, { created });
+  return created;
+}
+
+/** Returns whether the shard is on record afterwards. */
+export function applyCreation(data: string, { tenant, shard, record, members }: CreationRequest): boolean {
+  const { created = [], tenant: own } = recordOf(data);
+  if (tenant !== own.uid && tenant !== 'system') throw new Error(`${tenant} is not a built-in cluster`);
+  const entry = `${tenant === own.uid ? 'default' : 'system'}/${shard}`;
+  if (!record) return created.includes(entry);
+  if (!created.includes(entry)) updateRecord(data, { created: [...created, entry] });
+  if (members !== undefined && entry === SYSTEM) updateRecord(data, { systemMembers: [...members] });
+  else if (members !== undefined) noteMembers(data, shard, [...members]);
+  return true;
+}
+
+/** Serves the `CREATIONS` binding on a Unix socket. */
+export async function openCreations(data: string, socket: string): Promise<{ close(): void }> {
+  const server = createServer((request, response) => {
+    response.setHeader('Connection', 'close');
+    json(request)
+      .then((body) => response.end(String(applyCreation(data, body as CreationRequest))))
+      .catch((error: unknown) => response.writeHead(500).end(String(error)));
+  });
+  await once(server.listen(socket), 'listening');
+  return { close: () => server.close().closeAllConnections() };
+}
