@@ -2,26 +2,27 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 
-/** The released version, whose data and wire formats the current code must accept. */
-export const RELEASE = '4803aff7439e3d17ed793ff6f7593e125bdd11c5';
+/** The released versions, whose data and wire formats the current code must accept. */
+export const FIRST_RELEASE = '4803aff7439e3d17ed793ff6f7593e125bdd11c5';
+export const LAST_RELEASE = 'f110e012b771208ff53de5fee563940164e7efdc';
 
 const CHECKOUT = join(import.meta.dirname, '../..');
 /** Packages that the release opens by path. Its imports resolve upward to the checkout's node_modules. */
 const LINKED_PACKAGES = ['@kubernetes', 'kubernetes-types', 'node', 'wrangler'];
 
 /**
- * Unpacks the release from git, once, and returns its project folder. It uses the checkout's installed packages but has
+ * Unpacks a release from git, once, and returns its project folder. It uses the checkout's installed packages but has
  * its own build outputs. Throws when the checkout lacks the commit.
  */
-export function releaseFolder(checkout: string = CHECKOUT): string {
+export function releaseFolder(release: string = FIRST_RELEASE, checkout: string = CHECKOUT): string {
   const cache = join(checkout, 'node_modules/.cache/gunwale-releases');
-  const folder = join(cache, RELEASE.slice(0, 7));
+  const folder = join(cache, release.slice(0, 7));
   if (existsSync(folder)) return folder;
-  requireCommit(checkout);
+  requireCommit(release, checkout);
   mkdirSync(cache, { recursive: true });
   const staging = mkdtempSync(`${folder}-`);
   try {
-    unpack(checkout, staging);
+    unpack(release, checkout, staging);
     renameSync(staging, folder);
   } catch (error) {
     rmSync(staging, { recursive: true, force: true });
@@ -31,16 +32,16 @@ export function releaseFolder(checkout: string = CHECKOUT): string {
   return folder;
 }
 
-function requireCommit(checkout: string): void {
-  if (spawnSync('git', ['cat-file', '-e', `${RELEASE}^{commit}`], { cwd: checkout }).status === 0) return;
+function requireCommit(release: string, checkout: string): void {
+  if (spawnSync('git', ['cat-file', '-e', `${release}^{commit}`], { cwd: checkout }).status === 0) return;
   throw new Error(
-    `This test needs release commit ${RELEASE.slice(0, 7)}, which git cannot find in ${checkout}. ` +
+    `This test needs release commit ${release.slice(0, 7)}, which git cannot find in ${checkout}. ` +
       'Use a full clone, or run `git fetch --unshallow` in a shallow one.',
   );
 }
 
-function unpack(checkout: string, folder: string): void {
-  const archive = execFileSync('git', ['archive', RELEASE, '.', ':!test'], { cwd: checkout, maxBuffer: Infinity });
+function unpack(release: string, checkout: string, folder: string): void {
+  const archive = execFileSync('git', ['archive', release, '.', ':!test'], { cwd: checkout, maxBuffer: Infinity });
   execFileSync('tar', ['-xmf', '-'], { cwd: folder, input: archive });
   const modules = join(folder, 'node_modules');
   mkdirSync(modules);

@@ -1,5 +1,4 @@
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -7,69 +6,14 @@ import { parse, stringify } from 'yaml';
 import { kubectlIn } from '../cli/checkout.ts';
 import { gunwale, outputOf } from '../cli/run.ts';
 import { Api, type Tree, until } from '../e2e/api.ts';
-import { configMap, definition, gizmo, gizmosOf } from '../e2e/user-reports.ts';
+import { gizmosOf } from '../e2e/user-reports.ts';
 import { findDataFolders } from '../support/data-folders.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { releaseFolder } from '../support/release.ts';
+import { FIRST_RELEASE, releaseFolder } from '../support/release.ts';
 import { temporaryFolder } from '../support/temporary.ts';
+import { COLLECTIONS, CORE, crash, create, dump, populate } from './support.ts';
 
-const CORE = '/api/v1/namespaces/kept';
-const RBAC = '/apis/rbac.authorization.k8s.io/v1/namespaces/kept';
-const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kept/leases';
-/** One collection of each shard, when there are two. */
-const COLLECTIONS = [`${CORE}/configmaps`, LEASES];
-
-async function create(api: Api, path: string, object: Tree): Promise<Tree> {
-  const { code, json, text } = await api.post(path, object);
-  expect(code, text).toBe(201);
-  return json;
-}
-
-/** Writes objects of many kinds, and returns a token that may list ConfigMaps. */
-async function populate(api: Api): Promise<string> {
-  const metadata = { name: 'reader' };
-  await api.namespace('kept');
-  await api.define(definition('Gizmo', { size: { type: 'integer' } }));
-  await create(api, gizmosOf('kept'), gizmo('custom'));
-  await create(api, `${CORE}/configmaps`, configMap('large', { text: 'ü✓'.repeat(150_000) }));
-  await create(api, `${CORE}/configmaps`, configMap('deleted'));
-  expect((await api.delete(`${CORE}/configmaps/deleted`)).code).toBe(200);
-  await create(api, `${CORE}/secrets`, { metadata, data: { binary: 'AP8A/w==' } });
-  await create(api, `${CORE}/services`, { metadata, spec: { clusterIP: '10.0.0.77', ports: [{ port: 80 }] } });
-  await create(api, `${CORE}/events`, { metadata, involvedObject: { namespace: 'kept' } });
-  await create(api, `${CORE}/serviceaccounts`, { metadata });
-  const rules = [{ apiGroups: [''], resources: ['configmaps'], verbs: ['list'] }];
-  await create(api, `${RBAC}/roles`, { metadata, rules });
-  const subjects = [{ kind: 'ServiceAccount', name: 'reader', namespace: 'kept' }];
-  await create(api, `${RBAC}/rolebindings`, { metadata, subjects, roleRef: { kind: 'Role', name: 'reader' } });
-  return (await create(api, `${CORE}/serviceaccounts/reader/token`, { spec: {} })).status.token;
-}
-
-/** Every stored object of every resource that discovery lists, by resource path and uid. */
-async function dump(api: Api): Promise<Record<string, Tree>> {
-  const groups: Tree[] = (await api.get('/apis')).json.groups;
-  const objects: Record<string, Tree> = {};
-  for (const base of ['/api/v1', ...groups.map((group) => `/apis/${group.preferredVersion.groupVersion}`)]) {
-    for (const { name, verbs } of (await api.get(base)).json.resources) {
-      if (!verbs.includes('watch')) continue;
-      for (const item of (await api.get(`${base}/${name}`)).json.items) {
-        objects[`${base}/${name} ${item.metadata.uid}`] = item;
-      }
-    }
-  }
-  return objects;
-}
-
-async function crash(cluster: StartedCluster): Promise<void> {
-  const exited = once(cluster.child, 'exit');
-  const { launcher, processes } = cluster.run();
-  // Stopped first, so that it cannot restart a runtime process.
-  process.kill(launcher, 'SIGSTOP');
-  for (const pid of [...Object.values(processes), launcher]) process.kill(pid, 'SIGKILL');
-  await exited;
-}
-
-describe.each(['1', '2'])('a data folder of the release with %s shard(s), after SIGKILL', (shards) => {
+describe.each(['1', '2'])('a data folder of the first release with %s shard(s), after SIGKILL', (shards) => {
   let cluster: StartedCluster;
   let api: Api;
   let kubeconfig: string;
@@ -171,5 +115,5 @@ describe.each(['1', '2'])('a data folder of the release with %s shard(s), after 
 test('a clone without the release commit gets an error that says what to do', () => {
   const cwd = temporaryFolder();
   execFileSync('git', ['init', '--quiet'], { cwd });
-  expect(() => releaseFolder(cwd)).toThrow('git fetch --unshallow');
+  expect(() => releaseFolder(FIRST_RELEASE, cwd)).toThrow('git fetch --unshallow');
 });

@@ -1,0 +1,199 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
+import { type Api, type Tree, until } from '../e2e/api.ts';
+import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import {
+  ClusterApi,
+  COLLECTIONS,
+  CORE,
+  command,
+  crash,
+  create,
+  dump,
+  populate,
+  replaceReplica,
+  votersOf,
+} from './support.ts';
+
+/** Without control loops nothing changes an object between two dumps. */
+const QUIET = ['--control-loops', 'none'];
+const SECRET = 'cGxhaW50ZXh0LW9mLWEtc2VjcmV0';
+const POPULATED = ['default', 'shop'];
+const REPLACED = [
+  ['system', 'main'],
+  ['default', 'main'],
+  ['default', 'volatile'],
+  ['shop', 'main'],
+] as const;
+
+let server: StartedCluster;
+const before: Record<string, Record<string, Tree>> = {};
+const tokens: Record<string, string> = {};
+/** Acknowledged just before the crash, when the Raft log may hold the only copy. */
+const lastWrites: { name: string; path: string; objects: Tree[] }[] = POPULATED.flatMap((name) =>
+  COLLECTIONS.map((path) => ({ name, path, objects: [] })),
+);
+let clusters: Tree[];
+
+const fileOf = (name: string): string => join(server.folder, `${name}.kubeconfig`);
+const apiOf = (name: string): Api => new ClusterApi(fileOf(name));
+
+/** The operator's token, which the replica routes of every cluster accept. */
+function operatorOf(name: string): Api {
+  const file = fileOf(`operator-${name}`);
+  writeFileSync(file, readFileSync(fileOf('system'), 'utf8').replace('/clusters/system', `/clusters/${name}`));
+  return new ClusterApi(file);
+}
+
+async function listClusters(): Promise<Tree[]> {
+  const { items } = (await apiOf('system').get(CLUSTERS_PATH)).json;
+  return items.map(({ metadata, spec }: Tree) => ({ name: metadata.name, uid: metadata.uid, spec }));
+}
+
+const withoutLastWrites = (objects: Record<string, Tree>): Record<string, Tree> =>
+  Object.fromEntries(Object.entries(objects).filter(([, object]) => !object.metadata.labels?.last));
+
+async function restart(root?: string): Promise<void> {
+  const { port } = server.run();
+  await crash(server);
+  server = await startLocalCluster([...QUIET, '--port', String(port)], server.folder, root);
+}
+
+beforeAll(async () => {
+  const release = releaseFolder(LAST_RELEASE);
+  server = await startLocalCluster([...QUIET, '--shards', '2'], undefined, release);
+  const released = (...args: string[]): Promise<string> => command(server, args, release);
+  await released('cluster', 'create', 'shop', ...QUIET);
+  writeFileSync(fileOf('shop'), await released('cluster', 'kubeconfig', 'shop'));
+  writeFileSync(fileOf('default'), readFileSync(server.run().kubeconfig));
+  writeFileSync(fileOf('system'), readFileSync(join(server.folder, 'data/operator.kubeconfig')));
+  for (const name of POPULATED) {
+    tokens[name] = await populate(apiOf(name));
+    await create(apiOf(name), `${CORE}/secrets`, { metadata: { name: 'hidden' }, data: { secret: SECRET } });
+  }
+  await released('cluster', 'encrypt', 'shop', '--rotate-key');
+  for (const name of POPULATED) before[name] = await dump(apiOf(name));
+
+  writeFileSync(join(server.folder, 'passphrase'), 'correct horse battery staple');
+  await released('snapshot', 'save', 'default', 'plain.snapshot');
+  await released('snapshot', 'save', 'shop', 'encrypted.snapshot', '--key-file=passphrase');
+  await released('cluster', 'update', 'shop', '--snapshot-interval=1s');
+  const scheduled = async (): Promise<Tree[]> =>
+    (await apiOf('system').get(`${CLUSTERS_PATH}/shop/snapshots`)).json.items;
+  await until(async () => (await scheduled()).length > 0, 'a scheduled snapshot');
+  await released('cluster', 'update', 'shop', '--snapshot-interval=24h');
+  clusters = await listClusters();
+
+  const replaceFirst = async ([name, shard]: readonly [string, string]): Promise<void> => {
+    const api = name === 'default' ? apiOf(name) : operatorOf(name);
+    for (const id of [1, 2, 3]) await replaceReplica(api, shard, id);
+  };
+  await Promise.all(REPLACED.filter(([name]) => name !== 'system').map(replaceFirst));
+  await replaceFirst(['system', 'main']);
+  for (const { name, path, objects } of lastWrites) {
+    const api = apiOf(name);
+    for (let i = 0; i < 10; i++)
+      objects.push(await create(api, path, { metadata: { name: `last-${i}`, labels: { last: 'yes' } } }));
+  }
+  await restart();
+});
+
+afterAll(async () => {
+  await server?.stop();
+  server?.remove();
+});
+
+describe('a data folder in which the last release replaced all first replicas, after SIGKILL', () => {
+  test.each(POPULATED)('has every object of %s unchanged, read with the old kubeconfig', async (name) => {
+    expect(Object.keys(before[name]!).length).toBeGreaterThan(150);
+    expect(withoutLastWrites(await dump(apiOf(name)))).toEqual(before[name]);
+  });
+
+  test('has its Cluster objects, read with the old operator token', async () => {
+    expect(clusters.map(({ name }) => name)).toEqual(['default', 'shop', 'system']);
+    expect(await listClusters()).toEqual(clusters);
+  });
+
+  test.each(REPLACED)('serves %s/%s from the replacements', async (name, shard) => {
+    const voters = await votersOf(name === 'default' ? apiOf(name) : operatorOf(name), shard);
+    expect(voters).toEqual([4, 5, 6]);
+  });
+
+  test.each(lastWrites)(
+    'has the last writes to $path of $name, and resumes a watch',
+    async ({ name, path, objects }) => {
+      const api = apiOf(name);
+      const watch = await api.watch(`${path}?resourceVersion=${objects[0].metadata.resourceVersion}`);
+      const added = await create(api, path, { metadata: { name: 'new', labels: { last: 'yes' } } });
+      const events = await watch.count(objects.length);
+      watch.cut();
+      expect(events.map(({ object }) => object)).toEqual([...objects.slice(1), added]);
+    },
+  );
+
+  test('accepts an old service account token with its old permissions', async () => {
+    const headers = { Authorization: `Bearer ${tokens.shop}` };
+    expect((await apiOf('shop').get(`${CORE}/configmaps`, { headers })).code).toBe(200);
+    expect((await apiOf('shop').get(`${CORE}/secrets`, { headers })).code).toBe(403);
+  });
+
+  test('keeps Secrets encrypted', () => {
+    const files = readdirSync(join(server.folder, 'data/api'), { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map((entry) => readFileSync(join(entry.parentPath, entry.name)));
+    expect(files.some((bytes) => bytes.includes('/registry/secrets/kept/hidden'))).toBe(true);
+    expect(files.some((bytes) => bytes.includes(SECRET) || bytes.includes(atob(SECRET)))).toBe(false);
+  });
+
+  test('opens in the release again', async () => {
+    const path = `${CORE}/secrets`;
+    const object = { metadata: { name: 'later', labels: { last: 'yes' } }, data: { secret: SECRET } };
+    const written = await Promise.all(POPULATED.map((name) => create(apiOf(name), path, object)));
+    await restart(releaseFolder(LAST_RELEASE));
+    try {
+      for (const [i, name] of POPULATED.entries())
+        expect((await apiOf(name).get(`${path}/later`)).json).toEqual(written[i]);
+      expect(await listClusters()).toEqual(clusters);
+    } finally {
+      await restart();
+    }
+  });
+});
+
+describe('snapshots of the last release', () => {
+  /** A restore gives each object a new version, and a few describe the cluster that holds them. */
+  async function expectRestored(name: string, source: string): Promise<void> {
+    const isOwn = ({ metadata }: Tree): boolean =>
+      metadata.labels?.['apiserver.kubernetes.io/identity'] !== undefined ||
+      ['kubernetes', 'kube-root-ca.crt', 'extension-apiserver-authentication'].includes(metadata.name);
+    const comparable = (objects: Record<string, Tree>): Record<string, Tree> =>
+      Object.fromEntries(
+        Object.entries(objects)
+          .filter(([, object]) => !isOwn(object))
+          .map(([key, object]) => [key, { ...object, metadata: { ...object.metadata, resourceVersion: '' } }]),
+      );
+    expect(comparable(await dump(apiOf(name)))).toEqual(comparable(before[source]!));
+  }
+
+  test('a plain file replaces the objects of both shards', async () => {
+    await command(server, ['snapshot', 'restore', 'default', 'plain.snapshot']);
+    await expectRestored('default', 'default');
+  });
+
+  test('an encrypted file makes a new cluster', async () => {
+    const flags = ['--from-snapshot=encrypted.snapshot', '--key-file=passphrase', ...QUIET];
+    await command(server, ['cluster', 'create', 'copy', ...flags]);
+    writeFileSync(fileOf('copy'), await command(server, ['cluster', 'kubeconfig', 'copy']));
+    await expectRestored('copy', 'shop');
+  });
+
+  test('a scheduled one restores', async () => {
+    const { items } = (await apiOf('system').get(`${CLUSTERS_PATH}/shop/snapshots`)).json;
+    const [oldest] = items.toSorted((a: Tree, b: Tree) => a.time.localeCompare(b.time));
+    await command(server, ['snapshot', 'restore', 'shop', '--scheduled', oldest.name]);
+    await expectRestored('shop', 'shop');
+  });
+});
