@@ -129,14 +129,14 @@ export class Platform {
   }
 
   /**
-   * Moves a party to another version. An object restarts; a Worker isolate finishes its requests on the old code.
+   * Moves a party to another version. An object restarts, if it exists; a Worker isolate finishes its requests on the old code.
    * https://developers.cloudflare.com/durable-objects/deployments/durable-objects-code-updates/
    */
   async switchVersion(party: string, version: string): Promise<void> {
     if (!this.#deployment?.versions[version]) throw new Error(`The rig was not started with version ${version}.`);
     this.#settings.assigned[party] = version;
     await this.configure({});
-    if (!this.#workers.some(({ name }) => name === party)) await this.restart(party);
+    if (this.objects().some(({ name }) => name === party)) await this.restart(party);
   }
 
   /** Every object that was ever called, in order of creation. */

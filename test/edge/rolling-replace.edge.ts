@@ -1,0 +1,78 @@
+// A group that mixes the last release, whose replicas send no group tag and store no group, with the current code.
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import { buildBundle } from './bundle.ts';
+import { type Rig, startRig } from './rig.ts';
+import { expectNothingLost, lead, storedNames, watchLoad } from './rolling-support.ts';
+import { createCluster } from './tenant-support.ts';
+import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
+
+type Version = 'released' | 'current';
+
+const ISOLATE: Record<Version, number> = { released: 0, current: 1 };
+let rig: Rig;
+
+beforeAll(async () => {
+  const versions = { released: await buildBundle(releaseFolder(LAST_RELEASE)), current: await buildBundle() };
+  // In one region, so that leadership stays where the test puts it.
+  rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
+  await rig.switchVersion(`worker-${ISOLATE.current}`, 'current');
+});
+afterAll(() => rig?.stop());
+
+async function versionOf(id: number): Promise<Version> {
+  return decodeAnswer(await rig.callReplica(id, 'peekstanding')).status === 'malformed' ? 'released' : 'current';
+}
+
+it('loses no write and no watch event while replicas are upgraded, replaced and rolled back', async () => {
+  const watches = await watchLoad(rig);
+  await using load = new WriteLoad(rig, 'rolling');
+  const run = async (id: number, version: Version): Promise<void> => {
+    await rig.switchVersion(`default/main/${id}`, version);
+    await load.progress(5);
+    expect(await versionOf(id)).toBe(version);
+  };
+  const leadWith = async (...ids: number[]): Promise<void> => {
+    for (const id of ids) {
+      await lead(rig, id);
+      await load.progress(5);
+    }
+  };
+  const replace = async (old: number, id: number, versions: { worker: Version; successor: Version }): Promise<void> => {
+    await rig.switchVersion(`default/main/${id}`, versions.successor);
+    const options = { body: { replace: old }, isolate: ISOLATE[versions.worker] };
+    await expect.poll(() => rig.json('/gunwale/shards/main/replicas', options)).toMatchObject({ done: true, id });
+    expect(await versionOf(id)).toBe(versions.successor);
+    await leadWith(id);
+  };
+
+  await load.progress(10);
+  await run(1, 'current');
+  await leadWith(2, 1);
+  await replace(2, 5, { worker: 'current', successor: 'released' });
+  await replace(3, 6, { worker: 'released', successor: 'current' });
+  await run(5, 'current');
+  await leadWith(5, 1);
+  // This one stores its group, which the release must be able to ignore.
+  await replace(1, 7, { worker: 'current', successor: 'current' });
+  for (const id of [7, 5, 6]) {
+    await run(id, 'released');
+    await leadWith(6, id);
+  }
+  await run(7, 'current');
+  await leadWith(7);
+  await expectNothingLost(rig, load, watches, [5, 6, 7]);
+
+  const stored = await storedNames(rig, ISOLATE.current);
+  await rig.redeploy();
+  for (const isolate of Object.values(ISOLATE)) await expect.poll(() => storedNames(rig, isolate)).toEqual(stored);
+});
+
+it('creates a cluster that both versions of the Worker serve', async () => {
+  const cluster = await createCluster(rig, 'mixed');
+  for (const [name, isolate] of Object.entries(ISOLATE)) {
+    const created = await cluster.json(CONFIG_MAPS, { body: { metadata: { name } }, isolate });
+    expect(await cluster.json(`${CONFIG_MAPS}/${name}`, { isolate: 1 - isolate })).toEqual(created);
+  }
+});
