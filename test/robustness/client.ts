@@ -29,16 +29,18 @@ export interface WatchEvent {
   object: ApiObject;
 }
 
-/** A client with the administrator's certificate of a kubeconfig that the launcher wrote (which is JSON). */
+/** A client with the certificate or token of a kubeconfig that Gunwale wrote (which is JSON). */
 export class ApiClient {
   readonly #base: URL;
   readonly #agent: Agent;
+  readonly #credentials: Record<string, string>;
 
   constructor(kubeconfig: string) {
     const config = JSON.parse(readFileSync(kubeconfig, 'utf8'));
     const [cluster, user] = [config.clusters[0].cluster, config.users[0].user];
-    const decode = (text: string) => Buffer.from(text, 'base64');
+    const decode = (text?: string) => (text === undefined ? undefined : Buffer.from(text, 'base64'));
     this.#base = new URL(cluster.server);
+    this.#credentials = user.token === undefined ? {} : { authorization: `Bearer ${user.token}` };
     this.#agent = new Agent({
       keepAlive: true,
       ca: decode(cluster['certificate-authority-data']),
@@ -75,8 +77,10 @@ export class ApiClient {
   async *watch(path: string, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const outgoing = this.#request('GET', path, undefined, JSON_TYPE, resolve);
+      const abort = (): void => void outgoing.destroy();
       outgoing.on('error', reject);
-      signal.addEventListener('abort', () => outgoing.destroy(), { once: true });
+      outgoing.on('close', () => signal.removeEventListener('abort', abort));
+      signal.addEventListener('abort', abort, { once: true });
     });
     let rest = '';
     for await (const chunk of response) {
@@ -92,9 +96,11 @@ export class ApiClient {
 
   #request(method: string, path: string, body: unknown, type: string, onResponse: (response: IncomingMessage) => void) {
     const payload = body === undefined ? undefined : JSON.stringify(body);
-    const headers = payload ? { 'content-type': type, 'content-length': Buffer.byteLength(payload) } : {};
-    const { hostname, port } = this.#base;
-    const outgoing = request({ hostname, port, method, path, headers, agent: this.#agent }, onResponse);
+    const content = payload ? { 'content-type': type, 'content-length': Buffer.byteLength(payload) } : {};
+    const { hostname, port, pathname } = this.#base;
+    const target = { hostname, port, path: pathname === '/' ? path : pathname + path };
+    const headers = { ...content, ...this.#credentials };
+    const outgoing = request({ ...target, method, headers, agent: this.#agent }, onResponse);
     outgoing.end(payload);
     return outgoing;
   }

@@ -37,6 +37,11 @@ export class KeptWatch implements Watch {
     if (wanted.start.type === 'after') this.#cursor = wanted.start.revision;
   }
 
+  /** The revision that it would resume from; undefined until its initial state is complete. */
+  get cursor(): number | undefined {
+    return this.#cursor;
+  }
+
   /** Follows until stopped. */
   async run(timeoutSeconds: number, stop: AbortSignal): Promise<void> {
     for (; !stop.aborted; this.resumed++) {
