@@ -1,8 +1,8 @@
 // Breaks a copy of the tree in one known way after the other, and shows that the tests notice each: a seed of the
 // simulation, else a unit test. Which one is in mutations/seeds.json; the same must be green without a mutation.
-// usage: npm run test:mutations -- [NAME...] [--find N] [--rig]
+// usage: npm run test:mutations -- [NAME...] [--find N] [--scenario NAME] [--rig]
 // --rig: takes the mutations of mutations/rig instead, which a test on the edge rig must notice.
-// --find N: looks for the first seed from 1 on that notices, N at most, and writes it down.
+// --find N: looks for the first seed from 1 on that notices, N at most, and writes it down; --scenario: in that one.
 import { spawn } from 'node:child_process';
 import { cp, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
@@ -21,6 +21,8 @@ const TRIES = 300;
 /** The test that noticed a mutation: without a seed the name of a unit test. */
 interface Notice {
   seed?: number;
+  /** `storage` if absent. */
+  scenario?: string | undefined;
   by: string;
 }
 
@@ -31,7 +33,7 @@ interface Played {
 
 const root = join(import.meta.dirname, '../..');
 const { values, positionals } = parseArgs({
-  options: { find: { type: 'string' }, rig: { type: 'boolean' } },
+  options: { find: { type: 'string' }, scenario: { type: 'string' }, rig: { type: 'boolean' } },
   allowPositionals: true,
 });
 const patches = join(import.meta.dirname, 'mutations', values.rig ? 'rig' : '');
@@ -52,7 +54,11 @@ function verify(ok: boolean, title: string, detail = ''): void {
 const queue = [...names];
 await Promise.all(Array.from({ length: availableParallelism() }, () => mutateOn()));
 if (values.find === undefined) await playUnmutated();
-else await writeFile(seedsFile, `${JSON.stringify(seeds, Object.keys(seeds).sort().concat('seed', 'by'), 2)}\n`);
+else
+  await writeFile(
+    seedsFile,
+    `${JSON.stringify(seeds, Object.keys(seeds).sort().concat('seed', 'scenario', 'by'), 2)}\n`,
+  );
 console.log(`${passed} passed, ${failed} failed`);
 process.exit(failed > 0 ? 1 : 0);
 
@@ -75,13 +81,14 @@ async function notice(name: string, copy: string): Promise<void> {
   if (known !== undefined && known.seed === undefined && values.find === undefined)
     return noticeInUnitTests(name, copy);
   const recorded = values.find === undefined ? known?.seed : undefined;
-  let played = recorded === undefined ? undefined : await play(copy, recorded);
-  if (played === undefined || played.code === 0) played = await play(copy, 1, Number(values.find ?? TRIES));
+  const scenario = values.scenario ?? known?.scenario;
+  let played = recorded === undefined ? undefined : await play(copy, scenario, recorded);
+  if (played === undefined || played.code === 0) played = await play(copy, scenario, 1, Number(values.find ?? TRIES));
   // A copy that does not even start proves nothing.
   const [, seed, by] = /^FAIL seed (\d+): (.*)$/m.exec(played.output) ?? [];
   if (by === undefined && recorded === undefined) return noticeInUnitTests(name, copy);
   verify(by !== undefined, `${name}: noticed by seed ${seed}: ${by?.slice(0, 160)}`, played.output.slice(-2_000));
-  if (by !== undefined) seeds[name] = { seed: Number(seed), by: by.slice(0, by.indexOf(':')) };
+  if (by !== undefined) seeds[name] = { seed: Number(seed), scenario, by: by.slice(0, by.indexOf(':')) };
 }
 
 async function noticeInUnitTests(name: string, copy: string): Promise<void> {
@@ -114,12 +121,14 @@ function unitTests(folder: string, files: readonly string[]): Promise<Played> {
 
 /** The tree as it is passes every seed by which a mutation was noticed. */
 async function playUnmutated(): Promise<void> {
-  const wanted = [...new Set(names.flatMap((name) => seeds[name]?.seed ?? []))];
+  const runs = names.flatMap((name) => (seeds[name]?.seed === undefined ? [] : seeds[name]));
+  const wanted = [...new Map(runs.map((run) => [`${run.scenario} ${run.seed}`, run])).values()];
   await Promise.all(
     Array.from({ length: availableParallelism() }, async () => {
-      for (let seed = wanted.shift(); seed !== undefined; seed = wanted.shift()) {
-        const { code, output } = await play(root, seed);
-        verify(code === 0, `no mutation: seed ${seed} is green`, output.slice(-2_000));
+      for (let next = wanted.shift(); next !== undefined; next = wanted.shift()) {
+        const { seed, scenario = 'storage' } = next;
+        const { code, output } = await play(root, scenario, seed!);
+        verify(code === 0, `no mutation: ${scenario} seed ${seed} is green`, output.slice(-2_000));
       }
     }),
   );
@@ -129,10 +138,13 @@ async function playUnmutated(): Promise<void> {
   verify(code === 0, 'no mutation: the unit tests are green', output.slice(-2_000));
 }
 
-function play(folder: string, seed: number, count = 1): Promise<Played> {
+function play(folder: string, scenario: string | undefined, seed: number, count = 1): Promise<Played> {
   const program = join(folder, 'test/simulation/main.ts');
   const args = ['--no-warnings', program, '--seed', String(seed), '--operations', String(OPERATIONS)];
-  return run(folder, process.execPath, [...args, '--seeds', String(count), '--bail']);
+  // Mutations already run side by side, one on each core.
+  const jobs = String(Math.ceil(availableParallelism() / names.length));
+  const choice = ['--scenario', scenario ?? 'storage', '--seeds', String(count), '--jobs', jobs, '--bail'];
+  return run(folder, process.execPath, [...args, ...choice]);
 }
 
 async function copyOfTree(): Promise<string> {

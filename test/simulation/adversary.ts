@@ -155,32 +155,58 @@ const FAULTS: Weighted<(field: Field) => unknown> = [
       if (ends.length > 0) breakSocket(world.pick(ends));
     },
   ],
-  ['replica is moved', 1.5, ({ world, operator, objects }) => !operator.busy && operator.replace(world.pick(objects))],
+  [
+    'replica is moved',
+    1.5,
+    ({ world, operator, shard }) => !operator.busy && operator.replace(world.pick(shard.members)),
+  ],
+  ['all replicas are replaced', 1, ({ world, operator }) => !operator.busy && operator.replaceAll(world.chance(0.5))],
+  ['shard is moved', 3, ({ operator }) => !operator.busy && operator.move()],
   [
     'disk is lost',
     1.5,
-    ({ world, operator, objects }) => {
-      // One at a time: a group survives the loss of a minority.
-      if (operator.busy) return false;
-      const object = world.chance(0.5) ? (leaderOf(objects) ?? world.pick(objects)) : world.pick(objects);
+    ({ world, operator }) => {
+      const { dispensable } = operator;
+      if (dispensable.length === 0) return false;
+      const object = world.chance(0.5) ? (leaderOf(dispensable) ?? world.pick(dispensable)) : world.pick(dispensable);
       object.loseDisk();
-      operator.replace(object);
+      if (!operator.busy) operator.replace(object);
       return true;
     },
   ],
   [
     'disk of a new replica is lost',
     1.5,
-    ({ operator: { newcomer } }) => {
-      if (newcomer === undefined || newcomer.lost) return false;
-      newcomer.loseDisk();
-      return true;
+    ({ operator: { dispensable }, shard }) => {
+      const newcomer = shard.newcomers.findLast((object) => dispensable.includes(object));
+      newcomer?.loseDisk();
+      return newcomer !== undefined;
     },
   ],
   [
+    'disks of removed replicas are lost',
+    3,
+    ({ world, shard: { removed } }) => {
+      const share = world.pick([0.5, 1]);
+      for (const object of removed) if (world.chance(share)) object.loseDisk();
+      return removed.length > 0;
+    },
+  ],
+  [
+    'removed replica is switched off',
+    1,
+    ({ world, shard: { removed, founders } }) => {
+      // Not the only first member: nobody could tell whether it has the data.
+      if (removed.length === 0 || founders.length === 1 || removed.some(({ isOff }) => isOff)) return false;
+      world.pick(removed).switchOff();
+      return true;
+    },
+  ],
+  ['isolate is replaced', 4, ({ world, isolates }) => world.pick(isolates).replace()],
+  [
     'leadership is handed over',
     2,
-    ({ world, operator, objects }) => !operator.busy && operator.transfer(world.pick(objects)),
+    ({ world, operator, shard }) => !operator.busy && operator.transfer(world.pick(shard.members)),
   ],
   [
     'replica is upgraded',
@@ -219,13 +245,13 @@ export const FAULT_NAMES = FAULTS.map(([name]) => name);
 
 /** Strikes a cluster at random times with those faults that this run has. */
 export class Adversary {
-  readonly #field: Field;
+  readonly #field: Omit<Field, 'objects'>;
   readonly #faults: typeof FAULTS;
   readonly #pause: number;
   #resting = false;
 
   /** `pause`: milliseconds between two faults, on average. */
-  constructor(field: Field, faults: readonly string[], pause: number) {
+  constructor(field: Omit<Field, 'objects'>, faults: readonly string[], pause: number) {
     this.#field = field;
     this.#faults = FAULTS.filter(([name]) => faults.includes(name));
     this.#pause = pause;
@@ -242,21 +268,22 @@ export class Adversary {
   }
 
   #strike(): void {
-    const { world } = this.#field;
+    const { world, shard } = this.#field;
     if (this.#faults.length === 0) return;
     const [name, , strike] = draw(world.random, this.#faults);
     world.tell(() => `fault: ${name}`);
-    if (strike(this.#field) !== false) world.count(`fault: ${name}`);
+    if (strike({ ...this.#field, objects: shard.present }) !== false) world.count(`fault: ${name}`);
   }
 
   /** Makes everything work again, for good. */
   rest(): void {
     this.#resting = true;
-    const { network, objects, shard } = this.#field;
+    const { network, shard, operator } = this.#field;
+    operator.rest();
     network.cut.clear();
     Object.assign(network.weather, { loss: 0, duplication: 0, delay: 0, interruption: 0 });
     shard.completeUpgrade();
-    for (const object of objects) {
+    for (const object of shard.all) {
       object.down = false;
       object.disk.mood.room = Number.POSITIVE_INFINITY;
       if (object.life !== undefined) {

@@ -1,23 +1,28 @@
-import type { Client } from '../../src/keyspace/client.ts';
+import { NOT_COMMITTED } from '../../src/keyspace/line.ts';
+import { pagesOf } from '../../src/keyspace/pages.ts';
 import {
   type Batch,
   CompactedError,
   type Condition,
   type Consistency,
   FutureRevisionError,
+  type Keyspace,
   type ListPage,
   type ListRequest,
   NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
+  type ProposeResult,
   type Selector,
   type StoredRecord,
   UnavailableError,
   type Operation as Write,
 } from '../../src/protocol/keyspace.ts';
-import type { Listing, Operation, Outcome, Precondition, Request, Shown } from '../support/history/index.ts';
+import type { Listing, Outcome, Precondition, Request, Shown } from '../support/history/index.ts';
+import type { History } from './history.ts';
 import type { Isolate } from './isolate.ts';
-import { Watching } from './watcher.ts';
+import { isRefusal } from './refusals.ts';
+import { type Interest, Watching } from './watcher.ts';
 import { draw, type Weighted } from './weighted.ts';
 import type { Actor, World } from './world.ts';
 
@@ -31,17 +36,12 @@ const NAMES = 6;
 const EVENTS = '/registry/events/';
 const LOCK = '/registry/leases/a/lock';
 const COLORS = ['red', 'green', 'blue'];
-
-/** All that clients did and saw. */
-export interface Record {
-  operations: Operation[];
-  lists: Listing[];
-  watches: Watching[];
-  /** Values of writes that were rejected as certainly not applied. */
-  rejected: Set<string>;
-  /** Requests to the keyspace; the run ends when there were enough. */
-  begun: number;
-}
+/** Many update it at once, so that their changes share batches. */
+const HOT_KEY = `${PODS}a/0`;
+/** Above all real revisions: those of records that an isolate has not committed yet. */
+const UNCOMMITTED = 2 ** 52;
+/** Watches of a run, with those that take the place of ended ones. */
+const MAX_WATCHES = 24;
 
 export interface Plan {
   operations: number;
@@ -49,28 +49,35 @@ export interface Plan {
   pause: number;
   /** Until when nobody asks anything. */
   quietUntil: number;
+  /** Whether clients drop the history now and then. */
+  compacts: boolean;
   /** Clients that are not done yet. */
   working: number;
 }
 
 /** What a client may do next, with its weight. */
-const ACTIONS: Weighted<(client: SimulatedClient) => Promise<void>> = [
+const ACTIONS: Weighted<(client: SimulatedClient) => Promise<unknown>> = [
   ['get at any replica', 10, (client) => client.get({ type: 'linearizable' }, client.isolate.misdirected())],
   ['get', 14, (client) => client.get({ type: 'linearizable' })],
   ['relaxed get', 4, (client) => client.get({ type: 'any' })],
   ['put', 12, (client) => client.put()],
   ['create', 10, (client) => client.create()],
-  ['update', 16, (client) => client.update({ type: 'linearizable' })],
-  ['update in turn', 8, (client) => client.update({ type: 'turn' })],
+  ['update', 12, (client) => client.update({ type: 'linearizable' })],
+  ['update in turn', 4, (client) => client.update({ type: 'turn' })],
+  ['update from the cache', 4, (client) => client.update({ type: 'leader', remembered: true })],
+  ['update of a hot key', 6, (client) => client.update({ type: 'turn', remembered: true }, HOT_KEY)],
   ['delete', 9, (client) => client.remove()],
   ['batch', 8, (client) => client.batch()],
   ['list', 5, (client) => client.list({ type: 'linearizable' })],
   ['relaxed list', 2, (client) => client.list({ type: 'any' })],
-  ['paged list', 3, (client) => client.pagedList()],
+  ['paged list', 2, (client) => client.pagedList()],
+  ['list with read-ahead', 1, (client) => client.listAhead()],
   ['event', 3, (client) => client.event()],
   ['lock', 4, (client) => client.lock()],
   ['policy', 0.5, (client) => client.policy()],
   ['work', 1, (client) => client.work()],
+  ['compact', 0.3, (client) => client.compact()],
+  ['watch is interrupted', 0.5, async (client) => client.interruptWatch()],
 ];
 
 /** A user of an isolate, who does one thing after the other. */
@@ -78,21 +85,24 @@ export class SimulatedClient {
   readonly name: string;
   readonly world: World;
   readonly isolate: Isolate;
-  readonly keyspace: Client;
-  readonly #record: Record;
+  readonly #record: History;
   readonly #plan: Plan;
   /** What it has last seen of each key. */
   readonly #known = new Map<string, number>();
   #values = 0;
   #policy = 0;
 
-  constructor(number: number, world: World, isolate: Isolate, record: Record, plan: Plan) {
+  constructor(number: number, world: World, isolate: Isolate, record: History, plan: Plan) {
     this.name = `client-${number}`;
     this.world = world;
     this.isolate = isolate;
-    this.keyspace = isolate.keyspace;
     this.#record = record;
     this.#plan = plan;
+  }
+
+  /** The view of a new request. */
+  get keyspace(): Keyspace {
+    return this.isolate.open();
   }
 
   actor(): Actor {
@@ -115,14 +125,14 @@ export class SimulatedClient {
     const { world } = this;
     while (this.#record.begun < this.#plan.operations) {
       const [name, , act] = draw(world.random, ACTIONS);
-      if (world.now < this.#plan.quietUntil) await this.#sleep(this.#plan.quietUntil - world.now);
+      if (world.now < this.#plan.quietUntil) await this.sleep(this.#plan.quietUntil - world.now);
       await act(this);
       world.count(`operation: ${name}`);
-      await this.#sleep(-this.#plan.pause * Math.log(1 - world.random()));
+      await this.sleep(-this.#plan.pause * Math.log(1 - world.random()));
     }
   }
 
-  #sleep(ms: number): Promise<void> {
+  sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
       this.world.after(ms, this.actor(), resolve);
     });
@@ -142,18 +152,17 @@ export class SimulatedClient {
     return { type: 'put', key, value: encoder.encode(value), meta, ...extra };
   }
 
-  async get(consistency: Consistency, keyspace = this.keyspace): Promise<void> {
+  /** Returns whether it was answered. */
+  async get(consistency: Consistency, keyspace = this.keyspace): Promise<boolean> {
     const key = this.#key();
     const start = this.world.now;
     const found = await this.#answered(keyspace.get([key], consistency));
-    if (found === undefined) return;
+    if (found === undefined) return false;
     const record = shown(found.records[0]);
     if (record !== undefined) this.#known.set(key, record.revision);
-    if (consistency.type !== 'linearizable') {
-      this.#listed(PODS_OF(key), found.revision, found.records, start, false);
-      return;
-    }
-    this.#note(key, start, { type: 'get' }, { type: 'read', record });
+    if (consistency.type === 'linearizable') this.#note(key, start, { type: 'get' }, { type: 'read', record });
+    else this.#listed(PODS_OF(key), found.revision, found.records, start, false);
+    return true;
   }
 
   put(): Promise<void> {
@@ -166,19 +175,25 @@ export class SimulatedClient {
   }
 
   /** Changes a record as it was read, or as it was once known. */
-  async update(consistency: Consistency): Promise<void> {
-    const key = this.#key();
-    let revision = this.#known.get(key);
-    if (revision === undefined || this.world.chance(0.7)) {
-      const start = this.world.now;
-      const found = await this.#answered(this.keyspace.get([key], consistency));
-      if (found === undefined) return;
-      const record = shown(found.records[0]);
-      if (consistency.type === 'linearizable') this.#note(key, start, { type: 'get' }, { type: 'read', record });
-      revision = record?.revision;
+  async update(consistency: Consistency, key = this.#key()): Promise<void> {
+    const known = this.#known.get(key);
+    if (known !== undefined && this.world.chance(0.3))
+      return this.propose([{ type: 'revision', key, revision: known }], [this.#write(key)]);
+    const [view, start] = [this.isolate.open(), this.world.now];
+    const found = await this.#answered(view.get([key], consistency));
+    const record = shown(found?.records[0]);
+    if (found !== undefined && consistency.type === 'linearizable')
+      this.#note(key, start, { type: 'get' }, { type: 'read', record });
+    if (record === undefined) return view.endTurn?.();
+    if (found?.revision === 0 && record.revision < UNCOMMITTED) {
+      this.world.count('isolate: record from the cache');
+      this.#record.remembered.push({ key, ...record });
     }
-    if (revision === undefined) return;
-    await this.propose([{ type: 'revision', key, revision }], [this.#write(key)]);
+    // Admission takes time, during which others queue for their turns.
+    if (key === HOT_KEY) await this.sleep(this.world.between(0, 5));
+    const write = this.#write(key);
+    this.#record.decidedOn.set(decoder.decode(write.value), record.value);
+    await this.propose([{ type: 'revision', key, revision: record.revision }], [write], view);
   }
 
   async remove(): Promise<void> {
@@ -213,7 +228,7 @@ export class SimulatedClient {
     await this.propose([{ type: 'absent', key: LOCK }], [write]);
     const revision = this.#known.get(LOCK);
     if (revision === undefined) return;
-    await this.#sleep(this.world.between(0, 20));
+    await this.sleep(this.world.between(0, 20));
     await this.propose([{ type: 'revision', key: LOCK, revision }], [{ type: 'delete', key: LOCK }]);
     this.#known.delete(LOCK);
   }
@@ -221,6 +236,14 @@ export class SimulatedClient {
   /** Moves the policy revision; writes that were decided under an older one are refused. */
   async policy(): Promise<void> {
     await this.propose([], [this.#write(`/registry/roles/a/${Math.floor(this.world.random() * 3)}`)]);
+  }
+
+  /** Drops all history as a key rotation does, or with a jump of the revision as a restore does. */
+  async compact(): Promise<void> {
+    if (!this.#plan.compacts) return;
+    const advanceTo = this.world.chance(0.4) ? Math.max(0, ...this.#known.values()) + 5_000 : 0;
+    await this.propose([], [this.#write(this.#key()), { type: 'compact', key: PODS, advanceTo }]);
+    this.world.count('storage: all history dropped');
   }
 
   /** Does what the outbox asks for. */
@@ -233,19 +256,18 @@ export class SimulatedClient {
   }
 
   /** Proposes a batch and notes what it means for each of its keys. */
-  async propose(conditions: Condition[], operations: Write[]): Promise<void> {
+  async propose(conditions: Condition[], operations: Write[], keyspace = this.keyspace): Promise<void> {
     const start = this.world.now;
     const batch: Batch = { conditions, operations };
     const underPolicy = this.world.chance(0.1) ? this.#policy : undefined;
-    let result: Awaited<ReturnType<Client['propose']>>;
+    let result: ProposeResult;
     this.#record.begun++;
     try {
-      result = await this.keyspace.propose(batch, underPolicy);
+      result = await keyspace.propose(batch, underPolicy);
     } catch (error) {
-      if ([OverloadedError, UnavailableError, NoSpaceError].some((type) => error instanceof type)) {
-        this.world.count(`refused: ${(error as Error).constructor.name}`);
-        for (const write of operations)
-          if (write.type === 'put') this.#record.rejected.add(decoder.decode(write.value));
+      if (isRefusal(error, [OverloadedError, UnavailableError, NoSpaceError])) {
+        this.world.count(`refused: ${error.constructor.name}`);
+        this.#rejected(operations);
         return;
       }
       if (!(error instanceof OutcomeUnknownError)) throw error;
@@ -261,20 +283,27 @@ export class SimulatedClient {
         const replaced = shown(previous[at]) ?? null;
         this.#noteWrite(operation, conditions, start, { type: 'done', revision: revisions[at]!, replaced });
       });
-    } else if (!('policyMoved' in result)) {
-      const { key } = conditions[result.failed]!;
-      const current = shown(result.current) ?? null;
-      const own = operations.find((operation) => operation.type !== 'done' && operation.key === key);
-      if (current !== null) this.#known.set(key, current.revision);
-      if (own !== undefined) this.#noteWrite(own, conditions, start, { type: 'failed', current });
+      return;
     }
+    this.#rejected(operations);
+    // The failure of a change that rested on an uncommitted one says nothing about the key.
+    if ('policyMoved' in result || result === NOT_COMMITTED || conditions.some(isUncommitted)) return;
+    const { key } = conditions[result.failed]!;
+    const current = shown(result.current) ?? null;
+    const own = operations.find((operation) => operation.type !== 'done' && operation.key === key);
+    if (current !== null) this.#known.set(key, current.revision);
+    if (own !== undefined) this.#noteWrite(own, conditions, start, { type: 'failed', current });
+  }
+
+  #rejected(operations: readonly Write[]): void {
+    for (const write of operations) if (write.type === 'put') this.#record.rejected.add(decoder.decode(write.value));
   }
 
   #noteWrite(operation: Write, conditions: readonly Condition[], start: number, outcome: Outcome): void {
     // What expires by itself is no register.
-    if (operation.type === 'done' || operation.key.startsWith(EVENTS)) return;
+    if (operation.type === 'done' || operation.type === 'compact' || operation.key.startsWith(EVENTS)) return;
     const { key } = operation;
-    const found = conditions.find((condition) => condition.key === key);
+    const found = conditions.find((condition) => condition.key === key && !isUncommitted(condition));
     const condition = found === undefined || found.type === 'field' ? undefined : preconditionOf(found);
     const base: Request =
       operation.type === 'put' ? { type: 'put', value: decoder.decode(operation.value) } : { type: 'delete' };
@@ -321,8 +350,20 @@ export class SimulatedClient {
         this.#listed({ prefix, color }, revision!, records, start, true);
         return;
       }
-      await this.#sleep(this.world.between(0, 30));
+      await this.sleep(this.world.between(0, 30));
     }
+  }
+
+  /** A list as the API server reads it: it asks for the next page while it has one. */
+  async listAhead(): Promise<void> {
+    const { world } = this;
+    const start = world.now;
+    const color = world.chance(0.5) ? world.pick(COLORS) : undefined;
+    const consistency = { type: 'linearizable' } as const;
+    const request = { ...asked(PODS, color), limit: 0, maxBytes: world.pick([400, 800]), consistency };
+    const pages = await this.#answered(Array.fromAsync(pagesOf(this.keyspace, request)));
+    const records = pages?.flatMap((page) => page.records) ?? [];
+    if (pages !== undefined) this.#listed({ prefix: PODS, color }, pages[0]!.revision, records, start, true);
   }
 
   #nextPage(request: Omit<ListRequest, 'consistency'>, { revision, records }: ListPage): Promise<ListPage | undefined> {
@@ -352,15 +393,35 @@ export class SimulatedClient {
     this.#record.lists.push(color === undefined ? base : { ...base, label: ['color', color] });
   }
 
-  /** Opens a watch that lives until the run ends or its history is compacted. */
-  watch(slow: boolean): void {
+  /** Opens watches of one thing, which share a stream in the isolate. */
+  watch(count: number): void {
     const { world } = this;
     const prefix = world.pick([PODS, PODS, `${PODS}a/`, `${PODS}b/2`, EVENTS, '/registry/']);
     const color = world.chance(0.4) ? world.pick(COLORS) : undefined;
-    const from = world.chance(0.5) ? Math.max(0, ...this.#known.values()) : undefined;
-    const watching = new Watching(this, `${this.name}-${this.#record.watches.length}`, prefix, color, from, slow);
-    this.#record.watches.push(watching);
-    watching.start();
+    if (count > 1) world.count('isolate: watches of the same');
+    for (let n = 0; n < count; n++) {
+      const slow = world.chance(0.2);
+      if (slow) world.count('fault: slow watcher');
+      world.after(n * world.between(0, 300), this.actor(), () => {
+        const from = world.chance(0.5) ? Math.max(0, ...this.#known.values()) : undefined;
+        this.#follow({ prefix, color, from, slow }).catch((error) => world.fail(error));
+      });
+    }
+  }
+
+  /** Watches until the run ends, and begins with the state again whenever history is gone. */
+  async #follow(interest: Interest): Promise<void> {
+    const { watches } = this.#record;
+    for (let { from } = interest; watches.length < MAX_WATCHES; from = undefined) {
+      const watching = new Watching(this, `${this.name}-${watches.length}`, { ...interest, from });
+      watches.push(watching);
+      await watching.follow();
+    }
+  }
+
+  interruptWatch(): void {
+    const open = this.#record.watches.filter(({ over }) => !over);
+    if (open.length > 0) this.world.pick(open).interrupt();
   }
 
   /** What an operation without effect answers; undefined when it could not be answered. */
@@ -369,13 +430,15 @@ export class SimulatedClient {
     try {
       return await asked;
     } catch (error) {
-      const expected = [UnavailableError, OverloadedError, CompactedError, FutureRevisionError];
-      if (!expected.some((type) => error instanceof type)) throw error;
-      this.world.count(`refused: ${(error as Error).constructor.name}`);
+      if (!isRefusal(error, [UnavailableError, OverloadedError, CompactedError, FutureRevisionError])) throw error;
+      this.world.count(`refused: ${error.constructor.name}`);
       return undefined;
     }
   }
 }
+
+const isUncommitted = (condition: Condition): boolean =>
+  condition.type === 'revision' && condition.revision >= UNCOMMITTED;
 
 const PODS_OF = (key: string) => ({ prefix: key });
 

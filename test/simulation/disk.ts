@@ -62,6 +62,8 @@ export class Disk {
   readonly mood: DiskMood;
   /** When the alarm is due, by the durable state. */
   alarm: number | undefined;
+  /** Whether nothing was ever written to it. */
+  isEmpty = true;
   readonly #world: World;
   readonly #path: string;
   #database: DatabaseSync;
@@ -217,6 +219,7 @@ export class Disk {
   }
 
   #write(write: Write): void {
+    this.isEmpty = false;
     if (this.#writes.length === 0) this.#command('BEGIN');
     this.#writes.push(write);
     // Not `run`: what it tells of the write costs more than an empty list of rows.

@@ -1,6 +1,6 @@
 // Plays simulated clusters, one for each seed, and checks everything that they did. A seed tells the whole run.
 // usage: npm run simulate -- [--seeds N] [--seed FIRST] [--operations N] [--seconds N] [--jobs N]
-//   [--random] [--sqlite] [--bail]
+//   [--scenario storage|lifecycle] [--random] [--sqlite] [--bail]
 // --seed alone plays that one and tells its story; --seconds: no further seed is begun after so long;
 // --bail: nor after a failure; --random: begins at a new seed; --jobs: processes, one per core by default.
 import { randomInt } from 'node:crypto';
@@ -11,6 +11,7 @@ import { parseArgs } from 'node:util';
 import { Player, playAlone } from './players.ts';
 import { Report } from './report.ts';
 import type { Options, Outcome } from './run.ts';
+import { SCENARIOS, type Scenario, scenarioOf } from './scenario.ts';
 
 const { values } = parseArgs({
   options: {
@@ -18,14 +19,13 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     operations: { type: 'string', default: '2000' },
     seconds: { type: 'string' },
+    scenario: { type: 'string' },
     jobs: { type: 'string', default: String(availableParallelism()) },
     random: { type: 'boolean', default: false },
     bail: { type: 'boolean', default: false },
     sqlite: { type: 'boolean', default: false },
   },
 });
-/** Few seeds need not meet every fault; so many must. */
-const ENOUGH_SEEDS = 50;
 /** Of so many seeds one is played twice, to see that nothing but the seed decides the run. */
 const AGAIN_EVERY = 100;
 const first = Number(values.seed ?? (values.random ? randomInt(1, 2 ** 31) : 1));
@@ -37,6 +37,12 @@ for (const [name, value] of Object.entries({ seed: first, seeds, operations, job
   console.error(`--${name} takes a positive integer`);
   process.exit(2);
 }
+const only = SCENARIOS.find((name) => name === values.scenario);
+if (values.scenario !== only) {
+  console.error(`--scenario takes ${SCENARIOS.join(' or ')}`);
+  process.exit(2);
+}
+const scenarios = seeds === 1 || only !== undefined || values.sqlite ? [scenarioFor(first)] : SCENARIOS;
 if (values.random) console.log(`first seed ${first}; again: ${commandFor(first)} --seeds ${seeds}`);
 const startedAt = performance.now();
 const deadline = values.seconds === undefined ? Number.POSITIVE_INFINITY : startedAt + Number(values.seconds) * 1_000;
@@ -55,7 +61,7 @@ const pace = `${(report.operations / seconds).toFixed(0)} operations and ${(repo
 const hours = (report.simulatedMs / 3_600_000).toFixed(1);
 console.log(`digest of every step: ${report.digest}`);
 console.log(`${report.seeds} of ${seeds} seeds, ${report.operations} operations, ${hours} simulated hours; ${pace}`);
-const missing = report.seeds >= ENOUGH_SEEDS ? report.missing() : [];
+const missing = report.missing();
 if (missing.length > 0) console.log(`FAIL what never happened: ${missing.join('; ')}`);
 for (const failure of report.failed) tell(failure);
 const failed = report.failed.length + (missing.length > 0 ? 1 : 0);
@@ -64,25 +70,26 @@ process.exit(failed > 0 ? 1 : 0);
 
 /** Has one process play seeds until none is left. */
 async function playOn(): Promise<void> {
-  const player = await Player.start();
+  const player = await Player.start(scenarios);
   while (next < first + seeds && performance.now() < deadline && !(values.bail && report.failed.length > 0)) {
     const seed = next++;
     const outcome = await play(player, seed);
-    report.add(seeds > 1 && seed % AGAIN_EVERY === 0 && outcome.error === undefined ? await repeat(outcome) : outcome);
+    const isRepeated = seeds > 1 && seed % AGAIN_EVERY === 0 && outcome.error === undefined;
+    report.add(scenarioFor(seed), isRepeated ? await repeat(outcome) : outcome);
   }
   player.end();
 }
 
 /** Plays a seed; one that fails is played again for its story. */
 async function play(player: Player, seed: number): Promise<Outcome> {
-  const options: Options = { seed, operations, files: values.sqlite, story: seeds === 1 };
+  const options = optionsFor(seed, seeds === 1);
   const outcome = await player.play(options);
   return outcome.error === undefined || options.story ? outcome : playAgain(outcome, playAlone);
 }
 
 /** Plays a seed again in another process, which has another past. */
 async function repeat(outcome: Outcome): Promise<Outcome> {
-  repeater ??= Player.start();
+  repeater ??= Player.start(scenarios);
   const player = await repeater;
   return playAgain(outcome, (options) => player.play(options));
 }
@@ -92,7 +99,7 @@ async function playAgain(
   { seed, digest, error }: Outcome,
   elsewhere: (options: Options) => Promise<Outcome>,
 ): Promise<Outcome> {
-  const again = await elsewhere({ seed, operations, files: values.sqlite, story: true });
+  const again = await elsewhere(optionsFor(seed, true));
   if (again.digest === digest) return again;
   const different = `the run does not follow from its seed: its digest was ${digest} and is ${again.digest} elsewhere`;
   return { ...again, error: `${different}; ${error ?? again.error ?? ''}` };
@@ -108,6 +115,16 @@ function tell({ seed, error, story }: Outcome): void {
   console.log(`     again: ${commandFor(seed)}`);
 }
 
+/** Only the storage scenario keeps databases in files. */
+function scenarioFor(seed: number): Scenario {
+  return only ?? (values.sqlite ? 'storage' : scenarioOf(seed));
+}
+
+function optionsFor(seed: number, story: boolean): Options {
+  return { seed, scenario: scenarioFor(seed), operations, files: values.sqlite, story };
+}
+
 function commandFor(seed: number): string {
-  return `npm run simulate -- --seed ${seed} --operations ${operations}${values.sqlite ? ' --sqlite' : ''}`;
+  const flags = `${only === undefined ? '' : ` --scenario ${only}`}${values.sqlite ? ' --sqlite' : ''}`;
+  return `npm run simulate -- --seed ${seed} --operations ${operations}${flags}`;
 }

@@ -7,6 +7,7 @@ import { COMMAND_LEVEL } from '../../src/protocol/commands.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { Change } from '../support/history/index.ts';
+import type { Jump } from './history.ts';
 import { type Witness, watching } from './observed.ts';
 import type { ReplicaObject } from './replica-object.ts';
 import { Violation, type World } from './world.ts';
@@ -67,6 +68,8 @@ interface Facts {
 export class Observer {
   /** The committed history. */
   readonly changes = new Map<number, Change>();
+  /** Where the committed revision jumped, in order. */
+  readonly jumps: Jump[] = [];
   readonly #world: World;
   /** Shared by the replicas of one run. A small one keeps their caches evicting. */
   readonly #memory: MemoryBudget;
@@ -100,6 +103,11 @@ export class Observer {
     const seen = this.#of(object);
     seen.driver = undefined;
     seen.log = undefined;
+  }
+
+  /** Whether any entry is durably applied. */
+  get hasCommitted(): boolean {
+    return this.#applied.length > 0;
   }
 
   driverOf(object: ReplicaObject): Driver | undefined {
@@ -158,7 +166,9 @@ export class Observer {
       },
       applied: (state, index, data, first) => {
         const { revision, level } = state.scalars;
-        for (let made = first; made <= revision; made++) batches.set(made, first);
+        const jump = revision >= first && state.advancedTo === revision && { from: state.advancedFrom, to: revision };
+        for (let made = first; made <= (jump ? jump.from : revision); made++) batches.set(made, first);
+        if (jump) object.disk.note(() => this.#jumped(jump));
         const { membership } = seen.log!;
         before = membership;
         if (level > this.#level) this.#levelRaised(level, membership);
@@ -174,6 +184,12 @@ export class Observer {
         });
       },
     };
+  }
+
+  #jumped(jump: Jump): void {
+    if (jump.to <= (this.jumps.at(-1)?.to ?? 0)) return;
+    this.jumps.push(jump);
+    this.#world.count('storage: revision jumped');
   }
 
   #noteCommitted(leader: Driver, membership: Membership): void {
@@ -193,7 +209,15 @@ export class Observer {
   #appended(seen: Seen, entries: readonly Entry[]): void {
     const first = entries[0]?.index;
     if (first === undefined) return;
-    for (const entry of entries) this.#checkMatching(seen.object, seen.log!, entry);
+    const log = seen.log!;
+    const facts = entries.map(({ index, data }) => (log.term(index - 1) ?? 0) * 2 ** 32 + crc32(data));
+    const check = () => {
+      for (const [at, entry] of entries.entries()) this.#checkMatching(seen.object, entry, facts[at]!);
+    };
+    // A sole voter leads before its term is on disk. A crash may undo the term with its entries, which nobody has seen.
+    const { voters, votersOutgoing } = log.membership;
+    if (voters.join() === String(seen.object.id) && votersOutgoing.length === 0) seen.object.disk.note(check);
+    else check();
     seen.complete = Math.min(seen.complete, first - 1);
     seen.object.disk.note(() => {
       seen.durable.length = Math.min(seen.durable.length, first);
@@ -202,9 +226,8 @@ export class Observer {
   }
 
   /** Log matching: an entry of a term at an index is the same everywhere, and so is all before it. */
-  #checkMatching({ name }: ReplicaObject, log: RaftLog, { index, term, data }: Entry): void {
+  #checkMatching({ name }: ReplicaObject, { index, term }: Entry, facts: number): void {
     const key = term * 2 ** 32 + index;
-    const facts = (log.term(index - 1) ?? 0) * 2 ** 32 + crc32(data);
     const known = this.#entries.get(key);
     if (known === undefined) this.#entries.set(key, facts);
     else if (known !== facts)

@@ -1,6 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
 import type { Options, Outcome } from './run.ts';
+import type { Scenario } from './scenario.ts';
 
 /**
  * Nearly all that a run makes is soon garbage, and the more room there is for it the less of what lives is copied: megabytes
@@ -19,8 +20,8 @@ export class Player {
     this.#process = child;
   }
 
-  static async start(): Promise<Player> {
-    const player = new Player(fork(join(import.meta.dirname, 'player.ts'), [], { execArgv: FLAGS }));
+  static async start(scenarios: readonly Scenario[]): Promise<Player> {
+    const player = new Player(fork(join(import.meta.dirname, 'player.ts'), scenarios, { execArgv: FLAGS }));
     await player.#answer();
     return player;
   }
@@ -54,7 +55,7 @@ export class Player {
 
 /** Plays a seed in a process that has played no other. */
 export async function playAlone(options: Options): Promise<Outcome> {
-  const player = await Player.start();
+  const player = await Player.start([options.scenario]);
   try {
     return await player.play(options);
   } finally {

@@ -72,6 +72,7 @@ export class ReplicaObject implements Server {
   purged = false;
   /** Neither calls nor messages reach it while it is down. */
   down = false;
+  isOff = false;
   skew = 0;
   /** What its database reports as its size; undefined: the real one. */
   databaseSize: number | undefined = 0;
@@ -79,7 +80,6 @@ export class ReplicaObject implements Server {
   indexLost = false;
   readonly #around: Surroundings;
   readonly #newDisk: () => Disk;
-  #off = false;
   #sockets: SocketEnd[] = [];
   #alarmTimer: number | undefined;
   #quietSince = 0;
@@ -142,12 +142,10 @@ export class ReplicaObject implements Server {
     this.#alarmTimer = undefined;
   }
 
-  /** It is never needed again. */
+  /** Nothing reaches it ever again. */
   switchOff(): void {
-    this.#around.world.after(this.#around.world.between(0, 30_000), undefined, () => {
-      this.crash('is switched off');
-      this.#off = true;
-    });
+    this.crash('is switched off');
+    this.isOff = true;
   }
 
   serve(operation: string, body: Uint8Array, reply: Reply, chain: Chain): void {
@@ -252,7 +250,7 @@ export class ReplicaObject implements Server {
   /** The code, brought to life if need be; undefined while the object is down. */
   #wake(): Life | undefined {
     const { world } = this.#around;
-    if (this.down || this.#off) return undefined;
+    if (this.down || this.isOff) return undefined;
     if (this.life !== undefined) return this.life;
     const life = new Life(this);
     life.skew = this.skew;

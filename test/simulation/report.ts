@@ -1,10 +1,12 @@
 import { crc32 } from 'node:zlib';
 import { FAULT_NAMES } from './adversary.ts';
 import { COUNTED_WRITES } from './disk.ts';
+import { EXPECTED as OF_LIFECYCLE } from './lifecycle/expected.ts';
 import type { Outcome } from './run.ts';
+import { SCENARIOS, type Scenario } from './scenario.ts';
 
 /** What a run of many seeds must have seen at least once; beside each fault of the adversary. */
-const EXPECTED = [
+const OF_STORAGE = [
   ...FAULT_NAMES.map((name) => `fault: ${name}`),
   ...Object.values(COUNTED_WRITES),
   'refused: NoSpaceError',
@@ -21,6 +23,20 @@ const EXPECTED = [
   'fault: slow watcher',
   'fault: crash in a transfer of state',
   'operator: replica replaced',
+  'operator: only replica replaced',
+  'operator: all replicas replaced',
+  ...[1, 3, 5].map((voters) => `operator: moved to ${voters}`),
+  'storage: replica purged',
+  'storage: all history dropped',
+  'storage: revision jumped',
+  'isolate: starts when no first member is left',
+  'isolate: record from the cache',
+  'isolate: list from the cache',
+  'isolate: updates share a batch',
+  'isolate: watches of the same',
+  'operation: list with read-ahead',
+  'watch: resumed',
+  'watch: compacted',
   'operator: leadership handed over',
   'membership: with a learner',
   'membership: joint',
@@ -44,6 +60,10 @@ const EXPECTED = [
   ),
 ];
 
+const EXPECTED: Record<Scenario, readonly string[]> = { storage: OF_STORAGE, lifecycle: OF_LIFECYCLE };
+/** Few seeds of a scenario need not meet every fault; so many must. */
+const ENOUGH_SEEDS = 50;
+
 /** Adds up what the seeds of a run counted. */
 export class Report {
   readonly failed: Outcome[] = [];
@@ -53,9 +73,12 @@ export class Report {
   simulatedMs = 0;
   /** Of all runs, in whatever order they came. */
   #digest = 0;
-  readonly #counts = new Map<string, number>(EXPECTED.map((what) => [what, 0]));
+  readonly #counts = new Map<string, number>();
+  readonly #played: Record<Scenario, number> = { storage: 0, lifecycle: 0 };
 
-  add(outcome: Outcome): void {
+  add(scenario: Scenario, outcome: Outcome): void {
+    if (this.#played[scenario]++ === 0)
+      for (const what of EXPECTED[scenario]) this.#counts.set(what, this.#counts.get(what) ?? 0);
     this.seeds++;
     this.operations += outcome.operations;
     this.events += outcome.events;
@@ -72,7 +95,8 @@ export class Report {
 
   /** What should have come about and did not. */
   missing(): string[] {
-    return EXPECTED.filter((what) => this.#counts.get(what) === 0);
+    const judged = SCENARIOS.filter((scenario) => this.#played[scenario] >= ENOUGH_SEEDS);
+    return judged.flatMap((scenario) => EXPECTED[scenario]).filter((what) => this.#counts.get(what) === 0);
   }
 
   /** Every count, a line each. */

@@ -1,32 +1,26 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  answersAgree,
-  checkLinearizable,
-  checkWatch,
-  exactlyOnce,
-  listsShowOneState,
-  revisionsRise,
-  settleUnknown,
-  Truth,
-} from '../support/history/index.ts';
+import { Truth } from '../support/history/index.ts';
 import { liveKeys } from '../support/whole-page.ts';
 import { Adversary, FAULT_NAMES } from './adversary.ts';
-import { type Plan, type Record, SimulatedClient } from './client.ts';
+import { type Plan, SimulatedClient } from './client.ts';
 import { Death, DiskError } from './disk.ts';
 import { enter } from './globals.ts';
+import { History } from './history.ts';
 import { Isolate } from './isolate.ts';
 import { resetIsolateState } from './isolate-state.ts';
 import { Network } from './network.ts';
 import { Observer } from './observer.ts';
 import { Operator } from './operator.ts';
 import { Life, ReplicaObject } from './replica-object.ts';
+import type { Scenario } from './scenario.ts';
 import { Shard } from './shard.ts';
 import { NEXT } from './versions.ts';
 import { Violation, World } from './world.ts';
 
 export interface Options {
   seed: number;
+  scenario: Scenario;
   operations: number;
   /** Databases in files, opened anew after every crash. */
   files: boolean;
@@ -49,6 +43,8 @@ export interface Outcome {
 
 /** Watches of all clients together. */
 const WATCHES = 7;
+/** Moves and replacements in a run whose operator does not wait for the adversary. */
+const RESTLESS_CHANGES = 4;
 /** How long a healed cluster may take until everybody has been shown everything, in simulated milliseconds. */
 const SETTLE_MS = 180_000;
 /** The longest run of clients' work: a cluster that gets nothing done for so long has failed. */
@@ -83,13 +79,12 @@ export function play(options: Options): Outcome {
 }
 
 class Simulation {
-  readonly record: Record = { operations: [], lists: [], watches: [], rejected: new Set(), begun: 0 };
+  readonly record = new History();
   readonly #world: World;
   readonly #observer: Observer;
   readonly #network: Network;
   readonly #shard: Shard;
-  /** The present replicas of the shard. */
-  readonly #objects: readonly ReplicaObject[];
+  readonly #isolates: readonly Isolate[];
   readonly #operator: Operator;
   readonly #clients: SimulatedClient[] = [];
   readonly #adversary: Adversary;
@@ -108,7 +103,6 @@ class Simulation {
     this.#observer = new Observer(world, (id) => this.#shard.replica(id).knewNext);
     this.#network = new Network(world);
     this.#shard = this.#newShard(seed, files);
-    this.#objects = this.#shard.present;
     this.#operator = new Operator(world, this.#network, this.#shard);
     const { weather } = this.#network;
     weather.spread = world.pick([0.3, 1, 10]);
@@ -118,11 +112,13 @@ class Simulation {
     if (world.chance(0.5)) weather.delay = world.pick([0.001, 0.01]);
     if (world.chance(0.5)) weather.interruption = world.pick([0.05, 0.25]);
     // Only a slow run lasts long enough for compaction, which row reuse and state transfers need.
-    this.#plan = { operations, pause: world.pick([1, 5, 30, 1_000]), quietUntil: 0, working: 0 };
+    const pause = world.pick([1, 5, 30, 1_000]);
+    this.#plan = { operations, pause, quietUntil: 0, compacts: world.chance(0.3), working: 0 };
     // Enough users that much is under way at once and shares messages, as with a busy server.
     const isolates = Array.from({ length: 2 + Math.floor(world.random() * 4) }, (_, at) => {
       return new Isolate(`isolate-${at}`, world, this.#network, this.#shard, seed % 8 === 1);
     });
+    this.#isolates = isolates;
     const clients = isolates.length * world.pick([4, 8, 12]);
     for (let at = 0; at < clients; at++) {
       const isolate = isolates[at % isolates.length]!;
@@ -130,11 +126,12 @@ class Simulation {
     }
     // Each run has some faults only: those that never meet hide nothing from one another.
     const faults = FAULT_NAMES.filter(() => world.chance(0.5));
-    const [network, shard, objects] = [this.#network, this.#shard, this.#objects];
-    const field = { world, network, shard, objects, isolates, operator: this.#operator };
+    const [network, shard, operator] = [this.#network, this.#shard, this.#operator];
+    const field = { world, network, shard, isolates, operator };
     this.#adversary = new Adversary(field, faults, world.pick([500, 1_500, 4_000, 10_000]));
     world.afterEvent = (actor) => {
       if (!(actor instanceof Life)) return;
+      shard.founded ||= this.#observer.hasCommitted;
       try {
         this.#observer.check(actor.object);
       } catch (error) {
@@ -143,11 +140,11 @@ class Simulation {
     };
   }
 
-  /** Empty objects of three or five first members, on one version of the code or on two. */
+  /** Empty objects of one, three or five first members, on one version of the code or on two. */
   #newShard(seed: number, files: boolean): Shard {
     const world = this.#world;
     const sleepy = world.chance(0.7);
-    const founders = seed % 8 === 0 ? [1, 2, 3, 4, 5] : [1, 2, 3];
+    const founders = seed % 8 === 0 ? [1, 2, 3, 4, 5] : seed % 8 === 5 ? [1] : [1, 2, 3];
     const placement = JSON.stringify({ replicas: founders.length, locations: ['wnam', 'enam', 'weur'] });
     const around = {
       placement: world.chance(0.5) ? placement : undefined,
@@ -161,7 +158,7 @@ class Simulation {
       alarms: () => (world.chance(0.3) ? [world.between(0, 500), world.between(0, 5_000)] : [world.between(0, 500)]),
     };
     const fsync = world.pick([0.2, 1, 5, 20]);
-    const shard = new Shard(`t${seed}/main`, founders, (name, id) => {
+    const shard = new Shard(`t${seed}`, founders, (name, id) => {
       const mood = { syncMs: () => world.between(fsync / 2, fsync * 2), room: Number.POSITIVE_INFINITY };
       const path = files ? join(tmpdir(), `gunwale-simulation-${process.pid}-${seed}-${id}.sqlite`) : undefined;
       return new ReplicaObject(around, name, id, mood, path);
@@ -174,11 +171,12 @@ class Simulation {
   run(): void {
     const world = this.#world;
     for (const client of this.#clients) client.start();
-    for (let n = 0; n < WATCHES; n++) {
-      const slow = world.chance(0.2);
-      if (slow) world.count('fault: slow watcher');
-      world.after(world.between(0, 6_000), undefined, () => world.pick(this.#clients).watch(slow));
+    for (let left = WATCHES; left > 0; ) {
+      const count = Math.min(left, world.pick([1, 1, 2, 3]));
+      left -= count;
+      world.after(world.between(0, 6_000), undefined, () => world.pick(this.#clients).watch(count));
     }
+    if (world.chance(0.25)) this.#keepChanging(RESTLESS_CHANGES);
     this.#everySecond();
     this.#adversary.start();
     const plan = this.#plan;
@@ -186,9 +184,44 @@ class Simulation {
     if (plan.working > 0) throw new Violation('liveness: the clients never got done');
     this.#adversary.rest();
     world.run(() => !this.#operator.busy, world.now + SETTLE_MS);
-    if (this.#operator.busy) throw new Violation('liveness: a replica of the healed cluster is never replaced');
+    if (this.#operator.busy) throw new Violation('liveness: the operator of the healed cluster never gets done');
+    this.#readEverywhere();
     const final = this.#settle();
-    this.#checkHistory(final);
+    const truth = new Truth([...this.#observer.changes.values()]);
+    this.#checkStates(truth);
+    this.record.check(truth, this.#observer.jumps, final);
+  }
+
+  /** An operator who changes the members again and again while the clients work. Short runs would meet few changes. */
+  #keepChanging(left: number): void {
+    const [world, operator] = [this.#world, this.#operator];
+    world.after(world.between(0, 100 * this.#plan.pause + 200), undefined, () => {
+      if (left === 0 || this.#plan.working === 0) return;
+      const isFree = !operator.busy;
+      if (isFree && world.chance(0.7)) operator.move();
+      else if (isFree) operator.replaceAll(world.chance(0.5));
+      this.#keepChanging(isFree ? left - 1 : left);
+    });
+  }
+
+  /** Every isolate finds the healed group and is served a linearizable read, and so is a new one. */
+  #readEverywhere(): void {
+    const world = this.#world;
+    const read = async (client: SimulatedClient): Promise<void> => {
+      while (!(await client.get({ type: 'linearizable' }))) await client.sleep(100);
+    };
+    let waiting = this.#isolates.length;
+    for (const client of this.#clients.slice(0, waiting)) {
+      world.after(0, client.actor(), () => {
+        read(client)
+          .then(() => client.isolate.replace())
+          .then(() => read(client))
+          .then(() => waiting--)
+          .catch((error) => world.fail(error));
+      });
+    }
+    world.run(() => waiting === 0, world.now + SETTLE_MS);
+    if (waiting > 0) throw new Violation('liveness: an isolate cannot read from the healed cluster');
   }
 
   /** Sleep of who is quiet, and now and then a pause of all clients, long enough for a group to fall silent. */
@@ -222,7 +255,7 @@ class Simulation {
     const last = final;
     const ask = () => {
       for (const watching of this.record.watches) if (!watching.over) watching.progress();
-      for (const object of this.#objects) {
+      for (const object of this.#shard.members) {
         if (!this.#applied(object, last)) client.isolate.probe(object);
       }
       world.after(500, undefined, ask);
@@ -246,7 +279,7 @@ class Simulation {
   }
 
   #allApplied(revision: number): boolean {
-    return this.#objects.every((object) => this.#applied(object, revision));
+    return this.#shard.members.every((object) => this.#applied(object, revision));
   }
 
   #applied(object: ReplicaObject, revision: number): boolean {
@@ -254,34 +287,9 @@ class Simulation {
     return applied >= revision && !object.disk.hasUnsynced;
   }
 
-  #checkHistory(final: number): void {
-    const { operations, lists, watches, rejected } = this.record;
-    const truth = new Truth([...this.#observer.changes.values()]);
-    for (let revision = 1; revision <= truth.last; revision++) {
-      if (truth.at(revision) === undefined) throw new Violation(`revision ${revision} was never committed`);
-    }
-    this.#checkStates(truth);
-    const faults = [
-      ...exactlyOnce(operations, truth).map((fault) => `exactly once: ${fault}`),
-      ...truth.steps
-        .filter(({ value }) => rejected.has(value))
-        .map(({ value }) => `rejected write: ${value} is stored`),
-      ...answersAgree(operations, truth).map((fault) => `answers: ${fault}`),
-      ...revisionsRise(operations).map((fault) => `revisions: ${fault}`),
-      ...listsShowOneState(lists, operations, truth).map((fault) => `lists: ${fault}`),
-      ...watches.flatMap(({ record, over }) => checkWatch(record, truth, over ? undefined : final)),
-    ];
-    if (faults.length > 0) throw new Violation(faults.slice(0, 10).join('\n'));
-    const known = new Map(truth.steps.map(({ revision, value }) => [revision, value]));
-    const verdict = checkLinearizable(settleUnknown(operations, truth), known);
-    if (verdict.ok) return;
-    const open = verdict.stuck.map((operation) => `\n  ${JSON.stringify(operation)}`).join('');
-    throw new Violation(`linearizability of ${verdict.key}: ${verdict.reason}; no place for one of${open}`);
-  }
-
   /** State machine equality at the end: every replica shows the committed state. */
   #checkStates(truth: Truth): void {
-    for (const object of this.#objects) {
+    for (const object of this.#shard.members) {
       const { state } = this.#observer.driverOf(object)!;
       const { revision } = state.scalars;
       const expected = truth.state(revision, () => true).map(({ key, revision: at }) => `${key}@${at}`);
@@ -296,7 +304,7 @@ class Simulation {
 
   /** Where every replica stands, for the story. */
   tellStates(): void {
-    for (const object of this.#objects) {
+    for (const object of this.#shard.present) {
       const driver = this.#observer.driverOf(object);
       const state = driver === undefined ? 'sleeps' : JSON.stringify(driver.status());
       this.#world.tell(() => `${object.name}: ${object.describe()} ${state}`);

@@ -1,61 +1,76 @@
+import type { Members } from '../../src/protocol/members.ts';
 import type { ReplicaObject } from './replica-object.ts';
 import { NEXT, PRESENT } from './versions.ts';
 
 /** The replicas of one shard. Like all Durable Objects they come to be when somebody first calls them by their names. */
 export class Shard {
-  readonly name: string;
-  /** Those that are members, or are to become some. */
-  readonly present: ReplicaObject[] = [];
-  /** Members as clients' configuration lists them. */
-  readonly configured: number[];
+  readonly tenant: string;
+  /** The first members. Clients are never told any others. */
+  readonly founders: readonly number[];
+  /** The voters after the operator's last change. */
+  members: readonly ReplicaObject[];
+  /** Whether the group has committed anything, so that its creation is on record. */
+  founded = false;
+  /** Ids up to here are members, or never will be again. */
+  #highestId: number;
   readonly #all = new Map<string, ReplicaObject>();
   readonly #make: (name: string, id: number) => ReplicaObject;
 
-  /** `name`: tenant and shard; `make` gives an object its empty disk. */
-  constructor(name: string, founders: readonly number[], make: (name: string, id: number) => ReplicaObject) {
-    this.name = name;
-    this.configured = [...founders];
+  /** `make` gives an object its empty disk. */
+  constructor(tenant: string, founders: readonly number[], make: (name: string, id: number) => ReplicaObject) {
+    this.tenant = tenant;
+    this.founders = founders;
     this.#make = make;
-    for (const id of founders) this.replica(id);
+    this.#highestId = Math.max(...founders);
+    this.members = founders.map((id) => this.replica(id));
   }
 
-  /** All that ever were. */
-  get all(): Iterable<ReplicaObject> {
-    return this.#all.values();
+  /** All that were ever called. */
+  get all(): ReplicaObject[] {
+    return [...this.#all.values()];
+  }
+
+  /** Those that are to become members. A search also calls objects that stay empty. */
+  get newcomers(): ReplicaObject[] {
+    return this.all.filter(({ id, disk, lost }) => id > this.#highestId && (lost || !disk.isEmpty));
+  }
+
+  get present(): ReplicaObject[] {
+    return [...this.members, ...this.newcomers];
+  }
+
+  get removed(): ReplicaObject[] {
+    return this.all.filter((object) => object.id <= this.#highestId && !this.members.includes(object));
   }
 
   /** Whether anybody has run the next version of the code yet. */
   get knowsNext(): boolean {
-    return this.present.some(({ knewNext }) => knewNext);
+    return this.all.some(({ knewNext }) => knewNext);
   }
 
   replica(id: number): ReplicaObject {
-    return this.at(`${this.name}/${id}`);
+    return this.at(`${this.tenant}/main/${id}`);
   }
 
   at(name: string): ReplicaObject {
-    const known = this.#all.get(name);
-    if (known !== undefined) return known;
-    const object = this.#make(name, Number(name.slice(name.lastIndexOf('/') + 1)));
-    if (this.knowsNext) object.deploy(NEXT);
-    this.#all.set(name, object);
-    this.present.push(object);
+    let object = this.#all.get(name);
+    if (object === undefined) {
+      object = this.#make(name, Number(name.slice(name.lastIndexOf('/') + 1)));
+      this.#all.set(name, object);
+    }
+    if (object.id > this.#highestId && object.disk.isEmpty && this.knowsNext) object.deploy(NEXT);
     return object;
   }
 
   /** Completes an upgrade that was begun: the group may have gone too far to give it up. */
   completeUpgrade(): void {
     if (!this.knowsNext) return;
-    for (const object of this.present) if (object.format === PRESENT) object.deploy(NEXT);
+    for (const object of this.all) if (object.format === PRESENT) object.deploy(NEXT);
   }
 
-  /** The members have changed: the machines of the others are switched off sooner or later. */
-  settle(voters: readonly number[]): void {
-    this.configured.splice(0, this.configured.length, ...voters);
-    for (const object of [...this.present]) {
-      if (voters.includes(object.id)) continue;
-      this.present.splice(this.present.indexOf(object), 1);
-      object.switchOff();
-    }
+  /** A change of members has ended. */
+  settle({ voters, highestId }: Members): void {
+    this.members = voters.map((id) => this.replica(id));
+    this.#highestId = highestId;
   }
 }

@@ -82,11 +82,17 @@ export const WATCH_GUARANTEES: Readonly<Record<string, Validator>> = {
     return faults;
   },
 
-  /** A state that is told to be complete has every batch whole or not at all. */
+  /**
+   * A state that is told to be complete has every batch whole or not at all. A shared stream's bookmark is the revision of
+   * its last event, so it may precede those changes of a batch that the watch does not select.
+   */
   atomic(watch, truth) {
-    return watch.seen.flatMap((sight) => {
-      const told = sight.type === 'bookmark' || sight.type === 'synced';
-      return told && truth.splitsBatch(sight.revision) ? [`${sight.type} ${sight.revision} is inside a batch`] : [];
+    return watch.seen.flatMap(({ type, revision }) => {
+      if ((type !== 'bookmark' && type !== 'synced') || !truth.splitsBatch(revision)) return [];
+      const { batch } = truth.at(revision)!;
+      const isDue = (step: Step) =>
+        step.batch === batch && step.revision > revision && meaning(watch, step) !== undefined;
+      return type === 'synced' || truth.steps.some(isDue) ? [`${type} ${revision} is inside a batch`] : [];
     });
   },
 
