@@ -1,4 +1,4 @@
-import { REGISTRY_PREFIX, type Revision, type Selector } from '../../src/protocol/keyspace.ts';
+import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
 import type { PolicyPage } from '../../src/protocol/messages.ts';
 import { bareRecord } from '../../src/protocol/records.ts';
 import { isBefore, predecessor, successor } from './key-order.ts';
@@ -22,6 +22,8 @@ export interface ListQuery {
   keysOnly: boolean;
   withTags?: boolean;
   maxBytes?: number | undefined;
+  /** The read has a pin, which protects its revision. */
+  pin?: number | undefined;
 }
 
 export interface Page {
@@ -90,8 +92,8 @@ export class PageReader {
       if (next !== range.end) this.#lastKey = predecessor(next);
       range.from = next;
     }
-    if (this.#hasMore || this.#query.after !== undefined) this.#state.notePaged(this.revision);
-    if (this.#hasMore && this.#selectsAll && this.#query.prefix === REGISTRY_PREFIX) this.#state.exporting = true;
+    const isPaged = this.#hasMore || this.#query.after !== undefined;
+    if (isPaged && this.#query.pin === undefined) this.#state.notePaged(this.revision);
   }
 
   load(): Page {

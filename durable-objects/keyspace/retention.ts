@@ -1,4 +1,5 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
+import { Pins } from './pins.ts';
 
 /** How much history is kept for watches to resume and pages to stay consistent. */
 export interface RetentionLimits {
@@ -16,8 +17,6 @@ const MARK_MS = 5_000;
 const BATCH_MS = 60_000;
 /** How long a read of an old revision suspends the size limits for it. */
 const HOLD_MS = 30_000;
-/** How long a page of a snapshot suspends all limits. */
-const PIN_MS = 60_000;
 
 interface Mark {
   time: number;
@@ -29,10 +28,10 @@ interface Mark {
 
 /** Remembers when revisions were made, roughly, to tell where history may end. Not part of the replicated state. */
 export class Retention {
+  readonly pins = new Pins();
   readonly #limits: RetentionLimits;
   #marks: Mark[] = [];
   #bytes = 0;
-  #pinnedUntil = 0;
 
   constructor(limits = RETENTION) {
     this.#limits = limits;
@@ -60,15 +59,10 @@ export class Retention {
     if (mark !== undefined) mark.heldUntil = time + HOLD_MS;
   }
 
-  /** A snapshot is being read, which may take longer than history is kept. */
-  pin(time: number): void {
-    this.#pinnedUntil = time + PIN_MS;
-  }
-
   /** Whether {@link take} would free enough to be worth a compaction. */
   isDue(time: number): boolean {
     const [first] = this.#marks;
-    if (first === undefined || time < this.#pinnedUntil) return false;
+    if (first === undefined || time < this.pins.keepsUntil(first.revision)) return false;
     const batchMs = Math.min(BATCH_MS, this.#limits.ms) - MARK_MS;
     return this.#isOld(first, time - batchMs) || this.#isOld(this.#marks.at(-1)!, time) || this.#isExcess(first, time);
   }
@@ -84,10 +78,10 @@ export class Retention {
 
   /** The highest revision that may be compacted at a time; 0 for none. Forgets it: the caller compacts or asks later. */
   take(time: number): Revision {
-    if (time < this.#pinnedUntil) return 0;
+    const pinned = this.pins.oldest(time) ?? Infinity;
     let target = 0;
     for (let first = this.#marks[0]; first !== undefined; first = this.#marks[0]) {
-      if (!this.#isOld(first, time) && !this.#isExcess(first, time)) break;
+      if (first.revision > pinned || (!this.#isOld(first, time) && !this.#isExcess(first, time))) break;
       target = first.revision;
       this.#marks.shift();
     }
@@ -97,6 +91,6 @@ export class Retention {
   /** Log time at which {@link take} answers for all of the history, if nothing more is written; undefined without one. */
   get due(): number | undefined {
     const last = this.#marks.at(-1);
-    return last && Math.max(this.#pinnedUntil, last.time + MARK_MS + this.#limits.ms);
+    return last && Math.max(this.pins.keepsUntil(last.revision), last.time + MARK_MS + this.#limits.ms);
   }
 }

@@ -75,8 +75,6 @@ export class StateMachine {
   advancedTo: Revision = 0;
   /** Where that jump began. */
   advancedFrom: Revision = 0;
-  /** Whether a snapshot has read a page since housekeeping last looked. */
-  exporting = false;
 
   /** Digests of the state at certain log indexes, to be compared with other replicas'. */
   readonly checkpoints = new Checkpoints();

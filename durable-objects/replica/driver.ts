@@ -27,7 +27,7 @@ import { Membership } from './members.ts';
 import { PreferredLeader } from './preferred-leader.ts';
 import { inspectBatch, Proposals } from './proposals.ts';
 import type { RaftLog } from './raft-log.ts';
-import { ReadServer } from './read-server.ts';
+import { ReadServer, type ReadSource } from './read-server.ts';
 import { Reading } from './reading.ts';
 import { Refusal } from './refusal.ts';
 import { type Report, Reports } from './reports.ts';
@@ -36,6 +36,7 @@ import { SeatLedger } from './seat-ledger.ts';
 import { zeroStaleSecrets } from './stale-secrets.ts';
 import type { Staging } from './state-sink.ts';
 import { StoredLayout } from './stored-layout.ts';
+import { TailView } from './tail-view.ts';
 import { StateTransfer, type TransferOwner } from './transfer.ts';
 import { reserveUncommitted } from './uncommitted.ts';
 import { WriteBack } from './write-back.ts';
@@ -56,6 +57,7 @@ export class Driver {
   readonly group: Host['group'];
   readonly reading: Reading;
   readonly readServer: ReadServer;
+  readonly tailView: TailView;
   readonly #indexBuilder: IndexBuilder;
   readonly membership: Membership;
   readonly transfer: StateTransfer;
@@ -106,8 +108,14 @@ export class Driver {
     this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
     const core = this.#core();
     this.reading = new Reading(core);
-    const state = () => (this.#stopped ? undefined : this.state);
-    this.readServer = new ReadServer(host, { state, leader: () => this.leader });
+    const source: ReadSource = {
+      state: () => (this.#stopped ? undefined : this.state),
+      leader: () => this.leader,
+      pin: (reader, revision, isFinished) =>
+        this.#housekeeping.pins.note(this.#logTime(), reader, revision, isFinished),
+    };
+    this.readServer = new ReadServer(host, source);
+    this.tailView = new TailView(host, { ...source, storage: () => this.#storage, log, format: this.#format });
     this.#indexBuilder = new IndexBuilder(core);
     this.membership = new Membership(core);
     this.#housekeeping = new Housekeeping(core, limits);
@@ -148,9 +156,18 @@ export class Driver {
 
   /** Waits for the replay. Without a quorum it gives up, and the state stays stale. */
   async replay(): Promise<void> {
-    await this.reading.readable({ type: 'linearizable' }, 0).catch((error) => {
-      if (!(error instanceof Refusal)) throw error;
-    });
+    await this.confirm();
+  }
+
+  /** Whether a quorum confirms that the applied state is current. */
+  async confirm(): Promise<boolean> {
+    try {
+      await this.reading.readable({ type: 'linearizable' }, 0);
+      return true;
+    } catch (error) {
+      if (error instanceof Refusal) return false;
+      throw error;
+    }
   }
 
   /** The log entry at an index; undefined when it is not stored. */
@@ -167,6 +184,7 @@ export class Driver {
       checkpoint: this.state.checkpoints.latest,
       confirmed,
       paged: this.#housekeeping.holdPaged(),
+      pinned: this.#housekeeping.pins.oldestOwn(this.#logTime()),
     };
   }
 
@@ -174,6 +192,7 @@ export class Driver {
   heard(peer: number, report: Report): void {
     this.#node.setElectionTimeout(this.roundTrips.timeouts.election);
     this.#housekeeping.hold(report.paged);
+    this.#housekeeping.pins.heard(this.#logTime(), peer, report.pinned);
     if (this.#preferred.heard(peer, this.#host.now())) this.#turnSoon();
     const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
     if (verdict?.type === 'outvoted')
@@ -416,6 +435,7 @@ export class Driver {
     this.#proposals.giveUp();
     this.reading.stop();
     this.#writeBack.stop();
+    this.tailView.release();
     this.#log.cache.clear();
     this.#search.end();
   }

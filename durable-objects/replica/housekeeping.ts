@@ -6,6 +6,7 @@ import {
   PROPOSAL_WINDOW_MS,
   stampOf,
 } from '../../src/protocol/commands.ts';
+import type { Pins } from '../keyspace/pins.ts';
 import { Retention, type RetentionLimits } from '../keyspace/retention.ts';
 import type { Core } from './core.ts';
 import { SPARE_BYTES } from './spare-rows.ts';
@@ -120,18 +121,22 @@ export class Housekeeping {
 
   /** Holds the oldest revision that lists here have read since the last call, and returns it for the peers. */
   holdPaged(): number | undefined {
-    const state = this.#core.state();
-    if (state.exporting) this.#retention.pin(Math.max(this.#core.now(), state.scalars.time));
-    state.exporting = false;
-    const revision = state.takeOldestPaged();
+    const revision = this.#core.state().takeOldestPaged();
     this.hold(revision);
     return revision;
   }
 
   /** See {@link Retention.hold}. */
   hold(revision: number | undefined): void {
-    if (revision !== undefined)
-      this.#retention.hold(Math.max(this.#core.now(), this.#core.state().scalars.time), revision);
+    if (revision !== undefined) this.#retention.hold(this.#time, revision);
+  }
+
+  get pins(): Pins {
+    return this.#retention.pins;
+  }
+
+  get #time(): number {
+    return Math.max(this.#core.now(), this.#core.state().scalars.time);
   }
 
   /** Proposes the feature level that all members know, where it is higher than the one in force. */

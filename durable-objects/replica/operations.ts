@@ -8,6 +8,7 @@ import {
   encodeProposeAnswer,
   encodeWorkAnswer,
 } from '../../src/protocol/messages.ts';
+import { decodeViewList } from '../../src/protocol/replica-view.ts';
 import { decodeSeatRequest, writeGrants } from '../../src/protocol/seats.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import type { Version } from '../keyspace/storage.ts';
@@ -63,6 +64,21 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   ['peekget', async (driver, body) => driver.readServer.get(applied(driver, decodeGet(body)).keys)],
   ['peeklist', async (driver, body) => driver.readServer.list(applied(driver, decodeList(body)))],
   ['peekpolicy', async (driver, body) => policy(driver, body)],
+  // Not passive: each of those waits for a replay, which without a quorum never comes.
+  [
+    'openview',
+    async (driver) => {
+      const text = JSON.stringify(driver.tailView.open(await driver.confirm()));
+      return answerWriter(driver.leader).raw(new TextEncoder().encode(text)).finish();
+    },
+  ],
+  [
+    'listview',
+    async (driver, body) => {
+      const { end, query } = decodeViewList(body);
+      return driver.tailView.list(end, query);
+    },
+  ],
   [
     'propose',
     async (driver, body, suspect) => {

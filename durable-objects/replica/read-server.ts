@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import { REGISTRY_PREFIX, type Revision } from '../../src/protocol/keyspace.ts';
 import { encodeGetAnswer, encodeListAnswer, encodePolicyAnswer, type ListQuery } from '../../src/protocol/messages.ts';
 import { MemoryExhaustedError } from '../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from '../keyspace/cache.ts';
@@ -23,6 +23,8 @@ export interface ReadSource {
   /** Undefined once the replica has stopped. */
   state(): StateMachine | undefined;
   leader(): number;
+  /** See `Pins.note`. */
+  pin?(reader: number, revision: Revision, isFinished: boolean): void;
 }
 
 /** Builds the responses to reads under the isolate's memory budget, yielding to other requests. */
@@ -55,8 +57,10 @@ export class ReadServer {
     const revision = consistency.type === 'exact' ? consistency.revision : state.scalars.revision;
     if (known !== undefined && state.isUnchanged(known, rangeOf(query.prefix)))
       return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, undefined);
-    const reader = new PageReader(state, { ...query, revision });
+    const pin = consistency.type === 'exact' ? (query.pin ?? implicitPin(query, revision)) : undefined;
+    const reader = new PageReader(state, { ...query, revision, pin });
     this.#requireSnapshot(state, revision);
+    if (pin !== undefined) this.#source.pin?.(pin, revision, false);
     for (const _ of reader.select(resumable ? STEPS_PER_RESPONSE : undefined)) {
       const selected = this.#host.memory?.charge(reader.length * RECORD_OVERHEAD);
       await this.#host.yieldTask();
@@ -65,7 +69,9 @@ export class ReadServer {
     }
     return this.#withMemory(reader.bytes, () => {
       this.#requireSnapshot(state, revision);
-      return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, reader.load());
+      const page = reader.load();
+      if (pin !== undefined && !page.more) this.#source.pin?.(pin, revision, true);
+      return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, page);
     });
   }
 
@@ -111,6 +117,11 @@ export class ReadServer {
     if (this.#state() !== state) throw new Refusal('unavailable');
     if (revision < state.scalars.compacted) throw new Refusal('compacted', state.scalars.compacted);
   }
+}
+
+/** A Worker of release f110e01 sends no pin. Only its snapshots list everything, and those of one revision share this one. */
+function implicitPin(query: Pick<ListQuery, 'prefix' | 'selector' | 'term'>, revision: Revision): number | undefined {
+  return query.prefix === REGISTRY_PREFIX && (query.selector ?? query.term) === undefined ? -revision : undefined;
 }
 
 function refuse(error: unknown): never {

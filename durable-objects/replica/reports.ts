@@ -13,6 +13,8 @@ export interface Report {
   roundTripMs?: number | undefined;
   /** The oldest revision that a paged list has read there since the last frame. */
   paged?: number | undefined;
+  /** The oldest revision that a snapshot or clone is reading there. */
+  pinned?: number | undefined;
 }
 
 const NONE: Checkpoint = { index: 0, digest: 0 };
@@ -21,13 +23,12 @@ const NONE: Checkpoint = { index: 0, digest: 0 };
 const KEPT = 64;
 
 /** Encodes a report. Later versions may only add to its end. */
-export function encodeReport({ level, checkpoint, confirmed, roundTripMs, paged }: Report): Uint8Array {
+export function encodeReport({ level, checkpoint, confirmed, roundTripMs, paged, pinned }: Report): Uint8Array {
   const writer = new Writer(48).varint(level);
   for (const { index, digest } of [checkpoint ?? NONE, confirmed ?? NONE]) writer.varint(index).varint(digest);
-  return writer
-    .varint(roundTripMs === undefined ? 0 : roundTripMs + 1)
-    .varint(paged ?? 0)
-    .finish();
+  writer.varint(roundTripMs === undefined ? 0 : roundTripMs + 1).varint(paged ?? 0);
+  if (pinned !== undefined) writer.varint(pinned);
+  return writer.finish();
 }
 
 /** Decodes a report of this or any later version. Throws RangeError. */
@@ -41,7 +42,8 @@ export function decodeReport(bytes: Uint8Array): Report {
   const [checkpoint, confirmed] = [read(), read()];
   const roundTrip = reader.done ? 0 : reader.varint();
   const paged = reader.done ? undefined : reader.varint() || undefined;
-  return { level, checkpoint, confirmed, paged, roundTripMs: roundTrip === 0 ? undefined : roundTrip - 1 };
+  const pinned = reader.done ? undefined : reader.varint() || undefined;
+  return { level, checkpoint, confirmed, paged, pinned, roundTripMs: roundTrip === 0 ? undefined : roundTrip - 1 };
 }
 
 interface Peer {

@@ -208,6 +208,7 @@ const isSameReport = (a: Report, b: Report): boolean =>
   a.checkpoint === b.checkpoint &&
   a.confirmed === b.confirmed &&
   a.paged === b.paged &&
+  a.pinned === b.pinned &&
   a.roundTripMs === b.roundTripMs;
 
 /** Whether a leader says the same to all, and needs a majority to answer. */

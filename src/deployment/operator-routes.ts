@@ -18,6 +18,7 @@ const OWN_PATH = /^(?:\/clusters\/[^/]+)?\/gunwale(\/.*)$/;
 /** By path below `[/clusters/NAME]/gunwale`. */
 const ROUTES: [path: RegExp, load: Load][] = [
   [/^\/shards\/([a-z0-9-]+)\/recovery$/, async () => (await import('./recovery.ts')).serveRecovery],
+  [/^\/replicas\/(\d{1,9})\/snapshot$/, async () => (await import('./replica-snapshot.ts')).serveReplicaSnapshot],
 ];
 
 export interface OperatorRoute {

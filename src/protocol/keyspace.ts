@@ -171,6 +171,8 @@ export interface ListRequest {
   withTags?: boolean;
   /** Who asks has this page as of that revision: where it is the same still, only that is told. Not with `exact`. */
   known?: Revision;
+  /** Identifies a long read with `exact`, whose revision is not compacted until its last page. Older replicas ignore it. */
+  pin?: number;
 }
 
 export interface ListPage {

@@ -147,11 +147,12 @@ export function encodeList(request: ListRequest): Uint8Array {
     .varint(request.limit);
   writer.string(request.term ?? '').u8(request.keysOnly === true ? 1 : 0);
   writeSelector(writer, request.selector);
-  return writer
+  writer
     .f64(request.known ?? 0)
     .varint(Math.ceil(request.maxBytes ?? 0))
-    .u8(RESUMABLE | (request.withTags ? WITH_TAGS : 0))
-    .finish();
+    .u8(RESUMABLE | (request.withTags ? WITH_TAGS : 0));
+  if (request.pin !== undefined) writer.varint(request.pin);
+  return writer.finish();
 }
 
 export interface ListQuery {
@@ -167,6 +168,7 @@ export interface ListQuery {
   withTags: boolean;
   /** The Worker understands {@link ListResponse.resumeAfter}. */
   resumable: boolean;
+  pin?: number | undefined;
 }
 
 /** Decodes a list. */
@@ -184,7 +186,8 @@ export function decodeList(bytes: Uint8Array): ListQuery {
     maxBytes: reader.done ? undefined : reader.varint() || undefined,
   };
   const flags = reader.done ? 0 : reader.u8();
-  return { ...query, resumable: (flags & RESUMABLE) !== 0, withTags: (flags & WITH_TAGS) !== 0 };
+  const pin = reader.done ? undefined : reader.varint();
+  return { ...query, pin, resumable: (flags & RESUMABLE) !== 0, withTags: (flags & WITH_TAGS) !== 0 };
 }
 
 const [LAST, MORE, UNCHANGED] = [0, 1, 2];

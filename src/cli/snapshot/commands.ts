@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { UsageError } from '../../local/usage.ts';
 import type { ScheduledSnapshot } from '../../management/snapshots/bucket.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
@@ -6,7 +6,7 @@ import { outputOption, printJson, printTable } from '../output.ts';
 import type { TargetFlags } from '../target.ts';
 import type { KeyFlags } from './source.ts';
 
-type Flags = TargetFlags & KeyFlags & { scheduled?: string };
+type Flags = TargetFlags & KeyFlags & { scheduled?: string; fromReplica?: string };
 
 export const withSnapshotKeyFlags = (command: Command): Command =>
   command.option(
@@ -18,9 +18,17 @@ export function declareSave(parent: Command): void {
   managementCommand(parent, 'save <name> <file>', "save a cluster's objects to a file")
     .option('--key-file <file>', 'encrypt with the passphrase in this file (default: $GUNWALE_SNAPSHOT_PASSPHRASE)')
     .option('--scheduled <snapshot>', 'download a scheduled snapshot instead of taking a new one')
+    .addOption(
+      new Option('--from-replica <id>', "read one replica's data, without a quorum (operator only)").conflicts(
+        'scheduled',
+      ),
+    )
     .action(async (name: string, file: string, flags: Flags) => {
-      const [{ saveSnapshot }, { download }] = await Promise.all([import('./save.ts'), import('./source.ts')]);
-      await saveSnapshot(download(systemClient(flags), name, flags.scheduled), file, flags);
+      const source =
+        flags.fromReplica === undefined
+          ? (await import('./source.ts')).download(systemClient(flags), name, flags.scheduled)
+          : (await import('./from-replica.ts')).fromReplica(systemClient(flags), name, flags.fromReplica);
+      await (await import('./save.ts')).saveSnapshot(source, file, flags);
     });
 }
 
@@ -64,7 +72,7 @@ export function declareSnapshotList(parent: Command): void {
 
 export function declareVerify(parent: Command): void {
   withSnapshotKeyFlags(
-    parent.command('verify <file>').description('check that a snapshot file is intact, without a server'),
+    parent.command('verify <file>').description('check that a snapshot file can be restored, without a server'),
   )
     .addOption(outputOption())
     .action(async (file: string, flags: KeyFlags & { output?: string }) => {

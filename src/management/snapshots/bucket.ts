@@ -1,9 +1,11 @@
 /** A cluster's scheduled snapshots in R2. */
 import { Buffer } from 'node:buffer';
-import { badRequest } from '../../status/status.ts';
+import { badRequest, notFound } from '../../status/status.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
+import { decrypted } from './envelope.ts';
+import { SnapshotError } from './format.ts';
 
 /** R2 needs parts of equal size, and at least this large. */
 const PART_BYTES = 5 << 20;
@@ -26,6 +28,7 @@ export const snapshotName = (time: Date, revision: number): string =>
 
 export class SnapshotBucket {
   readonly #bucket: R2Bucket;
+  readonly #deployment: Deployment;
   readonly #prefix: string;
 
   constructor({ deployment, cluster }: { deployment: Deployment; cluster: { metadata: ClusterId } }) {
@@ -33,6 +36,7 @@ export class SnapshotBucket {
     if (bucket === undefined)
       throw badRequest('scheduled snapshots need an R2 bucket: add the binding SNAPSHOTS to wrangler.toml and deploy');
     this.#bucket = bucket;
+    this.#deployment = deployment;
     // Unlike the tenant uid of `default`, the object's uid differs in a new deployment that reuses the bucket.
     this.#prefix = `${cluster.metadata.name}/${cluster.metadata.uid}/`;
   }
@@ -58,8 +62,16 @@ export class SnapshotBucket {
     }
   }
 
-  async read(name: string): Promise<ReadableStream<Uint8Array> | undefined> {
-    return NAME.test(name) ? (await this.#bucket.get(this.#prefix + name + SUFFIX))?.body : undefined;
+  /** The plain file. Throws 404. */
+  async open(name: string): Promise<AsyncGenerator<Uint8Array, void>> {
+    const { env, system } = this.#deployment;
+    const retired = (await system.settings())?.retiredRootKeys ?? [];
+    const body = NAME.test(name) ? (await this.#bucket.get(this.#prefix + name + SUFFIX))?.body : undefined;
+    if (body === undefined) throw notFound({ group: '', name: 'snapshot' }, name);
+    return decrypted(body, (kind) => {
+      if (kind !== 'root-key') throw new SnapshotError('the snapshot is not encrypted with a root key');
+      return [env.GUNWALE_ROOT_KEY, ...retired].join();
+    });
   }
 
   async remove(snapshots: ScheduledSnapshot[]): Promise<void> {

@@ -1,13 +1,10 @@
 /** Subresources `snapshot` (a new or a scheduled snapshot, as a plain file) and `snapshots` (the scheduled ones). */
 import { Buffer } from 'node:buffer';
 import { endsOnce } from '../../request/ends-once.ts';
-import { notFound } from '../../status/status.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import { respondJson } from '../json.ts';
-import type { Subresource, SubresourceRequest } from '../operations.ts';
+import type { Subresource } from '../operations.ts';
 import { SnapshotBucket } from './bucket.ts';
-import { decrypted } from './envelope.ts';
-import { SnapshotError } from './format.ts';
 import { ObjectReader, snapshotChunks } from './reader.ts';
 
 const WRITE_BYTES = 64 << 10;
@@ -17,19 +14,8 @@ const HEADERS = { 'content-type': 'application/jsonl', 'cache-control': 'no-stor
 
 type Source = AsyncGenerator<Uint8Array, void>;
 
-async function scheduledChunks(request: SubresourceRequest, name: string): Promise<Source> {
-  const { env, system } = request.deployment;
-  const retired = (await system.settings())?.retiredRootKeys ?? [];
-  const body = await new SnapshotBucket(request).read(name);
-  if (body === undefined) throw notFound({ group: '', name: 'snapshot' }, name);
-  return decrypted(body, (kind) => {
-    if (kind !== 'root-key') throw new SnapshotError('the snapshot is not encrypted with a root key');
-    return [env.GUNWALE_ROOT_KEY, ...retired].join();
-  });
-}
-
 /** The status line has left by the time of an error, so an error line takes the trailer's place. */
-function streamOf(source: Source, signal: AbortSignal): ReadableStream<Uint8Array> {
+export function streamOf(source: Source, signal: AbortSignal): ReadableStream<Uint8Array> {
   const memory = isolateMemory.charge(0, 'page');
   const release = endsOnce(signal, memory.release);
   /** Undefined once its memory was reclaimed. */
@@ -69,6 +55,9 @@ function streamOf(source: Source, signal: AbortSignal): ReadableStream<Uint8Arra
   });
 }
 
+export const snapshotResponse = (source: Source, signal: AbortSignal, headers: Record<string, string> = {}): Response =>
+  new Response(streamOf(source, signal), { headers: { ...HEADERS, ...headers } });
+
 export const snapshot: Subresource = {
   async GET(request) {
     const { tenant, deployment, url } = request;
@@ -77,8 +66,8 @@ export const snapshot: Subresource = {
     const source =
       name === null
         ? snapshotChunks(await ObjectReader.open(tenant), deployment.now(), signal)
-        : await scheduledChunks(request, name);
-    return new Response(streamOf(source, signal), { headers: HEADERS });
+        : await new SnapshotBucket(request).open(name);
+    return snapshotResponse(source, signal);
   },
 };
 

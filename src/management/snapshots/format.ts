@@ -7,6 +7,11 @@ export const FORMAT = { format: 'gunwale-snapshot', version: 1 } as const;
 /** The largest object is 3 MiB. */
 export const MAX_LINE_BYTES: number = (3 << 20) + (64 << 10);
 
+/** Of a snapshot from one replica: JSON that says how recent each shard's data is. */
+export const ORIGINS_HEADER = 'gunwale-snapshot-origins';
+
+/** Leaves room for later writes below 2^53. */
+const MAX_REVISION = 2 ** 50;
 const NEWLINE = Buffer.from('\n');
 const BYTE_ORDER_MARK = Buffer.from('\uFEFF');
 const OBJECT_START = Buffer.from('{"resource":');
@@ -16,10 +21,14 @@ const WHITESPACE = Buffer.from(' \t\r');
 export class SnapshotError extends Error {}
 
 const headerSchema = v.object({
-  cluster: v.pipe(v.string(), v.regex(/^[\w.-]{1,253}$/)),
+  // GUNWALE_CONFIG can give a cluster any name.
+  cluster: v.pipe(
+    v.string(),
+    v.transform((name) => name.slice(0, 253).replace(/\p{Cc}/gu, ' ')),
+  ),
   createdAt: v.pipe(v.string(), v.isoTimestamp()),
-  // The bound leaves room for later writes below 2^53.
-  revision: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 ** 50)),
+  // A cluster that was restored at the highest revision goes beyond it, and its files must still open.
+  revision: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 * MAX_REVISION), v.toMaxValue(MAX_REVISION)),
   settings: v.object({ serviceClusterIPRange: v.pipe(v.string(), v.regex(/^[\da-f.:/,]{1,100}$/i)) }),
 });
 

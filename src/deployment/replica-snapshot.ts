@@ -1,0 +1,21 @@
+/** The operator's route for a snapshot from one replica. */
+import { snapshotResponse } from '../management/snapshots/download.ts';
+import { ORIGINS_HEADER } from '../management/snapshots/format.ts';
+import { ObjectReader, snapshotChunks } from '../management/snapshots/reader.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import { methodNotAllowed } from '../status/status.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import { openReplicaSource } from './replica-source.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+export async function serveReplicaSnapshot(
+  request: ClientRequest,
+  deployment: IsolateDeployment,
+  runtime: TenantRuntime,
+  id: string,
+): Promise<Response> {
+  if (request.method !== 'GET') throw methodNotAllowed();
+  const source = await openReplicaSource(deployment, runtime, Number(id));
+  const chunks = snapshotChunks(await ObjectReader.open(source), deployment.now(), request.signal);
+  return snapshotResponse(chunks, request.signal, { [ORIGINS_HEADER]: JSON.stringify(source.origins) });
+}

@@ -1,0 +1,122 @@
+/** A cluster as its surviving replicas have it, for when no quorum can be had. Nothing here writes. */
+import { MembershipError } from '../keyspace/members.ts';
+import { type RecoveryPlan, ShardRecovery } from '../keyspace/recovery.ts';
+import { ReplicaReader } from '../keyspace/replica-reader.ts';
+import type { Route } from '../keyspace/route.ts';
+import { MAIN, Placement } from '../keyspace/shards.ts';
+import { WORKER } from '../keyspace/surroundings.ts';
+import { routeOf } from '../keyspace/tenant-routes.ts';
+import type { ObjectSource } from '../management/snapshots/reader.ts';
+import { type Keyspace, SETTINGS_KEY } from '../protocol/keyspace.ts';
+import type { ReplicaView } from '../protocol/replica-view.ts';
+import { badRequest } from '../status/status.ts';
+import { Directory } from '../tenants/directory.ts';
+import { DataKeys } from '../tenants/encryption/data-keys.ts';
+import { encryptingKeyspace } from '../tenants/encryption/keyspace.ts';
+import type { TenantRef } from '../tenants/tenant.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+/** Where a shard's data comes from. */
+export interface ShardOrigin {
+  shard: string;
+  /** Absent if no replica of the shard has data, so that its objects are left out. */
+  replica?: ReplicaView & { id: number; mostAdvanced: number };
+}
+
+export interface ReplicaSource extends ObjectSource {
+  origins: ShardOrigin[];
+  /** Decrypts. Only `get` and `list` work. */
+  keyspace(): Keyspace;
+}
+
+const STATES = { missing: 'has no data', removed: 'was removed', unreachable: 'is unreachable or damaged' };
+
+function unsupported(): never {
+  throw new TypeError('a single replica can only be read');
+}
+
+const readOnly = (get: Keyspace['get'], list: Keyspace['list']): Keyspace => ({
+  get,
+  list,
+  propose: unsupported,
+  watch: unsupported,
+  policyRevision: unsupported,
+  policyChanges: unsupported,
+  work: unsupported,
+});
+
+interface Survey extends RecoveryPlan {
+  route: Route;
+}
+
+async function survey({ env }: IsolateDeployment, runtime: TenantRuntime, shard: string): Promise<Survey> {
+  const route = routeOf(env, { ...runtime.shards(), create: false }, shard)!;
+  const plan = await new ShardRecovery(route, WORKER).plan().catch((error: unknown) => {
+    throw error instanceof MembershipError ? badRequest(error.message) : error;
+  });
+  return { ...plan, route };
+}
+
+/** A replica that has joined and received nothing knows no voters. */
+const withData = ({ replicas }: Survey): number[] =>
+  replicas.filter(({ standing }) => standing?.voters.length).map(({ id }) => id);
+
+function requireData({ name }: TenantRef, found: Survey, id: number | undefined): void {
+  const usable = withData(found);
+  if (usable.length === 0) throw badRequest(`no reachable replica of cluster ${name} has data`);
+  if (id === undefined || usable.includes(id)) return;
+  const state = found.replicas.find((replica) => replica.id === id)?.state;
+  const why = state === undefined ? 'is not a member' : STATES[state === 'intact' ? 'missing' : state];
+  throw badRequest(`replica ${id} of cluster ${name} ${why}; replicas with data: ${usable.join(', ')}`);
+}
+
+/** Without `id`, and in a further shard where that replica has no data, it reads the most advanced one. Throws 400. */
+export async function openReplicaSource(
+  deployment: IsolateDeployment,
+  runtime: TenantRuntime,
+  id?: number,
+): Promise<ReplicaSource> {
+  const { shards } = runtime.shards();
+  const names = [MAIN, ...shards.map(({ name }) => name)];
+  const surveys = await Promise.all(names.map((shard) => survey(deployment, runtime, shard)));
+  requireData(runtime.ref, surveys[0]!, id);
+  const readers = await Promise.all(
+    surveys.map((found) => {
+      const chosen = withData(found).find((each) => each === id) ?? found.survivor;
+      return chosen === undefined ? undefined : ReplicaReader.open(found.route, chosen);
+    }),
+  );
+  const placement = new Placement(shards);
+  const nothing = { records: [], revision: 0, policyRevision: 0, more: false };
+  const stored = readOnly(
+    async (keys) => readers[placement.of(keys[0] ?? '')]?.get(keys) ?? nothing,
+    async (request) => readers[placement.of(request.prefix)]?.list(request) ?? nothing,
+  );
+  const [record] = (await readers[0]!.get([SETTINGS_KEY])).records;
+  if (record === undefined && runtime.configured === undefined)
+    throw badRequest(`replica ${readers[0]!.id} of cluster ${runtime.ref.name} has no data`);
+  const settings = record && (await runtime.decrypt(record));
+  // The isolate's cached keys may be newer than this replica, and lack those that it needs.
+  const dataKeys = new DataKeys(async () => settings?.encryption);
+  dataKeys.note(record);
+  const keyspace = encryptingKeyspace(stored, dataKeys);
+  return {
+    ref: runtime.ref,
+    origins: readers.map((reader, i) => ({
+      shard: names[i]!,
+      replica: reader && { ...reader.view, id: reader.id, mostAdvanced: surveys[i]!.survivor! },
+    })),
+    config: () => runtime.configOf(settings),
+    settings: async () => settings,
+    keyspace: () => keyspace,
+  };
+}
+
+/** A cluster's directory entry, as the most advanced replica of `system` has it. */
+export async function findInSurvivor(deployment: IsolateDeployment, name: string): Promise<TenantRef | undefined> {
+  const found = await survey(deployment, deployment.systemRuntime, MAIN);
+  requireData(deployment.system.ref, found, undefined);
+  const reader = await ReplicaReader.open(found.route, found.survivor!);
+  return new Directory(() => readOnly((keys) => reader.get(keys), unsupported)).find(name);
+}
