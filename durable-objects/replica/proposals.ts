@@ -1,11 +1,11 @@
 import { type Command, type Format, levelOf } from '../../src/protocol/commands.ts';
+import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../src/protocol/sizes.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import type { Entry } from '../raft/types.ts';
 import { Refusal } from './refusal.ts';
 
 /** Proposals that may wait for their commit at once; more are refused as `overloaded`, and never get into the log. */
 const MAX_PROPOSALS = 4_096;
-const MAX_PROPOSAL_BYTES = 12 << 20;
 
 interface Proposal {
   term: number;
@@ -56,11 +56,15 @@ export class Proposals {
  */
 export function inspectBatch(entry: Uint8Array, format: Format): { keys: string[]; level: number; command: Command } {
   if (entry.length > MAX_PROPOSAL_BYTES) throw new Refusal('tooLarge');
+  let command: Command;
   try {
-    const command = format.decode(entry);
-    if (command.kind !== 'batch') return { keys: [], level: 0, command };
-    return { keys: command.conditions.map(({ key }) => key), level: levelOf(command), command };
+    command = format.decode(entry);
   } catch {
     throw new Refusal('malformed');
   }
+  if (command.kind !== 'batch') return { keys: [], level: 0, command };
+  const isStorable = (each: (typeof command.operations)[number]): boolean =>
+    each.type !== 'put' || fitsRow(each.key, each.body, each.work);
+  if (entry.length > ROW_PART_BYTES / 2 && !command.operations.every(isStorable)) throw new Refusal('tooLarge');
+  return { keys: command.conditions.map(({ key }) => key), level: levelOf(command), command };
 }

@@ -1,3 +1,4 @@
+import { ROW_PART_BYTES } from '../../src/protocol/sizes.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
 
 /** What is used of a Durable Object's SQLite, so that the stores run over any SQLite in tests. */
@@ -6,7 +7,7 @@ export interface Sql {
 }
 
 /** Production's limit is 2 MB for a whole row; the other columns of the split tables are small. */
-export const PART_BYTES = 1_900_000;
+export const PART_BYTES: number = ROW_PART_BYTES;
 
 type SqlValue = string | number | Uint8Array | null;
 

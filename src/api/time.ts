@@ -22,11 +22,12 @@ const STEPS: Readonly<Record<string, readonly [RegExp, string][]>> = {
   [MICROS]: [...DATE, [/^[.,]\d{6}/, '.000000'], ...ZONE],
 };
 const CANONICAL = /^(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)Z$/;
+const ANY_YEAR = /^([+-]?)(\d{4,6})(-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?Z)$/;
 
 /** metav1.Time: RFC 3339 in, UTC with whole seconds out (the fraction is cut). Throws {@link TimeError}. */
 export function canonicalTime(text: string): string {
   if (CANONICAL.test(text) && Number.isFinite(Date.parse(text)) && plausible(text)) return text;
-  return formatTime(new Date(read(text, SECONDS).epochSeconds * 1000));
+  return timeFromUnix(read(text, SECONDS).epochSeconds);
 }
 
 /** metav1.MicroTime: exactly six digits of fraction in and out, UTC. Throws {@link TimeError}. */
@@ -53,9 +54,27 @@ export function formatMicroTime(date: Date): string {
   return `${date.toISOString().slice(0, -1)}000Z`;
 }
 
+/** A metav1.Time from whole seconds since 1970. */
+export const timeFromUnix = (seconds: number): string => `${goDateTime(seconds)}Z`;
+
+/** A zone or protobuf can give a year outside 0 to 9999. Go writes `10000` and `-0001`, and does not parse them. */
+function goDateTime(seconds: number): string {
+  const text = new Date(seconds * 1000).toISOString().slice(0, -5);
+  return text.replace(/^(?:\+|(-))0{0,2}/, '$1');
+}
+
+/** Milliseconds since 1970, or NaN. Reads years outside 0 to 9999 in Go's form too. */
+export function parseTime(text: string): number {
+  const [, sign, year, rest] = (text[4] === '-' ? null : ANY_YEAR.exec(text)) ?? [];
+  return Date.parse(year === undefined ? text : `${sign || '+'}${year.padStart(6, '0')}${rest}`);
+}
+
+/** Whether the server may have written it. Release f110e01 wrote such years as `+010000` and `-000001`. */
+export const isStoredTime = (text: string): boolean => ANY_YEAR.test(text) && Number.isFinite(parseTime(text));
+
 /** A metav1.MicroTime from whole seconds since 1970 and microseconds. */
 export function microTimeFromUnix(seconds: number, micros: number): string {
-  return `${new Date(seconds * 1000).toISOString().slice(0, -5)}.${String(micros).padStart(6, '0')}Z`;
+  return `${goDateTime(seconds)}.${String(micros).padStart(6, '0')}Z`;
 }
 
 /** February 30 parses in JavaScript and not in Go. */

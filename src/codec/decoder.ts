@@ -18,7 +18,7 @@ import { replaceMany } from './text-builder.ts';
 export class DecodeError extends Error {}
 
 /** Only the schemas of CRDs nest this far. Each level takes six stack frames here. */
-const MAX_TYPED_DEPTH = 500;
+export const MAX_TYPED_DEPTH = 500;
 
 interface Options {
   /** The top-level field that is decoded, if not the whole object. */
@@ -350,7 +350,7 @@ function isMap(value: JsonValue): value is JsonObject {
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Base64 as Go writes back what it read: line breaks dropped, unused bits cleared. */
-function canonicalBase64(text: string): string {
+export function canonicalBase64(text: string): string {
   const packed = replaceMany(replaceMany(text, '\r', ''), '\n', '');
   if (packed.length % 4 !== 0 || !BASE64.test(packed)) {
     throw new DecodeError(`illegal base64 data at input byte ${base64Fault(text)}`);

@@ -1,6 +1,6 @@
 import type { JsonValue } from '../api/object.ts';
 import { canonicalQuantity } from '../api/quantity.ts';
-import { formatTime, microTimeFromUnix } from '../api/time.ts';
+import { microTimeFromUnix, parseTime, timeFromUnix } from '../api/time.ts';
 import type { Message } from './plan.ts';
 import { type Reader, WireError, type Writer } from './wire.ts';
 
@@ -27,7 +27,7 @@ export function timeWire(micros: boolean): CustomWire {
       if (typeof value !== 'string') return;
       const fraction = micros ? /\.(\d{6})/.exec(value)?.[1] : undefined;
       writer.integer(2, Number(fraction ?? 0) * 1000);
-      writer.integer(1, Math.floor(Date.parse(value) / 1000));
+      writer.integer(1, Math.floor(parseTime(value) / 1000));
     },
     read(reader) {
       let seconds: number | undefined;
@@ -43,7 +43,7 @@ export function timeWire(micros: boolean): CustomWire {
       if (seconds === undefined) return null;
       const validFraction = !micros || (nanos >= 0 && nanos < 1e9);
       if (!(Math.abs(seconds) < 8.64e12 && validFraction)) throw new WireError('proto: time out of range');
-      return micros ? microTimeFromUnix(seconds, Math.trunc(nanos / 1000)) : formatTime(new Date(seconds * 1000));
+      return micros ? microTimeFromUnix(seconds, Math.trunc(nanos / 1000)) : timeFromUnix(seconds);
     },
   };
 }

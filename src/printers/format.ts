@@ -1,5 +1,6 @@
 import { at, mapOf, objects, present, text, texts } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
+import { parseTime } from '../api/time.ts';
 import { ownValue } from '../util/own.ts';
 
 /**
@@ -29,7 +30,7 @@ const twoUnits = (large: number, largeUnit: string, small: number, smallUnit: st
 
 /** Time since an RFC 3339 stamp; `<unknown>` when unset. `now` is milliseconds since the epoch. */
 export function since(stamp: JsonValue | undefined, now: number): string {
-  const time = Date.parse(text(stamp));
+  const time = parseTime(text(stamp));
   return Number.isNaN(time) ? '<unknown>' : humanDuration(now - time);
 }
 

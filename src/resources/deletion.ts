@@ -27,6 +27,11 @@ function podPeriod(pod: KubeObject, asked: number | undefined): number {
   return period < 0 ? 1 : period;
 }
 
+/** The creator chooses the generation of kinds that count none, and one beyond 2^53 is a bigint, which stays. */
+function raiseGeneration({ metadata }: KubeObject): void {
+  if (typeof metadata.generation === 'number' && metadata.generation > 0) metadata.generation++;
+}
+
 /** Gives an object its grace period (upstream's BeforeDelete), in place. */
 export function gracefulDeletion(resource: Resource, object: KubeObject, asked: number | undefined, now: Date): Period {
   if (!resource.strategy.gracefulDelete) return 'none';
@@ -37,7 +42,7 @@ export function gracefulDeletion(resource: Resource, object: KubeObject, asked: 
     const period = podPeriod(object, wanted);
     metadata.deletionTimestamp = formatTime(new Date(now.getTime() + period * 1000));
     metadata.deletionGracePeriodSeconds = period;
-    if ((metadata.generation ?? 0) > 0) metadata.generation = metadata.generation! + 1;
+    raiseGeneration(object);
     return period;
   }
   if (running === undefined || running === 0) return 'none';
@@ -60,7 +65,7 @@ function shorten(object: KubeObject, wanted: number, running: number, now: Date)
 export function markAsDeleting(object: KubeObject, now: Date): void {
   const { metadata } = object;
   const existing = metadata.deletionTimestamp;
-  if (existing === undefined && (metadata.generation ?? 0) > 0) metadata.generation = metadata.generation! + 1;
+  if (existing === undefined) raiseGeneration(object);
   if (existing === undefined || Date.parse(existing) > now.getTime()) metadata.deletionTimestamp = formatTime(now);
   metadata.deletionGracePeriodSeconds = 0;
 }

@@ -7,19 +7,34 @@ import { UsageError } from '../../local/usage.ts';
 import { encrypted } from '../../management/snapshots/envelope.ts';
 import { initialReadState } from '../../management/snapshots/format.ts';
 import { say } from '../output.ts';
-import { failure, type KeyFlags, partsOf, type SnapshotSource, secretOf } from './source.ts';
+import {
+  type Findings,
+  failure,
+  type KeyFlags,
+  partsOf,
+  type SnapshotSource,
+  secretOf,
+  warnOfLimits,
+} from './source.ts';
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 export async function saveSnapshot(source: SnapshotSource, path: string, flags: KeyFlags): Promise<void> {
   const secret = secretOf(flags);
   const state = initialReadState();
-  const plain = partsOf(source, state, 'Saving');
-  await replaceFile(path, secret === undefined ? plain : encrypted(plain, 'passphrase', secret)).catch(
-    (error: unknown) => {
-      throw failure(`write ${path}`, error);
-    },
-  );
+  const findings: Findings = {};
+  const plain = partsOf(source, state, 'Saving', findings);
+  // The objects are kept for inspection, but never in place of a file that can be restored.
+  const suffix = (): string => (findings.fault === undefined ? '' : '.unrestorable');
+  const content = secret === undefined ? plain : encrypted(plain, 'passphrase', secret);
+  const written = await replaceFile(path, content, suffix).catch((error: unknown) => {
+    throw failure(`write ${path}`, error);
+  });
+  if (findings.fault !== undefined)
+    throw new UsageError(
+      `The snapshot cannot be restored: ${findings.fault}.\n${path} is unchanged, and the snapshot is in ${written}.`,
+    );
+  warnOfLimits(findings);
   say(`Saved ${state.objects} objects at revision ${state.header!.revision} to ${path}.`);
   say(
     secret === undefined
@@ -29,14 +44,18 @@ export async function saveSnapshot(source: SnapshotSource, path: string, flags: 
 }
 
 /** Follows a symbolic link, which a rename would replace. */
-function destinationOf(path: string): string {
+export function destinationOf(path: string): string {
   const existing = statSync(path, { throwIfNoEntry: false });
   if (path === '-' || existing?.isFile() === false) throw new UsageError(`${path} is not a regular file.`);
   return existing === undefined ? join(realpathSync(dirname(path)), basename(path)) : realpathSync(path);
 }
 
-/** The file changes only once all of its content is on disk. */
-async function replaceFile(path: string, content: AsyncIterable<Uint8Array>): Promise<void> {
+/** The file changes only once all of its content is on disk. `suffix` is then added to its name, which is returned. */
+export async function replaceFile(
+  path: string,
+  content: AsyncIterable<Uint8Array>,
+  suffix = (): string => '',
+): Promise<string> {
   const destination = destinationOf(path);
   const temporary = join(dirname(destination), `.gunwale-${randomUUID()}.partial`);
   const interrupt = (signal: NodeJS.Signals): void => {
@@ -46,7 +65,8 @@ async function replaceFile(path: string, content: AsyncIterable<Uint8Array>): Pr
   for (const signal of SIGNALS) process.on(signal, interrupt);
   try {
     await writeFile(temporary, content, { flag: 'wx', mode: 0o600, flush: true });
-    renameSync(temporary, destination);
+    renameSync(temporary, destination + suffix());
+    return destination + suffix();
   } finally {
     for (const signal of SIGNALS) process.off(signal, interrupt);
     rmSync(temporary, { force: true });

@@ -1,5 +1,5 @@
 /** Reads a snapshot from a file or a server. */
-import { isUtf8 } from 'node:buffer';
+import { type Buffer, isUtf8 } from 'node:buffer';
 import { createReadStream, readFileSync, statSync } from 'node:fs';
 import { UsageError } from '../../local/usage.ts';
 import { decrypted, type SecretSource } from '../../management/snapshots/envelope.ts';
@@ -62,16 +62,51 @@ function readKeyFile(path: string): string {
   }
 }
 
-/** Verified chunks of whole lines, with progress. */
+/** What the checks of a restore have found in the objects. */
+export interface Findings {
+  /** The first object that no cluster would restore. */
+  fault?: string;
+  /** The first that needs the verb `escalate`. */
+  beyondLimits?: string;
+}
+
+/** Goes on after a fault, so that a damaged file is reported as damaged. */
+async function* checked(
+  lines: AsyncIterable<Buffer>,
+  state: ReadState,
+  findings: Findings,
+): AsyncGenerator<Buffer, void> {
+  const { checkObject } = await import('../../management/snapshots/checks.ts');
+  const beyondLimits = (message: string): void => {
+    findings.beyondLimits ??= message;
+  };
+  let position = 0;
+  for await (const line of lines) {
+    if (state.objects > position && findings.fault === undefined)
+      await checkObject(line, ++position, { beyondLimits }).catch(({ message }: Error) => {
+        findings.fault = message;
+      });
+    yield line;
+  }
+}
+
+export function warnOfLimits({ beyondLimits }: Findings): void {
+  if (beyondLimits !== undefined)
+    process.stderr.write(`Warning: ${beyondLimits}: restoring it requires the verb "escalate".\n`);
+}
+
+/** Verified chunks of whole lines, with progress. With `findings`, it also checks each object. */
 export async function* partsOf(
   source: SnapshotSource,
   state: ReadState,
   activity: string,
+  findings?: Findings,
 ): AsyncGenerator<Uint8Array, void> {
   const progress = progressPrinter();
   let bytes = 0;
   try {
-    for await (const part of chunksOf(verifiedLines(await source.open(), state), PART_BYTES)) {
+    const lines = verifiedLines(await source.open(), state);
+    for await (const part of chunksOf(findings ? checked(lines, state, findings) : lines, PART_BYTES)) {
       bytes += part.length;
       progress(`${activity}: ${state.objects} objects, ${(bytes / 2 ** 20).toFixed(1)} MiB`);
       yield part;
@@ -81,7 +116,7 @@ export async function* partsOf(
   }
 }
 
-/** Reads the whole file once, so that a damaged one is refused before anything is sent. */
+/** Reads the whole file once, so that one that cannot be restored is refused before anything is sent. */
 export async function openSnapshot(path: string, flags: KeyFlags): Promise<SnapshotFile> {
   const secret = secretOf(flags);
   const secretFor: SecretSource = (kind) => {
@@ -95,7 +130,10 @@ export async function openSnapshot(path: string, flags: KeyFlags): Promise<Snaps
   };
   const source = { label: path, open };
   const state = initialReadState();
-  for await (const _ of partsOf(source, state, 'Verifying'));
+  const findings: Findings = {};
+  for await (const _ of partsOf(source, state, 'Verifying', findings));
+  if (findings.fault !== undefined) throw new UsageError(`${path} cannot be restored: ${findings.fault}.`);
+  warnOfLimits(findings);
   return { ...source, header: state.header!, objects: state.objects };
 }
 

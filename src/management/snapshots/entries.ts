@@ -4,12 +4,11 @@ import * as v from 'valibot';
 import { toStorage } from '../../api/conversion.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
-import { countValues, parseRawJson, parseTree, plainValue } from '../../codec/json.ts';
+import { countValues, parseRawJson, parseTree } from '../../codec/json.ts';
 import { MAX_VALUES } from '../../codec/limits.ts';
-import { keepsRawJson } from '../../codec/plan.ts';
+import { keepsRawJson, message, messageName } from '../../codec/plan.ts';
 import { encodeStored } from '../../codec/stored.ts';
-import { decodeTyped, decodeUntyped } from '../../codec/typed.ts';
-import { dictionary } from '../../config/fields/dictionary.ts';
+import { checkStoredTypes } from '../../codec/stored-types.ts';
 import { REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
 import { keyOf } from '../../resources/keys.ts';
 import { recordMeta } from '../../resources/meta.ts';
@@ -22,6 +21,8 @@ export interface Entry extends PlainRecord {
   object: KubeObject;
 }
 
+const OBJECT_META = 'k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta';
+const MAX_SHOWN_NAME = 320;
 /** The most values that a line has beside its object. */
 const ENVELOPE_VALUES = 13;
 const OBJECT_END = Buffer.from('}');
@@ -33,30 +34,26 @@ const byPrefix: ReadonlyMap<string, Resource> = new Map(
   ),
 );
 
-const identifier = v.pipe(
-  v.string(),
-  v.minLength(1),
-  v.check((text) => !/\p{Cs}/u.test(text)),
-);
+const identifier = v.pipe(v.string(), v.minLength(1));
 
+/** Only what keys and record metadata are made of. The write path has not always validated the rest. */
 const lineSchema = v.object({
   resource: v.pipe(v.string(), v.regex(/^[a-z0-9-]{1,63}$/)),
   /** Of a custom resource's definition when the object was last written. */
   definition: v.optional(
     v.object({
       generation: v.pipe(v.number(), v.integer(), v.minValue(1), v.maxValue(2 ** 31)),
-      selectableFields: v.pipe(v.array(identifier), v.maxLength(8)),
+      selectableFields: v.pipe(v.array(v.string()), v.maxLength(8)),
     }),
   ),
   object: v.object({
     apiVersion: identifier,
-    kind: v.pipe(v.string(), v.regex(/^[\w-]{1,63}$/)),
+    kind: v.pipe(identifier, v.maxLength(63)),
     metadata: v.object({
       name: identifier,
       namespace: v.optional(identifier),
       uid: identifier,
-      labels: v.optional(dictionary(identifier, v.pipe(v.string(), v.maxLength(63)))),
-      ownerReferences: v.optional(v.array(v.object({ uid: identifier }))),
+      ownerReferences: v.optional(v.array(v.object({ uid: v.string() }))),
     }),
   }),
 });
@@ -84,24 +81,43 @@ export function lineOf({ key, value, meta }: PlainRecord): Buffer {
 export const isOversized = (line: Buffer): boolean =>
   line.length > MAX_VALUES && countValues(line.toString()) > MAX_VALUES + ENVELOPE_VALUES;
 
-/** Checks identity and field types, but not the rules for new objects, which existing ones need not meet. */
-export function entryOf(bytes: Buffer): Entry {
+/** A line whose object has an identity. */
+export interface ParsedLine extends Line {
+  text: string;
+  tree: KubeObject;
+}
+
+export function parseLine(bytes: Buffer): ParsedLine {
   const text = bytes.toString();
   const tree = parseTree(text) as JsonObject;
   const parsed = v.safeParse(lineSchema, tree, { abortEarly: true });
   if (!parsed.success) throw new SnapshotError(`${v.getDotPath(parsed.issues[0])} is missing or invalid`);
-  const line = parsed.output;
-  const object = tree.object as KubeObject;
-  if (line.definition !== undefined) {
-    decodeUntyped(plainValue(object));
-    return encodeEntry(customResource(line), object, line.definition.generation);
-  }
+  return { ...parsed.output, text, tree: tree.object as KubeObject };
+}
+
+export function nameOf({ resource, object: { metadata } }: ParsedLine): string {
+  const name = metadata.namespace === undefined ? metadata.name : `${metadata.namespace}/${metadata.name}`;
+  return `${resource} ${JSON.stringify(name.slice(0, MAX_SHOWN_NAME)).replace(/\p{Cc}/gu, ' ')}`;
+}
+
+/** Returns the depth to which the object has types. */
+export function checkTypes(line: ParsedLine): number {
+  if (line.definition !== undefined) return checkStoredTypes(message(OBJECT_META), line.tree.metadata as JsonObject);
+  const { groupVersion, kind } = builtinResource(line);
+  return checkStoredTypes(message(messageName(groupVersion, kind)!), line.tree);
+}
+
+export function entryFrom(line: ParsedLine): Entry {
+  const { definition, text, tree } = line;
+  if (definition !== undefined) return encodeEntry(customResource(line), tree, definition.generation);
   const resource = builtinResource(line);
-  const { groupVersion, kind } = resource;
-  decodeTyped(plainValue(object), groupVersion, kind);
-  const exact = keepsRawJson(groupVersion, kind) ? ((parseRawJson(text) as JsonObject).object as KubeObject) : object;
+  const isRaw = keepsRawJson(resource.groupVersion, resource.kind);
+  const exact = isRaw ? ((parseRawJson(text) as JsonObject).object as KubeObject) : tree;
   return encodeEntry(resource, toStorage(exact, resource));
 }
+
+/** For a line that has passed `checkObject`. */
+export const entryOf = (bytes: Buffer): Entry => entryFrom(parseLine(bytes));
 
 export function encodeEntry(resource: Resource, object: KubeObject, generation = 0): Entry {
   const { namespace = '', name = '' } = object.metadata;

@@ -5,18 +5,23 @@ import { ShardedKeyspace } from '../../keyspace/sharded.ts';
 import { SHARDABLE } from '../../keyspace/shards.ts';
 import { passiveOf } from '../../keyspace/view.ts';
 import { REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
-import { type ClusterCondition, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import { type ClusterCondition, type ClusterStatus, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import { conditionOf } from '../../tenants/conditions.ts';
 import { DAY_MS, demandOf, formatBytes, limitsOf } from '../../tenants/limits.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import type { ManagedCluster, ReconcileStep, StepResult } from '../operations.ts';
-import { SnapshotBucket, snapshotName } from './bucket.ts';
+import { type ScheduledSnapshot, SnapshotBucket, snapshotName } from './bucket.ts';
 import { encrypted } from './envelope.ts';
 import { type Job, runJob } from './jobs.ts';
 import { ObjectReader, revisionAt, snapshotChunks } from './reader.ts';
+import { faultIn } from './verify.ts';
 
 const DEFAULT_RETAIN = 7;
 
 const CONDITION = 'SnapshotsLimited';
+const VERIFIED = 'SnapshotVerified';
+/** The job's name. While it is pending, the condition `Reconciled` has it. */
+const PRUNING = 'checking a snapshot before older ones are removed';
 
 type Plan = { retain: number; limits: Limits; isExplicit: boolean; countedSince?: string };
 
@@ -36,56 +41,98 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
       ? ['FrequencyLimit', `at most ${limits.snapshotsPerDay} snapshots are saved a day (spec.limits.snapshotsPerDay)`]
       : undefined;
   const earlier = status?.conditions?.find(({ type, reason }) => type === CONDITION && reason === 'StorageLimit');
+  const failed = conditionOf(managed.cluster, VERIFIED)?.status === 'False';
   const unsaved = async (dueAt: number): Promise<StepResult> => {
     // An explicit limit may have been lowered, and an unchanged cluster would never save again.
-    const changed = plan.isExplicit && status?.observedGeneration !== metadata.generation;
+    const isPruning = conditionOf(managed.cluster, 'Reconciled')?.message.includes(PRUNING) === true;
+    const changed = plan.isExplicit && (status?.observedGeneration !== metadata.generation || isPruning);
     const full: Limitation | undefined = earlier && ['StorageLimit', earlier.message];
-    return reported(
-      managed,
-      { dueAt },
-      (changed ? await prune(bucket, { ...plan, retain: Infinity }) : full) ?? slowed,
-    );
+    if (!changed) return reported(managed, { dueAt }, full ?? slowed);
+    return runJob(managed, PRUNING, async function* (): Job {
+      const { limitation, verdict } = yield* prune(bucket, { ...plan, retain: Infinity });
+      return reported(managed, { dueAt }, limitation ?? slowed, verdict);
+    });
   };
   if (intervalMs === Infinity) return unsaved(Infinity);
   const dueAt = last === undefined ? now : Date.parse(last.time) + intervalMs;
   if (now < dueAt) return unsaved(dueAt);
   const revision = await passiveRevision(managed.tenant);
-  if (revision === last?.revision) return unsaved(now + intervalMs - ((now - dueAt) % intervalMs));
-  const result = await runJob(managed, 'saving a snapshot', () => save(managed, bucket, revision));
-  if (result.pending !== undefined) return result;
-  const countedSince = status?.snapshotsCountedSince ?? result.status!.lastSnapshot!.time;
-  const saved = { status: { ...result.status, snapshotsCountedSince: countedSince }, dueAt: now + intervalMs };
-  return reported(managed, saved, (await prune(bucket, { ...plan, countedSince })) ?? slowed);
+  if (revision === last?.revision && !failed) return unsaved(now + intervalMs - ((now - dueAt) % intervalMs));
+  return runJob(managed, 'saving a snapshot', async function* (): Job {
+    if ((await managed.tenant.settings())?.state === 'restoring')
+      return { pending: 'a snapshot is due after the restore' };
+    const next = { dueAt: now + intervalMs };
+    const fault = failed ? yield* knownFault(managed, bucket, revision, limits) : undefined;
+    if (fault !== undefined) return reported(managed, next, slowed, { fault: `no snapshot was saved: ${fault}` });
+    const lastSnapshot = yield* save(managed, bucket, revision, failed);
+    const countedSince = status?.snapshotsCountedSince ?? lastSnapshot.time;
+    const { limitation, verdict } = yield* prune(bucket, { ...plan, countedSince }, lastSnapshot.name);
+    const saved = { ...next, status: { lastSnapshot, snapshotsCountedSince: countedSince } };
+    return reported(managed, saved, limitation ?? slowed, verdict);
+  });
 };
 
 type Limitation = [reason: 'StorageLimit' | 'FrequencyLimit', message: string];
 
-/** The condition appears only once a limit has had an effect. */
-function reported({ cluster }: ManagedCluster, result: StepResult, limitation: Limitation | undefined): StepResult {
-  if (limitation === undefined && !cluster.status?.conditions?.some(({ type }) => type === CONDITION)) return result;
-  const [reason, message] = limitation ?? ['WithinLimits', ''];
-  const condition = { type: CONDITION, status: limitation ? 'True' : 'False', reason, message } as ClusterCondition;
-  return { ...result, status: { ...result.status, conditions: [condition] } };
+/** Of the checks of a restore. */
+interface Verdict {
+  fault: string | undefined;
 }
 
-/** Removes the oldest files beyond `retain` or the limit, but never the newest. */
-async function prune(bucket: SnapshotBucket, plan: Plan): Promise<Limitation | undefined> {
+/** A condition appears only once a limit has had an effect, or a file has failed. */
+function reported(
+  { cluster }: ManagedCluster,
+  result: StepResult,
+  limitation: Limitation | undefined,
+  verdict?: Verdict,
+): StepResult {
+  const conditions: Omit<ClusterCondition, 'lastTransitionTime'>[] = [];
+  if (limitation !== undefined || conditionOf(cluster, CONDITION) !== undefined) {
+    const [reason, message] = limitation ?? ['WithinLimits', ''];
+    conditions.push({ type: CONDITION, status: limitation ? 'True' : 'False', reason, message });
+  }
+  if (verdict?.fault !== undefined) {
+    const message = `${verdict.fault}; no older file is removed until a newer one can be restored`;
+    conditions.push({ type: VERIFIED, status: 'False', reason: 'NotRestorable', message });
+  } else if (verdict !== undefined && conditionOf(cluster, VERIFIED) !== undefined)
+    conditions.push({ type: VERIFIED, status: 'True', reason: 'Restorable', message: '' });
+  if (conditions.length === 0) return result;
+  return { ...result, status: { ...result.status, conditions: conditions as ClusterCondition[] } };
+}
+
+const sizeOf = (files: ScheduledSnapshot[]): number => files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+
+/**
+ * Removes the oldest files beyond `retain` or the limit, once a newer one has passed the checks as the bucket returns it:
+ * `saved`, or else the newest.
+ */
+async function* prune(
+  bucket: SnapshotBucket,
+  plan: Plan,
+  saved?: string,
+): AsyncGenerator<void, { limitation?: Limitation; verdict?: Verdict }> {
   const { retain, limits, isExplicit, countedSince } = plan;
   const all = await bucket.list();
   // Files of an earlier release leave only by `retain`, or by a limit that someone has set.
   const first = isExplicit || countedSince === undefined ? '' : snapshotName(new Date(countedSince), 0);
   const counted = all.slice(-retain).filter(({ name }) => name >= first);
-  let bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  let bytes = sizeOf(counted);
   const isFull = bytes > limits.snapshotStorage;
   let excess = 0;
   while (bytes > limits.snapshotStorage && excess < counted.length - 1) bytes -= counted[excess++]!.sizeBytes;
-  await bucket.remove([...all.slice(0, -retain), ...counted.slice(0, excess)]);
-  if (!isFull) return undefined;
+  const obsolete = [...all.slice(0, -retain), ...counted.slice(0, excess)];
+  const proof = saved ?? (obsolete.length > 0 ? all.at(-1)!.name : undefined);
+  let verdict: Verdict | undefined;
+  if (proof !== undefined) {
+    const fault = yield* faultIn(await bucket.open(proof));
+    if (fault !== undefined) return { verdict: { fault: `snapshot ${proof} cannot be restored: ${fault}` } };
+    verdict = { fault };
+    await bucket.remove(obsolete.filter(({ name }) => name < proof));
+  }
+  if (!isFull) return { verdict };
   const limit = formatBytes(limits.snapshotStorage);
-  return [
-    'StorageLimit',
-    `only the newest ${counted.length - excess} are kept, because of the limit of ${limit} (spec.limits.snapshotStorage)`,
-  ];
+  const message = `only the newest ${counted.length - excess} are kept, because of the limit of ${limit} (spec.limits.snapshotStorage)`;
+  return { verdict, limitation: ['StorageLimit', message] };
 }
 
 /** Rises with every write, and is read without waking the Raft group. Only `default` can have several shards. */
@@ -96,15 +143,32 @@ async function passiveRevision(tenant: Tenant): Promise<number> {
   return revisions.reduce((sum, revision) => sum + revision);
 }
 
-async function* save({ deployment, tenant }: ManagedCluster, bucket: SnapshotBucket, revision: number): Job {
-  if ((await tenant.settings())?.state === 'restoring') return { pending: 'a snapshot is due after the restore' };
+/** Nothing is pruned while files fail, so another that would fail is not stored as a copy, or beyond the limit. */
+async function* knownFault(
+  { deployment, tenant }: ManagedCluster,
+  bucket: SnapshotBucket,
+  revision: number,
+  limits: Limits,
+): AsyncGenerator<void, string | undefined> {
+  const all = await bucket.list();
+  if (sizeOf(all) <= limits.snapshotStorage && all.at(-1)?.revision !== revision) return undefined;
+  return yield* faultIn(snapshotChunks(await ObjectReader.open(tenant), deployment.now()));
+}
+
+/** `again`: a file of this revision has failed the checks. */
+async function* save(
+  { deployment, tenant }: ManagedCluster,
+  bucket: SnapshotBucket,
+  revision: number,
+  again: boolean,
+): AsyncGenerator<void, NonNullable<ClusterStatus['lastSnapshot']>> {
   const now = deployment.now();
   // After a crash before the status was written, a second copy would push an older snapshot out.
-  const saved = (await bucket.list()).find((each) => each.revision === revision);
+  const saved = again ? undefined : (await bucket.list()).find((each) => each.revision === revision);
   const name = saved?.name ?? snapshotName(now, revision);
   if (saved === undefined) {
     const chunks = snapshotChunks(await ObjectReader.open(tenant), now);
     yield* bucket.write(name, encrypted(chunks, 'root-key', deployment.env.GUNWALE_ROOT_KEY!));
   }
-  return { status: { lastSnapshot: { name, time: now.toISOString(), revision } } };
+  return { name, time: now.toISOString(), revision };
 }

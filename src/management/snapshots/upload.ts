@@ -1,20 +1,15 @@
 /** Subresource `restore`: receives a snapshot in parts, and stages it without touching any object. */
 import type { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
-import { TOO_MANY_VALUES } from '../../codec/limits.ts';
 import type { Config } from '../../config/index.ts';
 import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
-import { MAX_VALUE } from '../../keyspace/client.ts';
-import { compile } from '../../policy/bundle.ts';
-import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../protocol/commands.ts';
-import { ENCRYPTION_OVERHEAD, isSensitiveKey } from '../../protocol/encrypted-value.ts';
-import { isPolicyKey, NoSpaceError, PLAIN_META } from '../../protocol/keyspace.ts';
+import { NoSpaceError, PLAIN_META } from '../../protocol/keyspace.ts';
 import { receiveBody } from '../../request/upload.ts';
 import { badRequest, conflict, forbidden } from '../../status/status.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
-import { entryOf, isOversized } from './entries.ts';
+import { checkObject } from './checks.ts';
 import {
   initialReadState,
   joinLines,
@@ -25,9 +20,9 @@ import {
   SnapshotError,
 } from './format.ts';
 import { restoreMarker } from './marker.ts';
-import { isBootstrapToken } from './reader.ts';
 import { isCommitted, partKey, type Restore, RestoreRecord, type RestoreStatus } from './restore-record.ts';
-import { operationsOf, putJson } from './writer.ts';
+import { addObject, fitsQuota } from './storage-limit.ts';
+import { putJson } from './writer.ts';
 
 /** An upload is abandoned after this long without a part. */
 export const UPLOAD_IDLE_MS = 300_000;
@@ -135,17 +130,16 @@ async function acceptLines(
   const { read } = restore;
   const policySize = config.limits?.policySize ?? Infinity;
   const accepted: Buffer[] = [];
+  const beyondLimits = async (message: string): Promise<void> => {
+    if (await request.mayEscalate()) return;
+    const { name } = request.cluster.metadata;
+    throw forbidden(CLUSTER_RESOURCE, name, `${message}: restoring it requires the verb "escalate"`);
+  };
   for await (const line of linesOf([body])) {
     if (!readLine(read, line)) continue;
-    if (isOversized(line) && !(await request.mayEscalate()))
-      throw forbidden(
-        CLUSTER_RESOURCE,
-        request.cluster.metadata.name,
-        `object ${read.objects} of the snapshot ${TOO_MANY_VALUES}: restoring it requires the verb "escalate"`,
-      );
-    const { bytes, policyBytes } = await measure(line, read.objects, config);
-    restore.bytes += bytes;
-    if (restore.bytes > config.storageQuotaBytes)
+    const { bytes, policyBytes } = await checkObject(line, read.objects, { target: config, beyondLimits });
+    addObject(restore, bytes);
+    if (!fitsQuota(restore, config.storageQuotaBytes))
       throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
     restore.policyBytes += policyBytes;
     if (restore.policyBytes > policySize * SERVER_FACTOR)
@@ -157,27 +151,6 @@ async function acceptLines(
   if (saved !== undefined && saved !== own)
     restore.message = `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
   return accepted;
-}
-
-/** Does all that writing the object will do, because nothing may be rejected once the restore is committed. */
-async function measure(
-  line: Buffer,
-  position: number,
-  config: Config,
-): Promise<Pick<Restore, 'bytes' | 'policyBytes'>> {
-  try {
-    const entry = entryOf(line);
-    if (isBootstrapToken(entry)) throw new SnapshotError('bootstrap tokens cannot be restored');
-    const operations = operationsOf(entry, config);
-    const bytes = encodeProposal(new Uint8Array(PROPOSAL_ID_LENGTH), { conditions: [], operations }, undefined).length;
-    const limit = MAX_VALUE - (isSensitiveKey(entry.key) ? ENCRYPTION_OVERHEAD : 0);
-    if (bytes > 2 * MAX_VALUE || operations.some((each) => each.type === 'put' && each.value.length > limit))
-      throw new SnapshotError('it is too large');
-    const policy = isPolicyKey(entry.key) ? await compile({ ...entry, createRevision: 0, modRevision: 0 }) : undefined;
-    return { bytes, policyBytes: policy?.bytes ?? 0 };
-  } catch (error) {
-    throw new SnapshotError(`object ${position} of the snapshot is invalid: ${(error as Error).message}`);
-  }
 }
 
 const responding =

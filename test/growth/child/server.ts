@@ -117,6 +117,8 @@ function prepareRequest(step: Step): () => Promise<Outcome> {
     }).finally(() => abort.abort());
 }
 
+const MAX_TYPED_DEPTH = 500;
+
 const actions: Record<NonNullable<Step['action']>, (body: string) => Promise<unknown>> = {
   async settings(body) {
     const settings = JSON.parse(body);
@@ -126,8 +128,10 @@ const actions: Record<NonNullable<Step['action']>, (body: string) => Promise<unk
   },
   async entry(body) {
     const line = Buffer.from(body);
-    // Older commits have no such limit.
-    if ({ ...entries }.isOversized?.(line)) throw new Error('only the operator may restore this object');
+    // Older commits have no such limit, and check the types in `entryOf`.
+    const { isOversized, parseLine, checkTypes } = { ...entries };
+    if (isOversized?.(line) || checkTypes?.(parseLine(line)) > MAX_TYPED_DEPTH)
+      throw new Error('only the operator may restore this object');
     const { key, value, meta } = entries.entryOf(line);
     await tenant.keyspace().propose({ conditions: [], operations: [{ type: 'put', key, value, meta }] });
   },
