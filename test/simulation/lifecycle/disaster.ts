@@ -7,7 +7,7 @@ import type { ReplicaObject } from '../replica-object.ts';
 import { Violation } from '../world.ts';
 import type { History, Timeline } from './history.ts';
 import { ifTransient, Process, sleep } from './process.ts';
-import { hasData } from './site.ts';
+import { hasData, type Site } from './site.ts';
 import type { Operation, Stage } from './stage.ts';
 import type { Worker } from './worker.ts';
 
@@ -18,25 +18,42 @@ const CALM_MS = 4_000;
 /** Members that kept running serve until their next call reaches the survivor. */
 const RECONNECT_MS = 5_000;
 
-/** A shard loses its quorum, and the operator recovers it. */
+/** A shard loses its quorum, and the operator recovers it. Half of the time the survivors have fallen behind. */
 export const disaster: Operation = (stage) => {
   const { site, ledger } = stage;
-  const shard = site.world.pick(ledger.shards);
+  const { world, network } = site;
+  const shard = world.pick(ledger.shards);
   const name = `${ledger.cluster.ref.uid}/${shard}`;
-  const { epoch } = site.recorder.history(name).current;
+  const voters = votersOf(site, name);
+  if (stage.struck || voters.length < 3) return undefined;
+  stage.struck = true;
+  const first = Math.floor(world.between(0, voters.length));
+  const spared = [...voters, ...voters].slice(first, first + (voters.length >> 1));
+  let struck: Disaster | 'averted' | undefined;
+  for (const id of spared) network.island.add(`${name}/${id}`);
+  world.after(world.pick([0, world.between(0, 6_000)]), undefined, () => {
+    network.island.clear();
+    // A move may have changed the voters, and would then purge the survivors.
+    stage.struck = votersOf(site, name).join() === voters.join();
+    struck = stage.struck ? new Disaster(stage, shard, spared) : 'averted';
+  });
+  return async (worker) => {
+    while (struck === undefined) await sleep(500);
+    if (struck !== 'averted') await struck.recover(worker);
+  };
+};
+
+/** By the running replica that has applied most. */
+function votersOf(site: Site, shard: string): readonly number[] {
+  const { epoch } = site.recorder.history(shard).current;
   const [newest] = site
-    .replicas(name)
+    .replicas(shard)
     .flatMap((object) => (hasData(object) && site.recorder.driverOf(object)) || [])
     .filter(({ group }) => epochOf(group) === epoch)
     .map((driver) => driver.status())
     .sort((a, b) => b.applied - a.applied);
-  if (stage.struck || newest === undefined || newest.membership.voters.length < 3) return undefined;
-  const { voters } = newest.membership;
-  const first = Math.floor(site.world.between(0, voters.length));
-  const spared = [...voters, ...voters].slice(first, first + (voters.length >> 1));
-  const struck = new Disaster(stage, shard, spared);
-  return (worker) => struck.recover(worker);
-};
+  return newest?.membership.voters ?? [];
+}
 
 class Disaster {
   readonly #stage: Stage;
@@ -59,7 +76,6 @@ class Disaster {
     this.#history = site.recorder.history(name);
     this.#old = this.#history.current;
     this.#victims = site.replicas(name).filter((object) => hasData(object) && !spared.includes(object.id));
-    stage.struck = true;
     site.count(this.#kind);
     site.world.tell(() => `${name}: only ${spared} of its replicas are left`);
     for (const victim of this.#victims) this.#strike(victim);
@@ -67,12 +83,14 @@ class Disaster {
   }
 
   #strike(victim: ReplicaObject): void {
+    const { network, keptDown } = this.#stage.site;
     if (this.#kind === 'disks lost') victim.loseDisk();
-    // Those that are down are on the island too, since a crash ends with a restart.
-    else this.#stage.site.network.island.add(victim.name);
-    if (this.#kind !== 'majority down') return;
-    victim.crash('goes down');
-    victim.down = true;
+    else if (this.#kind === 'majority cut off') network.island.add(victim.name);
+    else {
+      victim.crash('goes down');
+      victim.down = true;
+      keptDown.add(victim);
+    }
   }
 
   async recover(worker: Worker): Promise<void> {
@@ -115,6 +133,7 @@ class Disaster {
     const graceMs = this.#kind === 'majority cut off' ? RECONNECT_MS : 0;
     site.count('old members returned');
     site.network.island.clear();
+    site.keptDown.clear();
     for (const victim of this.#victims) victim.down = false;
     this.#old.fencedAt = site.world.now + graceMs;
     new Process('stale', this.#stage).run(async (worker) => {

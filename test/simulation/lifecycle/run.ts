@@ -1,4 +1,5 @@
 import type { TenantUid } from '../../../src/api/identity.ts';
+import { REGISTRY_PREFIX } from '../../../src/protocol/keyspace.ts';
 import { firstMembers, tenantUidOf } from '../../../src/protocol/placement.ts';
 import { MIN_QUOTA_BYTES } from '../../../src/protocol/replica-settings.ts';
 import { Death } from '../disk.ts';
@@ -191,22 +192,25 @@ class Scenario {
     world.after(world.between(0, 2 * pauseMs), undefined, () => {
       this.#breakThings(pauseMs);
       if (site.network.calm.size > 0) return;
-      const messages = 1 + Math.floor(world.between(0, 30));
       world.pick([
         () => this.#crashReplica(),
         () => this.#crashReplica(),
-        () => world.pick(isolates).crashAfter(messages, 'isolate crashed'),
-        () => world.pick(this.#lanes).process.crashAfter(messages, 'management crashed'),
-        () => this.#controller.crashAfter(messages, 'controller crashed'),
+        () => this.#crashSoon(world.pick(isolates), 'isolate crashed'),
+        () => this.#crashSoon(world.pick(this.#lanes).process, 'management crashed'),
+        () => this.#crashSoon(this.#controller, 'controller crashed'),
       ])();
     });
+  }
+
+  #crashSoon(process: Process, what: string): void {
+    process.crashAfter(1 + Math.floor(this.#world.between(0, this.#world.pick([10, 60]))), what);
   }
 
   #crashReplica(): void {
     const { site } = this.stage;
     const world = this.#world;
     const object = world.pick(site.replicas().filter((each) => each.life && hasData(each)));
-    if (object === undefined || site.network.island.has(object.name)) return;
+    if (object === undefined) return;
     site.count('replica crashed');
     if (world.chance(0.3)) {
       object.light(Math.floor(world.between(0, 20)));
@@ -215,7 +219,7 @@ class Scenario {
     object.crash('crashes');
     object.down = true;
     world.after(world.between(0, 3_000), undefined, () => {
-      object.down &&= site.network.island.has(object.name);
+      if (!site.keptDown.has(object)) object.down = false;
     });
   }
 
@@ -226,8 +230,11 @@ class Scenario {
     const busy = (): Lane[] => this.#lanes.filter(({ process }) => process.busy);
     for (let left = operations; left > 0 || busy().length > 0; ) {
       const until = world.now + world.between(0, 2_000);
+      // An operation takes a few dozen log entries and far less than a second, so time alone would make few overlap.
+      const { moments } = this.stage.ledger.historyOf(REGISTRY_PREFIX).current;
+      const entries = moments.length + world.between(0, 20);
       world.at(until, undefined, () => undefined);
-      world.run(() => world.now >= until);
+      world.run(() => world.now >= until || moments.length > entries);
       for (const object of site.replicas()) object.maybeSleep();
       const [oldest] = busy().sort((a, b) => a.since - b.since);
       const age = world.now - (oldest?.since ?? world.now);
@@ -249,6 +256,8 @@ class Scenario {
     this.#world.tell(() => `${lane.process.name}: begins a ${name}`);
     Object.assign(lane, { operation: name, since: this.#world.now });
     lane.process.run(task);
+    if (this.#world.chance(0.3)) this.#crashSoon(lane.process, 'management crashed');
+    if (name === 'restore' && this.#world.chance(0.5)) this.#crashSoon(this.#controller, 'controller crashed');
     return true;
   }
 

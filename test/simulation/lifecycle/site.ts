@@ -3,16 +3,21 @@ import { ReplicaObject, type Surroundings } from '../replica-object.ts';
 import type { World } from '../world.ts';
 import { Recorder, shardOf } from './recorder.ts';
 
+const LATE_MS = 3_000;
+
 /** A network that can be split, also between places that do not exist yet, and made reliable for a while. */
 export class SplitNetwork extends Network {
   /** Names of places that reach only each other. */
   readonly island = new Set<string>();
   /** The reasons for which there are no random faults now. */
   readonly calm = new Set<string>();
+  /** What it sends now may be late by seconds. */
+  straggler: Place | undefined;
 
   override transit(from: Place, to: Place): number | undefined {
     if (this.island.has(from.name) !== this.island.has(to.name)) return undefined;
-    return this.calm.size > 0 ? this.weather.base + this.weather.spread : super.transit(from, to);
+    if (this.calm.size > 0) return this.weather.base + this.weather.spread;
+    return from === this.straggler ? Math.random() * LATE_MS : super.transit(from, to);
   }
 }
 
@@ -21,6 +26,8 @@ export class Site {
   readonly world: World;
   readonly network: SplitNetwork;
   readonly recorder: Recorder;
+  /** Replicas that stay down until a disaster is over. */
+  readonly keptDown = new Set<ReplicaObject>();
   readonly #objects = new Map<string, ReplicaObject>();
   readonly #around: Surroundings;
   readonly #syncMs: number;

@@ -64,7 +64,11 @@ export class Worker implements Place {
 
   gate(run: () => void): void {
     if (!this.#actor.alive) return;
+    // The last message of an isolate may arrive after its successor has done the same work.
+    const { network } = this.#installation.site;
+    if (this.fuse === 1) network.straggler = this;
     run();
+    network.straggler = undefined;
     if (--this.fuse === 0) this.onFuse();
   }
 
