@@ -2,24 +2,27 @@
 import type { TenantUid } from '../../../src/api/identity.ts';
 import { purgeShard } from '../../../src/keyspace/purge.ts';
 import { MAIN } from '../../../src/keyspace/shards.ts';
-import type { SubresourceRequest } from '../../../src/management/operations.ts';
+import { PermanentError, type SubresourceRequest } from '../../../src/management/operations.ts';
 import { cloneInto } from '../../../src/management/snapshots/clone.ts';
 import { initialReadState, joinLines, verifiedLines } from '../../../src/management/snapshots/format.ts';
 import { ObjectReader, snapshotChunks } from '../../../src/management/snapshots/reader.ts';
 import { finishRestore } from '../../../src/management/snapshots/restore.ts';
 import type { RestoreStatus } from '../../../src/management/snapshots/restore-record.ts';
 import { restore as subresource } from '../../../src/management/snapshots/upload.ts';
+import { REGISTRY_PREFIX } from '../../../src/protocol/keyspace.ts';
 import { firstMembers, tenantUidOf } from '../../../src/protocol/placement.ts';
 import { Violation } from '../world.ts';
 import { objectsOf } from './history.ts';
 import { anyPlacement, moveTo } from './moves.ts';
 import { keyFor } from './objects.ts';
 import { hasCode, sleep, type Task } from './process.ts';
-import { hasData } from './site.ts';
+import { hasData, LATE_MS } from './site.ts';
 import type { Operation, Stage } from './stage.ts';
-import { newCluster, type Worker } from './worker.ts';
+import { type Cluster, newCluster, type Worker } from './worker.ts';
 
 const POLL_MS = 300;
+/** Objects that take no more of the quota must fit a clone. */
+const FITTING_SHARE = 0.7;
 
 export const save: Operation = (stage) => async (worker) => {
   const { site, ledger } = stage;
@@ -128,11 +131,7 @@ export const clone: Operation = (stage) => {
       await worker.tenant(target).updateSettings((current) => ({ ...current, state: 'provisioning' }));
       target.created = true;
     },
-    async (worker) => {
-      while ((await cloneInto(worker.managed(target), worker.tenant(ledger.cluster))).pending) await sleep(POLL_MS);
-      ledger.checkCopy('clone', site.recorder.history(shard).current.objects(), since);
-      site.count('cluster cloned');
-    },
+    (worker) => copy(stage, worker, target, since),
     ...(site.world.chance(0.3) ? [moveTo(stage, target, anyPlacement(site.world, [1, 3]))] : []),
     async (worker) => {
       await purgeShard(worker.env, ref);
@@ -145,3 +144,18 @@ export const clone: Operation = (stage) => {
     for (; steps[0] !== undefined; steps.shift()) await steps[0](worker);
   };
 };
+
+async function copy({ site, ledger }: Stage, worker: Worker, target: Cluster, since: number): Promise<void> {
+  try {
+    while ((await cloneInto(worker.managed(target), worker.tenant(ledger.cluster))).pending) await sleep(POLL_MS);
+  } catch (error) {
+    if (!(error instanceof PermanentError)) throw error;
+    const sizes = ledger.historyOf(REGISTRY_PREFIX).timelines.map(({ peakBytes }) => peakBytes);
+    if (Math.max(...sizes) > target.config.storageQuotaBytes * FITTING_SHARE) return site.count('clone refused');
+    throw new Violation(`quota: ${error.message}`);
+  }
+  // Messages of an earlier attempt may still be on their way.
+  await sleep(LATE_MS);
+  ledger.checkCopy('clone', site.recorder.history(`${target.ref.uid}/${MAIN}`).current.objects(), since);
+  site.count('cluster cloned');
+}

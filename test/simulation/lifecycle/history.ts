@@ -59,6 +59,10 @@ export class Timeline {
   /** From when on its members can reach their successor. */
   fencedAt = Number.POSITIVE_INFINITY;
 
+  /** The most that its records' values ever took. */
+  peakBytes = 0;
+  #bytes = 0;
+
   constructor(epoch: number) {
     this.epoch = epoch;
   }
@@ -87,6 +91,8 @@ export class Timeline {
       const before = this.live.get(key);
       if (key.startsWith(REGISTRY_PREFIX))
         objects += (value ? shareOf(key, checksum) : 0) - (before ? shareOf(key, before.checksum) : 0);
+      this.#bytes += (value?.length ?? 0) - (before?.value?.length ?? 0);
+      this.peakBytes = Math.max(this.peakBytes, this.#bytes);
       if (value) this.live.set(key, change);
       else this.live.delete(key);
       this.changes.push(change);

@@ -1,5 +1,6 @@
 // The scenario of management operations. Needs ../hooks.ts to be loaded first.
-import { registerHooks } from 'node:module';
+import crypto from 'node:crypto';
+import { registerHooks, syncBuiltinESMExports } from 'node:module';
 import { resetIsolateState } from '../isolate-state.ts';
 
 registerHooks({
@@ -14,6 +15,10 @@ registerHooks({
       url.endsWith('.json') && context.conditions.includes('import') ? { importAttributes: { type: 'json' } } : context,
     ),
 });
+
+// `Math.random` follows the seed.
+Object.assign(crypto, { randomInt: (min: number, max: number) => min + Math.floor(Math.random() * (max - min)) });
+syncBuiltinESMExports();
 
 // Some modules use the memory budget as they load.
 resetIsolateState();

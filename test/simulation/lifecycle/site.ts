@@ -3,7 +3,7 @@ import { ReplicaObject, type Surroundings } from '../replica-object.ts';
 import type { World } from '../world.ts';
 import { Recorder, shardOf } from './recorder.ts';
 
-const LATE_MS = 3_000;
+export const LATE_MS = 3_000;
 
 /** A network that can be split, also between places that do not exist yet, and made reliable for a while. */
 export class SplitNetwork extends Network {
