@@ -127,6 +127,7 @@ export class TenantRuntime {
 
   readonly shards = (): ShardedTenant => ({
     uid: this.#ref.uid,
+    name: this.#ref.name,
     replicas: this.#ref.members,
     together: this.#deps.environment.configured?.tenant.together ?? false,
     shards: this.configured?.tenant.shards ?? [],

@@ -11,7 +11,7 @@ import { type Keyspace, PLAIN_META } from '../../src/protocol/keyspace.ts';
 import { Host } from '../control-loops/hosted.ts';
 import { adminToken } from '../lifecycle/support.ts';
 import { MemoryStorage, memoryDeployment } from '../support/memory-deployment.ts';
-import { CORE, TestCluster } from './support.ts';
+import { CORE, hold, TestCluster } from './support.ts';
 
 vi.mock('../../src/policy/bundle.ts', { spy: true });
 
@@ -23,25 +23,6 @@ afterEach(() => {
   vi.useRealTimers();
   vi.restoreAllMocks();
 });
-
-/** Starts `work` and stops it before its `nth` write to the shard. Undefined if it makes fewer. */
-async function hold<T>(storage: MemoryStorage, shard: string, nth: number, work: () => Promise<T>) {
-  const [reached, released] = [Promise.withResolvers<true>(), Promise.withResolvers<void>()];
-  let writes = 0;
-  storage.intercept = (uid, method) => {
-    if (uid !== shard || method !== 'propose' || ++writes !== nth) return undefined;
-    reached.resolve(true);
-    return released.promise;
-  };
-  const running = work();
-  const isHeld = await Promise.race([reached.promise, running.then(() => false)]);
-  storage.intercept = undefined;
-  const release = (): Promise<T> => {
-    released.resolve();
-    return running;
-  };
-  return isHeld ? release : undefined;
-}
 
 function send({ deployment, tenant }: TestCluster, method: string, path: string, object?: object): Promise<Response> {
   const body = object && JSON.stringify(object);

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { signLegacyToken } from '../../src/authn/legacy-token.ts';
+import { storeSuspension } from '../../src/management/lifecycle/suspension.ts';
 import { cloneInto } from '../../src/management/snapshots/clone.ts';
 import { partKey } from '../../src/management/snapshots/restore-record.ts';
 import { UPLOAD_IDLE_MS } from '../../src/management/snapshots/upload.ts';
@@ -8,7 +9,7 @@ import { isEncrypted } from '../../src/protocol/encrypted-value.ts';
 import { NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import type { MemoryKeyspace } from '../support/memory-keyspace.ts';
-import { CORE, fileOf, runStep, TestCluster } from './support.ts';
+import { CORE, fileOf, hold, runStep, TestCluster } from './support.ts';
 
 const FILE = readFileSync(`${import.meta.dirname}/testdata/v1.jsonl`);
 const [HEADER, , CONFIG_MAP, WIDGET] = FILE.toString().split('\n') as [string, string, string, string];
@@ -154,6 +155,26 @@ describe('restore', () => {
       expect(await cluster.records(STAGING_PREFIX)).toEqual({});
       expect((await cluster.tenant.settings())?.state).toBeUndefined();
     }
+  });
+
+  it.each([1, 5])('leaves a suspension in force that begins at its write %i', async (nth) => {
+    const cluster = await create();
+    await cluster.upload(FILE);
+    const finish = await hold(deployment.storage, cluster.tenant.ref.uid, nth, () => cluster.reconcile());
+    await storeSuspension(cluster.tenant, true);
+    await finish!();
+    expect((await cluster.tenant.settings())?.state).toBe('suspended');
+    await storeSuspension(cluster.tenant, false);
+    expect((await cluster.tenant.settings())?.state).toBeUndefined();
+  });
+
+  it('is not begun again by a run that another has overtaken', async () => {
+    const cluster = await create();
+    await cluster.upload(FILE);
+    const finish = await hold(deployment.storage, cluster.tenant.ref.uid, 3, () => cluster.reconcile());
+    await cluster.reconcile();
+    await expect(finish!()).rejects.toThrow('another request has changed the restore');
+    expect((await cluster.tenant.settings())?.state).toBeUndefined();
   });
 
   it('lets one of two restores win, and accepts a repeated part', async () => {

@@ -10,7 +10,7 @@ import { REGISTRY_PREFIX } from '../../src/protocol/keyspace.ts';
 import { releaseMemory } from '../../src/request/memory.ts';
 import { type ClusterObject, TENANCY_VERSION } from '../../src/tenants/cluster-resource.ts';
 import type { Tenant } from '../../src/tenants/tenant.ts';
-import type { MemoryDeployment } from '../support/memory-deployment.ts';
+import type { MemoryDeployment, MemoryStorage } from '../support/memory-deployment.ts';
 
 export const CORE = '/api/v1/namespaces/default';
 
@@ -23,6 +23,30 @@ export function fileOf(texts: string[]): Buffer {
 export async function runStep(step: () => Promise<StepResult>): Promise<StepResult> {
   const result = await step();
   return result.pending === undefined ? result : runStep(step);
+}
+
+/** Starts `work` and stops it before its `nth` write to the shard. Undefined if it makes fewer. */
+export async function hold<T>(
+  storage: MemoryStorage,
+  shard: string,
+  nth: number,
+  work: () => Promise<T>,
+): Promise<(() => Promise<T>) | undefined> {
+  const [reached, released] = [Promise.withResolvers<true>(), Promise.withResolvers<void>()];
+  let writes = 0;
+  storage.intercept = (uid, method) => {
+    if (uid !== shard || method !== 'propose' || ++writes !== nth) return undefined;
+    reached.resolve(true);
+    return released.promise;
+  };
+  const running = work();
+  const isHeld = await Promise.race([reached.promise, running.then(() => false)]);
+  storage.intercept = undefined;
+  const release = (): Promise<T> => {
+    released.resolve();
+    return running;
+  };
+  return isHeld ? release : undefined;
 }
 
 export class TestCluster implements ManagedCluster {

@@ -7,7 +7,7 @@ import { requestFields } from '../../config/fields/requests.ts';
 import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
 import { controllerWork, enqueue, resyncOperation } from '../../protocol/controller-work.ts';
-import { type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
+import { type Condition, type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
 import { formatBytes } from '../../tenants/limits.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
@@ -15,7 +15,7 @@ import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { type Job, runJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
 import { addObject, type CopySize, fitsQuota, storedBytes } from './storage-limit.ts';
-import { type Commit, clearObjects, writeEntries } from './writer.ts';
+import { type Commit, clearObjects, putJson, writeEntries } from './writer.ts';
 
 const INHERITED: readonly (keyof Config)[] = [
   'serviceClusterIPRange',
@@ -69,9 +69,21 @@ function* entriesOf(records: StoredRecord[]): Generator<Entry> {
 /** As in a restore, it frees the space of an earlier attempt and lifts the storage quota. */
 const ADVANCE: Operation = { type: 'compact', key: REGISTRY_PREFIX, advanceTo: 1 };
 
+const ATTEMPT_KEY = '/gunwale/clone';
+
+/** The writes of an earlier attempt fail from now on: they would mix two revisions of the source. */
+async function beginAttempt(target: Tenant): Promise<Commit> {
+  const begun = await target.keyspace().propose({ conditions: [], operations: [putJson(ATTEMPT_KEY, {})] });
+  if (!begun.ok) throw new TypeError('a batch without conditions was refused');
+  const conditions: Condition[] = [{ type: 'revision', key: ATTEMPT_KEY, revision: begun.revisions[0]! }];
+  return async (operations) => {
+    const { ok } = await target.keyspace().propose({ conditions, operations: [...operations, ADVANCE] });
+    if (!ok) throw new Error('another attempt has taken over the copy');
+  };
+}
+
 async function* copy({ deployment, tenant: target }: ManagedCluster, source: Tenant): Job {
-  const commit: Commit = (operations) =>
-    target.keyspace().propose({ conditions: [], operations: [...operations, ADVANCE] });
+  const commit = await beginAttempt(target);
   // An earlier attempt may have copied a part of another revision.
   yield* clearObjects(target.keyspace(), commit);
   // With the marker, bootstrap adds nothing that the source does not have.
@@ -80,6 +92,21 @@ async function* copy({ deployment, tenant: target }: ManagedCluster, source: Ten
   const inherited = await inheritedSettings(deployment, source);
   await target.updateSettings((current) => ({ ...current, inherited }));
   const config = await target.config();
+  try {
+    yield* copyObjects(reader, target, config, commit);
+  } finally {
+    await reader.close();
+  }
+  await commit([{ type: 'delete', key: ATTEMPT_KEY }, ...(marker === undefined ? [] : bootstrapped(marker, config))]);
+  return {};
+}
+
+async function* copyObjects(
+  reader: ObjectReader,
+  target: Tenant,
+  config: Config,
+  commit: Commit,
+): AsyncGenerator<void, void> {
   const size: CopySize = { bytes: 0 };
   const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
   for (let quota = config.storageQuotaBytes; !reader.done; yield) {
@@ -89,18 +116,19 @@ async function* copy({ deployment, tenant: target }: ManagedCluster, source: Ten
     if (fitsQuota(size, quota)) continue;
     yield* clearObjects(target.keyspace(), commit);
     throw new PermanentError(
-      `the objects of cluster "${source.ref.name}" do not fit the storage limit of ${formatBytes(quota)}: raise spec.limits.storage, or delete this cluster`,
+      `the source's objects do not fit the storage limit of ${formatBytes(quota)}: raise spec.limits.storage, or delete this cluster`,
     );
   }
-  if (marker === undefined) return {};
+}
+
+function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
   const synced = syncedFor(config);
   const apis = parseMarker(marker)?.synced?.apis ?? '';
-  await commit([
+  return [
     markerOperation({ ...synced, apis }),
     ...(apis === synced.apis ? [] : [resyncOperation()]),
     ...(runsWorkloads(config) ? [enqueue([controllerWork('simulated-nodes')])] : []),
-  ]);
-  return {};
+  ];
 }
 
 export function cloneInto(managed: ManagedCluster, source: Tenant): Promise<StepResult> {

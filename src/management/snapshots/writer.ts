@@ -5,8 +5,10 @@ import type { JsonObject, KubeObject } from '../../api/object.ts';
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { rootCA } from '../../config/agents.ts';
 import type { Config } from '../../config/index.ts';
+import { MAX_VALUE } from '../../keyspace/client.ts';
 import { visitPage } from '../../keyspace/single-page.ts';
 import { quotaMark } from '../../policy/quota-marks.ts';
+import { ENCRYPTION_OVERHEAD } from '../../protocol/encrypted-value.ts';
 import {
   type Keyspace,
   type Operation,
@@ -74,7 +76,10 @@ function serverFields({ key, object }: Entry, config: Config): JsonObject | unde
 export function operationsOf(entry: Entry, config: Config): Operation[] {
   const resource = builtinAt(entry.key);
   const fields = serverFields(entry, config);
-  const { key, value, meta, object } = fields ? encodeEntry(resource!, { ...entry.object, ...fields }) : entry;
+  const adapted = fields && encodeEntry(resource!, { ...entry.object, ...fields });
+  // One padded ConfigMap must not make a whole file unrestorable.
+  const fits = adapted && adapted.value.length <= Math.max(MAX_VALUE - ENCRYPTION_OVERHEAD, entry.value.length);
+  const { key, value, meta, object } = fits ? adapted : entry;
   const { namespace = '', name = '' } = object.metadata;
   const ttlSeconds = (resource && ttlOf(resource, config.eventTTLSeconds)) ?? 0;
   const ports = resource?.kind === 'Service' ? nodePortsOf(specOf(object)) : [];
@@ -100,18 +105,24 @@ export async function writeEntries(
 ): Promise<void> {
   const batch: Operation[] = [];
   let bytes = 0;
+  const flush = async (): Promise<void> => {
+    if (batch.length > 0) await commit(withUniqueWork(batch.splice(0)));
+    bytes = 0;
+  };
   for await (const entry of entries) {
+    // With its metadata, a large object can fill a proposal.
+    const goesAlone = entry.value.length >= BATCH.bytes / 4;
+    if (goesAlone) await flush();
     const operations = operationsOf(entry, config);
     measure?.(operations);
     for (const operation of operations) {
       batch.push(operation);
       if (operation.type === 'put') bytes += operation.value.length;
-      if (bytes < BATCH.bytes && batch.length < BATCH.operations) continue;
-      await commit(withUniqueWork(batch.splice(0)));
-      bytes = 0;
+      if (bytes >= BATCH.bytes || batch.length >= BATCH.operations) await flush();
     }
+    if (goesAlone) await flush();
   }
-  if (batch.length > 0) await commit(withUniqueWork(batch));
+  await flush();
 }
 
 /** Every ClusterRole asks for the same aggregation, and each item is a billed row. */
