@@ -5,6 +5,7 @@ import { MAIN } from '../../../src/keyspace/shards.ts';
 import { PermanentError, type SubresourceRequest } from '../../../src/management/operations.ts';
 import { cloneInto } from '../../../src/management/snapshots/clone.ts';
 import { initialReadState, joinLines, verifiedLines } from '../../../src/management/snapshots/format.ts';
+import { restoreMarker } from '../../../src/management/snapshots/marker.ts';
 import { ObjectReader, snapshotChunks } from '../../../src/management/snapshots/reader.ts';
 import { finishRestore } from '../../../src/management/snapshots/restore.ts';
 import type { RestoreStatus } from '../../../src/management/snapshots/restore-record.ts';
@@ -105,6 +106,11 @@ async function request(
 /** The cluster controller, as far as restores need it. It runs only when asked to, or when a step said it is due. */
 export function controller(stage: Stage): Task {
   let dueAt = Number.POSITIVE_INFINITY;
+  // The marker is written together with work for the controller.
+  const marker = restoreMarker(stage.ledger.cluster.ref);
+  stage.site.recorder.history(`${stage.system.ref.uid}/${MAIN}`).onStep = ({ changes }) => {
+    stage.reconcile ||= changes.some(({ key, value }) => key === marker && value !== undefined);
+  };
   return async (worker) => {
     for (;;) {
       while (!stage.reconcile && Date.now() < dueAt) await sleep(POLL_MS);

@@ -1,6 +1,7 @@
 import { Client } from '../../../src/keyspace/client.ts';
 import { ShardRecovery } from '../../../src/keyspace/recovery.ts';
 import { WORKER } from '../../../src/keyspace/surroundings.ts';
+import { resumeRestore } from '../../../src/management/snapshots/resume.ts';
 import { epochOf } from '../../../src/protocol/group.ts';
 import { PLAIN_META } from '../../../src/protocol/keyspace.ts';
 import type { ReplicaObject } from '../replica-object.ts';
@@ -108,6 +109,7 @@ class Disaster {
     const { action } = await recovery.plan();
     if (action === 'resume') while ((await recovery.advance(Date.now() + WORK_MS)).pending !== undefined);
     else if (action !== 'none') return sleep(500).then(() => this.recover(worker));
+    await resumeRestore(worker.managed(ledger.cluster));
     while (!this.#over) await sleep(500);
     site.count('group recovered');
     if (this.#old.at(this.#old.fork.index + 1) !== undefined) site.count('recovery dropped a suffix');
