@@ -27,6 +27,8 @@ export class PolicyLog {
   /** The changes after a revision; undefined when some may be forgotten. */
   after(revision: Revision): readonly LiveKey[] | undefined {
     if (revision < this.#complete) return undefined;
+    // A policy from before this group's first one is that of lost storage, whose records were never deleted here.
+    if (this.#complete === 0 && revision > 0 && revision < (this.#changes[0]?.revision ?? 0)) return undefined;
     return this.#changes.slice(lowerBound(this.#changes, (change) => change.revision <= revision));
   }
 }

@@ -1,6 +1,7 @@
 /** The management commands. Every start loads these modules, so they `import()` what is heavy. */
 import type { Command } from 'commander';
 import { declareAgent } from './agent/command.ts';
+import { backupCommands } from './backup/commands.ts';
 import { declareCreate } from './cluster/create.ts';
 import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
@@ -54,4 +55,5 @@ export const managementCommands: Declare[] = [
   declareConsole,
   group('root-key', "manage the deployment's root key", [declareRootKeyRotate]),
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
+  group('backup', 'back up a whole deployment, and rebuild it', backupCommands),
 ];

@@ -19,6 +19,7 @@ const OWN_PATH = /^(?:\/clusters\/[^/]+)?\/gunwale(\/.*)$/;
 const ROUTES: [path: RegExp, load: Load][] = [
   [/^\/shards\/([a-z0-9-]+)\/recovery$/, async () => (await import('./recovery.ts')).serveRecovery],
   [/^\/replicas\/(\d{1,9})\/snapshot$/, async () => (await import('./replica-snapshot.ts')).serveReplicaSnapshot],
+  [/^\/backup\/(info|names|section|begin|part|finish)$/, async () => (await import('./backup.ts')).serveBackup],
 ];
 
 export interface OperatorRoute {

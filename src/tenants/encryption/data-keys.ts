@@ -19,7 +19,9 @@ export class DataKeys {
   /** Takes the result of any read of the settings record, which saves one here. Older results are ignored. */
   note(record: StoredRecord | undefined): void {
     if (this.#known === undefined || (record?.modRevision ?? 0) > (this.#known.record?.modRevision ?? 0)) {
-      this.#previous = this.#known?.cipher ?? this.#previous;
+      // A cluster that was rebuilt from an older backup uses key ids a second time.
+      const isRebuilt = record?.createRevision !== this.#known?.record?.createRevision;
+      this.#previous = isRebuilt ? undefined : (this.#known?.cipher ?? this.#previous);
       this.#known = { record };
     }
   }

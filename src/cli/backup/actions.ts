@@ -1,0 +1,130 @@
+/** What the `gunwale backup` commands do with their flags, and what they print. */
+import { existsSync, renameSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { dataFlag } from '../../local/kubeconfig.ts';
+import { UsageError } from '../../local/usage.ts';
+import { unseal } from '../../management/backup/protocol.ts';
+import { shellWord } from '../../util/shell.ts';
+import { Client } from '../client.ts';
+import { printJson, printTable, say } from '../output.ts';
+import { destinationOf, withTemporaryFile } from '../replace-file.ts';
+import { saveSnapshot } from '../snapshot/save.ts';
+import { openSnapshot } from '../snapshot/source.ts';
+import { clusterUrl, findTarget } from '../target.ts';
+import { oneLine } from '../terminal.ts';
+import { BackupFile, isBackup, type Manifest } from './file.ts';
+import { CONFIG_FILE, prepareFolder, readFolderKeys } from './folder.ts';
+import { type BackupFlags, findRootKeys } from './keys.ts';
+import { deploymentInfo, type Outcome, restoreCluster, restoreDeployment, restoreSection } from './restore.ts';
+import { writeBackup } from './save.ts';
+import { snapshotIn } from './section.ts';
+import { verifyBackup, verifyCluster, verifySection } from './verify.ts';
+
+/** Finding out that a cluster's storage is lost can take a while. */
+const REQUEST_MS = 120_000;
+
+const OUTCOMES = {
+  Restored: 'is restored',
+  Unchanged: 'was already restored from this file',
+  Kept: 'still has its own storage, and was left as it is',
+} as const;
+
+/** `folder` is where the deployment's keys may be. */
+function connect(flags: BackupFlags): { operator: Client; folder: string; localData: string | undefined } {
+  const { connection, file, localData } = findTarget(flags);
+  const operator = new Client({ ...connection, server: clusterUrl(connection.server, 'default') }, REQUEST_MS);
+  return { operator, folder: flags.data ?? dirname(file), localData };
+}
+
+function requireComplete({ missing }: Manifest, consequence: string): void {
+  if (missing.length === 0) return;
+  const lines = missing.map(({ name, reason }) => `Cluster ${name} could not be saved: ${oneLine(reason)}`);
+  throw new UsageError([consequence, ...lines].join('\n'));
+}
+
+export async function save(path: string, flags: BackupFlags): Promise<void> {
+  const { operator, folder, localData } = connect(flags);
+  const { keyId, local } = await deploymentInfo(operator);
+  const rootKey = (await findRootKeys(folder, flags.keyFile)).get(keyId);
+  if (rootKey === undefined)
+    throw new UsageError("A backup is encrypted under the deployment's root key: pass --key-file with it.");
+  if (local && localData === undefined)
+    throw new UsageError('The keys of a local deployment are in its data folder: run this there, with --data.');
+  const keys = local ? readFolderKeys(localData!) : undefined;
+  const destination = destinationOf(path);
+  let written = path;
+  const manifest = await withTemporaryFile(dirname(destination), async (temporary) => {
+    const file = await open(temporary, 'wx', 0o600);
+    const saved = await writeBackup(operator, file, rootKey, keys).finally(() => file.close());
+    if (saved.clusters.length === 0) requireComplete(saved, 'Nothing was saved.');
+    // The earlier file may have the only copy of what is missing now.
+    if (saved.missing.length > 0 && existsSync(destination)) written = `${destination}.incomplete`;
+    renameSync(temporary, written === path ? destination : written);
+    return saved;
+  });
+  say(
+    `Saved ${manifest.clusters.length} clusters to ${written}. Restoring them takes the root key: keep it elsewhere.`,
+  );
+  requireComplete(manifest, 'The backup is incomplete.');
+}
+
+const openOffline = async (path: string, { data = '.gunwale', keyFile }: BackupFlags): Promise<BackupFile> =>
+  BackupFile.open(path, await findRootKeys(data, keyFile));
+
+export async function verify(path: string, flags: BackupFlags & { output?: string }): Promise<void> {
+  const backup = await openOffline(path, flags);
+  const clusters = (await verifyBackup(backup)).map(({ name, header: { createdAt, revision }, objects }) => ({
+    name,
+    createdAt,
+    revision,
+    objects,
+  }));
+  if (flags.output === 'json') printJson({ clusters, missing: backup.manifest.missing });
+  else
+    printTable([['CLUSTER', 'TIME', 'REVISION', 'OBJECTS'], ...clusters.map((row) => Object.values(row).map(String))]);
+  requireComplete(backup.manifest, 'The backup is intact, but incomplete.');
+}
+
+export async function extract(path: string, name: string, snapshot: string, flags: BackupFlags): Promise<void> {
+  const section = await verifyCluster(await openOffline(path, flags), name);
+  await saveSnapshot({ label: path, open: async () => snapshotIn(await section.open()) }, snapshot, {});
+}
+
+export async function prepare(path: string, flags: BackupFlags): Promise<void> {
+  const data = resolve(flags.data ?? '.gunwale');
+  const backup = await openOffline(path, flags);
+  const head = (await verifyBackup(backup)).find(({ name }) => name === 'default')?.head;
+  const config = head && (await unseal(head, backup.rootKey))?.config;
+  await prepareFolder(data, backup, config);
+  const isLocal = backup.manifest.folder !== undefined;
+  say(`Prepared ${data}. Continue with these commands, and add the flags that the lost deployment had:`);
+  const steps = [
+    ...(!isLocal && config ? [`npx wrangler secret put GUNWALE_CONFIG < ${shellWord(join(data, CONFIG_FILE))}`] : []),
+    `gunwale ${isLocal ? 'start' : 'deploy'}${dataFlag(data)}${!isLocal && config ? ' --enable-clusters' : ''}`,
+    `gunwale backup restore ${shellWord(path)}${dataFlag(data)}`,
+  ];
+  process.stdout.write(steps.map((step) => `  ${step}\n`).join(''));
+}
+
+export async function restore(path: string, flags: BackupFlags & { cluster?: string }): Promise<void> {
+  const { cluster } = flags;
+  if (flags.data !== undefined && !existsSync(flags.data))
+    throw new UsageError(
+      `${flags.data} does not exist: make it with "gunwale backup prepare", and start or deploy it.`,
+    );
+  const { operator, folder } = connect(flags);
+  if (cluster !== undefined && !(await isBackup(path))) {
+    const section = await verifySection(cluster, (await openSnapshot(path, flags)).open);
+    return report(await restoreSection(operator, section, section.checksum));
+  }
+  const keys = await findRootKeys(folder, flags.keyFile);
+  const backup = await BackupFile.open(path, keys);
+  if (cluster !== undefined) return report(await restoreCluster(operator, backup, cluster, keys));
+  report(await restoreDeployment(operator, backup, await verifyBackup(backup)));
+  requireComplete(backup.manifest, 'The backup lacks some clusters: restore each from another file with --cluster.');
+}
+
+function report(outcome: Outcome): void {
+  for (const [name, result] of outcome) say(`Cluster ${name} ${OUTCOMES[result]}.`);
+}

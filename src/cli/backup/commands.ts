@@ -1,0 +1,58 @@
+import type { Command } from 'commander';
+import { clusterName, managementCommand } from '../management.ts';
+import { outputOption } from '../output.ts';
+import type { BackupFlags } from './keys.ts';
+
+const withKeyFile = (command: Command): Command =>
+  command.option('--key-file <file>', "the root key (default: $GUNWALE_ROOT_KEY, or the data folder's)");
+
+function declareSave(parent: Command): void {
+  withKeyFile(
+    managementCommand(parent, 'save <file>', 'save every cluster with its keys, encrypted under the root key'),
+  ).action(async (file: string, flags: BackupFlags) => (await import('./actions.ts')).save(file, flags));
+}
+
+function declareVerify(parent: Command): void {
+  withKeyFile(parent.command('verify <file>').description('check that a backup can be restored, without a server'))
+    .option('--data <dir>', 'the data folder that has the root key (.gunwale)')
+    .addOption(outputOption())
+    .action(async (file: string, flags: BackupFlags & { output?: string }) =>
+      (await import('./actions.ts')).verify(file, flags),
+    );
+}
+
+function declareExtract(parent: Command): void {
+  withKeyFile(
+    parent.command('extract <file> <name> <snapshot>').description("write one cluster's objects to a snapshot"),
+  )
+    .option('--data <dir>', 'the data folder that has the root key (.gunwale)')
+    .action(async (file: string, name: string, snapshot: string, flags: BackupFlags) =>
+      (await import('./actions.ts')).extract(file, clusterName(name), snapshot, flags),
+    );
+}
+
+function declarePrepare(parent: Command): void {
+  withKeyFile(parent.command('prepare <file>').description("make a new data folder with a lost deployment's keys"))
+    .option('--data <dir>', 'the new data folder (.gunwale)')
+    .action(async (file: string, flags: BackupFlags) => (await import('./actions.ts')).prepare(file, flags));
+}
+
+function declareRestore(parent: Command): void {
+  withKeyFile(managementCommand(parent, 'restore <file>', 'rebuild a deployment in a new, empty one'))
+    .option(
+      '--cluster <name>',
+      'restore only this cluster, whose replicas are all lost; also from a snapshot',
+      clusterName,
+    )
+    .action(async (file: string, flags: BackupFlags & { cluster?: string }) =>
+      (await import('./actions.ts')).restore(file, flags),
+    );
+}
+
+export const backupCommands: ((parent: Command) => void)[] = [
+  declareSave,
+  declareVerify,
+  declareExtract,
+  declarePrepare,
+  declareRestore,
+];

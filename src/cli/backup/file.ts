@@ -1,0 +1,158 @@
+/**
+ * The backup file: a header line, one encrypted section per cluster, an encrypted manifest, and a line with the manifest's
+ * offset. Sections and manifest have the envelope of an encrypted snapshot.
+ */
+import type { Buffer } from 'node:buffer';
+import { createHash, randomUUID } from 'node:crypto';
+import { createReadStream, statSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
+import * as v from 'valibot';
+import { UsageError } from '../../local/usage.ts';
+import { decrypted, encrypted } from '../../management/snapshots/envelope.ts';
+import { type Chunks, fieldsOf, joinLines, jsonLine, SnapshotError } from '../../management/snapshots/format.ts';
+import { fingerprintOf } from '../../tenants/root-key.ts';
+import type { RootKeys } from './keys.ts';
+
+const FORMAT = { format: 'gunwale-backup', version: 1 } as const;
+/** More than the first and the last line take. */
+const EDGE_BYTES = 256;
+
+const offset = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+const manifestSchema = v.object({
+  id: v.string(),
+  createdAt: v.string(),
+  clusters: v.array(v.object({ name: v.string(), start: offset, end: offset, sha256: v.string() })),
+  /** Clusters that could not be read. */
+  missing: v.array(v.object({ name: v.string(), reason: v.string() })),
+  /** Of a local deployment: `cluster.json`, and the files of `pki` as base64. */
+  folder: v.optional(v.object({ record: v.looseObject({}), pki: v.record(v.string(), v.string()) })),
+});
+
+export type Manifest = v.InferOutput<typeof manifestSchema>;
+type Extent = Manifest['clusters'][number];
+
+export class BackupWriter {
+  readonly #file: FileHandle;
+  readonly #rootKey: string;
+  readonly #clusters: Extent[] = [];
+  #size = 0;
+
+  private constructor(file: FileHandle, rootKey: string) {
+    this.#file = file;
+    this.#rootKey = rootKey;
+  }
+
+  static async open(file: FileHandle, rootKey: string): Promise<BackupWriter> {
+    const writer = new BackupWriter(file, rootKey);
+    await writer.#append([joinLines([jsonLine({ ...FORMAT, keyId: await fingerprintOf(rootKey) })])]);
+    return writer;
+  }
+
+  /** If `plain` fails, the file stays as it was. */
+  async add(name: string, plain: Chunks): Promise<void> {
+    const start = this.#size;
+    try {
+      const sha256 = await this.#append(encrypted(plain, 'root-key', this.#rootKey));
+      this.#clusters.push({ name, start, end: this.#size, sha256 });
+    } catch (error) {
+      await this.#file.truncate(start);
+      this.#size = start;
+      throw error;
+    }
+  }
+
+  async finish(rest: Pick<Manifest, 'missing' | 'folder'>): Promise<Manifest> {
+    const manifest = { id: randomUUID(), createdAt: new Date().toISOString(), clusters: this.#clusters, ...rest };
+    const manifestAt = this.#size;
+    await this.#append(encrypted([jsonLine(manifest)], 'root-key', this.#rootKey));
+    await this.#append([joinLines([jsonLine({ manifestAt })])]);
+    await this.#file.sync();
+    return manifest;
+  }
+
+  async #append(chunks: Chunks): Promise<string> {
+    const hash = createHash('sha256');
+    for await (const chunk of chunks) {
+      hash.update(chunk);
+      for (let at = 0; at < chunk.length; )
+        at += (await this.#file.write(chunk, at, chunk.length - at, this.#size + at)).bytesWritten;
+      this.#size += chunk.length;
+    }
+    return hash.digest('hex');
+  }
+}
+
+const range = (path: string, start: number, end: number): Chunks =>
+  start < end ? createReadStream(path, { start, end: end - 1 }) : [];
+
+const read = (chunks: Chunks): Promise<Buffer> => buffer(chunks as AsyncIterable<Uint8Array>);
+
+async function headerOf(path: string): Promise<Record<string, unknown>> {
+  if (!statSync(path).isFile()) throw new UsageError(`${path} is not a regular file.`);
+  const start = await read(range(path, 0, EDGE_BYTES));
+  return fieldsOf(start.subarray(0, start.indexOf('\n')));
+}
+
+export const isBackup = async (path: string): Promise<boolean> => (await headerOf(path)).format === FORMAT.format;
+
+export class BackupFile {
+  readonly path: string;
+  readonly rootKey: string;
+  readonly manifest: Manifest;
+
+  private constructor(path: string, rootKey: string, manifest: Manifest) {
+    this.path = path;
+    this.rootKey = rootKey;
+    this.manifest = manifest;
+  }
+
+  /** Reads only the manifest. Throws UsageError. */
+  static async open(path: string, keys: RootKeys): Promise<BackupFile> {
+    const { format, version, keyId } = await headerOf(path);
+    if (format !== FORMAT.format)
+      throw new UsageError(`${path} is not a Gunwale backup. For a snapshot, use "gunwale snapshot".`);
+    if (version !== FORMAT.version)
+      throw new UsageError(`${path} has another format version than ${FORMAT.version}: upgrade Gunwale.`);
+    const rootKey = keys.get(String(keyId));
+    if (rootKey === undefined)
+      throw new UsageError(
+        `${path} was saved under ${keys.size > 0 ? 'another' : 'a'} root key: pass --key-file with the key of that time.`,
+      );
+    const manifest = await readManifest(path, rootKey).catch((error: unknown) => {
+      if (!(error instanceof SnapshotError || error instanceof v.ValiError)) throw error;
+      throw new UsageError(`${path} is damaged or truncated: its manifest cannot be read.`);
+    });
+    return new BackupFile(path, rootKey, manifest);
+  }
+
+  /** The plain section. Throws SnapshotError, at the latest at its end, if it is damaged. */
+  async *section(name: string): AsyncGenerator<Uint8Array, void> {
+    const { start, end, sha256 } = this.manifest.clusters.find((cluster) => cluster.name === name)!;
+    const hash = createHash('sha256');
+    const stored = range(this.path, start, end);
+    async function* hashed(): AsyncGenerator<Uint8Array, void> {
+      for await (const chunk of stored) {
+        hash.update(chunk);
+        yield chunk;
+      }
+    }
+    yield* decrypted(hashed(), () => this.rootKey);
+    if (hash.digest('hex') !== sha256) throw new SnapshotError('its checksum does not match');
+  }
+}
+
+async function readManifest(path: string, rootKey: string): Promise<Manifest> {
+  const { size } = statSync(path);
+  const tail = await read(range(path, Math.max(0, size - EDGE_BYTES), size));
+  const last = tail.subarray(tail.lastIndexOf('\n', -2) + 1);
+  const { manifestAt } = v.parse(v.object({ manifestAt: offset }), fieldsOf(last));
+  let isEncrypted = false;
+  const keyFor = (): string => {
+    isEncrypted = true;
+    return rootKey;
+  };
+  const plain = await read(decrypted(range(path, manifestAt, size - last.length), keyFor));
+  if (!isEncrypted) throw new SnapshotError('the manifest is not authenticated');
+  return v.parse(manifestSchema, fieldsOf(plain));
+}

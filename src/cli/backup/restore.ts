@@ -1,0 +1,156 @@
+/** Drives a rebuild. The server records each step, so repeating the command continues it. */
+import type { Buffer } from 'node:buffer';
+import { UsageError } from '../../local/usage.ts';
+import {
+  BACKUP_PATH,
+  type DeploymentInfo,
+  type RebuildRequest,
+  type RebuildStatus,
+  seal,
+  unseal,
+} from '../../management/backup/protocol.ts';
+import { chunksOf } from '../../management/snapshots/format.ts';
+import { fingerprintOf } from '../../tenants/root-key.ts';
+import { type Client, hasStatus, RequestError } from '../client.ts';
+import { retry } from '../retry.ts';
+import { progressPrinter } from '../snapshot/source.ts';
+import type { BackupFile } from './file.ts';
+import type { RootKeys } from './keys.ts';
+import { initialSectionState, sectionLines } from './section.ts';
+import { type VerifiedSection, verifyCluster } from './verify.ts';
+
+const PART_BYTES = 1 << 20;
+const RETRY_MS = 60_000;
+
+type Operator = Pick<Client, 'json'>;
+
+/** What became of each cluster. `Unchanged`: an earlier command has restored it. */
+export type Outcome = Map<string, 'Restored' | 'Unchanged' | 'Kept'>;
+
+/** Waiting does not bring lost storage back. */
+const isTransient = (error: unknown): boolean =>
+  error instanceof RequestError &&
+  (error.status === undefined || hasStatus(error, 429, 500, 502, 503, 504)) &&
+  !error.message.includes('docs/recovery.md');
+
+export const deploymentInfo = (operator: Operator): Promise<DeploymentInfo> =>
+  operator.json('GET', `${BACKUP_PATH}/info`);
+
+class Rebuild {
+  readonly outcome: Outcome = new Map();
+  readonly #operator: Operator;
+  readonly #id: string;
+  readonly #whole: boolean;
+  readonly #begun = new Map<string, RebuildStatus>();
+
+  constructor(operator: Operator, id: string, whole: boolean) {
+    this.#operator = operator;
+    this.#id = id;
+    this.#whole = whole;
+  }
+
+  async begin({ name, head, header }: VerifiedSection): Promise<RebuildStatus['phase']> {
+    const request: RebuildRequest = { id: this.#id, whole: this.#whole, revision: header.revision, head };
+    const status = await this.#call('begin', name, request);
+    this.#begun.set(name, status);
+    this.outcome.set(name, status.phase === 'Kept' ? 'Kept' : status.phase === 'Done' ? 'Unchanged' : 'Restored');
+    return status.phase;
+  }
+
+  async write(section: VerifiedSection): Promise<void> {
+    const { name } = section;
+    let { phase, lines: from } = this.#begun.get(name)!;
+    if (phase !== 'Writing') return;
+    const progress = progressPrinter();
+    for await (const part of chunksOf(linesAfter(section, from), PART_BYTES)) {
+      const { lines } = await this.#call('part', name, part, `&id=${this.#id}&from=${from}`);
+      from += part.reduce((count, byte) => count + Number(byte === 0x0a), 0);
+      progress(`Restoring ${name}: ${lines} of ${section.lines} objects and records`);
+    }
+  }
+
+  async finish({ name, lines }: VerifiedSection): Promise<void> {
+    if (this.#begun.get(name)!.phase === 'Writing') await this.#call('finish', name, { id: this.#id, lines });
+  }
+
+  async #call(action: string, name: string, body: object, query = ''): Promise<RebuildStatus> {
+    const send = (): Promise<RebuildStatus> =>
+      this.#operator.json('POST', `${BACKUP_PATH}/${action}?cluster=${name}${query}`, body);
+    try {
+      return await retry(RETRY_MS, send, isTransient);
+    } catch (error) {
+      const isRefused = this.#begun.size === 0 && error instanceof RequestError && !isTransient(error);
+      const advice = isRefused ? 'Nothing was changed.' : 'Run the same command again to continue.';
+      throw new UsageError(`${(error as Error).message}\n${advice}`);
+    }
+  }
+}
+
+async function* linesAfter({ open }: VerifiedSection, skipped: number): AsyncGenerator<Buffer, void> {
+  let index = 0;
+  for await (const { line, kind } of sectionLines(await open(), initialSectionState()))
+    if (kind !== 'framing' && index++ >= skipped) yield line;
+}
+
+/**
+ * `system` stops first, and gets its Cluster objects only once every cluster has its data. So its controller never sees a
+ * Cluster that it would create.
+ */
+export async function restoreDeployment(
+  operator: Operator,
+  backup: BackupFile,
+  sections: VerifiedSection[],
+): Promise<Outcome> {
+  const system = sections.find(({ name }) => name === 'system');
+  if (system === undefined)
+    throw new UsageError(
+      `${backup.path} lacks cluster system: use an older backup, or restore clusters with --cluster.`,
+    );
+  const others = sections.filter((section) => section !== system);
+  const { keyId, defaultUid } = await deploymentInfo(operator);
+  if (keyId !== (await fingerprintOf(backup.rootKey)))
+    throw new UsageError(`This deployment has another root key than the backup. ${PREPARE}`);
+  if (others.some(({ name, head }) => name === 'default' && head!.ref.uid !== defaultUid))
+    throw new UsageError(`This deployment lacks the keys of the backup's cluster default. ${PREPARE}`);
+  const rebuild = new Rebuild(operator, backup.manifest.id, true);
+  if ((await rebuild.begin(system)) === 'Done') return rebuild.outcome;
+  for (const section of others) {
+    await rebuild.begin(section);
+    await rebuild.write(section);
+  }
+  await rebuild.write(system);
+  for (const section of [...others, system]) await rebuild.finish(section);
+  return rebuild.outcome;
+}
+
+const PREPARE = 'Make a new one with "gunwale backup prepare". Nothing was changed.';
+
+/** The deployment's root key may have been rotated since the backup. */
+export async function restoreCluster(
+  operator: Operator,
+  backup: BackupFile,
+  name: string,
+  keys: RootKeys,
+): Promise<Outcome> {
+  const section = await verifyCluster(backup, name);
+  const rootKey = keys.get((await deploymentInfo(operator)).keyId);
+  if (rootKey === undefined)
+    throw new UsageError(
+      "The deployment has another root key than the backup: set GUNWALE_ROOT_KEY to the deployment's.",
+    );
+  const { ref } = section.head!;
+  const secrets = (await unseal(section.head!, backup.rootKey))!;
+  // Scheduled snapshots from the time of the backup need its key.
+  if (name === 'system' && rootKey !== backup.rootKey)
+    secrets.settings!.retiredRootKeys = [backup.rootKey, ...(secrets.settings!.retiredRootKeys ?? [])];
+  const head = { ref, sealed: await seal(secrets, rootKey, ref.uid) };
+  return restoreSection(operator, { ...section, head }, backup.manifest.id);
+}
+
+export async function restoreSection(operator: Operator, section: VerifiedSection, id: string): Promise<Outcome> {
+  const rebuild = new Rebuild(operator, id, false);
+  await rebuild.begin(section);
+  await rebuild.write(section);
+  await rebuild.finish(section);
+  return rebuild.outcome;
+}

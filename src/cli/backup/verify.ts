@@ -1,0 +1,61 @@
+/** Runs the checks of a rebuild without a server. */
+import { UsageError } from '../../local/usage.ts';
+import { type SectionHead, unseal } from '../../management/backup/protocol.ts';
+import { putOf } from '../../management/backup/records.ts';
+import { checkObject } from '../../management/snapshots/checks.ts';
+import { entryOf } from '../../management/snapshots/entries.ts';
+import type { Chunks, SnapshotHeader } from '../../management/snapshots/format.ts';
+import { progressPrinter } from '../snapshot/source.ts';
+import type { BackupFile } from './file.ts';
+import { initialSectionState, sectionLines } from './section.ts';
+
+/** A section, or a plain snapshot, that can be restored. */
+export interface VerifiedSection {
+  name: string;
+  head: SectionHead | undefined;
+  header: SnapshotHeader;
+  objects: number;
+  /** Records and objects, bootstrap tokens included. */
+  lines: number;
+  checksum: string;
+  open(): Chunks | Promise<Chunks>;
+}
+
+export async function verifySection(name: string, open: VerifiedSection['open']): Promise<VerifiedSection> {
+  const state = initialSectionState();
+  const progress = progressPrinter();
+  let lines = 0;
+  for await (const { line, kind } of sectionLines(await open(), state)) {
+    if (kind === 'framing') continue;
+    if (kind === 'object') await checkObject(line, state.objects);
+    else (kind === 'record' ? putOf : entryOf)(line);
+    lines++;
+    progress(`Verifying ${name}: ${state.objects} objects`);
+  }
+  const { head, header, objects, checksum } = state;
+  return { name, head, header: header!, objects, lines, checksum, open };
+}
+
+/** Throws UsageError. */
+export async function verifyCluster(backup: BackupFile, name: string): Promise<VerifiedSection> {
+  const { clusters, missing } = backup.manifest;
+  if (!clusters.some((cluster) => cluster.name === name)) {
+    const reason = missing.find((cluster) => cluster.name === name)?.reason;
+    throw new UsageError(
+      `${backup.path} does not hold cluster ${name}${reason ? `, which failed with ${reason}` : '.'}`,
+    );
+  }
+  try {
+    const section = await verifySection(name, () => backup.section(name));
+    if (!section.head || !(await unseal(section.head, backup.rootKey))) throw new Error('its keys do not decrypt');
+    return section;
+  } catch (error) {
+    throw new UsageError(`${backup.path} is damaged in cluster ${name}: ${(error as Error).message}.`);
+  }
+}
+
+export async function verifyBackup(backup: BackupFile): Promise<VerifiedSection[]> {
+  const sections: VerifiedSection[] = [];
+  for (const { name } of backup.manifest.clusters) sections.push(await verifyCluster(backup, name));
+  return sections;
+}

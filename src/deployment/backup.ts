@@ -1,0 +1,68 @@
+/** The operator's routes for backups: `[/clusters/NAME]/gunwale/backup/ACTION`. */
+import * as v from 'valibot';
+import { beginRebuild } from '../management/backup/begin.ts';
+import { type DeploymentInfo, headSchema } from '../management/backup/protocol.ts';
+import { finishRebuild, writePart } from '../management/backup/rebuild.ts';
+import { clusterNames, openSection } from '../management/backup/save.ts';
+import { readJson, respondJson } from '../management/json.ts';
+import { snapshotResponse } from '../management/snapshots/download.ts';
+import { MAX_LINE_BYTES, SnapshotError } from '../management/snapshots/format.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import { receiveBody } from '../request/upload.ts';
+import { requestUrl } from '../request/url.ts';
+import { badRequest, methodNotAllowed } from '../status/status.ts';
+import { CLUSTER_NAME } from '../tenants/cluster-resource.ts';
+import { fingerprintOf, rootKeysOf } from '../tenants/root-key.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import { requireRootKey } from './environment.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+const count = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 ** 50));
+const id = v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/));
+const beginSchema = v.strictObject({ id, whole: v.boolean(), revision: count, head: v.optional(headSchema) });
+const finishSchema = v.strictObject({ id, lines: count });
+const partSchema = v.object({ id, from: v.pipe(v.string(), v.digits(), v.transform(Number), count) });
+
+export async function serveBackup(
+  request: ClientRequest,
+  deployment: IsolateDeployment,
+  runtime: TenantRuntime,
+  action: string,
+): Promise<Response> {
+  if (request.method !== (['info', 'names', 'section'].includes(action) ? 'GET' : 'POST')) throw methodNotAllowed();
+  const url = new URL(requestUrl(request.url));
+  if (action === 'info') return respondJson(await infoOf(deployment));
+  if (action === 'names') return respondJson(await clusterNames(deployment, url.searchParams.get('after') ?? ''));
+  if (action === 'section') {
+    const chunks = await openSection(deployment, deployment.open(runtime.ref), request.signal);
+    return snapshotResponse(chunks, request.signal);
+  }
+  return rebuild(request, deployment, action, url).then(respondJson, (error: unknown) => {
+    throw error instanceof SnapshotError ? badRequest(error.message) : error;
+  });
+}
+
+async function infoOf({ env, environment }: IsolateDeployment): Promise<DeploymentInfo> {
+  return {
+    keyId: await fingerprintOf(rootKeysOf(requireRootKey(env))[0]!),
+    local: environment.configured?.tenant.together === true,
+    defaultUid: environment.defaultRef.uid,
+  };
+}
+
+/** The cluster is named in the query, because the directory may not have it yet. */
+async function rebuild(
+  request: ClientRequest,
+  deployment: IsolateDeployment,
+  action: string,
+  url: URL,
+): Promise<object> {
+  const name = url.searchParams.get('cluster') ?? '';
+  if (!CLUSTER_NAME.test(name)) throw badRequest('cluster: expected the name of a cluster');
+  if (action === 'begin')
+    return beginRebuild(deployment, name, await readJson(request, beginSchema), `https://${url.host}`);
+  if (action === 'finish') return finishRebuild(deployment, name, await readJson(request, finishSchema));
+  const position = v.safeParse(partSchema, Object.fromEntries(url.searchParams));
+  if (!position.success) throw badRequest('expected the parameters id and from');
+  return writePart(deployment, name, position.output, await receiveBody(request, MAX_LINE_BYTES));
+}

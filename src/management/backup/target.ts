@@ -1,0 +1,60 @@
+/** Finds out whether a rebuild would destroy anything. */
+import { bootstrapObjects } from '../../bootstrap/objects.ts';
+import { identityOf, keyOfEntry } from '../../bootstrap/records.ts';
+import { prefixesOf, type ShardSpec } from '../../keyspace/shards.ts';
+import { REGISTRY_PREFIX, ShardAbsentError, StorageLostError } from '../../protocol/keyspace.ts';
+import { BUILT_IN_CLUSTERS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { clusterKey, eachRecord } from '../lifecycle/objects.ts';
+
+const DEFINITIONS = '/registry/apiextensions.k8s.io/customresourcedefinitions/';
+/** What the server adds to a new cluster by itself, beside the bootstrap objects. */
+const INCIDENTAL = ['events', 'leases', 'ipaddresses'];
+const SIMULATED = ['minions', 'csinodes', 'storageclasses'];
+
+export interface MissingStorage {
+  includesMain: boolean;
+  /** The voters of `main`, if that shard is the lost one. */
+  members: number[] | undefined;
+}
+
+/** Undefined if every shard serves. Throws if a replica of one that does not may still have its data. */
+export async function missingStorage(
+  tenant: Tenant,
+  shards: readonly ShardSpec[],
+): Promise<MissingStorage | undefined> {
+  let missing: MissingStorage | undefined;
+  for (const key of [REGISTRY_PREFIX, ...shards.map((shard) => prefixesOf(shard)[0]!)]) {
+    try {
+      await tenant.keyspace().get([key], { type: 'linearizable' });
+    } catch (error) {
+      const loss = error instanceof StorageLostError ? error.loss : undefined;
+      const isTotal = loss !== undefined && loss.survivors.length + loss.unreachable.length === 0;
+      if (!isTotal && !(error instanceof ShardAbsentError)) throw error;
+      const includesMain = key === REGISTRY_PREFIX;
+      missing ??= { includesMain, members: loss && includesMain ? [...loss.missing] : undefined };
+    }
+  }
+  return missing;
+}
+
+/** The key of an object that a new cluster does not have, if there is one. */
+export async function firstUserObject(tenant: Tenant, isConfigured: boolean): Promise<string | undefined> {
+  if (!isConfigured && (await tenant.settings()) === undefined) return undefined;
+  const config = await tenant.config();
+  const objects = bootstrapObjects({
+    config,
+    now: new Date(0),
+    identity: await identityOf(tenant.ref.uid),
+    withLoopResults: true,
+  });
+  const own = new Set([...objects.map(keyOfEntry), ...BUILT_IN_CLUSTERS.map(clusterKey)]);
+  const resources = [...INCIDENTAL, ...(config.simulatedNodes > 0 ? SIMULATED : [])];
+  const isOwn = (key: string): boolean =>
+    own.has(key) ||
+    resources.includes(key.split('/')[2]!) ||
+    (key.startsWith(DEFINITIONS) && key.endsWith(`.${TENANCY_GROUP}`));
+  for await (const { key } of eachRecord(tenant.keyspace(), { prefix: REGISTRY_PREFIX, keysOnly: true }))
+    if (!isOwn(key)) return key;
+  return undefined;
+}
