@@ -1,3 +1,4 @@
+import { sharesBuiltinStorage } from '../api/builtin-storage.ts';
 import { readClientConfig } from '../api/client-config.ts';
 import { condition, mapOf, objects, text, texts } from '../api/fields.ts';
 import { isObject, type JsonObject } from '../api/object.ts';
@@ -26,6 +27,8 @@ export async function customResources(crd: JsonObject): Promise<Resource[]> {
   const spec = mapOf(crd.spec);
   const established = condition(mapOf(crd.status).conditions, 'Established')?.status === 'True';
   if (!established || !Array.isArray(spec.versions)) return [];
+  // Earlier releases accepted such a definition.
+  if (sharesBuiltinStorage(text(spec.group), text(mapOf(spec.names).plural))) return [];
   const versions = spec.versions.filter(isObject);
   const storage = versions.find((v) => v.storage === true);
   const served = versions.filter((v) => v.served === true);

@@ -1,3 +1,4 @@
+import { sharesBuiltinStorage } from '../api/builtin-storage.ts';
 import { at } from '../api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { defaultFaults } from '../extensions/default-rules.ts';
@@ -271,7 +272,9 @@ function validateNew(definition: KubeObject): StatusCause[] {
     if (given === '' || given === wanted) return [];
     return [causes.invalid(`metadata.${key}`, given, 'must be spec.names.plural+"."+spec.group')];
   });
-  return [...misnamed, ...specFaults(spec), ...common(definition)];
+  const isTaken = sharesBuiltinStorage(text(spec.group), text(part(spec, 'names').plural));
+  const taken = isTaken ? [causes.invalid('metadata.name', wanted, 'is a built-in resource')] : [];
+  return [...misnamed, ...taken, ...specFaults(spec), ...common(definition)];
 }
 
 const isEstablished = (definition: KubeObject) =>

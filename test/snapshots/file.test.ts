@@ -9,6 +9,7 @@ import { openSnapshot, type SnapshotSource } from '../../src/cli/snapshot/source
 import { decrypted, encrypted } from '../../src/management/snapshots/envelope.ts';
 import { initialReadState, SnapshotError, verifiedLines } from '../../src/management/snapshots/format.ts';
 import { generateRootKey } from '../../src/tenants/root-key.ts';
+import { fileOf } from './support.ts';
 
 const fixture = (name: string): Buffer => readFileSync(join(import.meta.dirname, 'testdata', name));
 const FILE = fixture('v1.jsonl');
@@ -74,4 +75,20 @@ it('replaces a file only with a whole snapshot, readable by its owner', async ()
   await saveSnapshot(source(FILE), path, { keyFile });
   await expect(openSnapshot(path, {})).rejects.toThrow('--key-file');
   expect((await openSnapshot(path, { keyFile })).objects).toBe(5);
+});
+
+it('names an object that cannot be restored, and does not save it over a good file', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'gunwale-snapshot-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const path = join(folder, 'backup');
+  const bad = fileOf(FILE.toString().replace('"grüß dich"', '1').split('\n').slice(0, -2));
+  const fault = /object 2 of the snapshot is invalid \(configmaps "default\/greeting"\): cannot unmarshal number/;
+  writeFileSync(path, FILE);
+  await expect(saveSnapshot({ label: 'test', open: async () => [bad] }, path, {})).rejects.toThrow(fault);
+  expect([readFileSync(path), readFileSync(`${path}.unrestorable`)]).toEqual([FILE, bad]);
+  await expect(openSnapshot(`${path}.unrestorable`, {})).rejects.toThrow(fault);
+
+  writeFileSync(path, FILE.toString().replace('"grüß dich"', '1'));
+  await expect(openSnapshot(path, {})).rejects.toThrow('checksum');
+  expect((await openSnapshot(join(import.meta.dirname, 'testdata/f110e01-odd-values.jsonl'), {})).objects).toBe(9);
 });

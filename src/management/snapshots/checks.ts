@@ -9,7 +9,7 @@ import { ENCRYPTION_OVERHEAD, isSensitiveKey } from '../../protocol/encrypted-va
 import { isPolicyKey, type Operation } from '../../protocol/keyspace.ts';
 import { encodeBody } from '../../protocol/records.ts';
 import { fitsRow, MAX_PROPOSAL_BYTES } from '../../protocol/sizes.ts';
-import { checkTypes, entryFrom, isOversized, nameOf, type ParsedLine, parseLine } from './entries.ts';
+import { checkTypes, entryFrom, isMisplaced, isOversized, nameOf, type ParsedLine, parseLine } from './entries.ts';
 import { SnapshotError } from './format.ts';
 import { isBootstrapToken } from './reader.ts';
 import { storedBytes } from './storage-limit.ts';
@@ -40,9 +40,14 @@ function defaultTarget(): Config {
 
 /**
  * Does all that writing the object will do, because nothing may be rejected once a restore is committed. It applies no
- * rule for new objects, which stored ones need not meet. Throws {@link SnapshotError}.
+ * rule for new objects, which stored ones need not meet. Returns undefined for an object to leave out.
+ * Throws {@link SnapshotError}.
  */
-export async function checkObject(line: Buffer, position: number, options: CheckOptions = {}): Promise<ObjectSize> {
+export async function checkObject(
+  line: Buffer,
+  position: number,
+  options: CheckOptions = {},
+): Promise<ObjectSize | undefined> {
   const subject = `object ${position} of the snapshot`;
   let parsed: ParsedLine | undefined;
   const naming = async <T>(step: () => T | Promise<T>): Promise<T> => {
@@ -55,6 +60,7 @@ export async function checkObject(line: Buffer, position: number, options: Check
   };
   if (isOversized(line)) await options.beyondLimits?.(`${subject} ${TOO_MANY_VALUES}`);
   parsed = await naming(() => parseLine(line));
+  if (isMisplaced(parsed)) return undefined;
   if ((await naming(() => checkTypes(parsed))) > MAX_TYPED_DEPTH)
     await options.beyondLimits?.(`${subject} exceeded the depth of ${MAX_TYPED_DEPTH}`);
   return naming(() => measure(parsed, options.target ?? defaultTarget()));

@@ -1,6 +1,7 @@
 /** Converts between stored records and the object lines of a snapshot. A file names no keys, offsets or index terms. */
 import { Buffer } from 'node:buffer';
 import * as v from 'valibot';
+import { sharesBuiltinStorage } from '../../api/builtin-storage.ts';
 import { toStorage } from '../../api/conversion.ts';
 import type { JsonObject, KubeObject } from '../../api/object.ts';
 import { builtins, type Resource } from '../../api/resource.ts';
@@ -64,8 +65,15 @@ export function builtinAt(key: string): Resource | undefined {
   return byPrefix.get(parts.join('/')) ?? byPrefix.get(parts.slice(0, 3).join('/'));
 }
 
-/** False for node port and quota markers, which are derived from their objects. */
-export const isApiObject = ({ meta }: PlainRecord): boolean => meta.tag.storageVersion !== '';
+/** False for node port and quota markers, which are derived from their objects, and for what {@link isMisplaced} finds. */
+export const isApiObject = ({ key, meta: { tag } }: PlainRecord): boolean =>
+  tag.storageVersion !== '' && (tag.schema === 0 || builtinAt(key) === undefined);
+
+/** Earlier releases stored the objects of a CRD named like a built-in resource among those of that resource. */
+export function isMisplaced({ resource, definition, object: { apiVersion } }: ParsedLine): boolean {
+  const isCustom = definition !== undefined && CUSTOM_API_VERSION.test(apiVersion) && !builtins.has(apiVersion);
+  return isCustom && sharesBuiltinStorage(apiVersion.split('/')[0]!, resource);
+}
 
 export function lineOf({ key, value, meta }: PlainRecord): Buffer {
   const selectableFields = Object.keys(meta.fields).filter((field) => !field.startsWith('metadata.'));

@@ -19,10 +19,9 @@ import {
   readLine,
   SnapshotError,
 } from './format.ts';
-import { restoreMarker } from './marker.ts';
+import { markRestore } from './marker.ts';
 import { isCommitted, partKey, type Restore, RestoreRecord, type RestoreStatus } from './restore-record.ts';
 import { addObject, fitsQuota } from './storage-limit.ts';
-import { putJson } from './writer.ts';
 
 /** An upload is abandoned after this long without a part. */
 export const UPLOAD_IDLE_MS = 300_000;
@@ -66,8 +65,7 @@ async function begin(managed: ManagedCluster): Promise<RestoreStatus> {
     previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
   };
   await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
-  await deployment.system.keyspace().propose({ conditions: [], operations: [putJson(restoreMarker(tenant.ref), {})] });
-  await deployment.requestReconcile(tenant.ref.name);
+  await markRestore(deployment, tenant);
   return fresh;
 }
 
@@ -137,7 +135,12 @@ async function acceptLines(
   };
   for await (const line of linesOf([body])) {
     if (!readLine(read, line)) continue;
-    const { bytes, policyBytes } = await checkObject(line, read.objects, { target: config, beyondLimits });
+    const size = await checkObject(line, read.objects, { target: config, beyondLimits });
+    if (size === undefined) {
+      restore.message = 'the objects of a CRD that is named like a built-in resource are left out';
+      continue;
+    }
+    const { bytes, policyBytes } = size;
     addObject(restore, bytes);
     if (!fitsQuota(restore, config.storageQuotaBytes))
       throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
@@ -149,7 +152,7 @@ async function acceptLines(
   if (read.complete) restore.phase = 'Verified';
   const [saved, own] = [read.header?.settings.serviceClusterIPRange, config.serviceClusterIPRange];
   if (saved !== undefined && saved !== own)
-    restore.message = `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
+    restore.message ??= `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
   return accepted;
 }
 
