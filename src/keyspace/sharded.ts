@@ -170,9 +170,11 @@ export class ShardedKeyspace implements Keyspace {
       const onlyChecked = isBase && part.operationsAt.length === 0;
       const base = isBase ? await this.#base(part, policyRevision) : undefined;
       if (base !== undefined) ({ fences } = base);
-      const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, policyRevision);
+      // A restore's write must not arrive after the restore has ended, which raises the floor.
+      const floor = policyRevision ?? (committed && isRestore(batch) ? committed.result.policyRevision : undefined);
+      const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, floor);
       if (!result.ok) {
-        if (committed !== undefined) await this.#takeBack(committed.part, committed.result);
+        if (committed !== undefined && !isRestore(batch)) await this.#takeBack(committed.part, committed.result);
         return 'policyMoved' in result ? result : this.#refusal(batch, parts, part, result, policyRevision);
       }
       if (part.shard === HOME && !onlyChecked) committed = { part, result };
@@ -304,10 +306,16 @@ export class ShardedKeyspace implements Keyspace {
   }
 }
 
-/** None for a restore, the only batch that deletes and compacts: the epoch stops earlier writes, and it clears every shard. */
-function removedNamespaces({ operations }: Batch): string[] {
-  if (operations.some(({ type }) => type === 'compact')) return [];
-  return operations.flatMap((each) => (each.type === 'delete' && each.key.startsWith(NAMESPACES) ? [each.key] : []));
+/** No other conditional batch across shards compacts. A restore repeats a batch that fails halfway. */
+const isRestore = ({ conditions, operations }: Batch): boolean =>
+  conditions.length > 0 && operations.some(({ type }) => type === 'compact');
+
+/** None for a restore: the epoch stops earlier writes, and it clears every shard. */
+function removedNamespaces(batch: Batch): string[] {
+  if (isRestore(batch)) return [];
+  return batch.operations.flatMap((each) =>
+    each.type === 'delete' && each.key.startsWith(NAMESPACES) ? [each.key] : [],
+  );
 }
 
 /** Whether a condition holds for the record at its key. */

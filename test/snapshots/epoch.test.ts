@@ -8,6 +8,7 @@ import { unknownFloor } from '../../src/keyspace/side-shard.ts';
 import { currentPolicy } from '../../src/policy/bundle.ts';
 import { EpochEndedError } from '../../src/protocol/epoch.ts';
 import { type Keyspace, PLAIN_META } from '../../src/protocol/keyspace.ts';
+import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { Host } from '../control-loops/hosted.ts';
 import { adminToken } from '../lifecycle/support.ts';
 import { MemoryStorage, memoryDeployment } from '../support/memory-deployment.ts';
@@ -184,6 +185,24 @@ describe('with two shards', () => {
     await expectCancelled(await release!());
     expect(await cluster.records()).toEqual(saved);
   });
+
+  it('a late write of a run that another has overtaken changes nothing', async () => {
+    const { cluster, storage, file } = await start();
+    // The two runs are in different isolates.
+    vi.spyOn(isolateMemory, 'reserve').mockImplementation(async () => isolateMemory.charge(0, 'page'));
+    let nth = 1;
+    for (; ; nth++) {
+      await cluster.upload(file);
+      const release = await hold(storage, SIDE, nth, () => cluster.reconcile().catch(() => undefined));
+      if (release === undefined) break;
+      await cluster.reconcile();
+      await send(cluster, 'PATCH', `${leases('team')}/old`, { spec: { holderIdentity: 'new' } });
+      const served = await cluster.records();
+      await release();
+      expect(await cluster.records(), `at write ${nth}`).toEqual(served);
+    }
+    expect(nth).toBeGreaterThan(3);
+  }, 60_000);
 
   it.each(['two', SIDE])("the loops' own write to shard %s is refused", async (shard) => {
     const { cluster, storage, file } = await start();
