@@ -143,7 +143,10 @@ export class IsolateDeployment implements Deployment {
   open(ref: TenantRef): Tenant {
     const runtime = (): TenantRuntime => this.runtimeOf(ref);
     const api: Tenant['api'] = (request) => this.serve(runtime(), { access: 'management', request });
-    return new TenantHandle(ref, runtime, api, () => this.#firstSettings(ref));
+    return new TenantHandle(ref, runtime, api, {
+      settings: () => this.#firstSettings(ref),
+      record: async () => this.reserved(ref.uid) && this.recordCreation(runtime()),
+    });
   }
 
   async #firstSettings(ref: TenantRef): Promise<StoredSettings> {
@@ -151,8 +154,6 @@ export class IsolateDeployment implements Deployment {
     const { configured } = this.environment;
     // Generating an RSA key would take most of the time that creating a cluster takes.
     const generated = await generateSettings(ref.placement, isDefault && !configured ? 'RS256' : 'ES256');
-    const builtIn = this.reserved(ref.uid);
-    if (builtIn !== undefined) await this.recordCreation(builtIn);
     // This cluster exists already, and is encrypted only on request.
     if (isDefault && configured) return generated;
     const source = isDefault ? undefined : (configured ?? (await this.defaultRuntime.server())?.config);

@@ -23,24 +23,31 @@ const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>
   after.state === undefined &&
   (before.state === 'restoring' || before.state === 'suspended' || configurationOf(before) !== configurationOf(after));
 
+/** The steps of a tenant's first change of settings. */
+export interface Creation {
+  /** What the change starts from. */
+  settings(): Promise<StoredSettings>;
+  /** Runs once the change is valid, and before it is stored. */
+  record(): Promise<void>;
+}
+
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
 export class TenantHandle implements Tenant {
   readonly ref: TenantRef;
   readonly api: Tenant['api'];
   readonly #runtime: () => TenantRuntime;
-  readonly #generate: () => Promise<StoredSettings>;
+  readonly #creation: Creation;
 
-  /** `generate` gives the settings that the first change starts from. */
   constructor(
     ref: TenantRef,
     runtime: () => TenantRuntime,
     api: Tenant['api'],
-    generate: () => Promise<StoredSettings>,
+    creation: Creation,
   ) {
     this.ref = ref;
     this.api = api;
     this.#runtime = runtime;
-    this.#generate = generate;
+    this.#creation = creation;
   }
 
   keyspace(): KeyspaceView {
@@ -63,10 +70,11 @@ export class TenantHandle implements Tenant {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const existing = await this.#read();
       const state = existing?.stored.state;
-      const stored = await change(existing?.stored ?? (await this.#generate()));
+      const stored = await change(existing?.stored ?? (await this.#creation.settings()));
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
       const operations = await this.#operations(stored, state !== undefined && stored.state === undefined);
       if (existing ? needsResync(existing.stored, stored) : stored.nodeAgents) operations.push(resyncOperation());
+      if (existing === undefined) await this.#creation.record();
       const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
         conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
         operations: [...operations, ...alongside],

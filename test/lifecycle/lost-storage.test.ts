@@ -47,6 +47,9 @@ it('does not create `system` again, and does not take its loss for an unknown cl
 
 it('does not create a deployed `default` again', async () => {
   const deployment = await memoryDeployment();
+  const invalid = { method: 'PUT', body: '{"settings":{"eventTTLSeconds":-1}}' };
+  expect((await afterRestart(deployment, CLUSTER_PATH, invalid))[0]).toBe(400);
+  expect(deployment.storage.shards.has('default')).toBe(false);
   const deploy = { method: 'PUT', body: '{"settings":{}}' };
   expect((await afterRestart(deployment, CLUSTER_PATH, deploy))[0]).toBe(200);
   // As in a deployment of an earlier release.

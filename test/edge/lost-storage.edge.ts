@@ -1,0 +1,29 @@
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { CLUSTER_PATH } from '../../src/tenants/management.ts';
+import { temporaryFolder } from '../support/temporary.ts';
+import { startRig } from './rig.ts';
+
+it('a deployment whose replicas are all empty creates neither `default` nor `system` again', async () => {
+  const data = join(temporaryFolder(), 'data');
+  const first = await startRig({ rtt: 2, isolates: 1, data });
+  await first.json('/clusters/system/version', { token: first.operatorToken }).finally(() => first.stop());
+  const stored = readdirSync(join(data, 'state'), { recursive: true, encoding: 'utf8' });
+  const namespaces = stored.filter((path) => path.endsWith('Replica'));
+  expect(namespaces).not.toEqual([]);
+  for (const path of namespaces) rmSync(join(data, 'state', path), { recursive: true });
+
+  const rig = await startRig({ rtt: 2, isolates: 1, data, provision: false });
+  try {
+    const token = rig.operatorToken;
+    for (const response of [
+      await rig.fetch(CLUSTER_PATH, { method: 'PUT', token, body: {} }),
+      await rig.fetch('/version', { token }),
+      await rig.fetch('/clusters/system/version', { token }),
+    ])
+      expect([response.status, await response.text()]).toEqual([500, expect.stringContaining('is missing')]);
+  } finally {
+    await rig.stop();
+  }
+});
