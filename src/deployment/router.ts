@@ -31,6 +31,8 @@ import { hasCredentials, type TenantRuntime } from './runtime.ts';
 const CLUSTER_NAME = /^[a-z0-9-]{1,63}$/;
 const REPLICA_ROUTE = /^(\/clusters\/[^/]+)?\/gunwale\/shards\/([a-z0-9-]+)\/replicas$/;
 
+type LookUp = (name: string) => Promise<TenantRef | undefined> | TenantRef | undefined;
+
 export const errorResponse = (error: unknown, request: ClientRequest): Response =>
   answerError(error, request, new URLSearchParams());
 
@@ -99,18 +101,24 @@ export class Router {
   }
 
   /** The runtime of a cluster, found without a quorum in it or in `system`. */
-  async #runtimeNamed(name: string | undefined): Promise<TenantRuntime> {
-    const { environment, defaultRuntime, systemRuntime, directory } = this.deployment;
+  async #runtimeNamed(name: string | undefined, lookUp: LookUp): Promise<TenantRuntime> {
+    const { environment, defaultRuntime, systemRuntime } = this.deployment;
     if (name === undefined || name === 'default' || name === environment.configured?.tenant.name) return defaultRuntime;
     if (name === 'system') return systemRuntime;
-    const ref = CLUSTER_NAME.test(name) ? await directory.lookUp(name, true) : undefined;
+    const ref = CLUSTER_NAME.test(name) ? await lookUp(name) : undefined;
     if (ref === undefined) throw noSuchCluster(name);
     return this.deployment.runtimeOf(ref);
   }
 
+  /** A passive read would miss an entry that `system` has only in its log. */
+  readonly #findInSurvivor: LookUp = async (name) =>
+    (await import('./replica-source.ts'))
+      .findInSurvivor(this.deployment, name)
+      .catch(() => this.deployment.directory.lookUp(name, true));
+
   async #serveOperator(request: ClientRequest, name: string | undefined, route: OperatorRoute): Promise<Response> {
     await this.#requireOperator(request);
-    const [serve, runtime] = await Promise.all([route.load(), this.#runtimeNamed(name)]);
+    const [serve, runtime] = await Promise.all([route.load(), this.#runtimeNamed(name, this.#findInSurvivor)]);
     return serve(request, this.deployment, runtime, route.parameter).finally(() => releaseMemory(request));
   }
 
@@ -118,7 +126,8 @@ export class Router {
   async #noteMembers(name: string | undefined, shard: string, response: Response): Promise<Response> {
     if (!response.ok) return response;
     const { done = true, members } = await response.clone().json<{ done?: boolean; members: Members }>();
-    const runtime = done ? await this.#runtimeNamed(name).catch(() => undefined) : undefined;
+    const cached: LookUp = (named) => this.deployment.directory.cached(named);
+    const runtime = done ? await this.#runtimeNamed(name, cached).catch(() => undefined) : undefined;
     if (runtime !== undefined && (shard !== MAIN || members.voters.some((id) => !runtime.ref.members.includes(id))))
       await this.deployment.repairs.noteMembers(runtime, shard, members);
     return response;

@@ -38,12 +38,7 @@ export class TenantHandle implements Tenant {
   readonly #runtime: () => TenantRuntime;
   readonly #creation: Creation;
 
-  constructor(
-    ref: TenantRef,
-    runtime: () => TenantRuntime,
-    api: Tenant['api'],
-    creation: Creation,
-  ) {
+  constructor(ref: TenantRef, runtime: () => TenantRuntime, api: Tenant['api'], creation: Creation) {
     this.ref = ref;
     this.api = api;
     this.#runtime = runtime;

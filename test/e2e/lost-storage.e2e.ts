@@ -1,78 +1,23 @@
-/** Disks of a server with a process per replica are lost or damaged, and the commands repair it. */
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
-import type { Client } from '../../src/cli/client.ts';
-import { clusterPath, systemClient } from '../../src/cli/management.ts';
-import { clusterUrl } from '../../src/cli/target.ts';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { clusterPath } from '../../src/cli/management.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../src/local/object-files.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
-import type { ClusterObject } from '../../src/tenants/cluster-resource.ts';
 import { phaseOf } from '../../src/tenants/conditions.ts';
-import { gunwale } from '../support/agents.ts';
-import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-
-const NAMES = ['system', 'default', 'a'];
-const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
-const POLL = { timeout: 30_000, interval: 100 };
-const TOKEN = 'token-of-a';
-
-let server: StartedCluster;
-let flags: string[];
-afterEach(() => server.stop().then(server.remove));
-
-const inData = (...names: string[]): string => join(server.folder, 'data', ...names);
-const system = (): Client => systemClient({ data: inData() });
-const clusterObject = (name: string): Promise<ClusterObject> => system().json('GET', clusterPath(name));
-
-function client(name: string): Client {
-  const operator = system().at(clusterUrl(server.run().url, name));
-  return name === 'a' ? operator.withCredentials({ authorization: `Bearer ${TOKEN}` }) : operator;
-}
-
-const read = (name: string): Promise<string> =>
-  client(name)
-    .json('GET', `${CONFIG_MAPS}/kept`)
-    .then(() => 'kept', String);
-
-async function run(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await gunwale({ operatorKubeconfig: inData('operator.kubeconfig') }, ...args);
-  if (code !== 0) throw new Error(stderr);
-  return stdout;
-}
-
-const inEach = (...args: string[]): Promise<string[]> =>
-  Promise.all(NAMES.map((name) => run('replicas', ...args, '--cluster', name)));
-
-async function start(...extra: string[]): Promise<void> {
-  flags = ['--processes', '3', ...extra];
-  server = await startLocalCluster(flags);
-  const settings = { staticTokens: `${TOKEN},admin,,system:masters` };
-  const object = { apiVersion: 'tenancy.gunwale.dev/v1', kind: 'Cluster', metadata: { name: 'a' }, spec: { settings } };
-  await system().json('POST', clusterPath('a').replace(/\/a$/, ''), object);
-  await expect.poll(async () => phaseOf(await clusterObject('a')), POLL).toBe('Ready');
-  for (const name of NAMES) await client(name).json('POST', CONFIG_MAPS, { metadata: { name: 'kept' } });
-}
-
-async function restart(meanwhile: () => void): Promise<void> {
-  await server.stop();
-  meanwhile();
-  server = await startLocalCluster(flags, server.folder);
-}
-
-const lose = (...folders: string[]): Promise<void> =>
-  restart(() => {
-    for (const folder of folders) rmSync(inData(folder), { recursive: true });
-  });
-
-async function expectMembers(members: number[]): Promise<void> {
-  for (const name of NAMES) {
-    expect(await read(name), name).toBe('kept');
-    await expect.poll(async () => (await clusterObject(name)).status?.members?.toSorted(), POLL).toEqual(members);
-  }
-  const record = JSON.parse(readFileSync(inData('cluster.json'), 'utf8'));
-  expect([record.members.toSorted(), record.systemMembers.toSorted()]).toEqual([members, members]);
-}
+import {
+  clusterObject,
+  expectMembers,
+  inData,
+  inEach,
+  lose,
+  POLL,
+  read,
+  recoverAndLoseAll,
+  restart,
+  run,
+  start,
+  system,
+} from './lost-disks.ts';
 
 test('three disks are lost and replaced in turn', async () => {
   await start();
@@ -84,22 +29,8 @@ test('three disks are lost and replaced in turn', async () => {
   await expectMembers([4, 5, 6]);
 });
 
-test.each([[[]], [['--isolate-clusters']]])('two disks are lost and recovered, then all: %j', async (extra) => {
-  await start(...extra);
-  await lose('replica-1', 'replica-2');
-  expect(server.output()).toContain('rebuild it from replica 3: npx gunwale replicas recover --data');
-  await expect.poll(server.output, POLL).toContain('recover --cluster system');
-  await Promise.all(['default', 'system'].map((name) => run('replicas', 'recover', '--yes', '--cluster', name)));
-  expect(await read('a')).toContain('"gunwale replicas recover --cluster a"');
-  await expect.poll(async () => phaseOf(await clusterObject('a')), POLL).toBe('StorageLost');
-  await run('replicas', 'recover', '--yes', '--cluster', 'a');
-  await expect.poll(async () => phaseOf(await clusterObject('a')), POLL).toBe('Ready');
-  await expectMembers([3, 4, 5]);
-
-  await lose('api', 'replica-1', 'replica-2', 'replica-3');
-  expect(server.output()).toContain('No replica has its data');
-  for (const name of NAMES) expect(await read(name), name).toContain('no replica has its data');
-});
+test('clusters in isolates of their own recover from the loss of two disks', () =>
+  recoverAndLoseAll('--isolate-clusters'));
 
 test('a replica with a damaged file is replaced and abandoned', async () => {
   await start();

@@ -36,7 +36,7 @@ async function untilLive<T>(client: Client, flags: DeployFlags, attempt: () => P
   try {
     return await retry(flags.timeoutMs, attempt, (error) => {
       if (!(error instanceof RequestError) || hasStatus(error, 400, 401, 403, 409, 413)) return false;
-      if (error.message.includes('is not the root key')) return false;
+      if (error.message.includes('is not the root key') || error.message.includes('docs/recovery.md')) return false;
       if (error.message !== shown) process.stderr.write(`Still waiting (${error.message})\n`);
       shown = error.message;
       return true;
