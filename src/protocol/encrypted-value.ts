@@ -25,6 +25,10 @@ export const isSensitiveKey = (key: string): boolean => ENCRYPTED_PREFIXES.some(
 export const isEncrypted = ({ key, value }: { key: string; value: Uint8Array }): boolean =>
   value[0] === FORMAT && isSensitiveKey(key);
 
+/** Size limits apply to this, so that whatever was stored can also be stored encrypted. */
+export const plainLength = (record: { key: string; value: Uint8Array }): number =>
+  record.value.length - (isEncrypted(record) ? ENCRYPTION_OVERHEAD : 0);
+
 /** A header with a random nonce. */
 export function newHeader(keyId: number, terminating: boolean): Uint8Array {
   const header = crypto.getRandomValues(new Uint8Array(HEADER_BYTES));

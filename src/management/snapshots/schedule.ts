@@ -5,14 +5,14 @@ import { ShardedKeyspace } from '../../keyspace/sharded.ts';
 import { SHARDABLE } from '../../keyspace/shards.ts';
 import { passiveOf } from '../../keyspace/view.ts';
 import { REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
-import { type ClusterCondition, type ClusterStatus, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import { type ClusterCondition, isBuiltIn } from '../../tenants/cluster-resource.ts';
 import { conditionOf } from '../../tenants/conditions.ts';
 import { DAY_MS, demandOf, formatBytes, limitsOf } from '../../tenants/limits.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import type { ManagedCluster, ReconcileStep, StepResult } from '../operations.ts';
 import { type ScheduledSnapshot, SnapshotBucket, snapshotName } from './bucket.ts';
 import { encrypted } from './envelope.ts';
-import { type Job, runJob } from './jobs.ts';
+import { runJob } from './jobs.ts';
 import { ObjectReader, revisionAt, snapshotChunks } from './reader.ts';
 import { faultIn } from './verify.ts';
 
@@ -41,43 +41,51 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
       ? ['FrequencyLimit', `at most ${limits.snapshotsPerDay} snapshots are saved a day (spec.limits.snapshotsPerDay)`]
       : undefined;
   const earlier = status?.conditions?.find(({ type, reason }) => type === CONDITION && reason === 'StorageLimit');
-  const failed = conditionOf(managed.cluster, VERIFIED)?.status === 'False';
+  /** Outside the job, which may have begun under another spec. */
+  const pruned = async ({ verdict, ...result }: Checked, current: Plan): Promise<StepResult> => {
+    if (verdict?.passed === undefined) return reported(managed, result, slowed, verdict);
+    const { passed } = verdict;
+    const { obsolete, limitation } = await planPruning(bucket, current);
+    await bucket.remove(obsolete.filter(({ name }) => name < passed));
+    return reported(managed, result, limitation ?? slowed, verdict);
+  };
   const unsaved = async (dueAt: number): Promise<StepResult> => {
     // An explicit limit may have been lowered, and an unchanged cluster would never save again.
     const isPruning = conditionOf(managed.cluster, 'Reconciled')?.message.includes(PRUNING) === true;
     const changed = plan.isExplicit && (status?.observedGeneration !== metadata.generation || isPruning);
     const full: Limitation | undefined = earlier && ['StorageLimit', earlier.message];
     if (!changed) return reported(managed, { dueAt }, full ?? slowed);
-    return runJob(managed, PRUNING, async function* (): Job {
-      const { limitation, verdict } = yield* prune(bucket, { ...plan, retain: Infinity });
-      return reported(managed, { dueAt }, limitation ?? slowed, verdict);
-    });
+    const lowered = { ...plan, retain: Infinity };
+    const { obsolete, newest, limitation } = await planPruning(bucket, lowered);
+    if (obsolete.length === 0) return reported(managed, { dueAt }, limitation ?? slowed);
+    const result = await runJob(managed, PRUNING, () => check(bucket, newest!));
+    return result.pending === undefined ? pruned({ ...result, dueAt }, lowered) : result;
   };
   if (intervalMs === Infinity) return unsaved(Infinity);
   const dueAt = last === undefined ? now : Date.parse(last.time) + intervalMs;
   if (now < dueAt) return unsaved(dueAt);
   const revision = await passiveRevision(managed.tenant);
-  if (revision === last?.revision && !failed) return unsaved(now + intervalMs - ((now - dueAt) % intervalMs));
-  return runJob(managed, 'saving a snapshot', async function* (): Job {
-    if ((await managed.tenant.settings())?.state === 'restoring')
-      return { pending: 'a snapshot is due after the restore' };
-    const next = { dueAt: now + intervalMs };
-    const fault = failed ? yield* knownFault(managed, bucket, revision, limits) : undefined;
-    if (fault !== undefined) return reported(managed, next, slowed, { fault: `no snapshot was saved: ${fault}` });
-    const lastSnapshot = yield* save(managed, bucket, revision, failed);
-    const countedSince = status?.snapshotsCountedSince ?? lastSnapshot.time;
-    const { limitation, verdict } = yield* prune(bucket, { ...plan, countedSince }, lastSnapshot.name);
-    const saved = { ...next, status: { lastSnapshot, snapshotsCountedSince: countedSince } };
-    return reported(managed, saved, limitation ?? slowed, verdict);
-  });
+  if (revision === last?.revision && !hasFailed(managed))
+    return unsaved(now + intervalMs - ((now - dueAt) % intervalMs));
+  const result = await runJob(managed, 'saving a snapshot', () => saveAndCheck(managed, bucket, revision, limits));
+  if (result.pending !== undefined) return result;
+  const countedSince = status?.snapshotsCountedSince ?? result.status?.lastSnapshot?.time;
+  const saved = {
+    ...result,
+    status: { ...result.status, snapshotsCountedSince: countedSince },
+    dueAt: now + intervalMs,
+  };
+  return pruned(saved, { ...plan, countedSince });
 };
 
 type Limitation = [reason: 'StorageLimit' | 'FrequencyLimit', message: string];
 
-/** Of the checks of a restore. */
-interface Verdict {
-  fault: string | undefined;
-}
+/** The file that has passed the checks of a restore, or why none has. */
+type Verdict = { passed: string; fault?: undefined } | { passed?: undefined; fault: string };
+
+type Checked = StepResult & { verdict?: Verdict };
+
+const hasFailed = ({ cluster }: ManagedCluster): boolean => conditionOf(cluster, VERIFIED)?.status === 'False';
 
 /** A condition appears only once a limit has had an effect, or a file has failed. */
 function reported(
@@ -102,15 +110,11 @@ function reported(
 
 const sizeOf = (files: ScheduledSnapshot[]): number => files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
 
-/**
- * Removes the oldest files beyond `retain` or the limit, once a newer one has passed the checks as the bucket returns it:
- * `saved`, or else the newest.
- */
-async function* prune(
+/** The oldest files beyond `retain` or the limit, but never the newest. */
+async function planPruning(
   bucket: SnapshotBucket,
   plan: Plan,
-  saved?: string,
-): AsyncGenerator<void, { limitation?: Limitation; verdict?: Verdict }> {
+): Promise<{ obsolete: ScheduledSnapshot[]; newest: string | undefined; limitation: Limitation | undefined }> {
   const { retain, limits, isExplicit, countedSince } = plan;
   const all = await bucket.list();
   // Files of an earlier release leave only by `retain`, or by a limit that someone has set.
@@ -121,18 +125,9 @@ async function* prune(
   let excess = 0;
   while (bytes > limits.snapshotStorage && excess < counted.length - 1) bytes -= counted[excess++]!.sizeBytes;
   const obsolete = [...all.slice(0, -retain), ...counted.slice(0, excess)];
-  const proof = saved ?? (obsolete.length > 0 ? all.at(-1)!.name : undefined);
-  let verdict: Verdict | undefined;
-  if (proof !== undefined) {
-    const fault = yield* faultIn(await bucket.open(proof));
-    if (fault !== undefined) return { verdict: { fault: `snapshot ${proof} cannot be restored: ${fault}` } };
-    verdict = { fault };
-    await bucket.remove(obsolete.filter(({ name }) => name < proof));
-  }
-  if (!isFull) return { verdict };
   const limit = formatBytes(limits.snapshotStorage);
   const message = `only the newest ${counted.length - excess} are kept, because of the limit of ${limit} (spec.limits.snapshotStorage)`;
-  return { verdict, limitation: ['StorageLimit', message] };
+  return { obsolete, newest: all.at(-1)?.name, limitation: isFull ? ['StorageLimit', message] : undefined };
 }
 
 /** Rises with every write, and is read without waking the Raft group. Only `default` can have several shards. */
@@ -155,20 +150,32 @@ async function* knownFault(
   return yield* faultIn(snapshotChunks(await ObjectReader.open(tenant), deployment.now()));
 }
 
-/** `again`: a file of this revision has failed the checks. */
-async function* save(
-  { deployment, tenant }: ManagedCluster,
+/** Of the file as the bucket returns it. */
+async function* check(bucket: SnapshotBucket, name: string): AsyncGenerator<void, Checked> {
+  const fault = yield* faultIn(await bucket.open(name));
+  return {
+    verdict: fault === undefined ? { passed: name } : { fault: `snapshot ${name} cannot be restored: ${fault}` },
+  };
+}
+
+async function* saveAndCheck(
+  managed: ManagedCluster,
   bucket: SnapshotBucket,
   revision: number,
-  again: boolean,
-): AsyncGenerator<void, NonNullable<ClusterStatus['lastSnapshot']>> {
+  limits: Limits,
+): AsyncGenerator<void, Checked> {
+  const { deployment, tenant } = managed;
+  if ((await tenant.settings())?.state === 'restoring') return { pending: 'a snapshot is due after the restore' };
+  const failed = hasFailed(managed);
+  const fault = failed ? yield* knownFault(managed, bucket, revision, limits) : undefined;
+  if (fault !== undefined) return { verdict: { fault: `no snapshot was saved: ${fault}` } };
   const now = deployment.now();
   // After a crash before the status was written, a second copy would push an older snapshot out.
-  const saved = again ? undefined : (await bucket.list()).find((each) => each.revision === revision);
+  const saved = failed ? undefined : (await bucket.list()).find((each) => each.revision === revision);
   const name = saved?.name ?? snapshotName(now, revision);
   if (saved === undefined) {
     const chunks = snapshotChunks(await ObjectReader.open(tenant), now);
     yield* bucket.write(name, encrypted(chunks, 'root-key', deployment.env.GUNWALE_ROOT_KEY!));
   }
-  return { name, time: now.toISOString(), revision };
+  return { ...(yield* check(bucket, name)), status: { lastSnapshot: { name, time: now.toISOString(), revision } } };
 }
