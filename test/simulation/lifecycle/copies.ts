@@ -1,34 +1,58 @@
 // Save, restore and clone.
 import type { TenantUid } from '../../../src/api/identity.ts';
+import type { IsolateDeployment } from '../../../src/deployment/deployment.ts';
+import { openReplicaSource } from '../../../src/deployment/replica-source.ts';
+import type { TenantRuntime } from '../../../src/deployment/runtime.ts';
 import { purgeShard } from '../../../src/keyspace/purge.ts';
 import { MAIN } from '../../../src/keyspace/shards.ts';
 import { PermanentError, type SubresourceRequest } from '../../../src/management/operations.ts';
 import { cloneInto } from '../../../src/management/snapshots/clone.ts';
 import { initialReadState, joinLines, verifiedLines } from '../../../src/management/snapshots/format.ts';
 import { restoreMarker } from '../../../src/management/snapshots/marker.ts';
-import { ObjectReader, snapshotChunks } from '../../../src/management/snapshots/reader.ts';
+import { ObjectReader, type ObjectSource, snapshotChunks } from '../../../src/management/snapshots/reader.ts';
 import { finishRestore } from '../../../src/management/snapshots/restore.ts';
 import type { RestoreStatus } from '../../../src/management/snapshots/restore-record.ts';
 import { restore as subresource } from '../../../src/management/snapshots/upload.ts';
 import { REGISTRY_PREFIX } from '../../../src/protocol/keyspace.ts';
 import { firstMembers, tenantUidOf } from '../../../src/protocol/placement.ts';
+import type { ReplicaObject } from '../replica-object.ts';
 import { Violation } from '../world.ts';
 import { objectsOf } from './history.ts';
 import { anyPlacement, moveTo } from './moves.ts';
 import { keyFor } from './objects.ts';
-import { hasCode, sleep, type Task } from './process.ts';
+import { hasCode, ifTransient, sleep, type Task } from './process.ts';
 import { hasData, LATE_MS } from './site.ts';
 import type { Operation, Stage } from './stage.ts';
-import { type Cluster, newCluster, type Worker } from './worker.ts';
+import { type Cluster, newCluster, shardsOf, type Worker } from './worker.ts';
 
 const POLL_MS = 300;
 /** Objects that take no more of the quota must fit a clone. */
 const FITTING_SHARE = 0.7;
 
-export const save: Operation = (stage) => async (worker) => {
+export const save: Operation = (stage) => (worker) =>
+  saveFrom(stage, worker.tenant(stage.ledger.cluster), stage.site.world.now);
+
+/** One attempt without a quorum. It fails if the replica is unreachable, or within a restore. */
+export async function saveFromReplica(stage: Stage, worker: Worker, id: number): Promise<void> {
+  const { cluster } = stage.ledger;
+  const runtime: Partial<TenantRuntime> = {
+    ref: cluster.ref,
+    shards: () => shardsOf(cluster),
+    decrypt: async ({ value }) => JSON.parse(new TextDecoder().decode(value)),
+    configOf: async () => cluster.config,
+  };
+  try {
+    const source = await openReplicaSource({ env: worker.env } as IsolateDeployment, runtime as TenantRuntime, id);
+    await saveFrom(stage, source, undefined);
+    stage.site.count('snapshot saved from one replica');
+  } catch (error) {
+    if (!hasCode(error, 400)) ifTransient(error);
+  }
+}
+
+async function saveFrom(stage: Stage, source: ObjectSource, since: number | undefined): Promise<void> {
   const { site, ledger } = stage;
-  const since = site.world.now;
-  const reader = await ObjectReader.open(worker.tenant(ledger.cluster));
+  const reader = await ObjectReader.open(source);
   const chunks: Buffer[] = [];
   for await (const chunk of snapshotChunks(reader, new Date(Date.now()))) {
     chunks.push(chunk);
@@ -40,7 +64,7 @@ export const save: Operation = (stage) => async (worker) => {
   ledger.checkCopy('snapshot', objects, since);
   stage.snapshots.push({ lines, objects });
   site.count('snapshot saved');
-};
+}
 
 function recordOf(line: Buffer): { key: string; value: Uint8Array } {
   const { resource, object } = JSON.parse(line.toString());
@@ -130,7 +154,6 @@ export const clone: Operation = (stage) => {
   const placement = anyPlacement(site.world, [1, 3]);
   const ref = { name, uid: tenantUidOf(name) as TenantUid, placement, members: firstMembers(placement) };
   const target = newCluster(ref, [], { storageQuotaBytes, compactionIntervalSeconds });
-  const shard = `${ref.uid}/${MAIN}`;
   const since = site.world.now;
   const steps: Task[] = [
     async (worker) => {
@@ -139,12 +162,7 @@ export const clone: Operation = (stage) => {
     },
     (worker) => copy(stage, worker, target, since),
     ...(site.world.chance(0.3) ? [moveTo(stage, target, anyPlacement(site.world, [1, 3]))] : []),
-    async (worker) => {
-      await purgeShard(worker.env, ref);
-      const left = site.replicas(shard).filter(hasData);
-      if (left.length > 0) throw new Violation(`purge: ${left.map((object) => object.name).join()} still has data`);
-      site.count('cluster purged');
-    },
+    purge(stage, target),
   ];
   return async (worker) => {
     for (; steps[0] !== undefined; steps.shift()) await steps[0](worker);
@@ -164,4 +182,24 @@ async function copy({ site, ledger }: Stage, worker: Worker, target: Cluster, si
   await sleep(LATE_MS);
   ledger.checkCopy('clone', site.recorder.history(`${target.ref.uid}/${MAIN}`).current.objects(), since);
   site.count('cluster cloned');
+}
+
+/** Now and then one of three replicas never comes back, and the operator declares it lost. */
+function purge({ site }: Stage, { ref }: Cluster): Task {
+  const replicas = (): ReplicaObject[] => site.replicas(`${ref.uid}/${MAIN}`).filter(hasData);
+  let lost: ReplicaObject[] | undefined;
+  return async (worker) => {
+    if (lost === undefined) {
+      lost = replicas().length > 1 && site.world.chance(0.3) ? [site.world.pick(replicas())] : [];
+      for (const object of lost) site.keepDown(object);
+    }
+    await purgeShard(
+      worker.env,
+      ref,
+      lost.map(({ id }) => id),
+    );
+    const left = replicas().filter((object) => !lost!.includes(object));
+    if (left.length > 0) throw new Violation(`purge: ${left.map(({ name }) => name).join()} still has data`);
+    site.count(lost.length > 0 ? 'cluster purged without a lost replica' : 'cluster purged');
+  };
 }

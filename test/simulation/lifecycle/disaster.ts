@@ -6,6 +6,7 @@ import { epochOf } from '../../../src/protocol/group.ts';
 import { PLAIN_META } from '../../../src/protocol/keyspace.ts';
 import type { ReplicaObject } from '../replica-object.ts';
 import { Violation } from '../world.ts';
+import { saveFromReplica } from './copies.ts';
 import type { History, Timeline } from './history.ts';
 import { ifTransient, Process, sleep } from './process.ts';
 import { hasData, type Site } from './site.ts';
@@ -19,7 +20,7 @@ const CALM_MS = 4_000;
 /** Members that kept running serve until their next call reaches the survivor. */
 const RECONNECT_MS = 5_000;
 
-/** A shard loses its quorum, and the operator recovers it. Half of the time the survivors have fallen behind. */
+/** A shard loses its quorum, and the operator recovers it. Half of the time a survivor has fallen behind. */
 export const disaster: Operation = (stage) => {
   const { site, ledger } = stage;
   const { world, network } = site;
@@ -31,7 +32,7 @@ export const disaster: Operation = (stage) => {
   const first = Math.floor(world.between(0, voters.length));
   const spared = [...voters, ...voters].slice(first, first + (voters.length >> 1));
   let struck: Disaster | 'averted' | undefined;
-  for (const id of spared) network.island.add(`${name}/${id}`);
+  network.island.add(`${name}/${spared[0]}`);
   world.after(world.pick([0, world.between(0, 6_000)]), undefined, () => {
     network.island.clear();
     // A move may have changed the voters, and would then purge the survivors.
@@ -64,6 +65,8 @@ class Disaster {
   readonly #old: Timeline;
   readonly #spared: readonly number[];
   readonly #victims: readonly ReplicaObject[];
+  /** The highest index that a spared replica had durably applied. */
+  readonly #held: number;
   #returning = false;
   #over = false;
 
@@ -77,6 +80,9 @@ class Disaster {
     this.#history = site.recorder.history(name);
     this.#old = this.#history.current;
     this.#victims = site.replicas(name).filter((object) => hasData(object) && !spared.includes(object.id));
+    const appliedBy = (object: ReplicaObject): number =>
+      object.disk.hasUnsynced ? 0 : (site.recorder.driverOf(object)?.state.scalars.applied ?? 0);
+    this.#held = Math.max(...spared.map((id) => appliedBy(site.at(`${name}/${id}`))));
     site.count(this.#kind);
     site.world.tell(() => `${name}: only ${spared} of its replicas are left`);
     for (const victim of this.#victims) this.#strike(victim);
@@ -84,20 +90,19 @@ class Disaster {
   }
 
   #strike(victim: ReplicaObject): void {
-    const { network, keptDown } = this.#stage.site;
+    const { site } = this.#stage;
     if (this.#kind === 'disks lost') victim.loseDisk();
-    else if (this.#kind === 'majority cut off') network.island.add(victim.name);
-    else {
-      victim.crash('goes down');
-      victim.down = true;
-      keptDown.add(victim);
-    }
+    else if (this.#kind === 'majority cut off') site.network.island.add(victim.name);
+    else site.keepDown(victim);
   }
 
   async recover(worker: Worker): Promise<void> {
     const { site, ledger } = this.#stage;
     const recovery = new ShardRecovery(worker.route(ledger.cluster, this.#shard), WORKER);
-    if (this.#old.fork === undefined) await sleep(site.world.between(0, 5_000));
+    if (this.#old.fork === undefined) {
+      await sleep(site.world.between(0, 5_000));
+      if (site.world.chance(0.5)) await saveFromReplica(this.#stage, worker, site.world.pick(this.#spared));
+    }
     for (; this.#old.fork === undefined; await sleep(200)) {
       const { action, survivor, replicas } = await recovery.plan();
       site.world.tell(() => `plan: ${action} from ${survivor}: ${replicas.map(({ id, state }) => `${id} ${state}`)}`);
@@ -105,6 +110,10 @@ class Disaster {
       const isComplete = this.#spared.every((id) => replicas.some((each) => each.id === id && each.standing));
       if (isComplete && action === 'recover' && this.#old.fork === undefined) await recovery.force(survivor!);
     }
+    if (this.#old.fork.index < this.#held)
+      throw new Violation(
+        `survivor: the recovery kept ${this.#old.fork.index} entries of the ${this.#held} that one had`,
+      );
     this.#scheduleReturn();
     const { action } = await recovery.plan();
     if (action === 'resume') while ((await recovery.advance(Date.now() + WORK_MS)).pending !== undefined);
@@ -135,8 +144,10 @@ class Disaster {
     const graceMs = this.#kind === 'majority cut off' ? RECONNECT_MS : 0;
     site.count('old members returned');
     site.network.island.clear();
-    site.keptDown.clear();
-    for (const victim of this.#victims) victim.down = false;
+    for (const victim of this.#victims) {
+      site.keptDown.delete(victim);
+      victim.down = false;
+    }
     this.#old.fencedAt = site.world.now + graceMs;
     new Process('stale', this.#stage).run(async (worker) => {
       await Promise.all(this.#victims.map(({ id }) => this.#writeTo(worker, id)));

@@ -101,6 +101,13 @@ export class Timeline {
     return true;
   }
 
+  /** A copy of the steps before an index. */
+  before(index: number, epoch: number = this.epoch): Timeline {
+    const copy = new Timeline(epoch);
+    for (const moment of this.moments) if (moment.index < index) copy.add(moment, moment.time, moment.partial);
+    return copy;
+  }
+
   objects(prefix: string = REGISTRY_PREFIX, revision: number = this.revision): Objects {
     const objects: Objects = new Map();
     for (const { key, value, checksum, revision: at } of this.changes) {
@@ -112,10 +119,11 @@ export class Timeline {
     return objects;
   }
 
-  /** Whether it had exactly these objects at some time from `since` on, and not as a part of a restore. */
-  had(objects: Objects, since: number): boolean {
+  /** Whether it had exactly these objects at some time: from `since` on and not as a part of a restore, if that is given. */
+  had(objects: Objects, since: number | undefined): boolean {
     const digest = digestOf(objects);
     const { moments } = this;
+    if (since === undefined) return moments.some((moment) => moment.objects === digest);
     return moments.some(
       (moment, i) => moment.objects === digest && !moment.partial && (moments[i + 1]?.time ?? since) >= since,
     );
@@ -130,6 +138,8 @@ export class Timeline {
 /** The timelines of one shard. */
 export class History {
   readonly timelines: Timeline[] = [new Timeline(0)];
+  /** What a save from one replica made of the end of its log, which need not be committed. */
+  readonly tails: Timeline[] = [];
   /** Whether a new step shows a part of a restore. */
   isPartial: () => boolean = () => false;
   /** Called with each step of the current timeline that no earlier one had. */
@@ -150,10 +160,9 @@ export class History {
 
   /** A survivor whose log ended at `logEnd` has applied `steps` by force. */
   recover(from: number, epoch: number, steps: readonly Step[], logEnd: number, time: number): void {
-    const [parent, next] = [this.of(from), new Timeline(epoch)];
+    const parent = this.of(from);
+    const next = parent.before(steps[0]?.index ?? logEnd + 1, epoch);
     const last = steps.at(-1);
-    const shared = parent.moments.filter(({ index }) => index < (steps[0]?.index ?? logEnd + 1));
-    for (const moment of shared) next.add(moment, moment.time, moment.partial);
     this.timelines.push(next);
     for (const step of steps) {
       const known = step.index <= logEnd ? parent.at(step.index) : undefined;

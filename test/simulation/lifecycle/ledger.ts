@@ -83,10 +83,11 @@ export class Ledger {
   }
 
   /** A copy that was begun at `since` equals the history at one revision of each shard. */
-  checkCopy(what: string, objects: Objects, since: number): void {
+  checkCopy(what: string, objects: Objects, since: number | undefined): void {
     for (const [i, history] of this.#histories.entries()) {
       const own = this.#within(history, objects);
-      if (history.timelines.some((timeline) => timeline.had(own, since))) continue;
+      const candidates = since === undefined ? [...history.timelines, ...history.tails] : history.timelines;
+      if (candidates.some((timeline) => timeline.had(own, since))) continue;
       const detail = difference(own, history.current.objects());
       throw new Violation(`${what}: shard ${this.shards[i]} never was like it; compared with now, it ${detail}`);
     }

@@ -8,7 +8,7 @@ import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { type Witness, watching } from '../observed.ts';
 import type { Life, ReplicaObject } from '../replica-object.ts';
 import { Violation, type World } from '../world.ts';
-import { type Change, History, type Step } from './history.ts';
+import { type Change, History, type Step, type Timeline } from './history.ts';
 
 const CHUNK_BYTES = 16 << 10;
 
@@ -63,6 +63,7 @@ export class Recorder {
     const history = this.history(shardOf(object));
     /** Checksums of what it has appended, by term and index. */
     const logged = new Map<string, number>();
+    const tails = new WeakMap<StateMachine, Timeline>();
     let log: RaftLog;
     let turn: Turn | undefined;
     const nothing = (): void => undefined;
@@ -100,8 +101,17 @@ export class Recorder {
         const held = index <= logEnd ? logged.get(`${log.term(index)}/${index}`) : undefined;
         if (held !== undefined && held !== step.checksum)
           world.fail(new Violation(`log tail: ${object.name} applies at ${index} another entry than its log holds`));
+        const driver = this.driverOf(object);
+        const epoch = epochOf(driver?.group);
+        if (driver !== undefined && state !== driver.state) {
+          onceDurable(() => {
+            if (!tails.has(state)) history.tails.push(tails.set(state, history.of(epoch).before(index)).get(state)!);
+            tails.get(state)!.add(step, world.now, false);
+          });
+          return;
+        }
         if (turn?.event !== world.events) turn = { event: world.events, steps: [], logEnd };
-        const [own, epoch] = [turn, epochOf(this.driverOf(object)?.group)];
+        const own = turn;
         own.steps.push(step);
         onceDurable(() => own.forced ?? history.add(epoch, step, world.now));
       },

@@ -26,7 +26,7 @@ export class Site {
   readonly world: World;
   readonly network: SplitNetwork;
   readonly recorder: Recorder;
-  /** Replicas that stay down until a disaster is over. */
+  /** Replicas that are not restarted. */
   readonly keptDown = new Set<ReplicaObject>();
   readonly #objects = new Map<string, ReplicaObject>();
   readonly #around: Surroundings;
@@ -65,6 +65,12 @@ export class Site {
     object.databaseSize = undefined;
     this.#objects.set(name, object);
     return object;
+  }
+
+  keepDown(object: ReplicaObject): void {
+    object.crash('goes down');
+    object.down = true;
+    this.keptDown.add(object);
   }
 
   count(what: string): void {

@@ -105,7 +105,7 @@ export class Worker implements Place {
     void work.catch((error) => this.#installation.site.world.fail(error));
 }
 
-function shardsOf(cluster: Cluster): ShardedTenant {
+export function shardsOf(cluster: Cluster): ShardedTenant {
   const { ref, shards } = cluster;
   const existed = async (): Promise<boolean> => cluster.created;
   const { uid, members: replicas, placement } = ref;
