@@ -52,6 +52,9 @@ const MAX_DIGITS = 1000;
 const BINARY_DECIMALS = 69;
 /** Digits that upstream's integer path holds. */
 const INT64_DIGITS = 18;
+/** Of the amount, not of its exponent, which the canonical form raises: that form must parse again. */
+const MAX_MAGNITUDE = 2 ** 32;
+const WRONG_SUFFIX = "unable to parse quantity's suffix";
 const WRONG_FORMAT = `quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'`;
 
 /** Reads a quantity. Throws {@link QuantityError}. */
@@ -64,6 +67,7 @@ function parse(text: string, finest: number): Quantity {
   const [, sign = '', digits = '', fraction = '', suffix = ''] = shape;
   const { format, exponent } = interpret(suffix);
   const numerator = trimLeft(digits, '0') || '0';
+  if (Math.abs(exponent + numerator.length) > MAX_MAGNITUDE) throw new QuantityError(WRONG_SUFFIX);
   const shifted = numerator + fraction;
   const canonical = isCanonical(shifted, numerator, fraction, exponent, format) ? text : undefined;
   let amount: Quantity;
@@ -173,9 +177,7 @@ function interpret(suffix: string): { format: Format; exponent: number } {
   const binary = BINARY.get(suffix);
   if (binary !== undefined) return { format: 'BinarySI', exponent: binary };
   const exponent = Number(suffix.slice(1));
-  if (!/^[eE][-+]?[0-9]+$/.test(suffix) || Math.abs(exponent) > 0x7fffffff) {
-    throw new QuantityError("unable to parse quantity's suffix");
-  }
+  if (!/^[eE][-+]?[0-9]+$/.test(suffix)) throw new QuantityError(WRONG_SUFFIX);
   return { format: 'DecimalExponent', exponent };
 }
 

@@ -45,12 +45,8 @@ const SCALARS: Readonly<Record<Scalar, (value: JsonValue) => boolean>> = {
   int64: isInteger,
 };
 
-/** The canonical form moves trailing zeroes to the exponent, which can then exceed that of any input. */
-const HUGE_QUANTITY = /^-?\d+e21[45]\d{7}$/;
-
 function isCustomValue({ name, goName }: Message, value: JsonValue): boolean {
   if (typeof value === 'string' && goName.endsWith('Time') && isStoredTime(value)) return true;
-  if (typeof value === 'string' && goName === 'Quantity' && HUGE_QUANTITY.test(value)) return true;
   return succeeds(() => readers.get(name)!(value, () => String(value)));
 }
 

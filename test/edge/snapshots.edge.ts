@@ -4,6 +4,7 @@ import { CoreV1Api, KubeConfig, makeInformer } from '@kubernetes/client-node';
 import { afterAll, expect, it } from 'vitest';
 import type { KubeObject } from '../../src/api/object.ts';
 import { clusterPath, systemClient } from '../../src/cli/management.ts';
+import { fromReplica } from '../../src/cli/snapshot/from-replica.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
@@ -77,6 +78,15 @@ it('applies the restored policy in every isolate, and keeps revocations', async 
   await restoreSnapshot(system, 'source', await openSnapshot(file, {}));
   expect(await statuses(reader)).toEqual([403, 403, 403]);
   expect(await statuses(revoked)).toEqual([401, 401, 401]);
+});
+
+it('saves the same objects from a follower as from the group', async () => {
+  const [fromGroup, fromOne] = [`${file}.group`, `${file}.replica`];
+  await saveSnapshot(download(system, 'source'), fromGroup, {});
+  await saveSnapshot(fromReplica(system, 'source', '3'), fromOne, {});
+  const objects = (path: string): string[] => readFileSync(path, 'utf8').split('\n').slice(1, -2);
+  expect(objects(fromOne)).toEqual(objects(fromGroup));
+  await expect(saveSnapshot(fromReplica(system, 'source', '9'), fromOne, {})).rejects.toThrow('with data: 1, 2, 3');
 });
 
 it('clones a cluster with new keys', async () => {

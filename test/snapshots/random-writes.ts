@@ -39,7 +39,7 @@ const VALUES: Record<string, JsonValue[]> = {
   bytes: ['', 'AA==', '/w\n=='],
   Time: YEARS.map((text) => text.replace('$', '')),
   MicroTime: YEARS.map((text) => text.replace('$', '.999999')),
-  Quantity: ['1000e2147483647', '1e-2147483647', '9'.repeat(1_200), '9999Ei', '+001.500', '0.1n'],
+  Quantity: ['1000e2147483647', '1000e4294967292', '1e-2147483647', '9'.repeat(1_200), '9999Ei', '+001.500', '0.1n'],
   IntOrString: [...INTEGERS, '', '100%'],
   RawExtension: RAW,
   FieldsV1: RAW,

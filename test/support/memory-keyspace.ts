@@ -10,6 +10,7 @@ import {
   KIND,
   proposalId,
 } from '../../src/protocol/commands.ts';
+import { plainLength } from '../../src/protocol/encrypted-value.ts';
 import {
   type Batch,
   CompactedError,
@@ -97,7 +98,7 @@ class Memory implements MemoryKeyspace {
 
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
     for (const operation of batch.operations) {
-      if (operation.type === 'put' && operation.value.length > MAX_VALUE) throw new TooLargeError('value is too large');
+      if (operation.type === 'put' && plainLength(operation) > MAX_VALUE) throw new TooLargeError('value is too large');
     }
     const payload = encodeProposal(this.#newId(), batch, policyRevision);
     const outcome = this.#apply(KIND.batch, payload)!;

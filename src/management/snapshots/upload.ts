@@ -21,6 +21,7 @@ import {
 } from './format.ts';
 import { markRestore } from './marker.ts';
 import { isCommitted, partKey, type Restore, RestoreRecord, type RestoreStatus } from './restore-record.ts';
+import { resumeRestore } from './resume.ts';
 import { addObject, fitsQuota } from './storage-limit.ts';
 
 /** An upload is abandoned after this long without a part. */
@@ -49,8 +50,10 @@ async function begin(managed: ManagedCluster): Promise<RestoreStatus> {
   if (managed.cluster.spec.suspended)
     throw conflictOf(managed, 'the cluster is suspended: resume it first, or restore into a new cluster');
   const current = await RestoreRecord.read(tenant);
-  if (current !== undefined && (current.value.phase === 'Verified' || isCommitted(current.value)))
+  if (current !== undefined && (current.value.phase === 'Verified' || isCommitted(current.value))) {
+    await resumeRestore(managed, current);
     throw conflictOf(managed, 'another restore is in progress');
+  }
   const fresh: Restore = {
     id: crypto.randomUUID(),
     phase: 'Uploading',
@@ -76,6 +79,7 @@ function requireOwn(request: SubresourceRequest, record: RestoreRecord | undefin
 
 async function status(request: SubresourceRequest): Promise<RestoreStatus> {
   const record = await RestoreRecord.read(request.tenant);
+  if (record !== undefined) await resumeRestore(request, record);
   const previous = record?.value.previous;
   return previous?.id === request.url.searchParams.get('id') ? previous : requireOwn(request, record).value;
 }
