@@ -3,6 +3,7 @@ import type { BackupFile } from '../../src/cli/backup/file.ts';
 import { rootKeysByFingerprint } from '../../src/cli/backup/keys.ts';
 import { type Outcome, restoreCluster, restoreSection } from '../../src/cli/backup/restore.ts';
 import { verifySection } from '../../src/cli/backup/verify.ts';
+import { serviceUnavailable } from '../../src/status/status.ts';
 import { withNewKey } from '../../src/tenants/encryption/settings.ts';
 import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';
@@ -91,6 +92,21 @@ describe('a cluster whose replicas are all lost', () => {
     expect((await (await site.deployment.find('dev'))!.settings())?.limits?.watches).toBe(7);
     await expect(restoreSection(site.operator, { ...section, name: 'system' }, 'id')).rejects.toThrow('takes a backup');
   });
+});
+
+it('refuses a cluster that serves, although its rebuild was not recorded as done', async () => {
+  const site = await Site.deploy();
+  const token = await site.create('dev');
+  const [first, second] = [await site.save(), await site.save()];
+  await site.lose('dev');
+  site.storage.intercept = (uid, method) => {
+    if (uid === 'system' && method === 'propose' && site.lastPath.includes('/finish'))
+      throw serviceUnavailable('crash');
+  };
+  await expect(restore(site, first, 'dev')).rejects.toThrow('crash');
+  site.storage.intercept = undefined;
+  expect(await site.status(`/clusters/dev${MAPS}/own-dev`, token)).toBe(200);
+  await expect(restore(site, second, 'dev')).rejects.toThrow('has data');
 });
 
 it('refuses a cluster that has its data, is gone, or was created again', async () => {

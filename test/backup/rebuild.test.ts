@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { BackupFile } from '../../src/cli/backup/file.ts';
 import { restoreDeployment } from '../../src/cli/backup/restore.ts';
+import { snapshotIn } from '../../src/cli/backup/section.ts';
 import { type VerifiedSection, verifyBackup } from '../../src/cli/backup/verify.ts';
 import { serviceUnavailable } from '../../src/status/status.ts';
 import { phaseOf } from '../../src/tenants/conditions.ts';
@@ -211,6 +212,20 @@ describe('clusters that cannot be read', () => {
     expect(await site.status(`/clusters/broken${MAPS}`, broken)).toBe(500);
     expect(site.storage.shards.size).toBe(3);
     expect((await site.fetch('GET', `${CLUSTERS}/new`)).status).toBe(404);
+  });
+
+  it('include one with an object that cannot be restored, whose data is still in the file', async () => {
+    const old = await Site.deploy();
+    await old.create('odd');
+    const keyspace = (await old.deployment.find('odd'))!.keyspace();
+    const key = '/registry/configmaps/default/own-odd';
+    const { value, meta } = (await keyspace.get([key], { type: 'linearizable' })).records[0]!;
+    const invalid = Buffer.concat([value.subarray(0, -1), Buffer.from(',"data":7}')]);
+    await keyspace.propose({ conditions: [], operations: [{ type: 'put', key, value: invalid, meta }] });
+    const partial = await old.save();
+    expect(partial.manifest.missing).toEqual([{ name: 'odd', reason: expect.stringContaining('default/own-odd') }]);
+    expect((await verifyBackup(partial)).map(({ name }) => name)).toEqual(['system', 'default']);
+    expect(Buffer.concat(await Array.fromAsync(snapshotIn(partial.section('odd')))).toString()).toContain('"data":7');
   });
 
   it('may include system, whose directory still names the others', async () => {

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll } from 'vitest';
-import { BackupFile } from '../../src/cli/backup/file.ts';
+import { BackupEncoder, BackupFile } from '../../src/cli/backup/file.ts';
 import { rootKeysByFingerprint } from '../../src/cli/backup/keys.ts';
-import { type Operator, writeBackup } from '../../src/cli/backup/save.ts';
+import { backupChunks, type Operator } from '../../src/cli/backup/save.ts';
 import { ApiError } from '../../src/cli/client.ts';
 import { reconcileEncryption } from '../../src/management/encryption/step.ts';
 import { reconcileCluster } from '../../src/management/lifecycle/reconcile.ts';
@@ -141,8 +141,7 @@ export class Site {
 
   async save(): Promise<BackupFile> {
     const path = newPath();
-    const file = await open(path, 'wx');
-    await writeBackup(this.operator, file, this.rootKey, undefined).finally(() => file.close());
+    await writeFile(path, backupChunks(this.operator, new BackupEncoder(this.rootKey, undefined)));
     return BackupFile.open(path, await rootKeysByFingerprint([this.rootKey]));
   }
 }

@@ -213,7 +213,7 @@ test('a lost deployment', async () => {
     .json('GET', '/api');
   await retry(30_000, async () =>
     expect(await shell('gunwale cluster list --data rebuilt')).toMatch(
-      /^default +Ready.*\ndev +Ready.*\nrescue +Suspended.*\nsystem +Ready/m,
+      /^default +True +Ready.*\ndev +True +Ready.*\nrescue +True +Suspended.*\nsystem +True +Ready/m,
     ),
   );
 });

@@ -1,6 +1,5 @@
 /** What the `gunwale backup` commands do with their flags, and what they print. */
-import { existsSync, renameSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { dataFlag } from '../../local/kubeconfig.ts';
 import { UsageError } from '../../local/usage.ts';
@@ -8,18 +7,17 @@ import { unseal } from '../../management/backup/protocol.ts';
 import { shellWord } from '../../util/shell.ts';
 import { Client } from '../client.ts';
 import { printJson, printTable, say } from '../output.ts';
-import { destinationOf, withTemporaryFile } from '../replace-file.ts';
-import { saveSnapshot } from '../snapshot/save.ts';
+import { replaceFile, saveSnapshot } from '../snapshot/save.ts';
 import { openSnapshot } from '../snapshot/source.ts';
 import { clusterUrl, findTarget } from '../target.ts';
 import { oneLine } from '../terminal.ts';
-import { BackupFile, isBackup, type Manifest } from './file.ts';
+import { BackupEncoder, BackupFile, isBackup, type Manifest } from './file.ts';
 import { CONFIG_FILE, prepareFolder, readFolderKeys } from './folder.ts';
 import { type BackupFlags, findRootKeys } from './keys.ts';
 import { deploymentInfo, type Outcome, restoreCluster, restoreDeployment, restoreSection } from './restore.ts';
-import { writeBackup } from './save.ts';
+import { backupChunks } from './save.ts';
 import { snapshotIn } from './section.ts';
-import { verifyBackup, verifyCluster, verifySection } from './verify.ts';
+import { requireSection, verifyBackup, verifySection } from './verify.ts';
 
 /** Finding out that a cluster's storage is lost can take a while. */
 const REQUEST_MS = 120_000;
@@ -51,18 +49,11 @@ export async function save(path: string, flags: BackupFlags): Promise<void> {
     throw new UsageError("A backup is encrypted under the deployment's root key: pass --key-file with it.");
   if (local && localData === undefined)
     throw new UsageError('The keys of a local deployment are in its data folder: run this there, with --data.');
-  const keys = local ? readFolderKeys(localData!) : undefined;
-  const destination = destinationOf(path);
-  let written = path;
-  const manifest = await withTemporaryFile(dirname(destination), async (temporary) => {
-    const file = await open(temporary, 'wx', 0o600);
-    const saved = await writeBackup(operator, file, rootKey, keys).finally(() => file.close());
-    if (saved.clusters.length === 0) requireComplete(saved, 'Nothing was saved.');
-    // The earlier file may have the only copy of what is missing now.
-    if (saved.missing.length > 0 && existsSync(destination)) written = `${destination}.incomplete`;
-    renameSync(temporary, written === path ? destination : written);
-    return saved;
-  });
+  const encoder = new BackupEncoder(rootKey, local ? readFolderKeys(localData!) : undefined);
+  const { manifest } = encoder;
+  // The earlier file may have the only copy of what is missing now.
+  const suffix = (): string => (manifest.missing.length > 0 && existsSync(path) ? '.incomplete' : '');
+  const written = await replaceFile(path, backupChunks(operator, encoder), suffix);
   say(
     `Saved ${manifest.clusters.length} clusters to ${written}. Restoring them takes the root key: keep it elsewhere.`,
   );
@@ -87,8 +78,9 @@ export async function verify(path: string, flags: BackupFlags & { output?: strin
 }
 
 export async function extract(path: string, name: string, snapshot: string, flags: BackupFlags): Promise<void> {
-  const section = await verifyCluster(await openOffline(path, flags), name);
-  await saveSnapshot({ label: path, open: async () => snapshotIn(await section.open()) }, snapshot, {});
+  const backup = await openOffline(path, flags);
+  requireSection(backup, name);
+  await saveSnapshot({ label: path, open: async () => snapshotIn(backup.section(name)) }, snapshot, {});
 }
 
 export async function prepare(path: string, flags: BackupFlags): Promise<void> {

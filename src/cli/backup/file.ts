@@ -5,7 +5,6 @@
 import type { Buffer } from 'node:buffer';
 import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, statSync } from 'node:fs';
-import type { FileHandle } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
@@ -23,61 +22,48 @@ const manifestSchema = v.object({
   id: v.string(),
   createdAt: v.string(),
   clusters: v.array(v.object({ name: v.string(), start: offset, end: offset, sha256: v.string() })),
-  /** Clusters that could not be read. */
+  /** Clusters that could not be read, or whose section cannot be restored. */
   missing: v.array(v.object({ name: v.string(), reason: v.string() })),
   /** Of a local deployment: `cluster.json`, and the files of `pki` as base64. */
   folder: v.optional(v.object({ record: v.looseObject({}), pki: v.record(v.string(), v.string()) })),
 });
 
 export type Manifest = v.InferOutput<typeof manifestSchema>;
-type Extent = Manifest['clusters'][number];
 
-export class BackupWriter {
-  readonly #file: FileHandle;
+/** Produces the bytes of a file. Call `header`, `section` for each cluster, then `end`. */
+export class BackupEncoder {
+  readonly manifest: Manifest;
   readonly #rootKey: string;
-  readonly #clusters: Extent[] = [];
   #size = 0;
 
-  private constructor(file: FileHandle, rootKey: string) {
-    this.#file = file;
+  constructor(rootKey: string, folder: Manifest['folder']) {
     this.#rootKey = rootKey;
+    this.manifest = { id: randomUUID(), createdAt: new Date().toISOString(), clusters: [], missing: [], folder };
   }
 
-  static async open(file: FileHandle, rootKey: string): Promise<BackupWriter> {
-    const writer = new BackupWriter(file, rootKey);
-    await writer.#append([joinLines([jsonLine({ ...FORMAT, keyId: await fingerprintOf(rootKey) })])]);
-    return writer;
+  async *header(): AsyncGenerator<Uint8Array, void> {
+    yield* this.#counted([joinLines([jsonLine({ ...FORMAT, keyId: await fingerprintOf(this.#rootKey) })])]);
   }
 
-  /** If `plain` fails, the file stays as it was. */
-  async add(name: string, plain: Chunks): Promise<void> {
+  /** If `plain` fails, the manifest does not list the bytes that were produced. */
+  async *section(name: string, plain: Chunks): AsyncGenerator<Uint8Array, void> {
     const start = this.#size;
-    try {
-      const sha256 = await this.#append(encrypted(plain, 'root-key', this.#rootKey));
-      this.#clusters.push({ name, start, end: this.#size, sha256 });
-    } catch (error) {
-      await this.#file.truncate(start);
-      this.#size = start;
-      throw error;
-    }
+    const sha256 = yield* this.#counted(encrypted(plain, 'root-key', this.#rootKey));
+    this.manifest.clusters.push({ name, start, end: this.#size, sha256 });
   }
 
-  async finish(rest: Pick<Manifest, 'missing' | 'folder'>): Promise<Manifest> {
-    const manifest = { id: randomUUID(), createdAt: new Date().toISOString(), clusters: this.#clusters, ...rest };
+  async *end(): AsyncGenerator<Uint8Array, void> {
     const manifestAt = this.#size;
-    await this.#append(encrypted([jsonLine(manifest)], 'root-key', this.#rootKey));
-    await this.#append([joinLines([jsonLine({ manifestAt })])]);
-    await this.#file.sync();
-    return manifest;
+    yield* encrypted([jsonLine(this.manifest)], 'root-key', this.#rootKey);
+    yield joinLines([jsonLine({ manifestAt })]);
   }
 
-  async #append(chunks: Chunks): Promise<string> {
+  async *#counted(chunks: Chunks): AsyncGenerator<Uint8Array, string> {
     const hash = createHash('sha256');
     for await (const chunk of chunks) {
       hash.update(chunk);
-      for (let at = 0; at < chunk.length; )
-        at += (await this.#file.write(chunk, at, chunk.length - at, this.#size + at)).bytesWritten;
       this.#size += chunk.length;
+      yield chunk;
     }
     return hash.digest('hex');
   }

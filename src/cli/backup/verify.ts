@@ -36,15 +36,15 @@ export async function verifySection(name: string, open: VerifiedSection['open'])
   return { name, head, header: header!, objects, lines, checksum, open };
 }
 
+export function requireSection({ path, manifest: { clusters, missing } }: BackupFile, name: string): void {
+  if (clusters.some((cluster) => cluster.name === name)) return;
+  const reason = missing.find((cluster) => cluster.name === name)?.reason;
+  throw new UsageError(`${path} does not hold cluster ${name}${reason ? `, which failed with ${reason}` : '.'}`);
+}
+
 /** Throws UsageError. */
 export async function verifyCluster(backup: BackupFile, name: string): Promise<VerifiedSection> {
-  const { clusters, missing } = backup.manifest;
-  if (!clusters.some((cluster) => cluster.name === name)) {
-    const reason = missing.find((cluster) => cluster.name === name)?.reason;
-    throw new UsageError(
-      `${backup.path} does not hold cluster ${name}${reason ? `, which failed with ${reason}` : '.'}`,
-    );
-  }
+  requireSection(backup, name);
   try {
     const section = await verifySection(name, () => backup.section(name));
     if (!section.head || !(await unseal(section.head, backup.rootKey))) throw new Error('its keys do not decrypt');
@@ -56,6 +56,8 @@ export async function verifyCluster(backup: BackupFile, name: string): Promise<V
 
 export async function verifyBackup(backup: BackupFile): Promise<VerifiedSection[]> {
   const sections: VerifiedSection[] = [];
-  for (const { name } of backup.manifest.clusters) sections.push(await verifyCluster(backup, name));
+  const missing = new Set(backup.manifest.missing.map(({ name }) => name));
+  for (const { name } of backup.manifest.clusters)
+    if (!missing.has(name)) sections.push(await verifyCluster(backup, name));
   return sections;
 }

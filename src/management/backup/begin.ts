@@ -38,7 +38,7 @@ export async function beginRebuild(
   const missing = await missingStorage(tenant, shardsOf(deployment, tenant));
   const earlier = missing ? undefined : await Progress.read(tenant);
   if (earlier?.value.id === id && earlier.value.phase !== 'Clearing') return earlier.status;
-  const isUnfinished = earlier !== undefined && earlier.value.phase !== 'Done';
+  const isUnfinished = earlier !== undefined && !(await hasServed(earlier));
   if (isUnfinished && earlier.value.whole && earlier.value.id !== id)
     throw refusal(name, 'a rebuild from another backup is unfinished: repeat that command, or use a new deployment');
   if (missing === undefined && !isUnfinished) {
@@ -66,6 +66,13 @@ export async function beginRebuild(
   if (head !== undefined) await clearCredentials(progress);
   await progress.update({ phase: 'Writing' });
   return progress.status;
+}
+
+/** A crash may come between a cluster's release and the record of it. */
+async function hasServed({ tenant, value: { phase } }: Progress): Promise<boolean> {
+  if (phase !== 'Writing') return phase === 'Done';
+  const stored = await tenant.settings();
+  return (stored?.interrupted ?? stored?.state) !== 'restoring';
 }
 
 async function savedSettings(
