@@ -1,8 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { BackupFile } from '../../src/cli/backup/file.ts';
-import { rootKeysByFingerprint } from '../../src/cli/backup/keys.ts';
+import { CONFIG_FILE, prepareFolder } from '../../src/cli/backup/folder.ts';
+import { findRootKeys, rootKeysByFingerprint } from '../../src/cli/backup/keys.ts';
 import { verifyBackup } from '../../src/cli/backup/verify.ts';
+import { readRecord, readRootKey } from '../../src/cli/deploy/state.ts';
 import { BACKUP_PATH } from '../../src/management/backup/protocol.ts';
 import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { newPath, Site } from './support.ts';
@@ -51,4 +54,13 @@ it('takes the operator token, which alone reveals no key', async () => {
   const text = await (await site.fetch('GET', section)).text();
   expect(text).toContain('own-private-name');
   for (const secret of [adminToken, keys.ca.key.split('\n')[1]!]) expect(text).not.toContain(secret);
+});
+
+it('prepares a folder that gunwale deploy takes, and never one that is in use', async () => {
+  const [backup, data] = [await site.save(), newPath()];
+  await prepareFolder(data, backup, '{"tenant":{}}');
+  expect([readRecord(data), readRootKey(data, undefined)]).toEqual([{ flags: {} }, site.rootKey]);
+  expect([...(await findRootKeys(data, undefined)).values()]).toEqual([site.rootKey]);
+  expect([data, join(data, CONFIG_FILE)].map((path) => statSync(path).mode & 0o777)).toEqual([0o700, 0o600]);
+  await expect(prepareFolder(data, backup, undefined)).rejects.toThrow('is not empty');
 });

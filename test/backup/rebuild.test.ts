@@ -173,6 +173,18 @@ describe('a rebuild', () => {
     expect(await site.revisions()).toEqual(revisions);
   });
 
+  it('keeps a cluster whose storage has survived', async () => {
+    const site = await Site.deploy();
+    const token = await site.create('dev');
+    const own = await site.save();
+    await site.must('POST', `/clusters/dev${MAPS}`, { metadata: { name: 'later' } }, token);
+    for (const name of ['default', 'system']) await site.lose(name);
+    site.restart();
+    expect((await restoreDeployment(site.operator, own, await verifyBackup(own))).get('dev')).toBe('Kept');
+    await site.settle();
+    expect(await site.status(`/clusters/dev${MAPS}/later`, token)).toBe(200);
+  });
+
   it('does not mix two backups', async () => {
     source.restart();
     const other = await source.save();
