@@ -26,9 +26,11 @@ const KEPT = 64;
 export function encodeReport({ level, checkpoint, confirmed, roundTripMs, paged, pinned }: Report): Uint8Array {
   const writer = new Writer(48).varint(level);
   for (const { index, digest } of [checkpoint ?? NONE, confirmed ?? NONE]) writer.varint(index).varint(digest);
-  writer.varint(roundTripMs === undefined ? 0 : roundTripMs + 1).varint(paged ?? 0);
-  if (pinned !== undefined) writer.varint(pinned);
-  return writer.finish();
+  return writer
+    .varint(roundTripMs === undefined ? 0 : roundTripMs + 1)
+    .varint(paged ?? 0)
+    .varint(pinned ?? 0)
+    .finish();
 }
 
 /** Decodes a report of this or any later version. Throws RangeError. */
