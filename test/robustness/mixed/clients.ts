@@ -33,7 +33,7 @@ interface Page {
   items: ApiObject[];
 }
 
-export interface FailedRead {
+export interface Failure {
   start: number;
   end: number;
   /** 0 without a response. */
@@ -45,7 +45,8 @@ export class Clients {
   readonly name: string;
   readonly api: ApiClient;
   readonly record = new RunRecord();
-  readonly failedReads: FailedRead[] = [];
+  /** Lists that failed, and writes that got a server error. */
+  readonly failures: Failure[] = [];
   /** Responses that none of these requests may get, and clients that threw. */
   readonly unexpected: string[] = [];
   readonly #stop = new AbortController();
@@ -84,7 +85,7 @@ export class Clients {
 
   /** Waits for a linearizable list, and returns its revision. */
   async revision(): Promise<number> {
-    const failure = (): string => `a list of ${this.name} (${this.failedReads.at(-1)?.message})`;
+    const failure = (): string => `a list of ${this.name} (${this.failures.at(-1)?.message})`;
     return (await until(failure, () => this.#list('operator', {}))).revision;
   }
 
@@ -168,7 +169,10 @@ export class Clients {
     this.record.operations.push({ client, key: PREFIX + name, start, end, request, outcome });
     const { status, body } = answer;
     if (status >= 300 && status < 500 && !REFUSALS.includes(status)) this.unexpected.push(`${client}: ${body}`);
-    if (status === 0 || status >= 500) await sleep(FAILURE_PAUSE_MS);
+    if (status === 0 || status >= 500) {
+      this.failures.push({ start, end: performance.now(), status, message: `${client}: ${status} ${body}` });
+      await sleep(FAILURE_PAUSE_MS);
+    }
     return { ...answer, outcome };
   }
 
@@ -189,7 +193,7 @@ export class Clients {
       if (pages.length > 0) query.set('continue', pages.at(-1)!.metadata.continue!);
       const { status, body } = await this.api.call('GET', `${COLLECTION}?${query}`).catch(noAnswer);
       if (status !== 200) {
-        this.failedReads.push({ start, end: performance.now(), status, message: `${status} ${body}` });
+        this.failures.push({ start, end: performance.now(), status, message: `${client}: ${status} ${body}` });
         return undefined;
       }
       pages.push(JSON.parse(body));

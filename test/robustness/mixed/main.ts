@@ -18,7 +18,7 @@ const MAX_KILL_DELAY_MS = 1_500;
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '120' },
+    seconds: { type: 'string', default: '180' },
     seed: { type: 'string', default: String(randomInt(2 ** 32)) },
     processes: { type: 'string', default: '1' },
     shards: { type: 'string', default: '1' },
@@ -65,7 +65,7 @@ async function scenario(): Promise<void> {
 
   if (values.kill) counts.set('SIGKILL', server.killed.length);
   console.log(`     ${[...counts].map(([name, count]) => `${name}: ${count}`).join(', ')}`);
-  console.log(`     ${operator.failures.length} commands were repeated`);
+  for (const reason of operator.repeats) console.log(`     repeated: ${reason.replaceAll('\n', ' ').slice(0, 300)}`);
   const missing = [...counts].filter(([, count]) => count === 0).map(([name]) => `never: ${name}; raise --seconds`);
   tally.verify('every kind of operation happened', missing);
   for (const cluster of clusters) report(cluster);
@@ -80,19 +80,21 @@ async function settle(): Promise<void> {
   await Promise.all(clusters.map((cluster) => cluster.settle()));
 }
 
-/** Runs whole rounds until the time is over, and returns how often each step was done. */
+/** Runs steps until the time is over, and returns how often each step was done. */
 async function operate(nextRound: () => Step[]): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   const end = performance.now() + Number(values.seconds) * 1_000;
   do {
     for (const step of nextRound()) {
       const start = performance.now();
+      counts.set(step.name, counts.get(step.name) ?? 0);
+      if (start >= end) continue;
       const run = await step.begin();
       const kills = values.kill && random.below(4) > 0;
       const delay = random.below(MAX_KILL_DELAY_MS);
       await Promise.all([run(), kills && sleep(delay).then(() => server.killAny(random))]);
       await settle();
-      counts.set(step.name, (counts.get(step.name) ?? 0) + 1);
+      counts.set(step.name, counts.get(step.name)! + 1);
       const seconds = ((performance.now() - start) / 1_000).toFixed(1);
       console.log(`     ${step.name}${kills ? `, killing ${server.killed.at(-1)}` : ''}: ${seconds} s`);
     }
@@ -122,7 +124,7 @@ function report(cluster: Clients): void {
   tally.verify(`${name}: no client got an unexpected response`, unexpected);
   if (!values.kill)
     tally.verify(
-      `${name}: reads kept succeeding`,
+      `${name}: reads and writes kept succeeding`,
       operator.unexcused(cluster).map(({ message }) => message),
     );
 }

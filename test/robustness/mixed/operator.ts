@@ -6,12 +6,12 @@ import { REVISIONS_PER_MS } from '../../../src/protocol/recovery.ts';
 import type { ApiObject } from '../client.ts';
 import { PREFIX, writtenIn } from '../history.ts';
 import type { Random } from '../random.ts';
-import { type Clients, COLLECTION, type FailedRead, NAMESPACE } from './clients.ts';
+import { type Clients, COLLECTION, type Failure, NAMESPACE } from './clients.ts';
 import { until } from './deadline.ts';
 import type { Contents } from './record.ts';
 import type { Server } from './server.ts';
 
-/** A time in which reads may fail. */
+/** A time in which requests may fail. */
 interface Outage {
   start: number;
   end: number;
@@ -25,7 +25,7 @@ const contentsOf = (secrets: ApiObject[]): Contents =>
 
 export class Operator {
   /** Why commands were repeated. */
-  readonly failures: string[] = [];
+  readonly repeats: string[] = [];
   readonly #server: Server;
   readonly #random: Random;
   readonly #options: { kills: boolean; shards: number };
@@ -39,12 +39,12 @@ export class Operator {
     this.#options = options;
   }
 
-  /** The reads that failed although no operation allows it. */
-  unexcused({ name, failedReads }: Clients): FailedRead[] {
-    return failedReads.filter(
-      (read) =>
+  /** The requests that failed although no operation allows it. */
+  unexcused({ name, failures }: Clients): Failure[] {
+    return failures.filter(
+      (failure) =>
         !this.#outages.some(
-          ({ start, end, excuses }) => read.end > start && read.start < end && excuses(name, read.status),
+          ({ start, end, excuses }) => failure.end > start && failure.start < end && excuses(name, failure.status),
         ),
     );
   }
@@ -170,7 +170,7 @@ export class Operator {
         } catch (error) {
           failure = (error as Error).message;
           if (!this.#options.kills || failure.includes(UNDECIDED)) throw error;
-          this.failures.push(failure);
+          this.repeats.push(failure);
           return undefined;
         }
       },
