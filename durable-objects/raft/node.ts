@@ -266,6 +266,10 @@ export class RawNode {
     return this.#raft.role === 'leader';
   }
 
+  get isVoter(): boolean {
+    return this.#raft.isVoter;
+  }
+
   /** The leader of the current term, or NONE. */
   get leader(): NodeId {
     return this.#raft.leader;

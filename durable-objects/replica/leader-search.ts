@@ -106,6 +106,8 @@ export class LeaderSearch {
 
   #campaign(now: number): void {
     this.#campaignAt = undefined;
+    // A removed replica steps down as soon as it has won. If requests drove it, it would beat the voters every time.
+    if (!this.#node.isVoter && !this.#node.isQuiescent) return;
     this.#campaignedAt = now;
     this.#node.campaign(now);
     this.#campaigned();

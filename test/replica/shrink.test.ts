@@ -45,3 +45,15 @@ it('refuses a read at a removed replica, which would never get the entries that 
   await group.put('/b');
   expect(await read(group, group.members.get(removed!)!.driver)).toContain('unavailable');
 });
+
+it('elects a voter while requests keep arriving at a leader that has removed itself', async () => {
+  const { group, leader } = await started([1, 2]);
+  const { id, term } = leader.status();
+  const { driver: other } = group.members.get(3 - id)!;
+  leader.membership.change({ steps: [{ type: 'remove', id }] });
+  for (let n = 0; n < 300; n++) {
+    leader.reading.readable({ type: 'linearizable' }, 0).catch(() => undefined);
+    await group.pass(20);
+  }
+  expect(other.status()).toMatchObject({ role: 'leader', term: term + 1 });
+});
