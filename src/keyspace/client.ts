@@ -3,6 +3,7 @@
 import type { Bindings } from '../protocol/bindings.ts';
 import { Writer } from '../protocol/bytes.ts';
 import { encodeProposal, proposalId } from '../protocol/commands.ts';
+import { plainLength } from '../protocol/encrypted-value.ts';
 import {
   type Batch,
   CompactedError,
@@ -176,7 +177,7 @@ export class Client implements Keyspace {
 
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
     for (const operation of batch.operations) {
-      if (operation.type === 'put' && operation.value.length > MAX_VALUE) throw new TooLargeError('value is too large');
+      if (operation.type === 'put' && plainLength(operation) > MAX_VALUE) throw new TooLargeError('value is too large');
     }
     const { memory } = this.#route;
     for (let tries = 1; ; tries++) {
