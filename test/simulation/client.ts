@@ -24,7 +24,7 @@ import type { Isolate } from './isolate.ts';
 import { isRefusal } from './refusals.ts';
 import { type Interest, Watching } from './watcher.ts';
 import { draw, type Weighted } from './weighted.ts';
-import type { Actor, World } from './world.ts';
+import { type Actor, Violation, type World } from './world.ts';
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const TAG = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
@@ -51,6 +51,8 @@ export interface Plan {
   quietUntil: number;
   /** Whether clients drop the history now and then. */
   compacts: boolean;
+  /** Whether several ask for each list at once, as informers that start together do. */
+  crowds: boolean;
   /** Clients that are not done yet. */
   working: number;
 }
@@ -288,7 +290,8 @@ export class SimulatedClient {
     this.#rejected(operations);
     // The failure of a change that rested on an uncommitted one says nothing about the key.
     if ('policyMoved' in result || result === NOT_COMMITTED || conditions.some(isUncommitted)) return;
-    const { key } = conditions[result.failed]!;
+    const key = conditions[result.failed]?.key;
+    if (key === undefined) throw new Violation(`answers: ${this.name} is told of a condition that it did not set`);
     const current = shown(result.current) ?? null;
     const own = operations.find((operation) => operation.type !== 'done' && operation.key === key);
     if (current !== null) this.#known.set(key, current.revision);
@@ -323,10 +326,17 @@ export class SimulatedClient {
     const { world } = this;
     const prefix = world.pick([PODS, `${PODS}a/`, EVENTS]);
     const color = world.chance(0.4) ? world.pick(COLORS) : undefined;
-    const start = world.now;
-    const page = await this.#answered(this.keyspace.list({ ...asked(prefix, color), limit: 0, consistency }));
-    if (page !== undefined)
-      this.#listed({ prefix, color }, page.revision, page.records, start, consistency.type === 'linearizable');
+    const read = async (): Promise<ListPage | undefined> => {
+      const start = world.now;
+      const page = await this.#answered(this.keyspace.list({ ...asked(prefix, color), limit: 0, consistency }));
+      if (page !== undefined)
+        this.#listed({ prefix, color }, page.revision, page.records, start, consistency.type === 'linearizable');
+      return page;
+    };
+    if (!this.#plan.crowds) return void (await read());
+    // The last one must show the write, though it may find a read of the same list under way.
+    const [, second, third] = await Promise.all([read(), read(), read(), this.put().then(read)]);
+    if (second !== undefined && second === third) world.count('isolate: lists share a read');
   }
 
   /** A list in pages of one state. */

@@ -11,6 +11,8 @@ const OBSERVED = ['replica/driver.ts', 'replica/raft-log.ts', 'keyspace/state.ts
 /** Modules that `isolate-state.ts` stands in for, except to itself and to them. */
 const STATEFUL = ['memory-budget.ts', 'watch-quota.ts'].map((file) => local(`../../src/util/${file}`));
 const ISOLATE_STATE = local('./isolate-state.ts');
+/** Reads that are under way when a run ends would keep its slots. */
+const BOUNDED_GET = local('../../src/keyspace/bounded-get.ts');
 
 registerHooks({
   resolve(specifier, context, next) {
@@ -22,6 +24,13 @@ registerHooks({
     return { url: local('./observed.ts'), shortCircuit: true };
   },
   load(url, context, next) {
+    if (url === BOUNDED_GET) {
+      const loaded = next(url, context);
+      return {
+        ...loaded,
+        source: `${loaded.source}\nslotsToReset.push(slotsTakenUntil);\nimport { slotsToReset } from '${ISOLATE_STATE}';`,
+      };
+    }
     if (!url.endsWith('.sql')) return next(url, context);
     const text = JSON.stringify(readFileSync(fileURLToPath(url), 'utf8'));
     return { format: 'module', source: `export default ${text};`, shortCircuit: true };

@@ -7,8 +7,10 @@ export * from '../../src/util/watch-quota.ts';
 
 export let isolateMemory: MemoryBudget;
 export let watchQuota: WatchQuota;
+export const slotsToReset: number[][] = [];
 
 export function resetIsolateState(bytes: number = 48 << 20): void {
   isolateMemory = new MemoryBudget(bytes);
+  for (const slots of slotsToReset) slots.fill(0);
   watchQuota = new WatchQuota(isolateMemory);
 }

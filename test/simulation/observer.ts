@@ -70,6 +70,8 @@ export class Observer {
   readonly changes = new Map<number, Change>();
   /** Where the committed revision jumped, in order. */
   readonly jumps: Jump[] = [];
+  /** Called when a leader appends a change of the members. */
+  changing: () => void = () => undefined;
   readonly #world: World;
   /** Shared by the replicas of one run. A small one keeps their caches evicting. */
   readonly #memory: MemoryBudget;
@@ -209,6 +211,7 @@ export class Observer {
   #appended(seen: Seen, entries: readonly Entry[]): void {
     const first = entries[0]?.index;
     if (first === undefined) return;
+    if (seen.driver?.isLeader && entries.some(({ type }) => type === 'membership')) this.changing();
     const log = seen.log!;
     const facts = entries.map(({ index, data }) => (log.term(index - 1) ?? 0) * 2 ** 32 + crc32(data));
     const check = () => {

@@ -32,6 +32,7 @@ const OF_STORAGE = [
   'isolate: starts when no first member is left',
   'isolate: record from the cache',
   'isolate: list from the cache',
+  'isolate: lists share a read',
   'isolate: updates share a batch',
   'isolate: watches of the same',
   'operation: list with read-ahead',

@@ -113,7 +113,7 @@ class Simulation {
     if (world.chance(0.5)) weather.interruption = world.pick([0.05, 0.25]);
     // Only a slow run lasts long enough for compaction, which row reuse and state transfers need.
     const pause = world.pick([1, 5, 30, 1_000]);
-    this.#plan = { operations, pause, quietUntil: 0, compacts: world.chance(0.3), working: 0 };
+    this.#plan = { operations, pause, quietUntil: 0, compacts: world.chance(0.3), crowds: seed % 5 === 0, working: 0 };
     // Enough users that much is under way at once and shares messages, as with a busy server.
     const isolates = Array.from({ length: 2 + Math.floor(world.random() * 4) }, (_, at) => {
       return new Isolate(`isolate-${at}`, world, this.#network, this.#shard, seed % 8 === 1);
@@ -129,6 +129,7 @@ class Simulation {
     const [network, shard, operator] = [this.#network, this.#shard, this.#operator];
     const field = { world, network, shard, isolates, operator };
     this.#adversary = new Adversary(field, faults, world.pick([500, 1_500, 4_000, 10_000]));
+    this.#observer.changing = () => this.#burst();
     world.afterEvent = (actor) => {
       if (!(actor instanceof Life)) return;
       shard.founded ||= this.#observer.hasCommitted;
@@ -202,6 +203,17 @@ class Simulation {
       else if (isFree) operator.replaceAll(world.chance(0.5));
       this.#keepChanging(isFree ? left - 1 : left);
     });
+  }
+
+  /** Requests that are under way while the members change. That takes a moment, which light load would rarely hit. */
+  #burst(): void {
+    const world = this.#world;
+    for (const client of [world.pick(this.#clients), world.pick(this.#clients)]) {
+      const read = async (): Promise<void> => {
+        for (let n = 0; n < 3; n++) await client.get({ type: 'linearizable' });
+      };
+      world.after(world.between(0, 5), client.actor(), () => void read().catch((error) => world.fail(error)));
+    }
   }
 
   /** Every isolate finds the healed group and is served a linearizable read, and so is a new one. */
