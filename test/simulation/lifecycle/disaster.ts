@@ -86,6 +86,8 @@ class Disaster {
     site.count(this.#kind);
     site.world.tell(() => `${name}: only ${spared} of its replicas are left`);
     for (const victim of this.#victims) this.#strike(victim);
+    // What a survivor sent before the recovery may be answered after it.
+    if (site.world.chance(0.5)) for (const id of spared) site.network.slow.add(`${name}/${id}`);
     if (this.#kind === 'majority cut off') site.network.island.add(stage.isolates[0]!.name);
   }
 
@@ -114,6 +116,7 @@ class Disaster {
       throw new Violation(
         `survivor: the recovery kept ${this.#old.fork.index} entries of the ${this.#held} that one had`,
       );
+    site.network.slow.clear();
     this.#scheduleReturn();
     const { action } = await recovery.plan();
     if (action === 'resume') while ((await recovery.advance(Date.now() + WORK_MS)).pending !== undefined);

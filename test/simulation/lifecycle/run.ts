@@ -109,12 +109,15 @@ class Scenario {
   readonly #lanes: Lane[];
   readonly #controller: Process;
   readonly #informers: Informer[] = [];
+  readonly #operations: Weighted<Operation>;
   #writing = true;
 
   constructor(world: World) {
     const stage = newStage(world);
     this.stage = stage;
     this.#world = world;
+    // Each run favours some operations, so that these meet each other often.
+    this.#operations = OPERATIONS.map(([name, weight, prepare]) => [name, weight * world.pick([1, 1, 5]), prepare]);
     stage.isolates.push(...[0, 1, 2].map((i) => new Process(`isolate-${i}`, stage)));
     const lanes = world.chance(0.7) ? [0, 1] : [0];
     this.#lanes = lanes.map((i) => ({ process: new Process(`operator-${i}`, stage), operation: '', since: 0 }));
@@ -249,7 +252,7 @@ class Scenario {
 
   #begin(lane: Lane): boolean {
     const { site } = this.stage;
-    const [name, , prepare] = draw(this.#world.random, OPERATIONS);
+    const [name, , prepare] = draw(this.#world.random, this.#operations);
     const task = prepare(this.stage);
     if (task === undefined) return false;
     if (this.#lanes.some(({ process }) => process.busy)) site.count('two operations at once');

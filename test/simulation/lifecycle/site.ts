@@ -4,6 +4,7 @@ import type { World } from '../world.ts';
 import { Recorder, shardOf } from './recorder.ts';
 
 export const LATE_MS = 3_000;
+const SLOW_MS = 800;
 
 /** A network that can be split, also between places that do not exist yet, and made reliable for a while. */
 export class SplitNetwork extends Network {
@@ -11,12 +12,15 @@ export class SplitNetwork extends Network {
   readonly island = new Set<string>();
   /** The reasons for which there are no random faults now. */
   readonly calm = new Set<string>();
+  /** Names of places a third of whose messages are slow. */
+  readonly slow = new Set<string>();
   /** What it sends now may be late by seconds. */
   straggler: Place | undefined;
 
   override transit(from: Place, to: Place): number | undefined {
     if (this.island.has(from.name) !== this.island.has(to.name)) return undefined;
     if (this.calm.size > 0) return this.weather.base + this.weather.spread;
+    if (this.slow.has(from.name) && Math.random() < 1 / 3) return Math.random() * SLOW_MS;
     return from === this.straggler ? Math.random() * LATE_MS : super.transit(from, to);
   }
 }
