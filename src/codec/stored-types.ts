@@ -3,7 +3,7 @@
  * limits, builds nothing, and accepts every value that the server may have written itself.
  */
 import { isObject, type JsonValue } from '../api/object.ts';
-import { isStoredTime } from '../api/time.ts';
+import { isStoredTime, parseTime } from '../api/time.ts';
 import { readers, schemaUnions } from './custom.ts';
 import { canonicalBase64, DecodeError } from './decoder.ts';
 import { type Field, type Message, message, type Scalar, zeroElement } from './plan.ts';
@@ -45,8 +45,13 @@ const SCALARS: Readonly<Record<Scalar, (value: JsonValue) => boolean>> = {
   int64: isInteger,
 };
 
+/** A request's value is stored in its canonical form. This one is stored as it is, so readers must be able to parse it. */
 function isCustomValue({ name, goName }: Message, value: JsonValue): boolean {
-  if (typeof value === 'string' && goName.endsWith('Time') && isStoredTime(value)) return true;
+  if (typeof value === 'string' && goName.endsWith('Time')) {
+    if (isStoredTime(value)) return true;
+    if (Number.isNaN(parseTime(value))) return false;
+  }
+  if (typeof value === 'string' && goName === 'Quantity' && value !== value.trim()) return false;
   return succeeds(() => readers.get(name)!(value, () => String(value)));
 }
 

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { inspectBatch } from '../../durable-objects/replica/proposals.ts';
 import { decodeProtobuf } from '../../src/codec/protobuf.ts';
+import { MAX_VALUE } from '../../src/keyspace/client.ts';
 import { checkObject } from '../../src/management/snapshots/checks.ts';
 import { encodeEntry, encodeProposal, FORMAT, KIND, proposalId } from '../../src/protocol/commands.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
@@ -50,6 +51,8 @@ it.each([
 
 it.each([
   ['events', '"+010000-01-01T04:59:59Z"', '"+999999-01-01T04:59:59Z"', 'lastTimestamp'],
+  ['events', '"+010000-01-01T04:59:59Z"', '"2026-01-01T4:59:59,5Z"', 'lastTimestamp'],
+  ['csistoragecapacities', /"\d+e\d+"/, '" 1"', 'maximumVolumeSize'],
   ['csistoragecapacities', /"\d+e\d+"/, '"much"', 'maximumVolumeSize'],
   ['pods', '"containers":[', '"containers":[null,', 'spec.containers.0'],
   ['pods', '"no key"', 'null', 'metadata.labels.'],
@@ -80,6 +83,15 @@ it('restores an object whose selectable fields take more than the object', async
   const before = await cluster.records();
   await cluster.restore(await cluster.save());
   expect((await cluster.records())['/registry/events/default/a'] === before['/registry/events/default/a']).toBe(true);
+});
+
+it('restores and encrypts a Secret of the largest size', async () => {
+  const cluster = await create();
+  const secret = (type: string): string =>
+    JSON.stringify({ kind: 'Secret', apiVersion: 'v1', metadata: { name: 'a', namespace: 'default', uid: 'a' }, type });
+  const object = secret('x'.repeat(MAX_VALUE - secret('').length));
+  await cluster.restore(fileOf([HEADER, `{"resource":"secrets","object":${object}}`]));
+  expect(String(await cluster.save()).includes(object)).toBe(true);
 });
 
 it('refuses a name or an owner that no SQLite row would hold, in a file and in a proposal', async () => {

@@ -5,7 +5,6 @@ import { TOO_MANY_VALUES } from '../../codec/limits.ts';
 import { type Config, parseConfig } from '../../config/index.ts';
 import { MAX_VALUE } from '../../keyspace/client.ts';
 import { compile } from '../../policy/bundle.ts';
-import { ENCRYPTION_OVERHEAD, isSensitiveKey } from '../../protocol/encrypted-value.ts';
 import { isPolicyKey, type Operation } from '../../protocol/keyspace.ts';
 import { encodeBody } from '../../protocol/records.ts';
 import { fitsRow, MAX_PROPOSAL_BYTES } from '../../protocol/sizes.ts';
@@ -80,6 +79,5 @@ async function measure(line: ParsedLine, target: Config): Promise<ObjectSize> {
 function isStorable(operation: Operation): boolean {
   if (operation.type !== 'put') return true;
   const { key, meta, value, work = [] } = operation;
-  if (value.length > MAX_VALUE - (isSensitiveKey(key) ? ENCRYPTION_OVERHEAD : 0)) return false;
-  return fitsRow(key, encodeBody(key, meta, value), work);
+  return value.length <= MAX_VALUE && fitsRow(key, encodeBody(key, meta, value), work);
 }
