@@ -2,7 +2,7 @@ import { DurableObject } from 'cloudflare:workers';
 import { parseReplicaUrl, type ReplicaCalls, replicaName } from '../src/protocol/address.ts';
 import type { Bindings } from '../src/protocol/bindings.ts';
 import { serveChannel } from '../src/protocol/channel.ts';
-import { epochOf, parseTag } from '../src/protocol/group.ts';
+import { epochOf, isFenced, parseTag, tagOf } from '../src/protocol/group.ts';
 import type { Forwarding, Identity, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
 import { recordedIds } from '../src/protocol/layout.ts';
 import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';
@@ -263,6 +263,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   #fenced({ tenant, shard, id }: Identity, forwarding: Forwarding): void {
     if (this.#tombstone !== undefined) return;
+    // The survivor gets the same response to a call that it made before the recovery.
+    if (!isFenced(forwarding.group?.recovery, id, tagOf(this.#identity.read()?.group))) return;
     console.error(`replica ${this.ctx.id.name} erases itself: its group was recovered without it`);
     const purge = this.#purge({ tenant, shard, id, highestId: id, forwarding });
     this.ctx.waitUntil(purge.catch((error) => logPlatformError('erasing a fenced replica', error)));
