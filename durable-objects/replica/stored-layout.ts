@@ -19,11 +19,6 @@ export class StoredLayout {
     return this.#cached.layout;
   }
 
-  /** Reads no storage, which may have failed. Any search for a leader has loaded it. */
-  get cached(): Layout | undefined {
-    return this.#cached?.layout;
-  }
-
   /** Whether a replica is where the leader should be; undefined without a layout. */
   prefers(id: number): boolean | undefined {
     const layout = this.current;

@@ -32,7 +32,7 @@ export function tombstoneResponse({ forwarding }: Tombstone): Uint8Array {
 /** Between its removal and its purge a replica knows no leader. The voters that it knows lead callers to the group. */
 export function refusalResponse(driver: Driver, { status, revision }: Refusal): Uint8Array {
   const failure = encodeFailure(status, driver.leader, revision);
-  if (driver.leader !== 0 || driver.layout.cached === undefined) return failure;
+  if (driver.leader !== 0) return failure;
   return withForwarding(failure, forwardingOf(driver));
 }
 
