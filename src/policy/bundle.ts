@@ -159,6 +159,8 @@ async function shareOf(record: StoredRecord): Promise<Share> {
   if (quota !== undefined) return { part: 'quotas', share: quota };
   if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
   if (key.startsWith(AGENTS_PREFIX)) return { part: 'agents', share: parseAgent(record) };
+  // Earlier releases let a CRD store its objects under a built-in prefix, with any kind.
+  if (record.meta.tag.schema !== 0) return { part: 'rbac', share: undefined };
   const object = parseRecord(record);
   if (object.kind === 'CustomResourceDefinition') {
     // At least its JSON, which is read at each load and written out in OpenAPI documents.
