@@ -38,6 +38,7 @@ export async function serveRecovery(
     if (wanted.output.survivor !== undefined) await recovery.force(wanted.output.survivor);
     const progress = await recovery.advance(WORKER.now() + WORK_MS);
     await deployment.repairs.noteMembers(runtime, shard, progress.members);
+    deployment.repairs.resumeRestore(runtime);
     return Response.json(progress);
   } catch (error) {
     throw error instanceof MembershipError ? badRequest(error.message) : error;

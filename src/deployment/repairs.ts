@@ -45,6 +45,16 @@ export class Repairs {
       if (waiting.ref.uid !== ref.uid) this.#report(waiting.ref, waiting.members);
   }
 
+  /** After a recovery, which may have taken the cluster back into a restore. */
+  resumeRestore({ ref }: TenantRuntime): void {
+    if (ref.name === 'system') return;
+    const deployment = this.#deployment;
+    const resume = import('../management/snapshots/resume.ts').then(({ resumeRestore }) =>
+      resumeRestore({ deployment, tenant: deployment.open(ref) }),
+    );
+    this.#inBackground('resuming a restore', resume);
+  }
+
   /** After an isolate's first request to a cluster, which shows whether the directory names its current members. */
   checkDirectory(runtime: TenantRuntime): void {
     const known = runtime.shards().memory?.shard(MAIN).members?.ids;
