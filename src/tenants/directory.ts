@@ -15,6 +15,7 @@ const uidKey = (uid: TenantUid): string => `/gunwale/directory/uids/${uid}`;
 /** About 1 MB. Entries do not expire, so that tenants are served while `system` is down. */
 const MAX_ENTRIES = 2_000;
 const UNKNOWN_MS = 2_000;
+const OUTAGE_MS = 5_000;
 const CONFIRM_INTERVAL_MS = 600_000;
 
 export const isSameRef = (a: TenantRef | undefined, b: TenantRef | undefined): boolean =>
@@ -32,6 +33,8 @@ export class Directory {
   readonly #reads = new PacedReads((names: string[]) => readRefs(passiveOf(this.#keyspace()), names.map(nameKey)));
   /** A quorum read wakes `system`, so misses cause one only rarely. */
   readonly #confirmations = new TokenBucket(2, CONFIRM_INTERVAL_MS);
+  /** The error of the last such read, which stands for further misses until it is repeated. */
+  #outage: { error: unknown; until: number } | undefined;
 
   constructor(keyspace: () => KeyspaceView) {
     this.#keyspace = keyspace;
@@ -46,12 +49,27 @@ export class Directory {
     if (!hasCredentials && this.#unknown.get(name, Date.now())) return this.cached(name);
     let ref = await this.#reads.read(name);
     // After a crash, replicas apply their last entries only when an election commits them again.
-    if (ref === undefined && hasCredentials && this.#confirmations.take(Date.now()))
-      ref = await this.find(name).catch(() => undefined);
+    if (ref === undefined && hasCredentials) ref = await this.#confirmMiss(name);
     if (ref === undefined) this.#unknown.set(name, true, Date.now());
     else if (!isSameRef(ref, this.cached(name))) this.#reads.refund();
     this.#entries.set(name, ref);
     return ref;
+  }
+
+  /** Throws while `system` has no quorum, because the cluster may exist. */
+  async #confirmMiss(name: string): Promise<TenantRef | undefined> {
+    const outage = this.#outage;
+    if (outage === undefined && !this.#confirmations.take(Date.now())) return undefined;
+    if (outage !== undefined && Date.now() < outage.until) throw outage.error;
+    if (outage !== undefined) outage.until = Date.now() + OUTAGE_MS;
+    try {
+      const ref = await this.find(name);
+      this.#outage = undefined;
+      return ref;
+    } catch (error) {
+      this.#outage = { error, until: Date.now() + OUTAGE_MS };
+      throw error;
+    }
   }
 
   /** Reads with a quorum. */

@@ -1,9 +1,12 @@
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { forgetPolicy } from '../../src/policy/bundle.ts';
+import { StorageLostError } from '../../src/protocol/keyspace.ts';
 import { LOST_REPLICAS_ANNOTATION } from '../../src/tenants/cluster-resource.ts';
 import { phaseOf } from '../../src/tenants/conditions.ts';
+import { Directory } from '../../src/tenants/directory.ts';
 import { CLUSTER_PATH } from '../../src/tenants/management.ts';
 import { MemoryDeployment, MemoryStorage, memoryDeployment } from '../support/memory-deployment.ts';
+import { memoryKeyspace } from '../support/memory-keyspace.ts';
 import { adminToken, CLUSTERS, Management } from './support.ts';
 
 const MISSING = expect.stringContaining('the storage of replicas 1, 2, 3 is missing');
@@ -43,6 +46,20 @@ it('does not create `system` again, and does not take its loss for an unknown cl
   for (const path of ['/clusters/system/version', '/clusters/a/version'])
     expect(await afterRestart(deployment, path)).toEqual([500, MISSING]);
   expect(deployment.storage.shards.has('system')).toBe(false);
+});
+
+it('does not take a miss in a survivor of `system` for an unknown cluster', async () => {
+  vi.useFakeTimers({ toFake: ['Date'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const loss = new StorageLostError({ shard: 'main', missing: [1, 2], survivors: [3], unreachable: [] });
+  const quorum = memoryKeyspace();
+  const get = vi.spyOn(quorum, 'get').mockRejectedValue(loss);
+  const directory = new Directory(() => Object.assign(quorum, { passive: memoryKeyspace() }));
+  for (let request = 0; request < 4; request++) await expect(directory.lookUp('a', true)).rejects.toBe(loss);
+  expect(get).toHaveBeenCalledTimes(1);
+  get.mockRestore();
+  vi.setSystemTime(Date.now() + 10_000);
+  expect(await directory.lookUp('a', true)).toBeUndefined();
 });
 
 it('does not create a deployed `default` again', async () => {
