@@ -169,10 +169,13 @@ export const clone: Operation = (stage) => {
   };
 };
 
-async function copy({ site, ledger }: Stage, worker: Worker, target: Cluster, since: number): Promise<void> {
+async function copy(stage: Stage, worker: Worker, target: Cluster, since: number): Promise<void> {
+  const { site, ledger } = stage;
   try {
     while ((await cloneInto(worker.managed(target), worker.tenant(ledger.cluster))).pending) await sleep(POLL_MS);
   } catch (error) {
+    // The first write of an earlier attempt has arrived late.
+    if (String(error).includes('another attempt')) return copy(stage, worker, target, since);
     if (!(error instanceof PermanentError)) throw error;
     const sizes = ledger.historyOf(REGISTRY_PREFIX).timelines.map(({ peakBytes }) => peakBytes);
     if (Math.max(...sizes) > target.config.storageQuotaBytes * FITTING_SHARE) return site.count('clone refused');
