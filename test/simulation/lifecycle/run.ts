@@ -30,8 +30,9 @@ const OPERATIONS: Weighted<Operation> = [
   ['fill', 4, fill],
   ['disaster', 3, disaster],
 ];
-/** `Options.operations` for each management operation. */
-const SCALE = 200;
+/** A run has this many management operations, and one more for each `SCALE` of `Options.operations`. */
+const LEAST_OPERATIONS = 3;
+const SCALE = 500;
 /** An operation that has taken this long gets no more faults, and then this long to end. */
 const FAULTS_MS = 40_000;
 const SETTLE_MS = 400_000;
@@ -51,7 +52,7 @@ export function play({ seed, operations, story }: Options): Outcome {
   const scenario = new Scenario(world);
   let error: string | undefined;
   try {
-    scenario.run(Math.ceil(operations / SCALE));
+    scenario.run(LEAST_OPERATIONS + Math.ceil(operations / SCALE));
   } catch (thrown) {
     scenario.tellStates();
     error = thrown instanceof Violation ? thrown.message : String((thrown as Error)?.stack ?? thrown);
