@@ -7,7 +7,8 @@ import { BUILT_IN_CLUSTERS, TENANCY_GROUP } from '../../tenants/cluster-resource
 import type { Tenant } from '../../tenants/tenant.ts';
 import { clusterKey, eachRecord } from '../lifecycle/objects.ts';
 
-const DEFINITIONS = '/registry/apiextensions.k8s.io/customresourcedefinitions/';
+/** Where the management API's definitions and their APIService are. */
+const API_GROUPS = ['apiextensions.k8s.io', 'apiregistration.k8s.io'];
 /** What the server adds to a new cluster by itself, beside the bootstrap objects. */
 const INCIDENTAL = ['events', 'leases', 'ipaddresses'];
 const SIMULATED = ['minions', 'csinodes', 'storageclasses'];
@@ -53,7 +54,7 @@ export async function firstUserObject(tenant: Tenant, isConfigured: boolean): Pr
   const isOwn = (key: string): boolean =>
     own.has(key) ||
     resources.includes(key.split('/')[2]!) ||
-    (key.startsWith(DEFINITIONS) && key.endsWith(`.${TENANCY_GROUP}`));
+    (API_GROUPS.includes(key.split('/')[2]!) && key.endsWith(`.${TENANCY_GROUP}`));
   for await (const { key } of eachRecord(tenant.keyspace(), { prefix: REGISTRY_PREFIX, keysOnly: true }))
     if (!isOwn(key)) return key;
   return undefined;
