@@ -186,10 +186,10 @@ const FAULTS: Weighted<(field: Field) => unknown> = [
   [
     'disks of removed replicas are lost',
     3,
-    ({ world, shard: { removed } }) => {
+    ({ world, shard: { forgettable } }) => {
       const share = world.pick([0.5, 1]);
-      for (const object of removed) if (world.chance(share)) object.loseDisk();
-      return removed.length > 0;
+      for (const object of forgettable) if (world.chance(share)) object.loseDisk();
+      return forgettable.length > 0;
     },
   ],
   [

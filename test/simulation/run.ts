@@ -186,6 +186,7 @@ class Simulation {
     this.#adversary.rest();
     world.run(() => !this.#operator.busy, world.now + SETTLE_MS);
     if (this.#operator.busy) throw new Violation('liveness: the operator of the healed cluster never gets done');
+    if (world.chance(0.5)) for (const object of this.#shard.forgettable) object.loseDisk();
     this.#readEverywhere();
     const final = this.#settle();
     const truth = new Truth([...this.#observer.changes.values()]);

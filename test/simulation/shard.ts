@@ -2,6 +2,9 @@ import type { Members } from '../../src/protocol/members.ts';
 import type { ReplicaObject } from './replica-object.ts';
 import { NEXT, PRESENT } from './versions.ts';
 
+/** A search gives up after so many empty objects in a row (src/keyspace/search.ts). */
+const SEARCHED_IDS = 30;
+
 /** The replicas of one shard. Like all Durable Objects they come to be when somebody first calls them by their names. */
 export class Shard {
   readonly tenant: string;
@@ -41,6 +44,11 @@ export class Shard {
 
   get removed(): ReplicaObject[] {
     return this.all.filter((object) => object.id <= this.#highestId && !this.members.includes(object));
+  }
+
+  /** Removed replicas that may lose their tombstones. */
+  get forgettable(): ReplicaObject[] {
+    return this.#highestId <= SEARCHED_IDS ? this.removed : [];
   }
 
   /** Whether anybody has run the next version of the code yet. */
