@@ -120,3 +120,11 @@ describe('slices of devices', () => {
     expect(faultsOf(body).map((fault) => fault.split(': ')[0])).toEqual(expected);
   });
 });
+
+it("accepts a driver's parameters with an integer beyond 2^53", async () => {
+  const { call } = await testApp();
+  const spec = { config: [{ opaque: { driver: 'a.io', parameters: { size: '@size@' } } }] };
+  const body = JSON.stringify({ metadata: { name: 'c' }, spec }).replace('"@size@"', '9007199254740993');
+  const { status } = await call('POST', `/apis/${GROUP}/deviceclasses`, body, { 'content-type': 'application/json' });
+  expect(status).toBe(201);
+});
