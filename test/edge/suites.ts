@@ -17,6 +17,7 @@ const SLOW = [
   'lists',
   'replica-memory',
   'replication',
+  'rolling-replace',
   'watch-count',
   'watch-memory',
   'write-memory',

@@ -16,9 +16,11 @@ import { measurement, node, type Suite, select, vitest, withCluster } from './su
 const QUICK_AREAS = ['authn', 'bootstrap', 'builtin', 'discovery', 'negotiation', 'patch', 'rest'];
 const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
-const SLOW_E2E = ['test/e2e/user-reports-watch.e2e.ts'];
+const SLOW_E2E = ['test/e2e/user-reports-watch.e2e.ts', 'test/e2e/lost-storage.e2e.ts'];
+const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
+const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/robustness/mixed/main.ts', ...args));
 const excluding = (files: readonly string[]): string[] => files.map((file) => `--exclude=${file}`);
 
 /** For a suite that makes the server dial Service or pod addresses: it must not fall back to the host network. */
@@ -60,7 +62,7 @@ export function ciTier(): Suite[] {
   return withTimeout(25, [
     dialing(transcripts('transcripts-slow', areas)),
     dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
-    suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts')),
+    suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts', ...excluding([SLOW_UPGRADE]))),
     ...edgeShort(),
     ...previewSuites,
     webConsole(),
@@ -90,6 +92,12 @@ export function fullTier(): Suite[] {
   return withTimeout(120, [
     dialing(endToEnd('e2e-slow', SLOW_E2E)),
     { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
+    suite('upgrade-lost-disks', vitest('--config', 'test/upgrade/vitest.config.ts', SLOW_UPGRADE)),
+    dialing(suite('recovery', vitest('--config', 'test/cli/vitest.config.ts', 'recovery.e2e'))),
+    mixed('mixed'),
+    mixed('mixed-kill', '--kill'),
+    mixed('mixed-processes', '--processes', '3', '--shards', '2'),
+    mixed('mixed-processes-kill', '--processes', '3', '--kill'),
     suite('mutations', node('test/robustness/mutations.ts')),
     { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
     ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
@@ -99,6 +107,7 @@ export function fullTier(): Suite[] {
     { ...suite('growth-long', node('test/growth/main.ts')), timeoutSeconds: 6 * 3600 },
     suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
     suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
+    suite('simulation-new', node('test/simulation/main.ts', '--random', '--seeds', '300')),
     dialing(workloadComparison()),
     dialing(upstreamSuite('kubectl', 'all')),
     dialing(upstreamSuite('e2e')),
