@@ -24,7 +24,7 @@ import type { Isolate } from './isolate.ts';
 import { isRefusal } from './refusals.ts';
 import { type Interest, Watching } from './watcher.ts';
 import { draw, type Weighted } from './weighted.ts';
-import { type Actor, Violation, type World } from './world.ts';
+import type { Actor, World } from './world.ts';
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const TAG = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
@@ -290,8 +290,7 @@ export class SimulatedClient {
     this.#rejected(operations);
     // The failure of a change that rested on an uncommitted one says nothing about the key.
     if ('policyMoved' in result || result === NOT_COMMITTED || conditions.some(isUncommitted)) return;
-    const key = conditions[result.failed]?.key;
-    if (key === undefined) throw new Violation(`answers: ${this.name} is told of a condition that it did not set`);
+    const { key } = conditions[result.failed]!;
     const current = shown(result.current) ?? null;
     const own = operations.find((operation) => operation.type !== 'done' && operation.key === key);
     if (current !== null) this.#known.set(key, current.revision);

@@ -27,6 +27,7 @@ export class Watching {
   readonly client: SimulatedClient;
   readonly #name: string;
   readonly #interest: Interest;
+  #isSlow: boolean;
   #stream: WatchStream | undefined;
   #request = new AbortController();
   /** Where it would resume; undefined until it has the whole state. */
@@ -41,6 +42,7 @@ export class Watching {
     this.#name = name;
     this.#interest = interest;
     this.#position = interest.from;
+    this.#isSlow = interest.slow;
   }
 
   get record(): Watch {
@@ -72,14 +74,15 @@ export class Watching {
     this.client.world.after(0, this.client.actor(), () => this.#request.abort());
   }
 
-  /** Asks to be told how far it is complete. */
+  /** Asks to be told how far it is complete. A slow reader hurries from now on: it could not catch up otherwise. */
   progress(): void {
+    this.#isSlow = false;
     this.client.world.after(0, this.client.actor(), () => this.#stream?.progress());
   }
 
   async #read(): Promise<void> {
     const { world, isolate } = this.client;
-    const { prefix, color, slow } = this.#interest;
+    const { prefix, color } = this.#interest;
     const start: WatchRequest['start'] =
       this.#position === undefined
         ? { type: 'initial', consistency: { type: 'linearizable' } }
@@ -89,7 +92,7 @@ export class Watching {
     this.#stream = stream;
     for (let events = await stream.next(); events !== undefined; events = await stream.next()) {
       for (const event of events) this.#see(event);
-      if (slow) await this.client.sleep(world.between(0, 2_000));
+      if (this.#isSlow) await this.client.sleep(world.between(0, 2_000));
     }
   }
 
