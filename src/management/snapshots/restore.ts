@@ -5,6 +5,7 @@ import { visitPage } from '../../keyspace/single-page.ts';
 import { beginEpoch } from '../../protocol/epoch.ts';
 import { type Operation, STAGING_PREFIX, type StoredRecord, UnavailableError } from '../../protocol/keyspace.ts';
 import { REVISIONS_PER_MS } from '../../protocol/recovery.ts';
+import { applyConflict } from '../../status/status.ts';
 import { withState } from '../../tenants/settings.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
@@ -96,7 +97,9 @@ async function* rollForward(
 
 async function* stagedEntries({ tenant }: ManagedCluster, part: number): AsyncGenerator<Entry> {
   const [staged] = (await tenant.keyspace().get([partKey(part)], { type: 'linearizable' })).records;
-  for await (const line of linesOf([gunzipSync(staged!.value)])) yield entryOf(line);
+  // A late write of an earlier run has finished this part.
+  if (staged === undefined) throw applyConflict('another request has changed the restore of this cluster', []);
+  for await (const line of linesOf([gunzipSync(staged.value)])) yield entryOf(line);
 }
 
 async function* removeStaged({ tenant }: ManagedCluster, record: RestoreRecord): AsyncGenerator<void, void> {
