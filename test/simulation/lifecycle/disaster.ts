@@ -156,7 +156,11 @@ class Disaster {
       await Promise.all(this.#victims.map(({ id }) => this.#writeTo(worker, id)));
       await sleep(RECONNECT_MS);
       await Promise.all(this.#victims.map(({ id }) => this.#writeTo(worker, id)));
-      const left = this.#victims.filter((object) => hasData(object) && site.recorder.driverOf(object)?.isLeader);
+      // One that was only prepared to join may have joined the recovered group since.
+      const left = this.#victims.filter((object) => {
+        const driver = site.recorder.driverOf(object);
+        return driver?.isLeader && epochOf(driver.group) === this.#old.epoch;
+      });
       if (left.length > 0) throw new Violation(`fencing: ${left[0]!.name} still leads after a recovery without it`);
       site.network.calm.delete('return');
       this.#over = true;
