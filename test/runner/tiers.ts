@@ -94,6 +94,7 @@ export function fullTier(): Suite[] {
     { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
     suite('upgrade-lost-disks', vitest('--config', 'test/upgrade/vitest.config.ts', SLOW_UPGRADE)),
     dialing(suite('recovery', vitest('--config', 'test/cli/vitest.config.ts', 'recovery.e2e'))),
+    { ...suite('operations', vitest('test/lifecycle/operations')), env: { OPERATION_POINTS: '5' } },
     mixed('mixed'),
     mixed('mixed-kill', '--kill'),
     mixed('mixed-processes', '--processes', '3', '--shards', '2'),
