@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { membersClient } from '../../src/keyspace/client.ts';
 import { purgeRemoved, purgeShard } from '../../src/keyspace/purge.ts';
 import { shardSize } from '../../src/keyspace/size.ts';
@@ -6,21 +6,10 @@ import { TenantMemory } from '../../src/keyspace/tenant-memory.ts';
 import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
 import type { Members } from '../../src/protocol/members.ts';
 import { run, sleep } from './support/objects.ts';
+import { useFakeWorld } from './support/repaired-shard.ts';
 import { TenantShard } from './support/tenant-shard.ts';
 
-beforeEach(() => {
-  vi.useFakeTimers();
-  vi.spyOn(console, 'error').mockImplementation(() => undefined);
-  let seed = 1;
-  vi.spyOn(Math, 'random').mockImplementation(() => {
-    seed = (seed * 48_271) % 2_147_483_647;
-    return seed / 2_147_483_647;
-  });
-});
-afterEach(() => {
-  vi.useRealTimers();
-  vi.restoreAllMocks();
-});
+useFakeWorld();
 
 async function created(...options: ConstructorParameters<typeof TenantShard>): Promise<TenantShard> {
   vi.clearAllTimers();

@@ -1,10 +1,10 @@
 /** The state of a cluster's latest restore. Every write of a restore is conditional on this record. */
-import { type Condition, type Operation, type Revision, STAGING_PREFIX } from '../../protocol/keyspace.ts';
+import { STAGING_PREFIX } from '../../protocol/keyspace.ts';
 import { applyConflict } from '../../status/status.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
+import { GuardedRecord, readJson } from '../guarded-record.ts';
 import type { ReadState } from './format.ts';
 import type { CopySize } from './storage-limit.ts';
-import { putJson } from './writer.ts';
 
 export const RESTORE_KEY = '/gunwale/restore';
 
@@ -33,43 +33,15 @@ export interface Restore extends RestoreStatus, CopySize {
 
 export const isCommitted = ({ phase }: RestoreStatus): boolean => phase === 'Clearing' || phase === 'Writing';
 
-const changed = (): Error => applyConflict('another request has changed the restore of this cluster', []);
-
-export class RestoreRecord {
-  readonly #tenant: Tenant;
-  #revision: Revision | undefined;
-  value: Restore;
-
-  /** Without a revision, the record must not exist yet. */
-  constructor(tenant: Tenant, value: Restore, revision?: Revision) {
-    this.#tenant = tenant;
-    this.value = value;
-    this.#revision = revision;
-  }
+export class RestoreRecord extends GuardedRecord<Restore> {
+  protected readonly key: string = RESTORE_KEY;
 
   static async read(tenant: Tenant): Promise<RestoreRecord | undefined> {
-    const [record] = (await tenant.keyspace().get([RESTORE_KEY], { type: 'linearizable' })).records;
-    return record && new RestoreRecord(tenant, JSON.parse(new TextDecoder().decode(record.value)), record.modRevision);
+    const stored = await readJson<Restore>(tenant, RESTORE_KEY);
+    return stored && new RestoreRecord(tenant, stored.value, stored.revision);
   }
 
-  /** Throws 409 if the record has changed. */
-  async confirm(): Promise<void> {
-    const current = await RestoreRecord.read(this.#tenant);
-    if (current === undefined || current.#revision !== this.#revision) throw changed();
-  }
-
-  /** Throws 409 if the record has changed. */
-  async commit(operations: Operation[]): Promise<Revision[]> {
-    const [key, revision] = [RESTORE_KEY, this.#revision];
-    const condition: Condition = revision === undefined ? { type: 'absent', key } : { type: 'revision', key, revision };
-    const result = await this.#tenant.keyspace().propose({ conditions: [condition], operations });
-    if (!result.ok) throw changed();
-    return result.revisions;
-  }
-
-  async update(change: Partial<Restore>, alongside: Operation[] = []): Promise<void> {
-    const value = { ...this.value, ...change };
-    [this.#revision] = await this.commit([putJson(RESTORE_KEY, value), ...alongside]);
-    this.value = value;
+  protected changed(): Error {
+    return applyConflict('another request has changed the restore of this cluster', []);
   }
 }
