@@ -6,6 +6,12 @@ import { logPlatformError } from '../protocol/platform-errors.ts';
 /** Includes creating the object, possibly on another continent. */
 const JOIN_MS = 4_000;
 
+interface Addresses {
+  readonly tenant: string;
+  readonly shard: string;
+  link(id: number): ReplicaLink;
+}
+
 /** Asks an object for one step of a join. Rejects when it cannot be reached in time or finds the request wrong. */
 export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise<JoinAnswer> {
   const body = new TextEncoder().encode(JSON.stringify(request));
@@ -16,4 +22,10 @@ export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise
   const answer = decodeAnswer(response);
   if (answer.status !== 'ok') throw new Error(`replica ${request.id} refuses to ${request.step}: ${answer.status}`);
   return JSON.parse(new TextDecoder().decode(answer.payload)) as JoinAnswer;
+}
+
+/** Undefined if the object is unreachable. */
+export function peekIdentity(route: Addresses, id: number): Promise<JoinAnswer | undefined> {
+  const { tenant, shard } = route;
+  return joinStep(route.link(id), { tenant, shard, id, step: 'peek' }).catch(() => undefined);
 }

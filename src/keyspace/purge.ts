@@ -4,10 +4,13 @@ import { UnavailableError } from '../protocol/keyspace.ts';
 import { recordedIds } from '../protocol/layout.ts';
 import type { Members } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
+import { peekIdentity } from './join.ts';
 import type { Route } from './route.ts';
 import { mainRoute, type ShardRef } from './tenant-routes.ts';
 
 const PURGE_MS = 10_000;
+/** More ids than one move passes over. */
+const LOOKAHEAD = 10;
 
 export class PurgeError extends UnavailableError {
   readonly id: number;
@@ -68,12 +71,19 @@ export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly nu
   for (let purged = 0, highestId = Math.max(...ref.members); purged < highestId; ) {
     const ids = Array.from({ length: highestId - purged }, (_, index) => purged + index + 1);
     const purge = (id: number): Promise<Tombstone> =>
-      purgeReplica(route, id, { highestId }).catch((error: unknown) => {
+      purgeReplica(route, id, { highestId }).catch(async (error: unknown) => {
         if (!lost.includes(id)) throw error;
-        return { highestId };
+        return { highestId: await highestUsed(route, highestId) };
       });
     const tombstones = await Promise.all(ids.map(purge));
     purged = highestId;
     highestId = Math.max(...tombstones.map((tombstone) => tombstone.highestId));
   }
+}
+
+/** A lost replica may be the only one that knew of later ids. */
+async function highestUsed(route: Route, known: number): Promise<number> {
+  const ids = Array.from({ length: LOOKAHEAD }, (_, index) => known + index + 1);
+  const identities = await Promise.all(ids.map((id) => peekIdentity(route, id)));
+  return ids.findLast((_, index) => identities[index]) ?? known;
 }

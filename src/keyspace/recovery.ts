@@ -6,13 +6,14 @@ import type { Members } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
 import type { RecoverRequest, Standing } from '../protocol/recovery.ts';
 import { Client } from './client.ts';
+import { peekIdentity } from './join.ts';
 import { LayoutStore } from './layout-store.ts';
 import { MembershipError, ShardMembers } from './members.ts';
 import { ShardMove } from './move.ts';
 import { peek } from './passive.ts';
 import { purgeFormerMembers } from './purge.ts';
 import type { Route } from './route.ts';
-import { mayHaveMovedOn, peekIdentity, scanIds } from './search.ts';
+import { mayHaveMovedOn, scanIds } from './search.ts';
 import type { Surroundings } from './surroundings.ts';
 
 const POLL_MS = 100;

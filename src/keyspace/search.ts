@@ -3,7 +3,7 @@ import { compareViews } from '../protocol/group.ts';
 import type { JoinAnswer } from '../protocol/join.ts';
 import { StorageLostError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
-import { joinStep } from './join.ts';
+import { peekIdentity } from './join.ts';
 import { purgeRemoved } from './purge.ts';
 import { askMembers, type Route } from './route.ts';
 import { ShardDeletedError } from './tombstone.ts';
@@ -16,11 +16,6 @@ const [LOSS_MS, PAUSE_MS] = [30_000, 2_000];
 
 /** What is at each id that was asked; undefined if it is unreachable. */
 type Sighting = Map<number, JoinAnswer | undefined>;
-
-export function peekIdentity(route: Route, id: number): Promise<JoinAnswer | undefined> {
-  const { tenant, shard } = route;
-  return joinStep(route.link(id), { tenant, shard, id, step: 'peek' }).catch(() => undefined);
-}
 
 /**
  * Whether the group may have gone on at ids that none of these replicas knows. Even a survivor may have been replaced

@@ -137,6 +137,14 @@ describe('a purge', () => {
     expect([unpurged(shard), vi.getTimerCount()]).toEqual([[], 0]);
   });
 
+  it('finds the replicas that only a lost one knew of', async () => {
+    const shard = await created('wnam');
+    await run(shard.move('wnam apac me'));
+    shard.objects.get(1)!.unreachable = true;
+    await run(purgeShard(shard.objects.env(), shard.ref, [1]));
+    expect([2, 3].map((id) => shard.objects.get(id)!.isPurged)).toEqual([true, true]);
+  });
+
   it('is not undone by a founding at any stage, or by the end of a move', async () => {
     for (let delay = 0; delay <= 60; delay += 5) {
       const shard = new TenantShard('wnam enam weur');
