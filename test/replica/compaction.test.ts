@@ -3,6 +3,7 @@ import { listPage } from '../../durable-objects/keyspace/list.ts';
 import { StorageQuota } from '../../durable-objects/replica/quota.ts';
 import { BASE_LEVEL, COMMAND_LEVEL, decodeCommand } from '../../src/protocol/commands.ts';
 import { type Batch, REGISTRY_PREFIX, STAGING_PREFIX } from '../../src/protocol/keyspace.ts';
+import { decodeList, encodeList } from '../../src/protocol/messages.ts';
 import { Group, putBatch } from './group.ts';
 
 const IDS = [1, 2, 3];
@@ -65,8 +66,9 @@ it('keeps expired history while a snapshot reads pages', async () => {
     await Promise.all([leader.wake(), group.pass(100)]);
     return leader.state.scalars.compacted;
   };
+  const request = { prefix: REGISTRY_PREFIX, limit: 1, pin: 1, consistency: { type: 'exact', revision: 2 } } as const;
   for (let page = 0; page < 10; page++) {
-    listPage(leader.state, ALL, 1);
+    await leader.readServer.list(decodeList(encodeList(request)));
     expect(await compactedAfter(50_000)).toBe(0);
   }
   expect(await compactedAfter(70_000)).toBe(3);
