@@ -79,14 +79,15 @@ export class IdentityStore {
       return this.read();
     }
     if (present === undefined || present.token !== request.token) return present;
-    if (request.step === 'adopt') this.#adopt(present, request.founders);
+    if (request.step === 'adopt') this.#adopt(present, request.founders, request.supersede === true);
     else if (request.step === 'start') this.#start(present, request, migrate);
     else this.#sql.exec("UPDATE identity SET state = 'retired'");
     return this.read();
   }
 
-  #adopt({ id, token, founders, state }: Identity, asked: Founders): void {
-    if (state !== 'prepared' || founders !== undefined || asked[id] !== token) return;
+  #adopt({ id, token, founders, state }: Identity, asked: Founders, supersede: boolean): void {
+    if (state !== 'prepared' || asked[id] !== token) return;
+    if (founders !== undefined && !(supersede && sharesMajority(founders, asked))) return;
     this.#sql.exec('UPDATE identity SET founders = ?', JSON.stringify(asked));
   }
 
@@ -105,6 +106,12 @@ type Founders = NonNullable<Identity['founders']>;
 
 function parseFounders(text: string): Founders {
   return JSON.parse(text) as Founders;
+}
+
+/** A majority that holds one of two such lists proves that nobody has started with the other. */
+function sharesMajority(a: Founders, b: Founders): boolean {
+  const ids = Object.keys(a).map(Number);
+  return ids.filter((id) => a[id] === b[id]).length * 2 > ids.length;
 }
 
 function sameFounders(a: Founders | undefined, b: Founders | undefined): boolean {

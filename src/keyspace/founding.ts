@@ -6,7 +6,7 @@ type Founders = Record<number, string>;
 /** A step of a join as {@link found} takes it; tenant and shard are the caller's matter. */
 export type FoundingStep =
   | { step: 'peek' | 'prepare' }
-  | { step: 'adopt' | 'start'; token: string; founders: Founders };
+  | { step: 'adopt' | 'start'; token: string; founders: Founders; supersede?: boolean };
 
 /** Sends one step to a member; rejects when it cannot be reached. */
 export type AskMember = (id: number, step: FoundingStep) => Promise<JoinAnswer>;
@@ -38,13 +38,13 @@ export async function found(
   if (seen === undefined) return { type: 'unreachable' };
   const identities = [...seen.values()];
   if (identities.some((identity) => identity?.state === 'retired')) return { type: 'outdated' };
-  const agreed = identities.find((identity) => identity?.founders !== undefined)?.founders;
+  const { agreed, isDecided } = leadingList(identities);
   if (agreed === undefined && identities.some((identity) => identity?.state === 'started'))
     return outcome(members.filter((id) => seen.get(id)?.state !== 'started'));
   if (agreed !== undefined) {
     const lost = members.filter((id) => !isFounder(seen.get(id) ?? null, agreed));
     const waiting = members.some((id) => !lost.includes(id) && seen.get(id)?.state === 'prepared');
-    return waiting ? agree(members, agreed, ask) : outcome(lost);
+    return waiting ? agree(members, agreed, ask, isDecided) : outcome(lost);
   }
   if (!(await mayCreate())) return { type: 'empty' };
   const prepared = await askAll(members, (id) => ask(id, { step: 'prepare' }));
@@ -52,8 +52,27 @@ export async function found(
   return agree(members, Object.fromEntries(members.map((id) => [id, prepared.get(id)!.token])), ask);
 }
 
+/**
+ * A disk that is lost during the founding can leave the others with two lists. One is decided once a member has started
+ * with it or a majority holds it, and then replaces the other on members that have not started.
+ */
+function leadingList(identities: readonly JoinAnswer[]): { agreed: Founders | undefined; isDecided: boolean } {
+  const holders = (founders: Founders): JoinAnswer[] => identities.filter((identity) => agrees(identity, founders));
+  const weight = (founders: Founders): number =>
+    holders(founders).some((identity) => identity!.state === 'started') ? identities.length : holders(founders).length;
+  const [agreed] = identities
+    .flatMap((identity) => (identity?.founders ? [identity.founders] : []))
+    .sort((a, b) => weight(b) - weight(a));
+  return { agreed, isDecided: agreed !== undefined && weight(agreed) * 2 > identities.length };
+}
+
 /** The first member is asked alone: where a disk was lost between two attempts it decides whose list the others see. */
-async function agree(members: readonly number[], founders: Founders, ask: AskMember): Promise<Founding> {
+async function agree(
+  members: readonly number[],
+  founders: Founders,
+  ask: AskMember,
+  supersede = false,
+): Promise<Founding> {
   const rounds = [
     { step: 'adopt', ids: members.slice(0, 1) },
     { step: 'adopt', ids: members },
@@ -61,7 +80,7 @@ async function agree(members: readonly number[], founders: Founders, ask: AskMem
   ] as const;
   let lost: number[] = [];
   for (const { step, ids } of rounds) {
-    const answers = await askAll(ids, (id) => ask(id, { step, token: founders[id]!, founders }));
+    const answers = await askAll(ids, (id) => ask(id, { step, token: founders[id]!, founders, supersede }));
     if (answers === undefined) return { type: 'unreachable' };
     lost = ids.filter((id) => !isFounder(answers.get(id) ?? null, founders));
     const others = ids.filter((id) => !lost.includes(id) && !agrees(answers.get(id) ?? null, founders));

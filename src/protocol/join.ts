@@ -55,7 +55,7 @@ export type JoinRequest = Named &
   (
     | { step: 'peek' }
     | { step: 'prepare' }
-    | { step: 'adopt'; token: string; founders: Record<number, string> }
+    | { step: 'adopt'; token: string; founders: Record<number, string>; supersede?: boolean }
     | { step: 'start'; token: string; founders?: Record<number, string>; group?: Group | undefined }
     | { step: 'retire'; token: string }
   );

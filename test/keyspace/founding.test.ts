@@ -148,3 +148,20 @@ describe('the first members of a group', () => {
     );
   });
 });
+
+it('members that hold two lists, because a disk was lost between two attempts, still start', async () => {
+  const disks = new Disks();
+  const tokens = (): Record<number, string> =>
+    Object.fromEntries(MEMBERS.map((id) => [id, disks.ask(id, { step: 'prepare' })!.token]));
+  const adopt = (id: number, founders: Record<number, string>): unknown =>
+    disks.ask(id, { step: 'adopt', token: founders[id]!, founders });
+  const first = tokens();
+  adopt(1, first);
+  disks.lose(1);
+  const second = tokens();
+  adopt(1, second);
+  adopt(2, first);
+  adopt(3, second);
+  expect(await found(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+  expect(MEMBERS.map((id) => disks.ask(id, { step: 'peek' })?.founders)).toEqual(Array(3).fill(second));
+});
