@@ -134,7 +134,7 @@ it('every call arrives once the operator allows it', async () => {
 });
 
 it('a withdrawn destination is denied on the next request', async () => {
-  expect(await tenant.status(AGGREGATED)).toBe(200);
+  await expect.poll(() => tenant.status(AGGREGATED)).toBe(200);
   await updateCluster(rig, 't', { egress: { allow: [] } });
   expect(await tenant.status('/api/v1/nodes/n/proxy/withdrawn')).toBe(503);
   expect(await tenant.status(`${AGGREGATED}/withdrawn`)).toBe(503);
