@@ -249,7 +249,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   async #purge({ tenant, shard, id, ...request }: PurgeRequest): Promise<Uint8Array> {
     if (this.ctx.id.name !== replicaName(tenant, shard, id)) return encodeFailure('malformed', 0);
     const driver = this.#running?.driver;
-    if (request.forwarding && !mayPurge(this.#identity.read()?.group, request.forwarding))
+    if (request.forwarding && !mayPurge(this.#identity.read(), request.forwarding))
       return encodeFailure('malformed', 0);
     const known = driver === undefined ? [] : [driver.status().highestId, ...recordedIds(driver.layout.current)];
     const tombstone = nextTombstone(this.#tombstone, request, known);

@@ -1,5 +1,5 @@
 /** Keeps replicas of different groups apart, and ends those that a recovery has left behind. */
-import { type Group, type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../src/protocol/group.ts';
+import { type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../src/protocol/group.ts';
 import type { Forwarding, Identity } from '../../src/protocol/join.ts';
 import { decodeAnswer, encodeFailure, STATUSES } from '../../src/protocol/messages.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
@@ -29,6 +29,8 @@ export function successorIn(response: Uint8Array, { id, group }: Identity): Forw
 }
 
 /** Whether the group that wants to purge a replica is its own, or has succeeded it. */
-export function mayPurge(own: Group | undefined, { group, voters }: Forwarding): boolean {
+export function mayPurge(identity: Identity | undefined, { group, voters }: Forwarding): boolean {
+  // One that never started has no data, whichever founders it had agreed to.
+  const own = identity?.state === 'prepared' ? undefined : identity?.group;
   return isRelated(own, group) && !voters.some((id) => isFenced(own?.recovery, id, tagOf(group)));
 }

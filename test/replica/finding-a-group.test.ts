@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Client } from '../../src/keyspace/client.ts';
+import { joinStep } from '../../src/keyspace/join.ts';
 import { routeTo } from '../../src/keyspace/route.ts';
 import { WORKER } from '../../src/keyspace/surroundings.ts';
 import { withTag } from '../../src/protocol/group.ts';
@@ -100,6 +101,17 @@ describe('two groups of one name', () => {
     await shard.replace(1);
     expect((await run(new Client(route, WORKER).get(shard.written, { type: 'linearizable' }))).revision).toBe(0);
     expect(route.members).toEqual([2]);
+  });
+
+  it('do not include one that never started', async () => {
+    const shard = await RepairedShard.create();
+    shard.wipe(1);
+    const named = { tenant: shard.ref.uid, shard: 'main', id: 1 };
+    const link = shard.route().link(1);
+    const { token } = (await run(joinStep(link, { ...named, step: 'prepare' })))!;
+    await run(joinStep(link, { ...named, step: 'adopt', token, founders: { 1: token, 2: 'b', 3: 'c' } }));
+    await shard.replace(1);
+    expect(shard.objects.get(1)!.isPurged).toBe(true);
   });
 
   it("reject each other's frames", async () => {
