@@ -17,7 +17,6 @@ import {
   type Revision,
   SETTINGS_KEY,
   type StoredRecord,
-  UnavailableError,
 } from '../protocol/keyspace.ts';
 import { within } from '../protocol/within.ts';
 import { heapSize } from '../util/heap-size.ts';
@@ -218,9 +217,8 @@ async function loadAll(keyspace: Keyspace, previous: PolicyBundle | undefined): 
 }
 
 /** Reads what changed since `previous`, and makes the parts anew that it belongs to. */
-async function load(keyspace: Keyspace, previous: PolicyBundle, mayLag: boolean): Promise<PolicyBundle> {
+async function load(keyspace: Keyspace, previous: PolicyBundle): Promise<PolicyBundle> {
   let changes = await keyspace.policyChanges(previous.revision);
-  if (!mayLag && isEmptied(previous, changes.revision)) throw new UnavailableError(EMPTIED);
   if (changes.revision <= previous.revision) return previous;
   const compiled = new Map(previous.compiled);
   const touched = new Set<Part>();
@@ -356,24 +354,15 @@ async function loadShared(tenant: TenantUid, keyspace: Keyspace, revision: Revis
 
 /** The bundle that one replica has applied, normally the leader. Does not wake an idle cluster. */
 export function passivePolicy(tenant: TenantUid, keyspace: Keyspace): Promise<PolicyBundle> {
-  return refresh(tenant, passiveOf(keyspace), true);
+  return currentPolicy(tenant, passiveOf(keyspace));
 }
 
 /** The tenant's bundle as a quorum confirms it to be in force: always a round trip, which brings what has changed. */
-export function currentPolicy(tenant: TenantUid, keyspace: Keyspace): Promise<PolicyBundle> {
-  return refresh(tenant, keyspace, false);
-}
-
-async function refresh(tenant: TenantUid, keyspace: Keyspace, mayLag: boolean): Promise<PolicyBundle> {
+export async function currentPolicy(tenant: TenantUid, keyspace: Keyspace): Promise<PolicyBundle> {
   const cached = cache.get(tenant);
-  const loaded = await (cached === undefined ? loadAll(keyspace, undefined) : load(keyspace, cached.bundle, mayLag));
+  const loaded = await (cached === undefined ? loadAll(keyspace, undefined) : load(keyspace, cached.bundle));
   return store(tenant, loaded);
 }
-
-export const EMPTIED = 'the cluster has new storage that is not filled yet';
-
-/** Whether the policy revision in a response of `main` shows a new group, into which a backup is about to be restored. */
-export const isEmptied = (known: PolicyBundle, revision: Revision): boolean => revision === 0 && known.revision > 0;
 
 /** Caches a bundle unless a newer one is cached, and returns the newer. */
 function store(tenant: TenantUid, loaded: PolicyBundle): PolicyBundle {

@@ -1,6 +1,5 @@
 import type { TenantUid } from '../api/identity.ts';
 import { type Apis, builtins, type Resource } from '../api/resource.ts';
-import { ShardedKeyspace } from '../keyspace/sharded.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import { EpochEndedError } from '../protocol/epoch.ts';
 import {
@@ -8,18 +7,14 @@ import {
   type Consistency,
   isPolicyKey,
   type Keyspace,
-  OutcomeUnknownError,
   type ProposeResult,
   type Revision,
-  UnavailableError,
 } from '../protocol/keyspace.ts';
 import { StatusError, tooManyRequests, unauthorized } from '../status/status.ts';
 import type { TokenBucket } from '../util/token-bucket.ts';
 import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
 import {
   currentPolicy,
-  EMPTIED,
-  isEmptied,
   notePolicyRevision,
   type PolicyBundle,
   passivePolicy,
@@ -337,18 +332,12 @@ export class RequestPolicy {
     for (const check of [...this.#checks.values()]) await check(bundle);
   }
 
-  /** A second shard reports 0 until the policy first changes. */
-  #isEmptied({ policyRevision }: { policyRevision: Revision }): boolean {
-    return isEmptied(this.#bundle, policyRevision) && !(this.bare instanceof ShardedKeyspace);
-  }
-
   async #checked<T extends { policyRevision: Revision }>(read: Promise<T>, { type }: Consistency): Promise<T> {
     // These two only prepare a conditional write, and may come from a cache.
     const confirms = type !== 'leader' && type !== 'turn';
     if (confirms && this.#credential)
       await Promise.all([read, this.#verifyCredential(type === 'any' ? type : 'linearizable')]);
     const result = await read;
-    if (this.#isEmptied(result)) throw new UnavailableError(EMPTIED);
     notePolicyRevision(this.tenant, result.policyRevision);
     if (!this.#dependsOnPolicy) return result;
     await this.#advance(result.policyRevision);
@@ -363,7 +352,6 @@ export class RequestPolicy {
         ? { ...batch, conditions: [...batch.conditions, ...this.#credential.conditions] }
         : batch;
       const result = await this.#send(guarded, policyRevision);
-      if (this.#isEmptied(result)) throw new (result.ok ? OutcomeUnknownError : UnavailableError)(EMPTIED);
       notePolicyRevision(this.tenant, result.policyRevision);
       if (result.ok) this.#noteCommit();
       else if ('failed' in result && result.policyRevision === this.#bundle.revision) this.#confirmed = true;

@@ -31,19 +31,6 @@ describe('a cluster whose replicas are all lost', () => {
     expect(await site.status(`/clusters/dev${MAPS}`, later.token)).toBe(401);
   });
 
-  it('is not served empty by a running isolate while its new storage has no settings', async () => {
-    const site = await Site.deploy();
-    const token = await site.create('dev');
-    const path = `/clusters/dev${MAPS}`;
-    expect(await site.status(path, token)).toBe(200);
-    await site.lose('dev');
-    await site.deployment.foundAgain((await site.deployment.find('dev'))!.ref);
-    for (const read of [path, `${path}/own-dev`, `${path}?watch=1`])
-      expect(await (await site.fetch('GET', read, undefined, token)).text()).toContain('no quorum');
-    const namespace = { metadata: { name: 'lost' } };
-    expect((await site.fetch('POST', '/clusters/dev/api/v1/namespaces', namespace, token)).status).toBe(504);
-  });
-
   it('gets a data key whose id it has had before', async () => {
     const site = await Site.deploy();
     const token = await site.create('dev');
