@@ -1,7 +1,7 @@
 /** Finds a group whose known replicas are gone without a forwarding address, or tells that its storage is lost. */
 import { compareViews } from '../protocol/group.ts';
 import type { JoinAnswer } from '../protocol/join.ts';
-import { StorageLostError } from '../protocol/keyspace.ts';
+import { isTotalLoss, StorageLostError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
 import { peekIdentity } from './join.ts';
 import { purgeRemoved } from './purge.ts';
@@ -60,7 +60,7 @@ export async function findGroup(route: Route, now: number): Promise<boolean> {
     memory.search = { at: now, loss: await search(route) };
   }
   const error = memory.search?.loss;
-  if (error !== undefined && error.loss.survivors.length + error.loss.unreachable.length === 0) throw error;
+  if (error !== undefined && isTotalLoss(error.loss)) throw error;
   return route.members.join() !== before;
 }
 

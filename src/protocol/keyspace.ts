@@ -337,17 +337,20 @@ export interface StorageLoss {
   unreachable: readonly number[];
 }
 
+/** Whether no replica can still have the data. */
+export const isTotalLoss = ({ survivors, unreachable }: StorageLoss): boolean =>
+  survivors.length + unreachable.length === 0;
+
 /** The shard existed, and so many replicas have lost their storage that waiting cannot bring a quorum back. */
 export class StorageLostError extends UnavailableError {
   readonly loss: StorageLoss;
 
   constructor(loss: StorageLoss) {
-    const { cluster, shard, missing, survivors, unreachable } = loss;
+    const { cluster, shard, missing, unreachable } = loss;
     const flags = `${cluster && cluster !== 'default' ? ` --cluster ${cluster}` : ''}${shard === 'main' ? '' : ` --shard ${shard}`}`;
-    const remedy =
-      survivors.length + unreachable.length > 0
-        ? `rebuild it from a surviving replica with "gunwale replicas recover${flags}"`
-        : 'no replica has its data, so restore a snapshot or a backup';
+    const remedy = !isTotalLoss(loss)
+      ? `rebuild it from a surviving replica with "gunwale replicas recover${flags}"`
+      : 'no replica has its data, so restore a snapshot or a backup';
     const replicas = `replica${missing.length > 1 ? 's' : ''} ${missing.join(', ')}`;
     const subject = `shard ${shard}${cluster ? ` of cluster ${cluster}` : ''}`;
     const doubt = unreachable.length > 0 ? `, and there is no response from ${unreachable.join(', ')}` : '';

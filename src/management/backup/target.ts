@@ -2,7 +2,7 @@
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { identityOf, keyOfEntry } from '../../bootstrap/records.ts';
 import { prefixesOf, type ShardSpec } from '../../keyspace/shards.ts';
-import { REGISTRY_PREFIX, ShardAbsentError, StorageLostError } from '../../protocol/keyspace.ts';
+import { isTotalLoss, REGISTRY_PREFIX, ShardAbsentError, StorageLostError } from '../../protocol/keyspace.ts';
 import { BUILT_IN_CLUSTERS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { clusterKey, eachRecord } from '../lifecycle/objects.ts';
@@ -30,7 +30,7 @@ export async function missingStorage(
       await tenant.keyspace().get([key], { type: 'linearizable' });
     } catch (error) {
       const loss = error instanceof StorageLostError ? error.loss : undefined;
-      const isTotal = loss !== undefined && loss.survivors.length + loss.unreachable.length === 0;
+      const isTotal = loss !== undefined && isTotalLoss(loss);
       if (!isTotal && !(error instanceof ShardAbsentError)) throw error;
       const includesMain = key === REGISTRY_PREFIX;
       missing ??= { includesMain, members: loss && includesMain ? [...loss.missing] : undefined };

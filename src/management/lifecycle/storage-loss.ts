@@ -1,5 +1,5 @@
 /** The condition `StorageLost`. No timer maintains it: it changes when a request or the controller meets the storage. */
-import { StorageLostError } from '../../protocol/keyspace.ts';
+import { isTotalLoss, StorageLostError } from '../../protocol/keyspace.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { conditionOf, STORAGE_LOST } from '../../tenants/conditions.ts';
 import type { Deployment, Tenant, TenantRef } from '../../tenants/tenant.ts';
@@ -14,8 +14,7 @@ export const hasLostStorage = (cluster: ClusterObject): boolean =>
 /** Empty for any other error. */
 export function lossConditions(error: unknown): Condition[] {
   if (!(error instanceof StorageLostError)) return [];
-  const { survivors, unreachable } = error.loss;
-  const reason = survivors.length + unreachable.length > 0 ? 'QuorumLost' : 'AllReplicasLost';
+  const reason = isTotalLoss(error.loss) ? 'AllReplicasLost' : 'QuorumLost';
   return [{ type: STORAGE_LOST, status: 'True', reason, message: error.message }];
 }
 
