@@ -16,6 +16,7 @@ import { Hub, type HubSink } from '../keyspace/watch.ts';
 import { RawNode } from '../raft/node.ts';
 import type { Entry, Membership as Members, Message, Ready } from '../raft/types.ts';
 import type { StateHead } from './chunks.ts';
+import { requireOpenForProposal } from './closed.ts';
 import type { Core } from './core.ts';
 import { DamagedError } from './damage.ts';
 import { Forwarder } from './forwarder.ts';
@@ -258,6 +259,7 @@ export class Driver {
     if (!this.#node.isLeader) throw new Refusal('notLeader');
     try {
       if (this.#proposals.full) throw new Refusal('overloaded');
+      requireOpenForProposal(this, payload);
       this.#host.checkQuota?.(this.state, payload);
       zeroStaleSecrets(this.state, command);
       if (level <= this.state.scalars.level) return await this.#append(entry);

@@ -40,7 +40,8 @@ export class IdentityStore {
     if (identity.state === 'retired' && token === PURGED) return { ...identity, tombstone: this.#tombstone() };
     const first = typeof founders === 'string' ? parseFounders(founders) : undefined;
     // The column exists once migration 6 has run.
-    const group = typeof row[7] === 'string' ? (JSON.parse(row[7]) as Group) : first && foundedGroup(first);
+    const stored = typeof row[7] === 'string' ? (JSON.parse(row[7]) as Group) : undefined;
+    const group = first ? { ...foundedGroup(first), ...stored } : stored;
     return { ...identity, ...(first && { founders: first }), ...(group && { group }) };
   }
 
@@ -76,6 +77,7 @@ export class IdentityStore {
         id,
         newToken(),
       );
+      if (request.rebuilt) this.setGroup({ rebuilt: true });
       return this.read();
     }
     if (present === undefined || present.token !== request.token) return present;

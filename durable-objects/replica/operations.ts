@@ -12,6 +12,7 @@ import { decodeViewList } from '../../src/protocol/replica-view.ts';
 import { decodeSeatRequest, writeGrants } from '../../src/protocol/seats.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import type { Version } from '../keyspace/storage.ts';
+import { requireOpen, requireOpenFor } from './closed.ts';
 import type { Driver } from './driver.ts';
 import { Refusal } from './refusal.ts';
 import { decodeRowRequest, encodeRow, encodeVersion } from './repair.ts';
@@ -22,12 +23,16 @@ type Operation = (driver: Driver, body: Uint8Array, suspect: number) => Promise<
 
 const recordOf = (version: Version | undefined) => version?.record;
 
-const policy = ({ readServer }: Driver, body: Uint8Array) => readServer.policy(new Reader(body).f64());
+function policy(driver: Driver, body: Uint8Array) {
+  requireOpen(driver);
+  return driver.readServer.policy(new Reader(body).f64());
+}
 
 /** Returns the request if the applied state can serve it without waiting. */
-function applied<T extends { consistency: Consistency }>({ state }: Driver, request: T): T {
+function applied<T extends { consistency: Consistency }>(driver: Driver, request: T): T {
+  requireOpen(driver);
   const { consistency } = request;
-  const { revision, compacted } = state.scalars;
+  const { revision, compacted } = driver.state.scalars;
   if ('revision' in consistency && consistency.revision > revision) throw new Refusal('future', revision);
   if (consistency.type === 'exact' && consistency.revision < compacted) throw new Refusal('compacted', compacted);
   return request;
@@ -40,6 +45,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     async (driver, body, suspect) => {
       const { consistency, keys, maxBytes } = decodeGet(body);
       await driver.reading.readable(consistency, suspect);
+      requireOpenFor(driver, keys);
       if (consistency.type === 'turn') await driver.reading.turnOn(keys[0] ?? '');
       else if (consistency.type === 'linearizable') for (const key of keys) driver.reading.turnDone(key);
       return driver.readServer.get(keys, maxBytes);
@@ -50,6 +56,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     async (driver, body, suspect) => {
       const request = decodeList(body);
       await driver.reading.readable(request.consistency, suspect);
+      requireOpen(driver);
       return driver.readServer.list(request);
     },
   ],

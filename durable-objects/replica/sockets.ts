@@ -14,6 +14,7 @@ import {
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { WatchLease, watchQuota } from '../../src/util/watch-quota.ts';
 import type { Cursor, Hub, HubSink, WatcherState } from '../keyspace/watch.ts';
+import { requireOpen } from './closed.ts';
 import type { Driver } from './driver.ts';
 import { Refusal } from './refusal.ts';
 import { SendBacklog } from './send-backlog.ts';
@@ -246,6 +247,7 @@ function closeQuietly(socket: WebSocket, code: number, reason: string): void {
 async function startOf(driver: Driver, { start }: WatchSpec): Promise<Cursor> {
   const resumed = start.type === 'after' || start.type === 'state';
   await driver.reading.readable(resumed ? { type: 'linearizable' } : start.consistency, 0);
+  requireOpen(driver);
   if (resumed) await driver.reading.reached(start.revision);
   const { revision } = driver.state.scalars;
   if (start.type === 'after') return { phase: 'events', revision: start.revision };

@@ -74,7 +74,7 @@ export class IsolateDeployment implements Deployment {
 
   async foundAgain(ref: TenantRef): Promise<void> {
     const { existed: _existed, memory: _memory, ...tenant } = this.runtimeOf(ref).shards();
-    const keyspace = this.#platform.connect({ ...tenant, replicas: ref.members, create: true })();
+    const keyspace = this.#platform.connect({ ...tenant, replicas: ref.members, create: true, rebuilt: true })();
     await keyspace.work(1);
     if (this.reserved(ref.uid) !== undefined) await this.creations.add(ref.uid, MAIN, ref.members);
   }

@@ -115,6 +115,8 @@ export interface RouteOptions {
   together?: boolean;
   /** Whether the first call creates a shard that does not exist; true if absent. */
   create?: boolean;
+  /** Whether a shard that it creates stays closed until it has settings. */
+  rebuilt?: boolean | undefined;
   /** Whether the shard's creation is on record. Then it is never created again, and empty objects mean lost storage. */
   existed?: (() => Promise<boolean>) | undefined;
   /** Absent: that of the bindings. */
@@ -133,6 +135,7 @@ export function routeTo(
     keep,
     together = false,
     create = true,
+    rebuilt,
     existed,
     placement = deployedPlacement(env, tenant),
   }: RouteOptions = {},
@@ -190,7 +193,7 @@ export function routeTo(
       const listed = [...members]; // as they are now: an operator may change the list meanwhile
       const founding = await found(
         listed,
-        (id, step) => joinStep(direct(id), { ...step, tenant, shard, id }),
+        (id, step) => joinStep(direct(id), { ...step, ...(rebuilt && { rebuilt }), tenant, shard, id }),
         async () => {
           if (await existed?.()) return false;
           if (!create) throw new ShardAbsentError('the shard has not been created');

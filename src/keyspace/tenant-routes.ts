@@ -15,6 +15,7 @@ export interface ShardedTenant {
   together: boolean;
   /** See `RouteOptions`. */
   create?: boolean;
+  rebuilt?: boolean;
   existed?: ((shard: string) => Promise<boolean>) | undefined;
   placement?: Placement;
   shards: readonly ShardSpec[];
@@ -36,6 +37,7 @@ export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep
       keep,
       together,
       create,
+      rebuilt: name === MAIN && tenant.rebuilt,
       existed,
       placement,
       memory: memory?.shard(name),

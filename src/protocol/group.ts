@@ -15,6 +15,8 @@ export interface Group {
   /** Unknown to replicas that joined under an earlier release, and to those that they let in. */
   id?: string | undefined;
   recovery?: Recovery | undefined;
+  /** Founded for a rebuild from a backup: it serves no objects until it has settings. */
+  rebuilt?: true;
 }
 
 /** What a replica says about itself in each call to a peer. */

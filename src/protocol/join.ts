@@ -54,7 +54,7 @@ interface Named {
 export type JoinRequest = Named &
   (
     | { step: 'peek' }
-    | { step: 'prepare' }
+    | { step: 'prepare'; rebuilt?: boolean }
     | { step: 'adopt'; token: string; founders: Record<number, string>; supersede?: boolean }
     | { step: 'start'; token: string; founders?: Record<number, string>; group?: Group | undefined }
     | { step: 'retire'; token: string }

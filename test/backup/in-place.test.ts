@@ -31,6 +31,16 @@ describe('a cluster whose replicas are all lost', () => {
     expect(await site.status(`/clusters/dev${MAPS}`, later.token)).toBe(401);
   });
 
+  it('is restored by a repeated command that had only founded its group', async () => {
+    const site = await Site.deploy();
+    const token = await site.create('dev');
+    const backup = await site.save();
+    await site.lose('dev');
+    await site.deployment.foundAgain((await site.deployment.find('dev'))!.ref);
+    await restore(site, backup, 'dev');
+    expect(await site.status(`/clusters/dev${MAPS}/own-dev`, token)).toBe(200);
+  });
+
   it('gets a data key whose id it has had before', async () => {
     const site = await Site.deploy();
     const token = await site.create('dev');

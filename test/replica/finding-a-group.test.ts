@@ -4,7 +4,7 @@ import { joinStep } from '../../src/keyspace/join.ts';
 import { routeTo } from '../../src/keyspace/route.ts';
 import { WORKER } from '../../src/keyspace/surroundings.ts';
 import { withTag } from '../../src/protocol/group.ts';
-import { StorageLostError } from '../../src/protocol/keyspace.ts';
+import { PLAIN_META, SETTINGS_KEY, StorageLostError, UnavailableError } from '../../src/protocol/keyspace.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import { run } from './support/objects.ts';
 import { RepairedShard, useFakeWorld } from './support/repaired-shard.ts';
@@ -73,6 +73,35 @@ describe('lost disks', () => {
     expect([error.constructor, error.message]).toEqual([StorageLostError, expect.stringContaining(message)]);
     for (const id of ids) expect(shard.objects.get(id)!.column('SELECT name FROM sqlite_master')).toEqual([]);
   });
+});
+
+it('a group founded for a rebuild serves no objects until it has settings', async () => {
+  const shard = await RepairedShard.create();
+  const running = shard.client();
+  const linearizable = { type: 'linearizable' } as const;
+  const put = (key: string) => ({
+    conditions: [],
+    operations: [{ type: 'put', key, value: new Uint8Array(1), meta: PLAIN_META } as const],
+  });
+  const requests = [
+    () => running.get(shard.written, linearizable),
+    () => running.list({ prefix: '/registry/a/', limit: 0, consistency: { type: 'any' } }),
+    () => running.policyChanges(0),
+    () => running.propose(put('/registry/a/new')),
+    () => shard.keys('passive'),
+  ];
+  await run<unknown>(requests[0]!());
+  shard.wipe(1, 2, 3);
+  const rebuild = new Client(routeTo(shard.objects.env(), shard.ref.uid, 'main', [1, 2, 3], { rebuilt: true }), WORKER);
+  await run(rebuild.propose(put('/gunwale/rebuild')));
+  shard.restart();
+  for (const request of requests) await expect(run<unknown>(request())).rejects.toThrow(UnavailableError);
+  expect((await run(rebuild.get([SETTINGS_KEY], linearizable))).policyRevision).toBe(0);
+
+  await run(rebuild.propose(put(SETTINGS_KEY)));
+  expect(await run(shard.keys())).toEqual([]);
+  for (const request of requests) await run<unknown>(request());
+  expect(await run(shard.keys())).toEqual(['/registry/a/new']);
 });
 
 describe('two groups of one name', () => {

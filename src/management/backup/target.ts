@@ -2,7 +2,13 @@
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { identityOf, keyOfEntry } from '../../bootstrap/records.ts';
 import { prefixesOf, type ShardSpec } from '../../keyspace/shards.ts';
-import { isTotalLoss, REGISTRY_PREFIX, ShardAbsentError, StorageLostError } from '../../protocol/keyspace.ts';
+import {
+  isTotalLoss,
+  REGISTRY_PREFIX,
+  SETTINGS_KEY,
+  ShardAbsentError,
+  StorageLostError,
+} from '../../protocol/keyspace.ts';
 import { BUILT_IN_CLUSTERS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { clusterKey, eachRecord } from '../lifecycle/objects.ts';
@@ -25,14 +31,16 @@ export async function missingStorage(
   shards: readonly ShardSpec[],
 ): Promise<MissingStorage | undefined> {
   let missing: MissingStorage | undefined;
-  for (const key of [REGISTRY_PREFIX, ...shards.map((shard) => prefixesOf(shard)[0]!)]) {
+  for (const key of [SETTINGS_KEY, ...shards.map((shard) => prefixesOf(shard)[0]!)]) {
+    const includesMain = key === SETTINGS_KEY;
     try {
-      await tenant.keyspace().get([key], { type: 'linearizable' });
+      const { policyRevision } = await tenant.keyspace().get([key], { type: 'linearizable' });
+      // Nothing has been stored yet: a rebuild may have ended just after it founded the group.
+      if (includesMain && policyRevision === 0) missing = { includesMain, members: undefined };
     } catch (error) {
       const loss = error instanceof StorageLostError ? error.loss : undefined;
       const isTotal = loss !== undefined && isTotalLoss(loss);
       if (!isTotal && !(error instanceof ShardAbsentError)) throw error;
-      const includesMain = key === REGISTRY_PREFIX;
       missing ??= { includesMain, members: loss && includesMain ? [...loss.missing] : undefined };
     }
   }
