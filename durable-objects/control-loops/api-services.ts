@@ -98,7 +98,7 @@ export class ApiServices {
     const request = { prefix, term, limit: 0, keysOnly: true, consistency: { type: 'linearizable' } } as const;
     const records = await Array.fromAsync(recordsOf(this.#connection.keyspace, request));
     const outcomes = await Promise.all(records.map(({ key }) => this.#check(key.slice(prefix.length))));
-    if (outcomes.includes('later')) return 'later';
+    if (outcomes.includes('failed')) return 'failed';
     return outcomes.find((outcome) => outcome !== 'done') ?? 'done';
   }
 
@@ -117,7 +117,7 @@ export class ApiServices {
     }
     const finding = await this.#discover(version);
     await this.#setStatus(object, finding);
-    return finding.status === 'True' ? { again: RECHECK_MS } : 'later';
+    return finding.status === 'True' ? { again: RECHECK_MS } : 'failed';
   }
 
   async #setStatus(object: KubeObject, finding: Finding): Promise<void> {

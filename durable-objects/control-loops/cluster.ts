@@ -11,6 +11,7 @@ import type { Selector, WorkItem } from '../../src/protocol/keyspace.ts';
 import { hasFinalizer, isDeleting, protectionIsDue } from '../../src/resources/controlled.ts';
 import { collectionPrefix, keyOf } from '../../src/resources/keys.ts';
 import { ApiClient, type Caller, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import type { Notes } from './notes.ts';
 import type { Outcome } from './outcome.ts';
 import { type Pause, pageByPage } from './task.ts';
 
@@ -47,6 +48,16 @@ export class Cluster {
 
   get now(): number {
     return this.connection.now().getTime();
+  }
+
+  get notes(): Notes {
+    return this.connection.run!.notes;
+  }
+
+  /** Has the item retried with backoff, whatever the handler returns. */
+  fail(): 'failed' {
+    this.connection.run!.failed = true;
+    return 'failed';
   }
 
   /** Names come from users' references, and may be ones that no object can have. */

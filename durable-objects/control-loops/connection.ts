@@ -10,6 +10,7 @@ import type { Keyspace, Revision } from '../../src/protocol/keyspace.ts';
 import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
 import type { LoopHealth } from '../../src/tenants/conditions.ts';
 import type { Deployment } from '../../src/tenants/tenant.ts';
+import type { Run } from './run.ts';
 import type { SizeReports } from './size-reporter.ts';
 
 /** What the control loops need of the process that they live in. */
@@ -26,6 +27,8 @@ export interface LoopConnection {
   /** The group versions that other API servers serve. */
   aggregated: () => Promise<AggregatedVersion[]>;
   now: () => Date;
+  /** Only for the handler of an item. */
+  run?: Run;
   /** Sends to peers outside of the cluster. */
   outbound: Outbound;
   /** Only for `system`, whose loops include the Cluster controller. */

@@ -21,7 +21,7 @@ import { cleanLegacyTokens } from './legacy-token-cleaner.ts';
 import { NamespaceTermination } from './namespace.ts';
 import { fillNamespace } from './namespace-content.ts';
 import { annotateNodeTtl } from './node-ttl.ts';
-import type { Outcome } from './outcome.ts';
+import { type Outcome, type Result, resultOf } from './outcome.ts';
 import { collectPods } from './pod-collector.ts';
 import { checkPolicyTypes } from './policy-types.ts';
 import { syncResourceClaims } from './resource-claims.ts';
@@ -121,20 +121,19 @@ export async function handleRow(
   { loop, item, at = 0 }: Row,
   connection: LoopConnection,
   pause: Pause,
-): Promise<Outcome> {
+): Promise<Result> {
   const enabled = enabledSteps(loop, connection.config);
   const wait = at - connection.now().getTime();
-  if (wait > 0 && enabled.length > 0) return { again: wait };
-  let outcome: Outcome = 'done';
+  if (wait > 0 && enabled.length > 0) return resultOf([{ again: wait }]);
+  const outcomes: Outcome[] = [];
   for (const step of enabled) {
     try {
-      const made = await step.run(item, connection, pause);
-      if (made !== 'done' && outcome !== 'later') outcome = made;
+      outcomes.push(await step.run(item, connection, pause));
     } catch (error) {
       if (!isConflict(error))
         logLimited('control loop', `${step.loop}: ${item}: ${error instanceof Error ? error.message : error}`);
-      outcome = 'later';
+      outcomes.push('failed');
     }
   }
-  return outcome;
+  return resultOf(connection.run?.failed ? [...outcomes, 'failed'] : outcomes);
 }

@@ -2,18 +2,14 @@ import { createHash } from 'node:crypto';
 import { int } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { formatTime } from '../../src/api/time.ts';
+import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { trimRight } from '../../src/util/go-strings.ts';
 import { type Cluster, core } from './cluster.ts';
 import { ApiError, isConflict, pathOf } from './connection.ts';
-import type { Again } from './outcome.ts';
 
 const events = core('events');
 /** Leaves room for the suffix in a name of 253 characters. */
 const MAX_PREFIX = 236;
-/** The count to assume where the event could not be stored. */
-const UNCOUNTED = 7;
-const FIRST_BACKOFF_MS = 250;
-const MAX_BACKOFF_MS = 1_000_000;
 
 export interface EventText {
   component: string;
@@ -36,25 +32,22 @@ export async function inform(cluster: Cluster, subject: KubeObject, event: Event
   await record(cluster, subject, 'Normal', event);
 }
 
-/**
- * Records a failure, and returns when to try again. The delay doubles with the event's count, so it survives hibernation.
- * Another message starts a new count.
- */
-export async function backOff(cluster: Cluster, subject: KubeObject, event: EventText): Promise<Again> {
-  const count = await record(cluster, subject, 'Warning', event);
-  return { again: Math.min(FIRST_BACKOFF_MS * 2 ** (count ?? UNCOUNTED), MAX_BACKOFF_MS) };
+/** Records a failure, and has the item retried with backoff. The caller may continue with its other writes. */
+export async function backOff(cluster: Cluster, subject: KubeObject, event: EventText): Promise<'failed'> {
+  await warn(cluster, subject, event);
+  return cluster.fail();
 }
 
 /**
- * Records an event or counts it again, and returns the count. Its name follows from its content, since nothing is kept in
- * memory between runs. An event that the API rejects, as in a terminating namespace, is dropped.
+ * Records an event or counts it again, in the background. Its name follows from its content, since nothing is kept in
+ * memory between runs. An event that cannot be written is dropped.
  */
 async function record(
   cluster: Cluster,
   subject: KubeObject,
   type: 'Normal' | 'Warning',
   { component, reason, message, action, once }: EventText,
-): Promise<number | undefined> {
+): Promise<void> {
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
   const namespace = metadata.namespace || 'default';
@@ -81,16 +74,15 @@ async function record(
       lastTimestamp,
       count: 1,
     });
-  try {
-    const known = await create().then(
-      () => undefined,
-      (error: unknown) => (isConflict(error) ? cluster.get(events, namespace, own) : Promise.reject(error)),
-    );
-    const count = int(known?.count) + 1;
-    if (known !== undefined && !once) await cluster.patch(events, known, { count, lastTimestamp });
-    return count;
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.code >= 500) throw error;
-    return undefined;
-  }
+  const countAgain = async (): Promise<void> => {
+    const known = once ? undefined : await cluster.get(events, namespace, own);
+    if (known !== undefined) await cluster.patch(events, known, { count: int(known.count) + 1, lastTimestamp });
+  };
+  await cluster.connection.run!.record(`${namespace}/${own}`, async () => {
+    try {
+      await create().catch((error: unknown) => (isConflict(error) ? countAgain() : Promise.reject(error)));
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.code >= 500) logLimited('control loop', `dropped an event: ${error}`);
+    }
+  });
 }

@@ -1,23 +1,27 @@
 import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
 import { EpochEndedError, FIRST_EPOCH } from '../../src/protocol/epoch.ts';
-import type { Operation } from '../../src/protocol/keyspace.ts';
+import type { Operation, Revision } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
+import { LoopAlarm } from './alarm.ts';
 import { attemptKey } from './attempts.ts';
 import type { LoopConnection } from './connection.ts';
 import { handleRow, queueNames, rowOf } from './dispatch.ts';
+import { EventSink } from './event-sink.ts';
 import { fenced } from './fenced.ts';
+import { Notes } from './notes.ts';
+import { resultOf } from './outcome.ts';
 import { QueueMeter } from './queue-meter.ts';
+import { type Run, withRun } from './run.ts';
 import { keyOfRow } from './set-aside.ts';
 import { SizeReporter } from './size-reporter.ts';
+import { type Job, STALL_MS, StepPool } from './step-pool.ts';
 import { StoredState } from './stored-state.ts';
 import { Supervisor } from './supervisor.ts';
 import { Task } from './task.ts';
 import { TrialQueue } from './trial-queue.ts';
-import { type Entry, type Row, WorkQueue } from './work-queue.ts';
+import { type Entry, type Row, type StoredDelay, WorkQueue } from './work-queue.ts';
 
-/** Items handled side by side. */
-const PARALLEL = 8;
 const RETRY_MS = 5_000;
 /** A run continues from an alarm after this time or this many steps: the platform limits each invocation. */
 const RUN_MS = 20_000;
@@ -26,8 +30,6 @@ const RUN_STEPS = 500;
 const STEPS_PER_CLUSTER = 10;
 /** The alarm that takes up work left by a turn that never ended. */
 const BACKSTOP = 30_000;
-/** Users choose deadlines, and `setAlarm` rejects times that are too far away. */
-const FARTHEST_ALARM_MS = 20 * 365 * 86_400_000;
 /** Items that one write records as started. All of them are suspect after a crash. */
 const RECORDED_ITEMS = 64;
 /** How far the outbox is searched for essential work while the budget is spent. */
@@ -37,7 +39,7 @@ const MAX_HELD_ROWS = 5_000;
  * The controllers of one tenant that a cluster is broken without, as a Durable Object that is awake only while there
  * is work. The leader writes work into the outbox in the same apply as its cause and pokes this object; an alarm takes
  * up what has to wait, and is the backstop for a poke or a process that was lost. It stores the alarm, the size
- * that it last reported, and the state of its {@link Supervisor}.
+ * that it last reported, the delays of its queue, its controllers' {@link Notes} and the state of its {@link Supervisor}.
  */
 export class ControlLoopsObject {
   readonly #ctx: DurableObjectState;
@@ -51,10 +53,17 @@ export class ControlLoopsObject {
   readonly #size: SizeReporter | undefined;
   readonly #state: Promise<StoredState>;
   readonly #supervisor: Promise<Supervisor>;
-  /** When the alarm is known to go off. */
-  #alarm: number | undefined;
+  readonly #alarm: LoopAlarm;
+  readonly #events = new EventSink(() => this.#wake?.());
+  readonly #pool = new StepPool({
+    now: () => this.#now(),
+    mayStart: () => !this.#exhausted,
+    ended: (isLate) => (isLate ? this.#ctx.waitUntil(this.#run(false)) : this.#wake?.()),
+  });
   #running = false;
   #poked = false;
+  /** Whether a notification has arrived since the outbox was last read. */
+  #notified = false;
   #purged = false;
   #wake: (() => void) | undefined;
   #allowance = { until: 0, steps: 0 };
@@ -64,7 +73,11 @@ export class ControlLoopsObject {
     this.#connection = connection;
     const { deployment, sizeReports } = connection;
     this.#state = StoredState.open(ctx.storage);
-    this.#supervisor = this.#state.then((state) => new Supervisor(state, connection, trials));
+    this.#alarm = new LoopAlarm(ctx.storage, () => this.#now());
+    this.#supervisor = this.#state.then((state) => {
+      this.#restoreQueue(state);
+      return new Supervisor(state, connection, trials);
+    });
     this.#clusters =
       deployment &&
       new ClusterScheduler(
@@ -73,6 +86,14 @@ export class ControlLoopsObject {
         async (_, name) => (await this.#supervisor).clusterRuns.reconcile(deployment, name),
       );
     this.#size = sizeReports && new SizeReporter(ctx.storage, sizeReports);
+  }
+
+  #restoreQueue(state: StoredState): void {
+    const stored = state.part('queue', (): { epoch: Revision; delays: StoredDelay[] } | undefined => {
+      const delays = this.#queue.delays(this.#now());
+      return delays.length > 0 ? { epoch: this.#epoch, delays } : undefined;
+    });
+    if (stored !== undefined) [this.#epoch, this.#queue] = [stored.epoch, new WorkQueue(stored.delays)];
   }
 
   /** `/purge`, `/stats`, `/report-sizes`, `/retry`, or a poke, which gets its response before the work is done. */
@@ -87,13 +108,13 @@ export class ControlLoopsObject {
     }
     const size = Number(searchParams.get('size'));
     if (this.#size !== undefined && size > 0) this.#ctx.waitUntil(this.#size.note(size));
-    this.#queue.notify(this.#now());
+    this.#notified = true;
     this.#ctx.waitUntil(this.#run());
     return new Response(null, { status: 202 });
   }
 
   async alarm(): Promise<void> {
-    this.#alarm = undefined;
+    this.#alarm.fired();
     await this.#run();
   }
 
@@ -108,7 +129,7 @@ export class ControlLoopsObject {
     if (await (await this.#supervisor).retry(generation)) {
       this.#queue.wake(this.#now());
       this.#poke();
-      await this.#arm(this.#now());
+      await this.#alarm.noLaterThan(this.#now());
     }
     return new Response(null, { status: 204 });
   }
@@ -118,7 +139,7 @@ export class ControlLoopsObject {
     this.#purged = true;
     this.#size?.stop();
     (await this.#state).stop();
-    await this.#ctx.storage.deleteAlarm();
+    await this.#alarm.disable();
     await this.#ctx.storage.deleteAll();
     return new Response(null, { status: 204 });
   }
@@ -132,7 +153,7 @@ export class ControlLoopsObject {
   }
 
   get #nextDue(): number {
-    return Math.min(this.#queue.nextDue, this.#clusters?.nextDue ?? Infinity);
+    return Math.min(this.#queue.nextWake, this.#clusters?.nextDue ?? Infinity);
   }
 
   #poke(): void {
@@ -140,20 +161,25 @@ export class ControlLoopsObject {
     this.#wake?.();
   }
 
-  /** Keeps the invocation open for the Cluster controller, until a run ends, a poke arrives or something is due. */
-  async #awaitClusters(): Promise<void> {
-    const woken = new Promise<void>((resolve) => {
+  /** Waits for a condition that {@link #wake} announces, at most until `deadline`. Returns whether it holds. */
+  async #waitFor(holds: () => boolean, deadline: number): Promise<boolean> {
+    while (!holds() && this.#now() < deadline) {
+      const { promise, resolve } = Promise.withResolvers<void>();
       this.#wake = resolve;
-    });
-    await within(Math.min(this.#nextDue, this.#allowance.until) - this.#now(), woken).catch(() => this.#poke());
+      await within(deadline - this.#now(), promise).catch(() => undefined);
+    }
+    return holds();
   }
 
-  /** Runs while anything is due. Never throws: an alarm that fails six times is dropped by the platform. */
-  async #run(): Promise<void> {
+  /**
+   * Runs while anything is due. Slow steps outlast it, and start it again without a new invocation. Never throws: an
+   * alarm that fails six times is dropped by the platform.
+   */
+  async #run(isInvocation = true): Promise<void> {
     this.#poke();
     if (this.#running || this.#purged) return;
     this.#running = true;
-    this.#allowance = { until: this.#now() + RUN_MS, steps: RUN_STEPS };
+    if (isInvocation) this.#allowance = { until: this.#now() + RUN_MS, steps: RUN_STEPS };
     const supervisor = await this.#supervisor;
     const next = await this.#work(supervisor).catch((error: unknown) => {
       logPlatformError('control loops', error);
@@ -162,7 +188,9 @@ export class ControlLoopsObject {
     });
     const again = await supervisor.end();
     this.#running = false;
-    await this.#rearm(this.#poked ? this.#now() : Math.min(next, again));
+    const backstop = this.#pool.size > 0 ? this.#now() + BACKSTOP : Infinity;
+    if (this.#pool.size > 0) this.#ctx.waitUntil(this.#pool.ended);
+    await this.#alarm.set(this.#poked ? this.#now() : Math.min(next, again, backstop));
   }
 
   /** Returns when there is more to do. */
@@ -175,28 +203,14 @@ export class ControlLoopsObject {
     while (this.#poked && !this.#exhausted) {
       this.#poked = false;
       if (await this.#pass(supervisor)) this.#poked = true;
-      if (!this.#poked && this.#clusters?.busy) await this.#awaitClusters();
+      // The Cluster controller needs the invocation to stay open.
+      if (this.#clusters?.busy) {
+        await this.#waitFor(() => this.#poked, Math.min(this.#nextDue, this.#allowance.until));
+        this.#poked = true;
+      }
+      await this.#waitFor(() => this.#poked || this.#events.isIdle, this.#now() + STALL_MS);
     }
     return Math.min(this.#nextDue, supervisor.budget.nextChange);
-  }
-
-  /** Sets the alarm to the next time that something is due. Where nothing is, it must not wake a shard that sleeps. */
-  async #rearm(next: number): Promise<void> {
-    // A leftover backstop would wake a hibernated object, which would try every waiting item and set the next one.
-    if (next < Infinity && next !== this.#alarm) this.#alarm = undefined;
-    if (next < Infinity) await this.#arm(next);
-    else if (this.#alarm !== undefined) {
-      this.#alarm = undefined;
-      await this.#ctx.storage.deleteAlarm();
-    }
-  }
-
-  /** Makes sure that the alarm goes off by then. */
-  async #arm(at: number): Promise<void> {
-    const now = this.#now();
-    if (this.#purged || (this.#alarm !== undefined && this.#alarm > now && this.#alarm <= at)) return;
-    this.#alarm = Math.min(Math.max(at, now + 1), now + FARTHEST_ALARM_MS);
-    await this.#ctx.storage.setAlarm(this.#alarm);
   }
 
   /** Hands the rows of Clusters to their scheduler, and returns the others. */
@@ -208,84 +222,103 @@ export class ControlLoopsObject {
     if (clusters !== undefined) {
       const started = await clusters.poll(outbox.then((rows) => rows.filter(({ loop }) => loop === 'cluster')));
       this.#allowance.steps -= started * STEPS_PER_CLUSTER;
-      if (clusters.busy) await this.#arm(this.#now() + BACKSTOP);
+      if (clusters.busy) await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     }
     return (await outbox).flatMap(rowOf);
   }
 
-  /** The entries to advance, and the rows that can be removed. Undefined if there is nothing to do. */
-  async #load(supervisor: Supervisor): Promise<{ due: Entry[]; finished: number[] } | undefined> {
+  /** The entries to advance. Undefined if there is nothing to do. */
+  async #load(supervisor: Supervisor): Promise<Entry[] | undefined> {
+    const isNotified = this.#notified;
+    this.#notified = false;
     const rows = await this.#readOutbox(supervisor);
-    if (await supervisor.review(rows)) return { due: [], finished: [] };
+    if (isNotified) this.#queue.notify();
+    if (await supervisor.review(rows)) return [];
     if (rows.length === 0) supervisor.budget.setThrottled(false);
-    const finished = this.#queue.update(rows, this.#now());
-    const entries = this.#queue.due(this.#now());
-    if (entries.length + finished.length === 0) return undefined;
-    await this.#arm(this.#now() + BACKSTOP);
+    const queue = this.#queue;
+    queue.update(rows, this.#now());
+    const entries = queue.due(this.#now()).filter((entry) => !queue.isRunning(entry));
+    if (entries.length + queue.finished.length === 0) return undefined;
+    await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     const epoch = (await this.#connection.refresh?.()) ?? this.#epoch;
     if (epoch !== this.#epoch) {
       // The rows, and the tasks and delays that belong to them, may be from before a restore.
       [this.#epoch, this.#queue] = [epoch, new WorkQueue()];
-      return { due: [], finished: [] };
+      return [];
     }
     supervisor.budget.setRate(this.#connection.config.limits?.controllerWritesPerHour ?? Infinity);
     const lastRow = rows.reduce((last, { id }) => Math.max(last, id), 0);
     const due: Entry[] = [];
     for (const entry of entries) {
-      if (await supervisor.discards(entry, lastRow)) finished.push(entry.id);
+      if (await supervisor.discards(entry, lastRow)) queue.discard(entry);
       else due.push(entry);
     }
-    return { due: supervisor.budget.throttledAt === undefined ? due : shuffled(due, this.#now()), finished };
+    return supervisor.budget.throttledAt === undefined ? due : shuffled(due, this.#now());
   }
 
-  /** Advances every due item by one step. Returns whether there was anything to do. */
+  /** Advances the due items by one step each, and waits only briefly for them. Returns whether there was anything to do. */
   async #pass(supervisor: Supervisor): Promise<boolean> {
-    const loaded = await supervisor.load(() => this.#load(supervisor));
-    if (loaded === undefined) return false;
-    const { due, finished } = loaded;
-    const advanceAll = async (entries: Entry[]): Promise<void> => {
-      const upcoming = (): string[] => entries.slice(0, RECORDED_ITEMS).map(keyOfRow);
-      for (let entry = entries.shift(); entry !== undefined; entry = this.#exhausted ? undefined : entries.shift())
-        if (await this.#advance(supervisor, entry, upcoming)) finished.push(entry.id);
-    };
-    const { suspect = [], healthy = [] } = Object.groupBy(due, (entry) =>
-      supervisor.attempts.isSuspect(keyOfRow(entry)) ? 'suspect' : 'healthy',
-    );
-    await advanceAll(suspect);
-    await Promise.all(Array.from({ length: PARALLEL }, () => advanceAll(healthy)));
-    if (finished.length > 0) await this.#acknowledge(supervisor, finished);
+    const due = await supervisor.load(() => this.#load(supervisor));
+    if (due === undefined) return false;
+    const upcoming = (index: number) => (): string[] => due.slice(index, index + RECORDED_ITEMS).map(keyOfRow);
+    this.#pool.start(due.map((entry, index) => this.#jobOf(supervisor, entry, upcoming(index + 1))));
+    await this.#waitFor(() => this.#pool.isDone, this.#now() + STALL_MS);
+    this.#pool.close();
+    await this.#acknowledge(supervisor);
     return true;
   }
 
-  async #acknowledge({ connections }: Supervisor, ids: number[]): Promise<void> {
+  async #acknowledge({ connections }: Supervisor): Promise<void> {
+    const ids = this.#queue.finished;
+    if (ids.length === 0) return;
     const operations: Operation[] = ids.map((id) => ({ type: 'done', id }));
     try {
       await fenced(connections.essential, this.#epoch).keyspace.propose({ conditions: [], operations });
     } catch (error) {
       if (!(error instanceof EpochEndedError)) throw error;
     }
+    this.#queue.acknowledged(ids);
   }
 
-  /** Returns whether the item is finished. */
-  async #advance(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Promise<boolean> {
+  #jobOf(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Job {
+    const queue = this.#queue;
+    const alone = supervisor.attempts.isSuspect(keyOfRow(entry));
     const hold = (failed: boolean): boolean => {
       const until = supervisor.heldUntil(entry, failed);
-      if (until > 0) this.#queue.hold(entry, until, this.#now());
+      if (until > 0) queue.hold(entry, until, this.#now());
       return until > 0;
     };
-    if (entry.task === undefined && hold(false)) return false;
-    this.#allowance.steps--;
-    const connection = fenced(supervisor.connectionFor(entry), this.#epoch);
-    entry.task ??= new Task((pause) =>
-      this.#meter.run(entry, connection.metrics, () => handleRow(entry, connection, pause)),
+    const run = async (progress: () => void): Promise<void> => {
+      if (queue.isRunning(entry) || (entry.task === undefined && hold(false))) return;
+      this.#allowance.steps--;
+      queue.start(entry, this.#now());
+      entry.task ??= this.#taskOf(supervisor, entry, alone);
+      const result = await supervisor.attempts
+        .run(keyOfRow(entry), () => entry.task!.advance(progress), {
+          upcoming,
+          isFinished: (step) => step !== 'paused',
+        })
+        .catch((error: unknown) => {
+          logPlatformError('control loops', error);
+          return resultOf(['failed']);
+        });
+      queue.settle(entry, result, this.#now());
+      if (result !== 'paused' && (result.failed || result.waits)) hold(true);
+    };
+    return { queue: entry.loop, alone, run, blocked: () => queue.hold(entry, 0, this.#now()) };
+  }
+
+  /** A suspect writes its events itself, since one of them may be what never finishes. */
+  #taskOf(supervisor: Supervisor, entry: Entry, isSuspect: boolean): Task {
+    const run: Run = {
+      failed: false,
+      notes: new Notes(this.#ctx.storage, this.#epoch, () => !this.#purged),
+      record: async (name, write) => (isSuspect ? write() : this.#events.add(name, write)),
+    };
+    const base = fenced(supervisor.connectionFor(entry), this.#epoch);
+    return new Task((pause, progress) =>
+      this.#meter.run(entry, base.metrics, () => handleRow(entry, withRun(base, run, progress), pause)),
     );
-    const outcome = await supervisor.attempts.run(keyOfRow(entry), () => entry.task!.advance(), {
-      upcoming,
-      isFinished: (result) => result !== 'paused',
-    });
-    const isFinished = this.#queue.settle(entry, outcome, this.#now());
-    if (outcome === 'later') hold(true);
-    return isFinished;
   }
 }
 

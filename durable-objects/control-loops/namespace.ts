@@ -49,7 +49,8 @@ export class NamespaceTermination {
     if (!finalizersOf(namespace).includes(FINALIZER)) return 'done';
     const report = await this.#empty(namespace);
     await this.#updateConditions(namespace, report);
-    if (report.remaining.size > 0 || report.faults.length + report.undiscovered.length > 0) return 'later';
+    if (report.faults.length + report.undiscovered.length > 0) this.#connection.run!.failed = true;
+    if (report.remaining.size > 0 || this.#connection.run!.failed) return 'later';
     return this.#finalize(namespace);
   }
 

@@ -1,6 +1,6 @@
 import type { LoopMetrics } from '../../src/metrics/loop-metrics.ts';
 import type { QueueStats } from '../../src/protocol/stats.ts';
-import type { Outcome } from './outcome.ts';
+import type { Result } from './outcome.ts';
 
 interface Item {
   loop: string;
@@ -16,13 +16,13 @@ export class QueueMeter {
     this.#now = now;
   }
 
-  async run(item: Item, metrics: LoopMetrics | undefined, work: () => Promise<Outcome>): Promise<Outcome> {
+  async run(item: Item, metrics: LoopMetrics | undefined, work: () => Promise<Result>): Promise<Result> {
     const started = this.#now();
     this.#startedAt.set(item, started);
     metrics?.started(item.loop, Math.max(0, started - item.due) / 1000);
-    const outcome = await work().finally(() => this.#startedAt.delete(item));
-    metrics?.finished(item.loop, (this.#now() - started) / 1000, outcome === 'later');
-    return outcome;
+    const result = await work().finally(() => this.#startedAt.delete(item));
+    metrics?.finished(item.loop, (this.#now() - started) / 1000, result.failed || result.waits);
+    return result;
   }
 
   /** `due` includes the items that are running. */

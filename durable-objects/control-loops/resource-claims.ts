@@ -14,7 +14,7 @@ import {
 } from '../../src/resources/controlled.ts';
 import { type Cluster, core, pathTo } from './cluster.ts';
 import { ApiError, pathOf, unlessMissing } from './connection.ts';
-import { backOff } from './events.ts';
+import { warn } from './events.ts';
 import type { Outcome } from './outcome.ts';
 
 const pods = core('pods');
@@ -65,13 +65,13 @@ async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       const message = `PodResourceClaim ${text(name)}: ${error.message}`;
-      const retry = await backOff(cluster, pod, {
+      await warn(cluster, pod, {
         component: 'resource_claim',
         reason: 'FailedResourceClaimCreation',
         message,
       });
       // The creation of a template wakes this controller.
-      return error.code === 404 ? 'done' : retry;
+      return error.code === 404 ? 'done' : 'failed';
     }
   }
   const status = { resourceClaimStatuses: [...statuses.values()] };

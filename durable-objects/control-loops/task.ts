@@ -1,4 +1,4 @@
-import type { Outcome } from './outcome.ts';
+import type { Result } from './outcome.ts';
 
 /** Lets other items run. A handler awaits it between two pages, while it holds none, and never in parallel branches. */
 export type Pause = () => Promise<void>;
@@ -6,20 +6,25 @@ export type Pause = () => Promise<void>;
 /** One run of a handler, which proceeds from pause to pause. It lives in memory: after a restart the item starts over. */
 export class Task {
   pauses = 0;
-  #step = Promise.withResolvers<Outcome | 'paused'>();
+  #step = Promise.withResolvers<Result | 'paused'>();
   #resume: () => void;
+  #progress: (() => void) | undefined;
 
-  constructor(handler: (pause: Pause) => Promise<Outcome>) {
+  constructor(handler: (pause: Pause, progress: () => void) => Promise<Result>) {
     this.#resume = () => {
-      handler(() => this.#pause()).then(
+      handler(
+        () => this.#pause(),
+        () => this.#progress?.(),
+      ).then(
         (outcome) => this.#step.resolve(outcome),
         (error: unknown) => this.#step.reject(error),
       );
     };
   }
 
-  /** Runs the handler up to its next pause or its end. */
-  advance(): Promise<Outcome | 'paused'> {
+  /** Runs the handler up to its next pause or its end, and passes on its reports of progress. */
+  advance(progress: () => void): Promise<Result | 'paused'> {
+    this.#progress = progress;
     this.#step = Promise.withResolvers();
     this.#resume();
     return this.#step.promise;

@@ -1,6 +1,6 @@
 import { convertTo, storageVersion } from '../api/conversion.ts';
 import { int } from '../api/fields.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { builtins, type Resource } from '../api/resource.ts';
 import { namesDecided } from '../extensions/establish.ts';
 import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
@@ -133,6 +133,7 @@ function terms(stored: KubeObject): string[] {
   const node = stored.kind === 'Pod' && stored.apiVersion === 'v1' ? text(at(stored, ['spec', 'nodeName'])) : '';
   if (node !== '') out.push(`node:${node}`);
   if (isQuota(stored)) out.push(quotaTerm(stored));
+  if (awaitsOthers(stored)) out.push(AWAITS_OTHERS);
   return [...out, ...apiServiceTerms(stored), ...flowSchemaTerms(stored), ...triggerTerms(stored)];
 }
 
@@ -152,6 +153,21 @@ export function ttlOf(resource: Resource, eventTTL = EVENT_TTL): number | undefi
 }
 
 const DEPENDENTS_FINALIZERS: readonly string[] = ['foregroundDeletion', 'orphan'];
+
+const AWAITS_OTHERS = 'awaits-others';
+/** Does nothing itself. Like any work, it retries the deletions that wait for other objects. */
+const RELEASED: WorkItem = { loop: 'garbage-collector', item: 'released:', ifTerm: AWAITS_OTHERS };
+
+const awaitsOthers = ({ kind, metadata: { deletionTimestamp, finalizers = [] } }: KubeObject): boolean =>
+  deletionTimestamp !== undefined &&
+  (kind === 'Namespace' ||
+    kind === 'CustomResourceDefinition' ||
+    finalizers.some((name) => DEPENDENTS_FINALIZERS.includes(name)));
+
+/** Whether an update may let the deletion of an owner, namespace or definition proceed. */
+const releases = ({ metadata: now }: KubeObject, { metadata: before }: KubeObject): boolean =>
+  (before.deletionTimestamp !== undefined && now.finalizers?.length !== before.finalizers?.length) ||
+  (before.ownerReferences !== undefined && !deepEqual(now.ownerReferences, before.ownerReferences));
 
 /** Whether a custom resource definition waits for its names to be accepted, or is ending. */
 function needsSettling(object: KubeObject): boolean {
@@ -199,6 +215,7 @@ export function workOfPut(key: string, object: KubeObject, old: KubeObject | und
     work.push({ loop: 'garbage-collector', item: `check-owners:${key}` });
   }
   if (object.kind === 'ClusterRole') work.push({ loop: 'clusterrole-aggregation', item: '' });
+  if (old !== undefined && releases(object, old)) work.push(RELEASED);
   if (needsCount(object, old)) work.push(countAgain(object));
   if (needsSettling(object)) work.push({ loop: 'customresourcedefinition', item: metadata.name ?? '' });
   if (needsTypeCheck(object)) work.push({ loop: 'validatingadmissionpolicy-status', item: metadata.name ?? '' });
@@ -249,6 +266,7 @@ export function workOfDelete(object: KubeObject, now?: Date): WorkItem[] {
   if (namespace === '' && !builtins.has(object.apiVersion ?? ''))
     work.push({ loop: 'garbage-collector', item: `cluster-owner-deleted:${uid}`, ifTerm: `owner:${uid}` });
   if (object.kind === 'ClusterRole') work.push({ loop: 'clusterrole-aggregation', item: '' });
+  if (object.metadata.deletionTimestamp !== undefined || uidsOfOwners(object).length > 0) work.push(RELEASED);
   if (KEPT_IN_NAMESPACES.has(`${object.kind} ${name}`)) work.push({ loop: 'namespace', item: namespace });
   if (namespace !== '' && object.kind !== 'Event') work.push(countAgain(object));
   work.push(...apiServiceWork(object, undefined, true), ...flowSchemaWork(object, undefined, true));

@@ -2,6 +2,7 @@ import { expect } from 'vitest';
 import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
 import { ApiClient, unlessMissing } from '../../durable-objects/control-loops/connection.ts';
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
+import { STALL_MS } from '../../durable-objects/control-loops/step-pool.ts';
 import { documentCache } from '../../src/aggregation/documents.ts';
 import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { createLoopbackApp } from '../../src/app.ts';
@@ -46,6 +47,12 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
   };
 }
 
+export interface Call {
+  method: string;
+  path: string;
+  body: string;
+}
+
 /** A cluster in memory with its control loops, whose time only moves when told. */
 export class Cluster {
   readonly keyspace: MemoryKeyspace = memoryKeyspace();
@@ -54,6 +61,10 @@ export class Cluster {
   loops!: ControlLoopsObject;
   /** When the alarm goes off, if it is set. */
   alarm: number | undefined;
+  /** The API calls of the loops, rejected ones too. */
+  readonly calls: Call[] = [];
+  /** Sees each API call of the loops. A message rejects it with 403, and a promise stalls it, as a slow webhook does. */
+  intercept: ((call: Call) => string | Promise<unknown> | undefined) | undefined;
   #now = Date.UTC(2026, 10, 29, 12);
   readonly #stored = new Map<string, unknown>();
   #pending: Promise<unknown>[] = [];
@@ -65,7 +76,20 @@ export class Cluster {
   #connect(config: Config, outbound: Outbound): void {
     this.connection = connectTo(config, this.keyspace, () => new Date(this.#now), outbound);
     this.api = new ApiClient(this.connection);
-    this.loops = new ControlLoopsObject(this.#state(), this.connection);
+    this.evict();
+  }
+
+  async #serve(request: Request): Promise<Response> {
+    const { method, url } = request;
+    const call = { method, path: new URL(url).pathname, body: await request.clone().text() };
+    this.calls.push(call);
+    const verdict = this.intercept?.(call);
+    if (typeof verdict === 'string') return Response.json({ reason: 'Forbidden', message: verdict }, { status: 403 });
+    if (verdict !== undefined) {
+      this.#now += STALL_MS;
+      await verdict;
+    }
+    return this.connection.api(request);
   }
 
   /** `outbound` plays the world, `settings` are more of the configuration. */
@@ -92,7 +116,19 @@ export class Cluster {
 
   /** Drops what the loops hold in memory, as hibernation does. */
   evict(): void {
-    this.loops = new ControlLoopsObject(this.#state(), this.connection);
+    const api = (request: Request) => this.#serve(request);
+    this.loops = new ControlLoopsObject(this.#state(), Object.create(this.connection, { api: { value: api } }));
+  }
+
+  /** Moves time without any alarm, and drops what the loops hold in memory. */
+  outage(milliseconds: number): void {
+    this.#now += milliseconds;
+    this.evict();
+  }
+
+  /** The keys of the controllers' notes. */
+  get notes(): string[] {
+    return [...this.#stored.keys()].flatMap((key) => (key.startsWith('note ') ? [key.slice(5)] : []));
   }
 
   /** Lets the loops work for this long, and checks that nothing then keeps the cluster awake. */
@@ -134,6 +170,7 @@ export class Cluster {
 
   /** Pokes the loops, as the leader does after a commit that made work, and waits for what follows at once. */
   async settle(): Promise<void> {
+    this.#pending = [];
     await this.loops.fetch(new Request('http://loops/t/poke', { method: 'POST' }));
     await Promise.all(this.#pending.splice(0));
   }

@@ -11,5 +11,6 @@ test.each([
     Array.from({ length: 200 }, (_, id) => ({ id, loop: 'namespace', item: itemOf(id) })),
     0,
   );
+  queue.acknowledged(queue.finished);
   expect(queue.window).toBe(window);
 });

@@ -1,4 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
+import { resultOf } from '../../durable-objects/control-loops/outcome.ts';
 import { QueueMeter } from '../../durable-objects/control-loops/queue-meter.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';
 import { ProcessMeter, parsePs } from '../../src/local/process-stats.ts';
@@ -195,7 +196,7 @@ it('tells waiting items from running ones', async () => {
   await meter.run(items[0]!, loops, async () => {
     now += 3_000;
     expect(meter.stats(['a'], items)).toEqual([{ name: 'a', depth: 2, unfinishedSeconds: 3, longestSeconds: 3 }]);
-    return 'later';
+    return resultOf(['later']);
   });
   const names = ['adds_total', 'retries_total', 'queue_duration_seconds_sum', 'work_duration_seconds_sum'];
   expect(names.flatMap((name) => valuesOf(render(loops.families()), `workqueue_${name}`))).toEqual([1, 1, 1, 3]);

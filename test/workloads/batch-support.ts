@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, vi } from 'vitest';
 import { formatTime } from '../../src/api/time.ts';
 import { CONTROLLER_HEADER } from '../../src/authn/loopback.ts';
+import { resyncOperation } from '../../src/protocol/controller-work.ts';
 import { PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { items, template } from './support.ts';
@@ -62,6 +63,8 @@ export async function crashAtEveryWrite(
       if (!isDown) return;
       isDown = false;
       cluster.evict();
+      // A real crash would have stored no backoff. A start makes every item due.
+      await cluster.keyspace.propose({ conditions: [], operations: [resyncOperation()] });
       await cluster.settle();
     });
     if (writes < fatal) return writes;

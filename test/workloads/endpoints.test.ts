@@ -218,7 +218,7 @@ describe('a Service', () => {
     await cluster.settle();
     await cluster.pass(60_000);
     const events = await items(cluster, `${NS}/events?fieldSelector=reason=FailedToUpdateEndpointSlices`);
-    expect(events).toMatchObject([{ count: 7 }]);
+    expect(events).toMatchObject([{ count: 8 }]);
     await cluster.api.delete(`${NS}/resourcequotas/q`, {});
     await cluster.pass(10_000);
     expect(await slices()).toHaveLength(1);

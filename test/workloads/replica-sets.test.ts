@@ -128,7 +128,7 @@ test('quota applies, the failure shows, and the retries back off across hibernat
   }
   const failures = (await items(cluster, `${NS}/events`)).filter(({ reason }) => reason === 'FailedCreate');
   expect(failures).toHaveLength(1);
-  expect(failures[0].count).toBeLessThan(15);
+  expect(failures[0].count).toBeLessThan(18);
   await scale(1);
   expect(await status()).not.toHaveProperty('conditions');
 });

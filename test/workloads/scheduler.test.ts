@@ -170,7 +170,7 @@ test('a rejected binding is reported and retried with backoff, and holds up no o
   expect(await schedule(cluster, 'other')).toBe('a');
   await cluster.pass(30_000);
   const [failure] = (await items(cluster, `${NS}/events`)).filter(({ reason }) => reason === 'FailedScheduling');
-  expect(failure.count).toBeLessThan(9);
+  expect(failure.count).toBeLessThan(10);
   await cluster.api.delete(`${admission}ybindings/deny`, {});
   await cluster.pass(120_000);
   expect(await fateOf(cluster, 'denied')).toBe('a');

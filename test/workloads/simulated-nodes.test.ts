@@ -177,7 +177,7 @@ test('a pod whose status is rejected backs off, and holds up no other', async ()
   });
   expect([(await run('a')).phase, (await run('b')).phase]).toEqual(['Pending', 'Running']);
   await cluster.pass(60_000);
-  expect(await items(cluster, '/api/v1/namespaces/default/events')).toMatchObject([{ reason: 'FailedSync', count: 7 }]);
+  expect(await items(cluster, '/api/v1/namespaces/default/events')).toMatchObject([{ reason: 'FailedSync', count: 9 }]);
 });
 
 test('beside a real kube-controller-manager pods still run, and nodes send heartbeats until it leaves', async () => {

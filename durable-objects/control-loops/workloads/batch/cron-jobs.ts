@@ -111,6 +111,6 @@ export async function syncCronJob(cluster: Cluster, item: string): Promise<Outco
   // Only now, since a Job may have been the one record that its time has had a run.
   const undeleted = await deleteJobs(cluster, cronJob, beyondHistoryLimits(cronJob, runs));
   const failure = attempt.failure ?? undeleted;
-  const retry = failure ? (await backOff(cluster, cronJob, failure)).again : Infinity;
-  return againIn(Math.min(retry, Math.max(0, plan.next - cluster.now)));
+  if (failure) await backOff(cluster, cronJob, failure);
+  return againIn(Math.max(0, plan.next - cluster.now));
 }

@@ -45,8 +45,8 @@ async function run(cluster: Cluster, job: KubeObject): Promise<Outcome> {
   await recordAll(cluster, job, component, report.events);
   await releasePods(cluster, objectsOf(report.release));
   const failure = rejected ?? (await deletePods(cluster, job, component, objectsOf(report.stop)));
-  const retry = failure ? (await backOff(cluster, job, failure)).again : Infinity;
-  return againIn(Math.min(retry, Math.max(0, report.due - cluster.now)));
+  if (failure) await backOff(cluster, job, failure);
+  return againIn(Math.max(0, report.due - cluster.now));
 }
 
 /** Besides `NAMESPACE/NAME`, takes the items of `workload-triggers/batch.ts`. */

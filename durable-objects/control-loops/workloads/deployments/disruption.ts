@@ -10,7 +10,7 @@ import { budgetWork, disruptionTargetSince } from '../../../../src/resources/wor
 import { parseLabelSubject } from '../../../../src/resources/workload-triggers/types.ts';
 import type { Cluster, Filter } from '../../cluster.ts';
 import { ApiError } from '../../connection.ts';
-import { backOff, inform, warn } from '../../events.ts';
+import { inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { pods } from '../pods.ts';
 import { budgetStatus, failedStatus, needsScale, printSelector, renewed, Tally } from './budget-status.ts';
@@ -42,8 +42,8 @@ async function reportPods(cluster: Cluster, budget: KubeObject, tally: Tally): P
 /** A missing owner or scale lasts until the pods or the budget change. Only an outage is tried again. */
 async function reportFailure(cluster: Cluster, budget: KubeObject, error: ApiError): Promise<Outcome> {
   const message = `Failed to calculate the number of expected pods: ${error.message}`;
-  const retry = await backOff(cluster, budget, { component, reason: 'CalculateExpectedPodCountFailed', message });
-  return error.code >= 429 ? retry : 'done';
+  await warn(cluster, budget, { component, reason: 'CalculateExpectedPodCountFailed', message });
+  return error.code >= 429 ? 'failed' : 'done';
 }
 
 async function syncBudget(cluster: Cluster, namespace: string, name: string): Promise<Outcome> {

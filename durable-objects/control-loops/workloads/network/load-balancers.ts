@@ -3,7 +3,7 @@ import { at, mapOf, objects, text } from '../../../../src/api/fields.ts';
 import { awaitsLoadBalancer } from '../../../../src/resources/workload-triggers/network.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { type EventText, inform } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Outcome } from '../../outcome.ts';
 import { unlessRejected } from '../rejection.ts';
 
 const services = core('services');
@@ -30,15 +30,13 @@ export async function assignLoadBalancers(cluster: Cluster): Promise<Outcome> {
     for (const { ip } of objects(at(service, 'status', 'loadBalancer', 'ingress'))) used.add(text(ip));
   });
   const free = freeAddresses(used);
-  let delay = Infinity;
   await cluster.each(services, {}, async (service) => {
     const ip = awaitsLoadBalancer(service) ? free.next().value : undefined;
     if (ip === undefined) return;
-    const outcome = await unlessRejected(cluster, service, describe, async () => {
+    await unlessRejected(cluster, service, describe, async () => {
       await cluster.updateStatus(services, service, { ...mapOf(service.status), loadBalancer: { ingress: [{ ip }] } });
       await inform(cluster, service, { component, reason: 'EnsuredLoadBalancer', message: 'Ensured load balancer' });
     });
-    if (typeof outcome === 'object' && 'again' in outcome) delay = Math.min(delay, outcome.again);
   });
-  return againIn(delay);
+  return 'done';
 }

@@ -32,7 +32,7 @@ export function writtenAt({ metadata }: KubeObject, ...path: string[]): number |
 
 /**
  * Does the writes for one object among many, so that its rejection holds up no other. Returns when to look again: at once
- * after a conflict, and after a growing delay for a rejection, which becomes an event.
+ * after a conflict. A rejection becomes an event, and the item is retried with backoff.
  */
 export async function attempt(
   cluster: Cluster,
@@ -47,8 +47,8 @@ export async function attempt(
     if (!(error instanceof ApiError) || error.code === 429) throw error;
     // Admission may deny with any code, and would do so again.
     if (isConflict(error) && !error.message.includes(' denied ')) return cluster.now;
-    const { again } = await backOff(cluster, subject, { component, reason: 'FailedSync', message: error.message });
-    return cluster.now + again;
+    await backOff(cluster, subject, { component, reason: 'FailedSync', message: error.message });
+    return Infinity;
   }
 }
 

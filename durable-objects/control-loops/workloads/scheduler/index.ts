@@ -2,7 +2,7 @@
 import { SCHEDULER_USER } from '../../../../src/authn/loopback.ts';
 import { schedulerWork } from '../../../../src/resources/workload-triggers/scheduler.ts';
 import type { Cluster } from '../../cluster.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Outcome } from '../../outcome.ts';
 import type { Controllers } from '../controller.ts';
 import { readPending, readSnapshot } from './observe.ts';
 import { type Decision, plan } from './plan.ts';
@@ -25,12 +25,12 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
   if (pending.length === 0) return 'done';
   const errors: unknown[] = [];
   const batch: Decision[] = [];
-  let again = Infinity;
+  let rejected = false;
   let batches = 0;
   const flush = async (): Promise<void> => {
     for (const result of await Promise.allSettled(batch.splice(0).map((decision) => carryOut(cluster, decision)))) {
       if (result.status === 'rejected') errors.push(result.reason);
-      else again = Math.min(again, result.value?.again ?? Infinity);
+      else rejected ||= !result.value;
     }
   };
   for (const decision of plan(await readSnapshot(cluster, pending), pending)) {
@@ -39,12 +39,12 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
     if (!needsWrite(decision) || batch.push(decision) < BATCH) continue;
     await flush();
     // Starting over after a failure would repeat it at once.
-    if (++batches >= BATCHES_PER_RUN && errors.length === 0 && again === Infinity) return startOver(cluster);
+    if (++batches >= BATCHES_PER_RUN && errors.length === 0 && !rejected) return startOver(cluster);
     if (batches % BATCHES_PER_STEP === 0) await cluster.pause();
   }
   await flush();
   if (errors.length > 0) throw errors[0];
-  return againIn(again);
+  return 'done';
 }
 
 /** A delayed item only adds the one that places pods. */

@@ -7,7 +7,6 @@ import { SCHEDULER_NAME as component, schedulerWork } from '../../../../src/reso
 import { type Cluster, core, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, unlessMissing } from '../../connection.ts';
 import { backOff, type EventText, inform, warn } from '../../events.ts';
-import type { Again } from '../../outcome.ts';
 import { pods } from '../pods.ts';
 import type { Decision } from './plan.ts';
 import { type PendingPod, type Pod, PREEMPTION_REASON } from './summaries.ts';
@@ -97,17 +96,17 @@ async function write(cluster: Cluster, decision: Decision): Promise<void> {
     for (const victim of decision.victims) await evict(cluster, victim, pod, decision.node);
 }
 
-/** Returns when to try again if the API rejects a write. */
-export async function carryOut(cluster: Cluster, decision: Decision): Promise<Again | undefined> {
+/** Returns false if the API rejects a write. */
+export async function carryOut(cluster: Cluster, decision: Decision): Promise<boolean> {
   try {
     await write(cluster, decision);
-    return undefined;
+    return true;
   } catch (error) {
     if (!(error instanceof ApiError) || isConflict(error) || error.code === 429) throw error;
     const { pod, type } = decision;
     const message = type === 'bind' ? `running Bind plugin "DefaultBinder": ${error.message}` : error.message;
-    const again = await backOff(cluster, pod.object, failedScheduling(message));
+    await backOff(cluster, pod.object, failedScheduling(message));
     if (type === 'bind') await setUnscheduled(cluster, pod, 'SchedulerError', message);
-    return again;
+    return false;
   }
 }

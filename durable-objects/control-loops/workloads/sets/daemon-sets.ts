@@ -62,7 +62,7 @@ export const syncDaemonSet: Handler = async (cluster, item) => {
   const set = await findSet(cluster, daemonSets, item);
   if (set === undefined || isDeleting(set)) return 'done';
   const history = await syncHistory(cluster, set, COMPONENT);
-  if ('again' in history) return history;
+  if (history === 'failed') return history;
   const observed = await observe(cluster, set, history.latest);
   // The deletions cause another run.
   if (await deduplicate(cluster, observed, history)) return 'done';
@@ -78,6 +78,6 @@ export const syncDaemonSet: Handler = async (cluster, item) => {
   });
   await deleteRevisions(cluster, expired(observed, history));
   const available = untilAvailable(podsOf(observed), int(at(set, 'spec', 'minReadySeconds')), observed.now);
-  const retry = failure === undefined ? Infinity : (await backOff(cluster, set, failure)).again;
-  return againIn(Math.min(available, plan.due - observed.now, retry));
+  if (failure !== undefined) await backOff(cluster, set, failure);
+  return againIn(Math.min(available, plan.due - observed.now));
 };

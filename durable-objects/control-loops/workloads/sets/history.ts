@@ -6,7 +6,6 @@ import { isServed } from '../../../../src/config/served-apis.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf } from '../../connection.ts';
 import { backOff } from '../../events.ts';
-import type { Again } from '../../outcome.ts';
 import { apps, claim } from '../adoption.ts';
 import { newRevision, oldestFirst, type Revision, summarizeRevision } from './revisions.ts';
 
@@ -53,7 +52,7 @@ async function record(cluster: Cluster, set: KubeObject): Promise<History> {
 }
 
 /** Adopts revisions, and creates or renumbers the latest. Backs off if the API rejects that. */
-export async function syncHistory(cluster: Cluster, set: KubeObject, component: string): Promise<History | Again> {
+export async function syncHistory(cluster: Cluster, set: KubeObject, component: string): Promise<History | 'failed'> {
   try {
     return await record(cluster, set);
   } catch (error) {

@@ -67,7 +67,7 @@ export const syncStatefulSet: Handler = async (cluster, item) => {
     return 'done';
   }
   const history = await syncHistory(cluster, set, COMPONENT);
-  if ('again' in history) return history;
+  if (history === 'failed') return history;
   const update = history.latest.metadata.name!;
   const previous = history.others.some(({ metadata }) => metadata.name === currentRevision)
     ? await cluster.get(revisions, set.metadata.namespace!, text(currentRevision))
