@@ -27,6 +27,13 @@ import { encodeTree } from './encode.ts';
 import { negotiateError, wantsPretty } from './negotiate.ts';
 import { WholeResponse } from './whole-response.ts';
 
+/** kubectl drops the message of a failed discovery, but prints a warning. */
+function storageLost({ message }: StorageLostError): StatusError {
+  const error = plainError(message);
+  error.headers.Warning = '299 - "the storage of this cluster is missing: see docs/recovery.md"';
+  return error;
+}
+
 /** What a client is told of an error that is not a StatusError; undefined for faults of the server's own. */
 function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof StatusError) return error;
@@ -39,7 +46,7 @@ function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof EpochEndedError) return serviceUnavailable(error.message);
   if (error instanceof NoSpaceError) return plainError('etcdserver: mvcc: database space exceeded');
   if (error instanceof TooLargeError) return requestEntityTooLarge(`Request entity too large: ${error.message}`);
-  if (error instanceof StorageLostError) return plainError(error.message);
+  if (error instanceof StorageLostError) return storageLost(error);
   if (error instanceof UnavailableError) return plainError('the keyspace has no quorum of replicas');
   return undefined;
 }

@@ -25,6 +25,11 @@ describe('a cluster whose replicas are all lost', () => {
     const later = await site.issue('dev');
     expect(await site.status(`/clusters/dev${MAPS}`, later.token)).toBe(200);
     await site.lose('dev');
+    const { status, headers } = await site.fetch('GET', '/clusters/dev/api', undefined, token);
+    expect([status, headers.get('warning')]).toEqual([
+      500,
+      expect.stringContaining('storage of this cluster is missing'),
+    ]);
     expect(await site.status(`/clusters/dev${MAPS}`, token)).toBe(500);
     expect([...(await restore(site, backup, 'dev'))]).toEqual([['dev', 'Restored']]);
     expect(await site.status(`/clusters/dev${MAPS}/own-dev`, token)).toBe(200);
