@@ -80,7 +80,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     () => this.ctx.storage.sync().catch((error) => logPlatformError("syncing a replica's storage", error)),
   );
   readonly #writeCount = new WriteCount(this.ctx.storage.kv);
-  readonly #alarm = new Alarm(this.ctx);
+  readonly #alarm: Alarm = new Alarm(this.ctx, () => this.ctx.waitUntil(this.#notifier.onOverdue()));
   readonly #depth = new CallDepth(() => this.#alarm.immediately());
   readonly #notifier = new LoopNotifier(this.env, () => this.#alarm.immediately(), this.#bytes);
   /** Set until the first input that needs the group: no timer runs, so loading the object starts no election. */
@@ -434,7 +434,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     try {
       const running = this.#running;
       running?.driver.tick(stalledMs);
-      if (running?.driver.isLeader && running.size?.crossedStep()) this.#notifier.request(running.identity.tenant);
+      if (!running?.driver.isLeader) return;
+      if (running.size?.crossedStep()) this.#notifier.request(running.identity.tenant);
+      this.#notifier.remind(running.identity.tenant, () => running.driver.hasWork);
     } catch (error) {
       this.#fail(error);
     }

@@ -20,7 +20,7 @@ export function controlLoopsClass(
 
     constructor(ctx: DurableObjectState, env: Bindings) {
       this.#loops = import('./index.ts').then(
-        async (module) => new module.ControlLoopsObject(ctx, await connect(env, ctx.id), isolateTrials),
+        async (module) => new module.ControlLoopsObject(ctx, await connect(env, ctx.id), isolateTrials, true),
       );
     }
 

@@ -62,18 +62,26 @@ export class ControlLoopsObject {
   });
   #running = false;
   #poked = false;
-  /** Whether a notification has arrived since the outbox was last read. */
-  #notified = false;
   #purged = false;
   #wake: (() => void) | undefined;
   #allowance = { until: 0, steps: 0 };
 
-  constructor(ctx: DurableObjectState, connection: LoopConnection, trials: TrialQueue = new TrialQueue()) {
+  /** `usesTimers` requires that the connection's clock is the real one. */
+  constructor(
+    ctx: DurableObjectState,
+    connection: LoopConnection,
+    trials: TrialQueue = new TrialQueue(),
+    usesTimers = false,
+  ) {
     this.#ctx = ctx;
     this.#connection = connection;
     const { deployment, sizeReports } = connection;
     this.#state = StoredState.open(ctx.storage);
-    this.#alarm = new LoopAlarm(ctx.storage, () => this.#now());
+    this.#alarm = new LoopAlarm(
+      ctx.storage,
+      () => this.#now(),
+      usesTimers ? () => ctx.waitUntil(this.#run()) : undefined,
+    );
     this.#supervisor = this.#state.then((state) => {
       this.#restoreQueue(state);
       return new Supervisor(state, connection, trials);
@@ -108,7 +116,7 @@ export class ControlLoopsObject {
     }
     const size = Number(searchParams.get('size'));
     if (this.#size !== undefined && size > 0) this.#ctx.waitUntil(this.#size.note(size));
-    this.#notified = true;
+    this.#alarm.poll(Number(searchParams.get('poll')) || 0);
     this.#ctx.waitUntil(this.#run());
     return new Response(null, { status: 202 });
   }
@@ -229,10 +237,7 @@ export class ControlLoopsObject {
 
   /** The entries to advance. Undefined if there is nothing to do. */
   async #load(supervisor: Supervisor): Promise<Entry[] | undefined> {
-    const isNotified = this.#notified;
-    this.#notified = false;
     const rows = await this.#readOutbox(supervisor);
-    if (isNotified) this.#queue.notify();
     if (await supervisor.review(rows)) return [];
     if (rows.length === 0) supervisor.budget.setThrottled(false);
     const queue = this.#queue;

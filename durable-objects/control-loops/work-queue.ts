@@ -9,7 +9,7 @@ const BATCH = 200;
 /** While many rows repeat an item, more are read at a time, because each read runs the repeated items again. */
 const MAX_BATCH = 4_000;
 const MAX_BATCH_BYTES = 1 << 20;
-/** A notification retries a waiting item once its last attempt is this old. */
+/** New work retries a waiting item once its last attempt is this old. */
 const RETRY_AGE_MS = 1_000;
 /** Keeps repeated walks over a large collection to a fraction of the time. */
 const COOLDOWN_PER_PAGE_MS = 250;
@@ -27,7 +27,7 @@ export interface Row {
 
 /** An item of work. Its newest row stays in the outbox until a run that started after it has finished the item. */
 export interface Entry extends Row, Retry {
-  /** End of the cooldown, which neither a new row nor a notification shortens. */
+  /** End of the cooldown, which no new row shortens. */
   notBefore: number;
   lastRun: number | undefined;
   /** Retries since the last success. Runs that a write caused before `retry.due` do not count. */
@@ -38,7 +38,7 @@ export interface Entry extends Row, Retry {
   task: Task | undefined;
   /** Whether another row arrived during the task. */
   dirty: boolean;
-  /** Whether a notification arrived during the task. */
+  /** Whether work for other items arrived during the task. */
   notified: boolean;
 }
 
@@ -58,7 +58,6 @@ export class WorkQueue {
   /** Of rows that have not been read since the start. */
   readonly #stored: Map<number, StoredDelay>;
   #batch = BATCH;
-  #notified = false;
 
   constructor(stored: readonly StoredDelay[] = []) {
     this.#stored = new Map(stored.map((delay) => [delay[0], delay]));
@@ -96,10 +95,11 @@ export class WorkQueue {
   update(rows: readonly Row[], now: number): void {
     const present = new Set(rows.map(({ id }) => id));
     for (const [key, { id }] of this.#entries) if (!present.has(id)) this.#entries.delete(key);
-    let [repeats, isResync] = [0, false];
+    let [repeats, hasNews, isResync] = [0, false, false];
     for (const row of rows) {
       const entry = this.#entries.get(keyOf(row));
       if (this.#finished.has(row.id) || entry?.id === row.id) continue;
+      hasNews ||= !this.#stored.has(row.id);
       isResync ||= row.loop === 'resync' && !this.#stored.has(row.id);
       if (entry === undefined) this.#add(row, now);
       else {
@@ -112,7 +112,7 @@ export class WorkQueue {
     this.#stored.clear();
     // The settings may have changed.
     if (isResync) this.wake(now);
-    this.#applyNotification(now);
+    if (hasNews) this.#notify(now);
     const longest = rows.reduce((most, { item }) => Math.max(most, item.length), 1);
     const fitting = Math.min(MAX_BATCH, Math.floor(MAX_BATCH_BYTES / longest));
     this.#batch = repeats > BATCH / 4 ? Math.max(BATCH, fitting) : BATCH;
@@ -150,14 +150,8 @@ export class WorkQueue {
     return [...this.#entries.values()].filter((entry) => !this.isRunning(entry));
   }
 
-  /** The cluster is in use, and something changed. It takes effect with the next {@link update}. */
-  notify(): void {
-    this.#notified = true;
-  }
-
-  #applyNotification(now: number): void {
-    if (!this.#notified) return;
-    this.#notified = false;
+  /** The cluster is in use, and something changed that items may be waiting for. */
+  #notify(now: number): void {
     for (const entry of this.#entries.values()) {
       if (entry.task !== undefined) entry.notified = true;
       else if (entry.waits) hasten(entry, Math.max(now, entry.lastRun! + RETRY_AGE_MS));

@@ -286,6 +286,11 @@ export class StateMachine {
     return this.#storage.work(limit);
   }
 
+  /** Unlike {@link work} it writes nothing back, so it may count rows that have just been removed. */
+  mayHaveWork(): boolean {
+    return this.#unwritten.work.length > 0 || this.#storage.work(1).length > 0;
+  }
+
   /** What the leader should expire at `time`: keys with the revisions that carry the expiry. */
   due(time: number, limit: number): ExpireCommand['items'] {
     if (this.#nextExpiry === undefined || this.#nextExpiry > time) return [];

@@ -1,7 +1,9 @@
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 
-/** An immediate alarm that has not fired after this long is set again when it is next needed. */
-const OVERDUE_MS = 5_000;
+/** An immediate alarm that has not fired after this long is set once more, in case it was lost. */
+const OVERDUE_MS = 1_000;
+/** Alarms can be a minute late, and setting one again postpones it. */
+const LOST_MS = 65_000;
 
 /** The object's one alarm, shared by scheduled housekeeping and by calls that need a new chain of invocations. */
 export class Alarm {
@@ -9,17 +11,40 @@ export class Alarm {
   #pending: 'immediate' | 'scheduled' | undefined;
   #at = 0;
   #disabled = false;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  readonly #onOverdue: (() => void) | undefined;
 
-  constructor(ctx: DurableObjectState) {
+  /** `onOverdue` is called when an immediate alarm becomes overdue, and at each request for one while it is. */
+  constructor(ctx: DurableObjectState, onOverdue?: () => void) {
     this.#ctx = ctx;
+    this.#onOverdue = onOverdue;
   }
 
   /** Replaces a scheduled alarm, which the caller schedules again after this one has fired. */
   immediately(): void {
-    const now = Date.now();
-    if (this.#pending === 'immediate' && now - this.#at < OVERDUE_MS) return;
-    // The clock may stand still, and the runtime tells alarms apart by their time.
-    this.#set('immediate', now === this.#at ? now + 1 : now);
+    if (this.#timer !== undefined || this.#disabled) return;
+    if (this.#pending === 'immediate') {
+      if (Date.now() - this.#at >= LOST_MS) this.#setImmediate();
+      this.#onOverdue?.();
+      return;
+    }
+    this.#setImmediate();
+    this.#timer = setTimeout(() => {
+      this.#timer = undefined;
+      this.#setImmediate();
+      this.#onOverdue?.();
+    }, OVERDUE_MS);
+  }
+
+  /** The clock may stand still, and the runtime drops an alarm that has the time of the running one. */
+  #setImmediate(): void {
+    const at = Date.now() + 1;
+    this.#set('immediate', at === this.#at ? at + 1 : at);
+  }
+
+  #clearTimer(): void {
+    if (this.#timer !== undefined) clearTimeout(this.#timer);
+    this.#timer = undefined;
   }
 
   /** Setting an alarm is billed as a row, so an earlier one stays. The caller schedules again after it has fired. */
@@ -32,12 +57,14 @@ export class Alarm {
   fired(): 'immediate' | 'scheduled' {
     const kind = this.#pending ?? 'scheduled';
     this.#pending = undefined;
+    this.#clearTimer();
     return kind;
   }
 
   /** For a purged object, whose calls in flight may still ask for an alarm. */
   disable(): void {
     this.#disabled = true;
+    this.#clearTimer();
   }
 
   #set(kind: 'immediate' | 'scheduled', at: number): void {

@@ -535,10 +535,26 @@ export class Driver {
 
   /** A suspended cluster catches up when it is resumed. */
   #leaderAlarm(): number | undefined {
-    const at = this.#host.defersCompaction?.() ? this.state.nextExpiry : this.#housekeeping.alarm;
-    return at === undefined || this.state.get(SUSPENDED_KEY)?.record !== undefined ? undefined : at;
+    const housekeeping = this.#host.defersCompaction?.() ? this.state.nextExpiry : this.#housekeeping.alarm;
+    const reminder = this.state.mayHaveWork() ? reminderAt(this.#host.now(), this.state.scalars.time) : undefined;
+    const at = earliest(housekeeping, reminder);
+    return at === undefined || this.#isSuspended ? undefined : at;
+  }
+
+  get #isSuspended(): boolean {
+    return this.state.get(SUSPENDED_KEY)?.record !== undefined;
+  }
+
+  /** Whether the control loops may have something to do. */
+  get hasWork(): boolean {
+    return this.state.mayHaveWork() && !this.#isSuspended;
   }
 }
+
+const FIRST_REMINDER_MS = 120_000;
+
+/** Backs up the alarm of the control loops. The interval grows with the time since the last write, so it costs little. */
+const reminderAt = (now: number, lastWrite: number): number => now + Math.max(FIRST_REMINDER_MS, now - lastWrite);
 
 function earliest(a: number | undefined, b: number | undefined): number | undefined {
   if (a === undefined || b === undefined) return a ?? b;

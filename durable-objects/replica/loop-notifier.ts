@@ -9,10 +9,17 @@ const RETRYABLE_DELAY_MS = 250;
 const DELAY_MS = 2_000;
 /** After this many failures in a row the work stays in the outbox until the next notification. */
 const MAX_FAILURES = 6;
+/** Each notification that leaves without an alarm makes the chain of invocations up to two longer. */
+const MAX_WITHOUT_ALARM = 3;
+/** After such a notification the loops read the outbox by themselves for this long, and a little longer. */
+const POLL_MS = 30_000;
+const POLL_MARGIN_MS = 3_000;
+/** A leader that is awake reminds the loops of waiting work this often, in case their alarm was lost. */
+const REMINDER_MS = 60_000;
 
 /**
- * Notifies the control loops of new outbox rows. The loops call the leader back, so notifications leave only from the alarm
- * handler, where a new chain of invocations starts: alarm, control loops, replica.
+ * Notifies the control loops of new outbox rows. The loops call the leader back, so notifications leave from the alarm
+ * handler, where a new chain of invocations starts: alarm, control loops, replica. A few may leave while it is overdue.
  */
 export class LoopNotifier {
   readonly #env: Bindings;
@@ -22,6 +29,8 @@ export class LoopNotifier {
   #due: string | undefined;
   #busy = false;
   #failures = 0;
+  #requestedAt = Date.now();
+  #withoutAlarm = { count: 0, pollsUntil: 0 };
 
   /** `size` gives the database size, which each notification reports. */
   constructor(env: Bindings, requestAlarm: () => void, size?: () => number) {
@@ -37,17 +46,38 @@ export class LoopNotifier {
 
   request(tenant: string): void {
     this.#due = tenant;
+    this.#requestedAt = Date.now();
     if (!this.#busy) this.#requestAlarm();
   }
 
+  /** For each tick of a leader. */
+  remind(tenant: string, hasWork: () => boolean): void {
+    if (Date.now() - this.#requestedAt < REMINDER_MS) return;
+    this.#requestedAt = Date.now();
+    if (hasWork()) this.request(tenant);
+  }
+
+  /** Never rejects. */
+  async onOverdue(): Promise<void> {
+    const { count, pollsUntil } = this.#withoutAlarm;
+    if (this.#due === undefined || this.#busy || count >= MAX_WITHOUT_ALARM || Date.now() < pollsUntil) return;
+    this.#withoutAlarm = { count: count + 1, pollsUntil: Date.now() + POLL_MS };
+    await this.#notify(POLL_MS + POLL_MARGIN_MS);
+  }
+
   /** To be called before the alarm handler's first `await`. Never rejects. */
-  async onAlarm(): Promise<void> {
+  onAlarm(): Promise<void> {
+    this.#withoutAlarm = { count: 0, pollsUntil: 0 };
+    return this.#notify(0);
+  }
+
+  async #notify(pollMs: number): Promise<void> {
     const tenant = this.#due;
     if (tenant === undefined || this.#busy) return;
     this.#due = undefined;
     this.#busy = true;
     try {
-      await within(TIMEOUT_MS, this.#send(tenant));
+      await within(TIMEOUT_MS, this.#send(tenant, pollMs));
       this.#failures = 0;
     } catch (error) {
       logPlatformError('notifying the control loops', error);
@@ -64,9 +94,10 @@ export class LoopNotifier {
     this.#due = tenant;
   }
 
-  async #send(tenant: string): Promise<void> {
+  async #send(tenant: string, pollMs: number): Promise<void> {
     const { LOOPS, LOOPS_GATEWAY } = this.#env;
-    const poke = this.#size === undefined ? 'poke' : `poke?size=${this.#size()}`;
+    const query = [this.#size && `size=${this.#size()}`, pollMs > 0 && `poll=${pollMs}`].filter(Boolean).join('&');
+    const poke = query === '' ? 'poke' : `poke?${query}`;
     const response = await (LOOPS
       ? tenantObject(this.#env, LOOPS, tenant, tenant).fetch(`http://loops/${poke}`, { method: 'POST' })
       : LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/${poke}`, { method: 'POST' }));

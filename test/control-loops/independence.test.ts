@@ -112,7 +112,13 @@ describe('backoff', () => {
     await hibernate(cluster, HOUR);
     expect(await hibernate(cluster, 10_000_000)).toBe(10);
 
+    // A new leader notifies the loops whenever they wake the cluster.
+    await cluster.ring().then(() => cluster.settle());
+    expect(await hibernate(cluster, 5 * MINUTE)).toBe(0);
+
+    await cluster.ring();
     cluster.intercept = undefined;
+    await cluster.api.create('/api/v1/namespaces', { metadata: { name: 'in-use' } });
     await cluster.settle();
     await hibernate(cluster, MINUTE);
     expect(await items(cluster, PODS)).toHaveLength(1);

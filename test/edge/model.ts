@@ -18,6 +18,13 @@ export interface Fault {
   to?: string;
 }
 
+/** Affects the alarms that the objects whose names match the pattern `to` set from now on. */
+export interface AlarmFault {
+  to: string;
+  /** Absent: the alarm never fires. */
+  lateMs?: number;
+}
+
 /** The rules that a test can change while the rig runs. */
 export interface Rules {
   /** Round trip between two different regions in ms: one value, or values by `wnam-enam` and `default`. */
@@ -30,9 +37,18 @@ export interface Rules {
   databaseBytes: number;
   /** https://developers.cloudflare.com/durable-objects/best-practices/error-handling/ */
   faults: Fault[];
+  /** https://developers.cloudflare.com/durable-objects/api/alarms/ */
+  alarms: AlarmFault[];
 }
 
-export const DEFAULT_RULES: Rules = { rtt: 0, maxDepth: 16, waitUntilMs: 30_000, databaseBytes: 1e10, faults: [] };
+export const DEFAULT_RULES: Rules = {
+  rtt: 0,
+  maxDepth: 16,
+  waitUntilMs: 30_000,
+  databaseBytes: 1e10,
+  faults: [],
+  alarms: [],
+};
 
 /** A Worker isolate or a Durable Object. */
 export interface Party {

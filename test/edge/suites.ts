@@ -11,6 +11,7 @@ const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
 const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge.ts'];
 /** Files for the full tier: they fill an isolate's memory, or wait for hibernation and compaction. */
 const SLOW = [
+  'alarms',
   'cost',
   'doctor',
   'indexes',

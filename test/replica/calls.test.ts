@@ -40,7 +40,7 @@ it('keeps an immediate alarm until it has fired, then takes the scheduled one ag
   alarm.schedule(9_000);
   alarm.schedule(9_000);
   alarm.schedule(19_000);
-  expect([alarm.fired(), times]).toEqual(['scheduled', [9_000, 1_000, 9_000]]);
+  expect([alarm.fired(), times]).toEqual(['scheduled', [9_000, 1_001, 9_000]]);
 });
 
 it.each([

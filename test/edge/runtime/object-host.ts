@@ -30,7 +30,7 @@ export class ObjectHost extends DurableObject<unknown> implements HostCalls {
     const object = JSON.parse(id.name!) as PlacedObject;
     const value = { name: object.name, jurisdiction: object.jurisdiction, toString: () => id.toString() };
     Object.defineProperty(ctx, 'id', { value });
-    limitStorage(ctx.storage);
+    limitStorage(ctx.storage, object.name);
     isolate.starts.set(object.name, (isolate.starts.get(object.name) ?? 0) + 1);
     const { caller, env } = identityOf(object);
     this.#caller = caller;

@@ -8,13 +8,15 @@ import { isolate, totalSize } from './isolate.ts';
 
 const GROWS = /^\s*(INSERT|REPLACE|UPDATE)\b/i;
 
-export function limitStorage(storage: DurableObjectStorage): void {
+export function limitStorage(storage: DurableObjectStorage, name: string): void {
   limitSql(storage.sql);
   limitKeyValues(storage);
   const setAlarm = storage.setAlarm.bind(storage);
-  storage.setAlarm = (...args) => {
+  storage.setAlarm = (time, options) => {
     isolate.usage.rowsWritten++;
-    return setAlarm(...args);
+    const fault = isolate.rules.alarms.find(({ to }) => new RegExp(to).test(name));
+    if (fault === undefined) return setAlarm(time, options);
+    return fault.lateMs === undefined ? storage.deleteAlarm() : setAlarm(Number(time) + fault.lateMs, options);
   };
   tickWhenSettled(storage, 'sync');
 }
