@@ -20,6 +20,8 @@ const POLL_MS = 100;
 const LEADER_MS = 5_000;
 /** A survivor applies up to 64 MiB of its log. */
 const RECOVER_MS = 30_000;
+/** Survivors may follow the lost replicas of both sides of a move. */
+const MAX_UNREACHABLE = 10;
 
 export interface ReplicaState {
   id: number;
@@ -174,7 +176,8 @@ export class ShardRecovery {
       }
     };
     await readKnown();
-    if (mayHaveMovedOn(this.#route, identities)) await scanIds(this.#route, note).then(readKnown);
+    if (mayHaveMovedOn(this.#route, identities))
+      await scanIds(this.#route, note, undefined, MAX_UNREACHABLE).then(readKnown);
     return [...states.values()].sort((a, b) => a.id - b.id);
   }
 

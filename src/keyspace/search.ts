@@ -34,13 +34,14 @@ export async function scanIds(
   route: Route,
   accept: (id: number, identity: JoinAnswer | undefined) => Promise<boolean> | boolean,
   gap: number = MAX_GAP,
+  maxUnreachable: number = MAX_UNREACHABLE,
 ): Promise<void> {
   let [end, unreachable] = [Math.max(...route.members) + gap, 0];
   for (let id = 1; id <= end; id++) {
     const identity = await peekIdentity(route, id);
     if (await accept(id, identity)) return;
     if (identity) end = Math.max(end, id + gap, identity.tombstone?.highestId ?? 0);
-    if (identity === undefined && id > end - gap && ++unreachable >= MAX_UNREACHABLE) return;
+    if (identity === undefined && id > end - gap && ++unreachable >= maxUnreachable) return;
   }
 }
 

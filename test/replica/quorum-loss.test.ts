@@ -177,3 +177,12 @@ describe('old members that return as a majority', () => {
     expect(await run(shard.keys())).toEqual(shard.written);
   });
 });
+
+it('finds survivors whose ids follow those of three unreachable replicas', async () => {
+  const shard = await RepairedShard.create();
+  await run(shard.move('wnam enam weur wnam enam', undefined, 3));
+  shard.wipe(1, 2, 3);
+  shard.setUnreachable(true, 4, 5, 6);
+  const { action, replicas } = await run(shard.recovery().plan());
+  expect([action, replicas.filter(({ state }) => state === 'intact').map(({ id }) => id)]).toEqual(['recover', [7, 8]]);
+});
