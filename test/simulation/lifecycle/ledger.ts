@@ -41,6 +41,8 @@ export class Ledger {
   readonly #puts = new Map<string, Write>();
   readonly #deletions: Deletion[] = [];
   #starts: Start[] | undefined;
+  /** The last restore that finished, and each shard's revision then. */
+  #finished: { id: string; revisions: number[] } | undefined;
 
   constructor(site: Site, cluster: Cluster) {
     this.#site = site;
@@ -119,9 +121,28 @@ export class Ledger {
     this.#starts = undefined;
     const restore = main.json<RestoreStatus>(RESTORE_KEY);
     if (starts === undefined || restore?.phase !== 'Done') return;
-    this.era++;
     this.#site.count('restore finished');
-    for (const [i, start] of starts.entries()) this.#checkRestored(i, start, this.uploads.get(restore.id)!);
+    for (const [i, start] of starts.entries()) this.#checkRestored(i, start, this.#expected(i, restore.id));
+    this.era++;
+    this.#finished = { id: restore.id, revisions: this.#histories.map(({ current }) => current.revision) };
+  }
+
+  /** A recovery can take `main` back into a restore that had ended. Other shards may keep what clients wrote since. */
+  #expected(shard: number, id: string): Objects {
+    const objects = new Map(this.uploads.get(id)!);
+    if (shard === 0 || this.#finished?.id !== id) return objects;
+    const { changes } = this.#histories[shard]!.current;
+    const later = changes.filter(({ revision }) => revision > this.#finished!.revisions[shard]!);
+    for (const change of new Map(later.map((one) => [one.key, one])).values()) {
+      if (this.#originOf(change)?.era !== this.era) continue;
+      if (change.value) objects.set(change.key, change.checksum);
+      else objects.delete(change.key);
+    }
+    return objects;
+  }
+
+  #originOf({ key, value, checksum }: Change): Write | undefined {
+    return value ? this.#puts.get(`${key} ${checksum}`) : this.#deletions.findLast(({ covers }) => covers(key));
   }
 
   #checkRestored(shard: number, { timeline, revision }: Start, snapshot: Objects): void {
@@ -136,9 +157,9 @@ export class Ledger {
   }
 
   /** Outside a restore, every change comes from a request that began after the last one. */
-  #checkOrigin({ key, value, checksum, revision }: Change): void {
-    const write = value ? this.#puts.get(`${key} ${checksum}`) : this.#deletions.findLast(({ covers }) => covers(key));
-    if (write?.era === this.era) return;
+  #checkOrigin(change: Change): void {
+    if (this.#originOf(change)?.era === this.era) return;
+    const { key, value, revision } = change;
     const what = `${value ? 'put' : 'deletion'} of ${key} at ${revision}`;
     throw new Violation(`earlier work: the ${what} belongs to no request since the last restore`);
   }
