@@ -41,6 +41,7 @@ export class Ledger {
   readonly #puts = new Map<string, Write>();
   readonly #deletions: Deletion[] = [];
   #starts: Start[] | undefined;
+  #startedId: string | undefined;
   /** The last restore that finished, and each shard's revision then. */
   #finished: { id: string; revisions: number[] } | undefined;
 
@@ -112,6 +113,7 @@ export class Ledger {
   #onSettings(): void {
     const main = this.#histories[0]!.current;
     if (main.json<StoredSettings>(SETTINGS_KEY)?.state === 'restoring') {
+      this.#startedId = main.json<RestoreStatus>(RESTORE_KEY)?.id;
       this.#starts ??= this.#histories.map(({ current }) => ({ timeline: current, revision: current.revision }));
       // The revision has jumped in this very step.
       if (this.#starts[0]!.revision === main.revision) this.#starts[0]!.revision = main.moments.at(-2)!.revision;
@@ -120,7 +122,8 @@ export class Ledger {
     const starts = this.#starts;
     this.#starts = undefined;
     const restore = main.json<RestoreStatus>(RESTORE_KEY);
-    if (starts === undefined || restore?.phase !== 'Done') return;
+    // A recovery may have dropped the restore that had started, which leaves the record of an earlier one.
+    if (starts === undefined || restore?.phase !== 'Done' || restore.id !== this.#startedId) return;
     this.#site.count('restore finished');
     for (const [i, start] of starts.entries()) this.#checkRestored(i, start, this.#expected(i, restore.id));
     this.era++;
