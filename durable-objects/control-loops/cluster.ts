@@ -39,11 +39,14 @@ export class Cluster {
   readonly connection: LoopConnection;
   readonly api: ApiClient;
   readonly pause: Pause;
+  /** Nothing that this run has read is older. */
+  readonly startedAt: number;
 
   constructor(connection: LoopConnection, pause: Pause, caller?: Caller) {
     this.connection = connection;
     this.api = new ApiClient(connection, caller);
     this.pause = pause;
+    this.startedAt = this.now;
   }
 
   get now(): number {

@@ -156,3 +156,13 @@ test('the controllers stand down while kube-controller-manager holds its lease',
   await cluster.idle(1_000);
   expect(await cluster.names(PODS)).toHaveLength(1);
 });
+
+test('a pod that cannot be deleted does not block a scale-down', async () => {
+  await createSet(4);
+  const [kept, ...others] = await cluster.names(PODS);
+  for (const name of others) await setReady(cluster, name);
+  cluster.intercept = ({ method, path }) => (method === 'DELETE' && path.endsWith(kept!) ? 'protected' : undefined);
+  await scale(0);
+  expect(await cluster.names(PODS)).toEqual([kept]);
+  expect((await status()).conditions).toMatchObject([{ reason: 'FailedDelete', message: 'protected' }]);
+});

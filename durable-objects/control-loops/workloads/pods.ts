@@ -5,10 +5,11 @@ import { stringifyJson } from '../../../src/codec/json.ts';
 import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../src/resources/controlled.ts';
 import { ownValue } from '../../../src/util/own.ts';
 import { type Cluster, core } from '../cluster.ts';
-import { ApiError, pathOf } from '../connection.ts';
+import { pathOf } from '../connection.ts';
 import { type EventText, inform } from '../events.ts';
 import { controllerReference } from './adoption.ts';
 import { isNamespaceTerminating } from './rejection.ts';
+import { attemptAll, firstRejection, slowStart, specGuard } from './writes.ts';
 
 export const pods = core('pods');
 /** Pods created or deleted in one run. Their writes wake the controller for the rest. */
@@ -17,7 +18,6 @@ export const BURST = 500;
 const BURST_BYTES = 8 << 20;
 /** A run holds a summary of each of its workload's pods, in memory that other clusters share. */
 const MAX_PODS = 10_000;
-const PARALLEL = 32;
 /** Like client-go's event filter: a large scale-up does not double its writes. */
 export const EVENTS_PER_RUN = 10;
 const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost';
@@ -112,52 +112,47 @@ export function tooManyPods({ connection }: Cluster, component: string, existing
   return { component, reason: 'FailedCreate', message: `Error creating: ${cause}`, cause };
 }
 
-/** Writes in batches that double, so that a template that is always rejected costs one request. */
-export async function slowStart<T>(
-  items: readonly T[],
-  write: (item: T, index: number) => Promise<unknown>,
-): Promise<ApiError | undefined> {
-  for (let done = 0, size = 1; done < items.length; done += size, size = Math.min(2 * size, PARALLEL)) {
-    const results = await Promise.allSettled(items.slice(done, done + size).map((item, i) => write(item, done + i)));
-    const error: unknown = results.find((result) => result.status === 'rejected')?.reason;
-    if (error instanceof ApiError && error.code !== 429) return error;
-    if (error !== undefined) throw error;
-  }
-  return undefined;
-}
-
-/** Creates up to {@link BURST} pods, and stops at the first rejection. A terminating namespace is no failure. */
+/**
+ * Creates up to {@link BURST} pods, and stops at the first rejection. A terminating namespace is no failure. Throws a
+ * conflict if a slow run finds the owner's spec changed.
+ */
 export async function createPods(
   cluster: Cluster,
   owner: KubeObject,
   component: string,
   wanted: readonly KubeObject[],
 ): Promise<Failure | undefined> {
-  const error = await slowStart(wanted.slice(0, BURST), async (pod, i) => {
+  const guard = specGuard(cluster, owner);
+  const rejected = await slowStart(wanted.slice(0, BURST), async (pod, i) => {
+    await guard();
     const { metadata } = await cluster.api.create(pathOf(pods, owner.metadata.namespace!), pod);
     if (i < EVENTS_PER_RUN)
       await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
   });
+  const error = firstRejection(rejected)?.error;
   if (error === undefined || isNamespaceTerminating(error)) return undefined;
   return { component, reason: 'FailedCreate', message: `Error creating: ${error.message}`, cause: error.message };
 }
 
-/** Deletes up to {@link BURST} pods gracefully, and stops at the first rejection. */
+/**
+ * Deletes up to {@link BURST} pods gracefully, each whatever becomes of the others. Returns the first rejection. Throws a
+ * conflict if a slow run finds the owner's spec changed.
+ */
 export async function deletePods(
   cluster: Cluster,
   owner: KubeObject,
   component: string,
   surplus: readonly KubeObject[],
 ): Promise<Failure | undefined> {
-  const error = await slowStart(surplus.slice(0, BURST), async (pod, i) => {
+  if (surplus.length === 0) return undefined;
+  const guard = specGuard(cluster, owner);
+  const remove = async (pod: KubeObject, i: number): Promise<void> => {
+    await guard();
     await cluster.delete(pods, pod);
-    if (i < EVENTS_PER_RUN)
-      await inform(cluster, owner, {
-        component,
-        reason: 'SuccessfulDelete',
-        message: `Deleted pod: ${pod.metadata.name}`,
-      });
-  });
+    const message = `Deleted pod: ${pod.metadata.name}`;
+    if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
+  };
+  const error = firstRejection(await attemptAll(surplus.slice(0, BURST), remove, burstOf(owner)))?.error;
   return (
     error && { component, reason: 'FailedDelete', message: `Error deleting: ${error.message}`, cause: error.message }
   );

@@ -4,7 +4,8 @@ import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { type Cluster, core, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
-import { EVENTS_PER_RUN, pods, slowStart } from '../pods.ts';
+import { EVENTS_PER_RUN, pods } from '../pods.ts';
+import { firstRejection, slowStart } from '../writes.ts';
 import { identityLabels, type Member, newPod, podName, volumesOf } from './stateful-identity.ts';
 import type { Step, Write } from './stateful-plan.ts';
 
@@ -96,7 +97,7 @@ export async function applySteps(
 ): Promise<{ failure: EventText | undefined; deleted: Set<number> }> {
   const deleted = new Set<number>();
   let failure: EventText | undefined;
-  const rejection = await slowStart(steps, async ({ ordinal, writes }, i) => {
+  const rejected = await slowStart(steps, async ({ ordinal, writes }, i) => {
     for (const write of writes) {
       await perform(cluster, set, ordinal, write, templates).catch((error: unknown) => {
         const lostRace = write.type === 'setClaimOwners' && isConflict(error);
@@ -108,6 +109,7 @@ export async function applySteps(
       if (event) await inform(cluster, set, event);
     }
   });
-  if (rejection !== undefined && failure === undefined) throw rejection;
+  const rejection = firstRejection(rejected);
+  if (rejection !== undefined && failure === undefined) throw rejection.error;
   return { failure, deleted };
 }
