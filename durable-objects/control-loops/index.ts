@@ -20,6 +20,7 @@ import { StoredState } from './stored-state.ts';
 import { Supervisor } from './supervisor.ts';
 import { Task } from './task.ts';
 import { TrialQueue } from './trial-queue.ts';
+import { ViewCache } from './view-cache.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from './work-queue.ts';
 
 const RETRY_MS = 5_000;
@@ -45,6 +46,7 @@ export class ControlLoopsObject {
   readonly #ctx: DurableObjectState;
   readonly #connection: LoopConnection;
   #queue = new WorkQueue();
+  #views = new ViewCache();
   /** In which the queue's rows were read. */
   #epoch = FIRST_EPOCH.revision;
   readonly #meter = new QueueMeter(() => this.#now());
@@ -248,7 +250,7 @@ export class ControlLoopsObject {
     const epoch = (await this.#connection.refresh?.()) ?? this.#epoch;
     if (epoch !== this.#epoch) {
       // The rows, and the tasks and delays that belong to them, may be from before a restore.
-      [this.#epoch, this.#queue] = [epoch, new WorkQueue()];
+      [this.#epoch, this.#queue, this.#views] = [epoch, new WorkQueue(), new ViewCache()];
       return [];
     }
     supervisor.budget.setRate(this.#connection.config.limits?.controllerWritesPerHour ?? Infinity);
@@ -318,6 +320,7 @@ export class ControlLoopsObject {
     const run: Run = {
       failed: false,
       notes: new Notes(this.#ctx.storage, this.#epoch, () => !this.#purged),
+      views: this.#views,
       record: async (name, write) => (isSuspect ? write() : this.#events.add(name, write)),
     };
     const base = fenced(supervisor.connectionFor(entry), this.#epoch);

@@ -1,5 +1,5 @@
 /** Charges what the loops do to their budget, in writes or in what costs as much (`src/metrics/cost.ts`). */
-import type { Batch, Keyspace, StoredRecord } from '../../src/protocol/keyspace.ts';
+import type { Batch, Keyspace, ListPage, StoredRecord } from '../../src/protocol/keyspace.ts';
 import type { LoopConnection } from './connection.ts';
 import type { Priority, WriteBudget } from './write-budget.ts';
 
@@ -20,6 +20,9 @@ const REFUSAL = {
 
 const costOfRecords = (records: readonly (StoredRecord | undefined)[]): number =>
   records.reduce((sum, record) => sum + COST_PER_ROW_READ + (record?.value.length ?? 0) * COST_PER_BYTE_READ, 0);
+
+const costOfPage = ({ records, removed = [] }: ListPage): number =>
+  costOfRecords(records) + removed.length * COST_PER_ROW_READ;
 
 const costOfBatch = ({ operations }: Batch): number =>
   operations.reduce((sum, one) => sum + ('work' in one ? (one.work?.length ?? 0) * COST_PER_ITEM_QUEUED : 0), 1);
@@ -47,7 +50,7 @@ export function metered(connection: LoopConnection, budget: WriteBudget, priorit
 
   const keyspace: Keyspace = {
     get: (keys, consistency) => read(connection.keyspace.get(keys, consistency), (got) => costOfRecords(got.records)),
-    list: (request) => read(connection.keyspace.list(request), (page) => costOfRecords(page.records)),
+    list: (request) => read(connection.keyspace.list(request), costOfPage),
     work: (limit) => read(connection.keyspace.work(limit), (rows) => rows.length * COST_PER_ROW_READ),
     async propose(batch, policyRevision) {
       await charge(costOfBatch(batch));

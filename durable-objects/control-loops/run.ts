@@ -1,11 +1,13 @@
 import type { LoopConnection } from './connection.ts';
 import type { Notes } from './notes.ts';
+import type { ViewCache } from './view-cache.ts';
 
 /** What the work queue gives to one run of an item. */
 export interface Run {
   /** Set it if a write was rejected. The item is then retried with backoff, whatever its handler returns. */
   failed: boolean;
   notes: Notes;
+  views: ViewCache;
   /** Writes an event, usually after this has returned. `write` must not reject. */
   record(name: string, write: () => Promise<void>): Promise<void>;
 }

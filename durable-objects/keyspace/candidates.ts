@@ -1,5 +1,6 @@
 /** The stored live records that a list has to examine: all of a range, or those that the indexes name. */
-import type { Selector } from '../../src/protocol/keyspace.ts';
+import type { RecordMeta, Selector } from '../../src/protocol/keyspace.ts';
+import { matchesMeta } from '../../src/protocol/selector-match.ts';
 import { type Lookup, lookupsOf } from './index-terms.ts';
 import { isBefore, successor } from './key-order.ts';
 import { BATCH_ROWS, type KeyBatch, type Range, type RecordRef, type Storage } from './storage.ts';
@@ -7,6 +8,10 @@ import { BATCH_ROWS, type KeyBatch, type Range, type RecordRef, type Storage } f
 export interface Filter {
   selector: Selector | undefined;
   term: string | undefined;
+}
+
+export function passes(meta: RecordMeta, { selector, term }: Filter): boolean {
+  return (term === undefined || meta.terms.includes(term)) && (selector === undefined || matchesMeta(meta, selector));
 }
 
 /** The candidates from the start of a range up to `end`. */

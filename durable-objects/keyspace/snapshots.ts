@@ -1,10 +1,9 @@
 /** Reads the state at any retained revision in bounded steps, without writing and without loading values. */
 import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
 import { decodeMeta, metaOf } from '../../src/protocol/records.ts';
-import { matchesMeta } from '../../src/protocol/selector-match.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
-import { candidatesOf, type Filter } from './candidates.ts';
-import { byKey, isBefore, positionOf, successor } from './key-order.ts';
+import { candidatesOf, type Filter, passes } from './candidates.ts';
+import { byKey, inRange, isBefore, positionOf, successor } from './key-order.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';
 import {
   BATCH_ROWS,
@@ -102,10 +101,13 @@ export class Snapshots {
   }
 
   /** The changes of `after < revision <= through`, without their records. */
-  changes(after: Revision, through: Revision): KeyChange[] {
+  changes(after: Revision, through: Revision, range = EVERYTHING): KeyChange[] {
     const { stored, versions } = this.#unflushed();
-    const written = after < stored ? this.#storage.changes(after, Math.min(through, stored), EVERYTHING) : [];
-    return [...written, ...versions.filter(({ revision }) => revision > after && revision <= through)];
+    const written = after < stored ? this.#storage.changes(after, Math.min(through, stored), range) : [];
+    return [
+      ...written,
+      ...versions.filter(({ revision, key }) => revision > after && revision <= through && inRange(key, range)),
+    ];
   }
 
   dropBelow(compacted: Revision): void {
@@ -148,8 +150,4 @@ function overlaid(read: ReturnType<typeof candidatesOf>, overlay: Overlay, from:
 
 function within({ differences }: Overlay, { from, end }: Range): Difference[] {
   return differences.slice(positionOf(differences, from), positionOf(differences, end));
-}
-
-function passes(meta: RecordMeta, { selector, term }: Filter): boolean {
-  return (term === undefined || meta.terms.includes(term)) && (selector === undefined || matchesMeta(meta, selector));
 }

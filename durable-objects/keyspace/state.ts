@@ -273,6 +273,12 @@ export class StateMachine {
     }
   }
 
+  /** The keys of a range that changed after a revision, once for each change. Loads no records. */
+  changedKeys(after: Revision, range: Range): Iterable<Pick<Version, 'key'>> {
+    const recent = this.#recent.after(after, range);
+    return recent ?? this.snapshots.changes(after, this.#scalars.revision, range);
+  }
+
   /** Whether nothing in a range of keys has changed after a revision; false where that cannot be told at once. */
   isUnchanged(after: Revision, range: Range): boolean {
     if (after >= this.#scalars.revision) return after === this.#scalars.revision;

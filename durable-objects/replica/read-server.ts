@@ -1,7 +1,14 @@
 import { REGISTRY_PREFIX, type Revision } from '../../src/protocol/keyspace.ts';
-import { encodeGetAnswer, encodeListAnswer, encodePolicyAnswer, type ListQuery } from '../../src/protocol/messages.ts';
+import {
+  encodeChangesAnswer,
+  encodeGetAnswer,
+  encodeListAnswer,
+  encodePolicyAnswer,
+  type ListQuery,
+} from '../../src/protocol/messages.ts';
 import { MemoryExhaustedError } from '../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from '../keyspace/cache.ts';
+import { type ChangedPage, changedPage } from '../keyspace/changed-page.ts';
 import { countKeys, type KeyCounts } from '../keyspace/counts.ts';
 import { PageReader, policyPage } from '../keyspace/list.ts';
 import type { StateMachine } from '../keyspace/state.ts';
@@ -52,11 +59,15 @@ export class ReadServer {
     return this.#withMemory(bytes, () => this.#encodeGet(keys.map((key) => this.#state().get(key)?.record)));
   }
 
-  async list({ consistency, known, resumable, ...query }: ListQuery): Promise<Uint8Array> {
+  async list({ consistency, known, resumable, since, ...query }: ListQuery): Promise<Uint8Array> {
     const state = this.#state();
     const revision = consistency.type === 'exact' ? consistency.revision : state.scalars.revision;
     if (known !== undefined && state.isUnchanged(known, rangeOf(query.prefix)))
       return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, undefined);
+    if (since !== undefined && consistency.type !== 'exact' && query.limit === 0) {
+      const changes = this.#changes(() => changedPage(this.#state(), query, since));
+      if (changes !== undefined) return changes;
+    }
     const pin = consistency.type === 'exact' ? (query.pin ?? implicitPin(query, revision)) : undefined;
     const reader = new PageReader(state, { ...query, revision, pin });
     this.#requireSnapshot(state, revision);
@@ -90,6 +101,18 @@ export class ReadServer {
     let bytes = 0;
     for (const record of policyPage(this.#state(), after).changed?.values() ?? []) bytes += record?.length ?? 0;
     return this.#withMemory(bytes, () => encodePolicyAnswer(this.#source.leader(), policyPage(this.#state(), after)));
+  }
+
+  /** A large page is dropped, and selected again once there is memory for it. */
+  #changes(select: () => ChangedPage | undefined): Uint8Array | Promise<Uint8Array> | undefined {
+    const encode = (page: ChangedPage | undefined): Uint8Array => {
+      if (page === undefined) throw new Refusal('unavailable');
+      const { revision, policy } = this.#state().scalars;
+      return encodeChangesAnswer(this.#source.leader(), revision, policy, page);
+    };
+    const page = select();
+    if (page === undefined) return undefined;
+    return page.bytes <= SMALL_BYTES ? encode(page) : this.#withMemory(page.bytes, () => encode(select()));
   }
 
   #encodeGet(records: readonly (Uint8Array | undefined)[]): Uint8Array {

@@ -97,7 +97,7 @@ export class ShardedKeyspace implements Keyspace {
   async list(request: ListRequest): Promise<ListPage> {
     const shards = request.mainOnly ? [HOME] : this.#placement.below(request.prefix);
     if (shards.length === 1) return this.#listIn(shards[0]!, request);
-    if (request.consistency.type === 'exact') throw new TypeError(`${request.prefix} spans shards`);
+    if (request.consistency.type === 'exact' || request.since) throw new TypeError(`${request.prefix} spans shards`);
     const pages = await Promise.all(shards.map((shard) => this.#listIn(shard, request)));
     const unfinished = pages.filter((page) => page.more).map((page) => page.records.at(-1)?.key ?? '');
     const end = unfinished.sort()[0];

@@ -51,6 +51,8 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
 
   /** As {@link Keyspace.list}; the page may be another request's too. */
   async list(request: ListRequest): Promise<ListPage> {
+    // Such a reader keeps the records itself, and does not repeat its request.
+    if (request.since !== undefined) return this.#inner.list(request);
     const key = JSON.stringify(request);
     const all = this.#memory.readings;
     const readings = all.get(key) ?? { next: undefined, underway: false };

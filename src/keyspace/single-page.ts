@@ -3,13 +3,13 @@ import type { Keyspace, ListPage, ListRequest } from '../protocol/keyspace.ts';
 import { pagesOf } from './pages.ts';
 
 /** A range of the current state, as a quorum confirms it. */
-export type Query = Pick<ListRequest, 'prefix' | 'after' | 'selector' | 'term' | 'keysOnly' | 'maxBytes'>;
+export type Query = Pick<ListRequest, 'prefix' | 'after' | 'selector' | 'term' | 'keysOnly' | 'maxBytes' | 'since'>;
 
 /** Visits one page under the memory budget. Returns the key after which the next page starts, if there is one. */
 export async function visitPage(
   keyspace: Pick<Keyspace, 'list'>,
   query: Query,
-  visit: (records: ListPage['records']) => unknown,
+  visit: (records: ListPage['records'], page: Pick<ListPage, 'revision' | 'removed'>) => unknown,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   let next: string | undefined;
@@ -20,7 +20,7 @@ export async function visitPage(
     return { ...page, more: false };
   };
   const request: ListRequest = { ...query, limit: 0, consistency: { type: 'linearizable' } };
-  for await (const { records } of pagesOf({ list }, request, { signal })) await visit(records);
+  for await (const page of pagesOf({ list }, request, { signal })) await visit(page.records, page);
   return next;
 }
 

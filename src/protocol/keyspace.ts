@@ -150,6 +150,13 @@ export interface PolicyChanges {
   changed?: ReadonlyMap<string, StoredRecord | undefined>;
 }
 
+/** The state of a list that a reader has. Revision 0 stands for none. */
+export interface Since {
+  revision: Revision;
+  /** How many records it has, by which the replica judges whether the changes are cheaper than the list. */
+  records: number;
+}
+
 export interface ListRequest {
   /** Key prefix, ending in `/`. */
   prefix: string;
@@ -173,6 +180,11 @@ export interface ListRequest {
   known?: Revision;
   /** Identifies a long read with `exact`, whose revision is not compacted until its last page. Older replicas ignore it. */
   pin?: number;
+  /**
+   * Asks for only the records that changed since; see {@link ListPage.removed}. Any page may be an ordinary one instead:
+   * after a compaction, from older replicas, and with `exact` or a limit.
+   */
+  since?: Since;
 }
 
 export interface ListPage {
@@ -186,6 +198,8 @@ export interface ListPage {
   remaining?: number;
   /** The page is the one that was `known`; its records are left out. */
   unchanged?: true;
+  /** Present if `records` has only those that changed `since`: the changed keys that are deleted or do not match. */
+  removed?: string[];
   /** Answers already made of this page, by form; there where other requests may have got the same page. */
   answers?: Map<string, EncodedAnswer>;
 }

@@ -14,6 +14,7 @@ import type {
   ProposeResult,
   Revision,
   Selector,
+  Since,
   StoredRecord,
   WorkItem,
 } from './keyspace.ts';
@@ -135,7 +136,7 @@ export function decodeGetAnswer(payload: Uint8Array): GetResult {
   return { records: repeat(reader, readOptional), revision, policyRevision };
 }
 
-const [RESUMABLE, WITH_TAGS] = [1, 2];
+const [RESUMABLE, WITH_TAGS, SINCE] = [1, 2, 4];
 
 /** Encodes a list. */
 export function encodeList(request: ListRequest): Uint8Array {
@@ -150,7 +151,8 @@ export function encodeList(request: ListRequest): Uint8Array {
   writer
     .f64(request.known ?? 0)
     .varint(Math.ceil(request.maxBytes ?? 0))
-    .u8(RESUMABLE | (request.withTags ? WITH_TAGS : 0));
+    .u8(RESUMABLE | (request.withTags ? WITH_TAGS : 0) | (request.since ? SINCE : 0));
+  if (request.since) writer.f64(request.since.revision).varint(request.since.records);
   if (request.pin !== undefined) writer.varint(request.pin);
   return writer.finish();
 }
@@ -169,6 +171,7 @@ export interface ListQuery {
   /** The Worker understands {@link ListResponse.resumeAfter}. */
   resumable: boolean;
   pin?: number | undefined;
+  since?: Since | undefined;
 }
 
 /** Decodes a list. */
@@ -186,11 +189,25 @@ export function decodeList(bytes: Uint8Array): ListQuery {
     maxBytes: reader.done ? undefined : reader.varint() || undefined,
   };
   const flags = reader.done ? 0 : reader.u8();
+  const since = (flags & SINCE) === 0 ? undefined : { revision: reader.f64(), records: reader.varint() };
   const pin = reader.done ? undefined : reader.varint();
-  return { ...query, pin, resumable: (flags & RESUMABLE) !== 0, withTags: (flags & WITH_TAGS) !== 0 };
+  return { ...query, pin, since, resumable: (flags & RESUMABLE) !== 0, withTags: (flags & WITH_TAGS) !== 0 };
 }
 
-const [LAST, MORE, UNCHANGED] = [0, 1, 2];
+const [LAST, MORE, UNCHANGED, CHANGES] = [0, 1, 2, 3];
+
+/** Encodes the response to a list with `since`; records in stored form. */
+export function encodeChangesAnswer(
+  leader: number,
+  revision: Revision,
+  policy: Revision,
+  { records, removed, more }: { records: readonly Uint8Array[]; removed: readonly string[]; more: boolean },
+): Uint8Array {
+  const writer = answerWriter(leader, sizeOf(records)).f64(revision).f64(policy).u8(CHANGES);
+  writer.u8(more ? MORE : LAST).varint(records.length);
+  for (const record of records) writer.bytes(record);
+  return writer.strings(removed).finish();
+}
 
 /** Encodes a page; records in stored form. Undefined: it is the one that was known. */
 export function encodeListAnswer(
@@ -224,6 +241,11 @@ export function decodeListAnswer(payload: Uint8Array): ListResponse {
   const policyRevision = reader.f64();
   const kind = reader.u8();
   if (kind === UNCHANGED) return { records: [], revision, policyRevision, more: false, unchanged: true };
+  if (kind === CHANGES) {
+    const more = reader.u8() === MORE;
+    const records = repeat(reader, () => decodeRecord(reader.bytes()));
+    return { records, revision, policyRevision, more, removed: reader.strings() };
+  }
   const more = kind === MORE;
   const remaining = reader.varint();
   const records = repeat(reader, () => decodeRecord(reader.bytes()));

@@ -1,3 +1,4 @@
+import { changedPage } from '../../durable-objects/keyspace/changed-page.ts';
 import { policyPage } from '../../durable-objects/keyspace/list.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
@@ -78,7 +79,7 @@ class Memory implements MemoryKeyspace {
     this.#check(request.consistency);
     const revision = request.consistency.type === 'exact' ? request.consistency.revision : undefined;
     this.#state.flush();
-    const page = wholePage(this.#state, {
+    const query = {
       withTags: request.withTags ?? false,
       maxBytes: request.maxBytes,
       prefix: request.prefix,
@@ -88,11 +89,15 @@ class Memory implements MemoryKeyspace {
       selector: request.selector,
       term: request.term,
       keysOnly: request.keysOnly ?? false,
-    });
+    };
+    const { since, limit } = request;
+    const changes = since && revision === undefined && limit === 0 ? changedPage(this.#state, query, since) : undefined;
+    const page = changes ?? wholePage(this.#state, query);
     const { policyRevision, revision: now } = this.#revisions();
     const records = page.records.map((record) => toPlain(decodeRecord(record)));
     const result: ListPage = { records, revision: revision ?? now, policyRevision, more: page.more };
-    if (page.remaining !== undefined) result.remaining = page.remaining;
+    if ('removed' in page) result.removed = page.removed;
+    else if (page.remaining !== undefined) result.remaining = page.remaining;
     return result;
   }
 

@@ -4,6 +4,7 @@ import { at, mapOf } from '../../../src/api/fields.ts';
 import { matchesLabelSelector, requirementsOf } from '../../../src/api/label-selector.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../src/api/object.ts';
 import type { Resource } from '../../../src/api/resource.ts';
+import { stringifyJson } from '../../../src/codec/json.ts';
 import { controllerWork } from '../../../src/protocol/controller-work.ts';
 import { groupKindOf, inNamespace } from '../../../src/resources/change.ts';
 import { isDeleting } from '../../../src/resources/controlled.ts';
@@ -11,6 +12,7 @@ import { OWNERS } from '../../../src/resources/workload-triggers/owners.ts';
 import { controllerOf, parseLabelSubject } from '../../../src/resources/workload-triggers/types.ts';
 import { type Cluster, core, pathTo } from '../cluster.ts';
 import { ApiError, unlessMissing } from '../connection.ts';
+import { readKeys, readView } from '../views.ts';
 
 export const apps = (resource: string): Resource => builtinRow('apps/v1', resource);
 
@@ -47,7 +49,10 @@ export async function wakeAdopters(cluster: Cluster, item: string): Promise<void
 
 export interface Claim<T> {
   resource: Resource;
-  /** What to keep of each object. The whole objects of a large workload do not fit in memory. */
+  /**
+   * What to keep of each object, as for a view. Besides the object, it and `accepts` may depend only on the owner's name
+   * and on its spec without `replicas`. An owner has one `summarize` for each resource.
+   */
   summarize: (object: KubeObject) => T;
   /** A condition besides the selector. */
   accepts?: (object: KubeObject) => boolean;
@@ -55,58 +60,83 @@ export interface Claim<T> {
   finalizer?: string;
 }
 
-async function setOwners(
+/** An object that names the owner: controlled by it, to be released, or without a controller. */
+type Dependent<T> = { summary: T } | { stray: KubeObject } | { isOrphan: boolean };
+
+/** What {@link setOwner} needs of an object. */
+function referenceTo({ metadata }: KubeObject): KubeObject {
+  const { name, namespace, uid, resourceVersion, ownerReferences, finalizers } = metadata;
+  return { metadata: { name, namespace, uid, resourceVersion, ownerReferences, finalizers } } as KubeObject;
+}
+
+function setOwner<T>(
   cluster: Cluster,
-  resource: Resource,
+  owner: KubeObject,
+  { resource, finalizer }: Claim<T>,
   object: KubeObject,
-  ownerReferences: OwnerReference[],
-  more: JsonObject,
+  adopts: boolean,
 ): Promise<KubeObject | undefined> {
-  const { uid, resourceVersion } = object.metadata;
+  const { uid, resourceVersion, ownerReferences: references = [], finalizers = [] } = object.metadata;
+  const others = references.filter((reference) => reference.uid !== owner.metadata.uid);
+  const ownerReferences = adopts ? [...others, controllerReference(owner)] : others;
+  const rest = finalizers.filter((name) => name !== finalizer);
+  const more = finalizer !== undefined && { finalizers: adopts ? [...rest, finalizer] : rest };
   return unlessMissing(
     cluster.api.patched(pathTo(resource, object), { metadata: { uid, resourceVersion, ownerReferences, ...more } }),
   );
 }
 
-/** Adopts and releases, and returns the objects that the owner controls afterwards. Throws a conflict if one changed. */
-export async function claim<T>(
-  cluster: Cluster,
-  owner: KubeObject,
-  { resource, summarize, accepts = () => true, finalizer }: Claim<T>,
-): Promise<T[]> {
+/**
+ * Adopts and releases, and returns the objects that the owner controls afterwards. If a write fails, it makes the
+ * others and then throws, because the result would be incomplete.
+ */
+export async function claim<T>(cluster: Cluster, owner: KubeObject, rules: Claim<T>): Promise<T[]> {
+  const { resource, summarize, accepts = () => true } = rules;
   const { namespace = '', uid } = owner.metadata;
   const selector = selectorOf(owner);
   const matches = (object: KubeObject): boolean =>
     matchesLabelSelector(selector, object.metadata.labels ?? {}) && accepts(object);
-  const others = (object: KubeObject): OwnerReference[] =>
-    (object.metadata.ownerReferences ?? []).filter((reference) => reference.uid !== uid);
-  const finalizersOf = ({ metadata }: KubeObject, adopted: boolean): JsonObject => {
-    if (finalizer === undefined) return {};
-    const rest = (metadata.finalizers ?? []).filter((name) => name !== finalizer);
-    return { finalizers: adopted ? [...rest, finalizer] : rest };
+  const isOrphan = (object: KubeObject): boolean =>
+    controllerOf(object) === undefined && !isDeleting(object) && matches(object);
+  const view = { resource, version: stringifyJson({ ...mapOf(owner.spec), replicas: 0 }) };
+  const dependents = await readView<Dependent<T>>(cluster, {
+    ...view,
+    name: 'dependents',
+    filter: { namespace, term: `owner:${uid}` },
+    summarize(object) {
+      if (controllerOf(object)?.uid !== uid) return { isOrphan: isOrphan(object) };
+      return matches(object) ? { summary: summarize(object) } : { stray: referenceTo(object) };
+    },
+  });
+  const owned: T[] = [];
+  const errors: unknown[] = [];
+  const collect = (error: unknown): undefined => {
+    if (!(error instanceof ApiError) || error.code === 429) throw error;
+    errors.push(error);
   };
-  const owned = new Map<string, T>();
-  // Parsed strings may be slices of the whole text, which a copy does not keep alive.
-  const keep = (object: KubeObject): unknown => owned.set(object.metadata.name!, structuredClone(summarize(object)));
-  await cluster.each(resource, { namespace, term: `owner:${uid}` }, async (object) => {
-    if (controllerOf(object)?.uid !== uid) return;
-    if (matches(object)) keep(object);
-    else if (!isDeleting(owner))
-      await setOwners(cluster, resource, object, others(object), finalizersOf(object, false));
-  });
-  const labels = requirementsOf(selector) ?? [];
-  const selected = isDeleting(owner)
-    ? []
-    : await cluster.names(resource, { namespace, selector: { labels, fields: [] } });
-  if (selected.every((name) => owned.has(name))) return [...owned.values()];
-  await cluster.each(resource, { namespace, selector: { labels, fields: [] } }, async (orphan) => {
-    if (controllerOf(orphan) !== undefined || isDeleting(orphan) || !matches(orphan)) return;
+  let hasOrphans = false;
+  for (const dependent of dependents.values()) {
+    if ('summary' in dependent) owned.push(dependent.summary);
+    else if ('isOrphan' in dependent) hasOrphans ||= dependent.isOrphan;
+    else if (!isDeleting(owner)) await setOwner(cluster, owner, rules, dependent.stray, false).catch(collect);
+  }
+  if (isDeleting(owner)) return owned;
+  const filter = { namespace, selector: { labels: requirementsOf(selector) ?? [], fields: [] } };
+  hasOrphans ||= [...(await readKeys(cluster, resource, filter)).keys()].some((key) => !dependents.has(key));
+  const summarizeOrphan = (object: KubeObject): KubeObject | undefined =>
+    isOrphan(object) ? referenceTo(object) : undefined;
+  const orphans = hasOrphans
+    ? await readView(cluster, { ...view, name: `orphans of ${uid}`, filter, summarize: summarizeOrphan })
+    : [];
+  for (const [key, orphan] of orphans) {
+    // Orphaned between the two reads, and so already counted.
+    if ('summary' in (dependents.get(key) ?? {})) throw new ApiError(409, 'Conflict', `${key} has changed`);
     await requireLive(cluster, owner);
-    const references = [...others(orphan), controllerReference(owner)];
-    const adopted = await setOwners(cluster, resource, orphan, references, finalizersOf(orphan, true));
-    if (adopted !== undefined) keep(adopted);
-  });
-  return [...owned.values()];
+    const adopted = await setOwner(cluster, owner, rules, orphan, true).catch(collect);
+    if (adopted !== undefined) owned.push(structuredClone(summarize(adopted)));
+  }
+  if (errors.length > 0) throw errors[0];
+  return owned;
 }
 
 /** The orphan may be one that the owner's deletion has just released. Adopting it would get it deleted. */
