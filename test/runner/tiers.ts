@@ -16,7 +16,10 @@ import { measurement, node, type Suite, select, vitest, withCluster } from './su
 const QUICK_AREAS = ['authn', 'bootstrap', 'builtin', 'discovery', 'negotiation', 'patch', 'rest'];
 const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
-const SLOW_E2E = ['test/e2e/user-reports-watch.e2e.ts', 'test/e2e/lost-storage.e2e.ts'];
+const SLOW_E2E = ['agent', 'defrag', 'hang', 'lost-storage', 'user-reports-watch'].map(
+  (name) => `test/e2e/${name}.e2e.ts`,
+);
+const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/console/${name}.browser.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
@@ -65,7 +68,7 @@ export function ciTier(): Suite[] {
     suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts', ...excluding([SLOW_UPGRADE]))),
     ...edgeShort(),
     ...previewSuites,
-    webConsole(),
+    webConsole(excluding(SLOW_CONSOLE)),
     suite('wrangler-dev', vitest('--config', 'test/cli/vitest.config.ts', 'wrangler-dev.e2e')),
     // Not isolated: it installs from the npm registry.
     { name: 'package', command: vitest('--config', 'test/cli/vitest.config.ts', 'package.e2e') },
@@ -91,6 +94,7 @@ export function ciTier(): Suite[] {
 export function fullTier(): Suite[] {
   return withTimeout(120, [
     dialing(endToEnd('e2e-slow', SLOW_E2E)),
+    { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
     { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
     suite('upgrade-lost-disks', vitest('--config', 'test/upgrade/vitest.config.ts', SLOW_UPGRADE)),
     dialing(suite('recovery', vitest('--config', 'test/cli/vitest.config.ts', 'recovery.e2e'))),
