@@ -113,7 +113,10 @@ export class Cluster {
   }
 
   async enqueue(work: WorkItem[]): Promise<void> {
-    if (work.length > 0) await this.connection.keyspace.propose({ conditions: [], operations: [enqueue(work)] });
+    for (let from = 0; from < work.length; from += ENQUEUE_BATCH) {
+      const operations = [enqueue(work.slice(from, from + ENQUEUE_BATCH))];
+      await this.connection.keyspace.propose({ conditions: [], operations });
+    }
   }
 
   /** Adds the work that `workOf` gives for each object to the outbox. */

@@ -210,6 +210,20 @@ describe('a Service', () => {
     expect([await slices(), await cluster.find(ENDPOINTS)]).toEqual([[], undefined]);
   });
 
+  test('keeps one slice up to date while the other is rejected', async () => {
+    await addPod('p', ['10.1.0.1', 'fd01::1']);
+    await createService(cluster, 'web', { selector, ipFamilyPolicy: 'RequireDualStack' });
+    await cluster.settle();
+    cluster.intercept = ({ path, body }) => (path.startsWith(SLICES) && body.includes('IPv4') ? 'no' : undefined);
+    await setReady(cluster, 'p', false);
+    const readiness = async () =>
+      Object.fromEntries((await slices()).map((slice) => [slice.addressType, slice.endpoints[0].conditions.ready]));
+    expect(await readiness()).toEqual({ IPv4: true, IPv6: false });
+    cluster.intercept = undefined;
+    await cluster.idle(60_000);
+    expect(await readiness()).toEqual({ IPv4: false, IPv6: false });
+  });
+
   test('backs off while a quota rejects its slices', async () => {
     const spec = { hard: { 'count/endpointslices.discovery.k8s.io': '0' } };
     await cluster.api.create(`${NS}/resourcequotas`, { kind: 'ResourceQuota', metadata: { name: 'q' }, spec });

@@ -6,6 +6,7 @@ import type { JsonObject, KubeObject, OwnerReference } from '../../../src/api/ob
 import type { Resource } from '../../../src/api/resource.ts';
 import { stringifyJson } from '../../../src/codec/json.ts';
 import { controllerWork } from '../../../src/protocol/controller-work.ts';
+import type { WorkItem } from '../../../src/protocol/keyspace.ts';
 import { groupKindOf, inNamespace } from '../../../src/resources/change.ts';
 import { isDeleting } from '../../../src/resources/controlled.ts';
 import { OWNERS } from '../../../src/resources/workload-triggers/owners.ts';
@@ -39,12 +40,16 @@ export const controllerReference = ({ apiVersion = '', kind = '', metadata }: Ku
 
 export async function wakeAdopters(cluster: Cluster, item: string): Promise<void> {
   const { namespace, labels } = parseLabelSubject(item);
-  for (const resource of ADOPTERS)
-    await cluster.enqueueFor(resource, { namespace }, (workload) =>
-      matchesLabelSelector(selectorOf(workload), labels)
-        ? [controllerWork(OWNERS.get(groupKindOf(workload))!.queue, inNamespace(workload))]
-        : [],
-    );
+  const summarize = (workload: KubeObject): { selector: JsonObject; work: WorkItem } => ({
+    selector: selectorOf(workload),
+    work: controllerWork(OWNERS.get(groupKindOf(workload))!.queue, inNamespace(workload)),
+  });
+  const adopters: WorkItem[] = [];
+  for (const resource of ADOPTERS) {
+    const view = await readView(cluster, { name: 'adopters', resource, filter: { namespace }, summarize });
+    for (const { selector, work } of view.values()) if (matchesLabelSelector(selector, labels)) adopters.push(work);
+  }
+  await cluster.enqueue(adopters);
 }
 
 export interface Claim<T> {

@@ -1,9 +1,6 @@
-/** Reads Services, pods and nodes, and writes Endpoints and EndpointSlices. */
-import { builtinRow } from '../../../../src/admission/lookup.ts';
-import { at, mapOf } from '../../../../src/api/fields.ts';
-import { matchesLabelSelector, requirementsOf } from '../../../../src/api/label-selector.ts';
-import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
-import { unitsOf } from '../../../../src/api/quantity.ts';
+/** Writes Endpoints and EndpointSlices. */
+import { matchesLabelSelector } from '../../../../src/api/label-selector.ts';
+import type { KubeObject } from '../../../../src/api/object.ts';
 import { controllerWork } from '../../../../src/protocol/controller-work.ts';
 import type { WorkItem } from '../../../../src/protocol/keyspace.ts';
 import { inNamespace } from '../../../../src/resources/change.ts';
@@ -16,82 +13,52 @@ import {
   podsWork,
   SLICE_ACCOUNT,
   selectsPods,
-  zoneCapacityOf,
-  zoneOf,
 } from '../../../../src/resources/workload-triggers/network.ts';
 import { parseLabelSubject } from '../../../../src/resources/workload-triggers/types.ts';
-import { type Cluster, core, type Filter, type Handler, pathTo } from '../../cluster.ts';
+import { type Cluster, core, type Handler, pathTo } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
-import { pods } from '../pods.ts';
 import { unlessRejected } from '../rejection.ts';
 import { bySubject } from '../subjects.ts';
-import { hasAutoTopology, type ZoneCapacity } from './hints.ts';
-import { type Member, memberOf } from './members.ts';
+import { hasAutoTopology } from './hints.ts';
 import { planMirroredSlices } from './mirrored-slices.ts';
-import { type SlicePlan, sliceLabels } from './packing.ts';
+import { endpointSlices, readCapacity, readMembers, readSelecting, readSlices, readZones } from './observe.ts';
+import type { SlicePlan } from './packing.ts';
 import { planServiceSlices, sliceFailure } from './service-slices.ts';
 import { nextEndpoints } from './subsets.ts';
 
-const [services, endpoints, nodes] = [core('services'), core('endpoints'), core('nodes')];
-const endpointSlices = builtinRow('discovery.k8s.io/v1', 'endpointslices');
-/** Up to this many nodes are read by name, and more by a list. */
-const NODES_BY_NAME = 16;
+const [services, endpoints, pods] = [core('services'), core('endpoints'), core('pods')];
+const PARALLEL_WRITES = 8;
 
-const labelled = (namespace: string, matchLabels: JsonObject): Filter => ({
-  namespace,
-  selector: { labels: requirementsOf({ matchLabels })!, fields: [] },
-});
-
-const selectorOf = (service: KubeObject): JsonObject => mapOf(at(service, 'spec', 'selector'));
-
-async function readMembers(cluster: Cluster, service: KubeObject): Promise<Member[]> {
-  const members: Member[] = [];
-  await cluster.each(pods, labelled(service.metadata.namespace!, selectorOf(service)), (pod) => {
-    // A copy does not keep the pod's whole text alive.
-    if (canBeEndpoint(pod)) members.push(structuredClone(memberOf(service, pod)));
-  });
-  return members;
+/** Attempts every write, and returns the errors. A slow one holds only its own place. */
+async function writeEach<T>(all: readonly T[], write: (one: T) => Promise<unknown>): Promise<unknown[]> {
+  const errors: unknown[] = [];
+  const queue = all.values();
+  const work = async (): Promise<void> => {
+    for (const one of queue) await write(one).catch((error: unknown) => errors.push(error));
+  };
+  await Promise.all(Array.from({ length: PARALLEL_WRITES }, work));
+  return errors;
 }
 
-async function readSlices(cluster: Cluster, namespace: string, name: string, account: string): Promise<KubeObject[]> {
-  const slices: KubeObject[] = [];
-  await cluster.each(endpointSlices, labelled(namespace, sliceLabels(name, account)), (slice) => slices.push(slice));
-  return slices;
+/** A slice that was edited since it was read may no longer be this controller's. */
+function deleteSlice(cluster: Cluster, slice: KubeObject): Promise<void> {
+  const { uid, resourceVersion } = slice.metadata;
+  return cluster.delete(endpointSlices, slice, { preconditions: { uid, resourceVersion } });
 }
 
-async function readZones(cluster: Cluster, members: readonly Member[]): Promise<Map<string, string>> {
-  const names = new Set(members.flatMap(({ nodeName }) => nodeName ?? []));
-  const zones = new Map<string, string>();
-  const note = (node: KubeObject | undefined): unknown =>
-    node && zones.set(...structuredClone<[string, string]>([node.metadata.name!, zoneOf(node)]));
-  if (names.size > NODES_BY_NAME) await cluster.each(nodes, {}, note);
-  else await Promise.all([...names].map((name) => cluster.get(nodes, '', name).then(note)));
-  return zones;
-}
-
-async function readCapacity(cluster: Cluster): Promise<ZoneCapacity> {
-  const capacity = new Map<string, number>();
-  await cluster.each(nodes, {}, (node) => {
-    const own = zoneCapacityOf(node);
-    if (own === undefined) return;
-    const cpu = Number(unitsOf(own.cpu, -3));
-    const zone = cpu > 0 ? own.zone : '';
-    capacity.set(zone, (capacity.get(zone) ?? 0) + cpu);
-  });
-  return capacity;
-}
-
-/** Creates before it updates and deletes, so that an endpoint that moves is never missing. */
-function applyPlan(cluster: Cluster, owner: KubeObject, component: string, plan: SlicePlan): Promise<Outcome> {
+/** Deletes last, so that an endpoint that moves is not missing in between. */
+async function applyPlan(cluster: Cluster, owner: KubeObject, component: string, plan: SlicePlan): Promise<Outcome> {
+  const put = (slice: KubeObject): Promise<unknown> =>
+    slice.metadata.name
+      ? cluster.api.update(pathTo(endpointSlices, slice), slice)
+      : cluster.api.create(pathOf(endpointSlices, owner.metadata.namespace!), slice);
+  const errors = await writeEach(plan.put, put);
+  errors.push(...(await writeEach(plan.remove, (slice) => deleteSlice(cluster, slice))));
   const describe = (cause: string): EventText => ({ component, ...sliceFailure(owner, cause) });
   return unlessRejected(cluster, owner, describe, async () => {
-    for (const slice of plan.put)
-      if (!slice.metadata.name) await cluster.api.create(pathOf(endpointSlices, owner.metadata.namespace!), slice);
-    for (const slice of plan.put)
-      if (slice.metadata.name) await cluster.api.update(pathTo(endpointSlices, slice), slice);
-    for (const slice of plan.remove) await cluster.delete(endpointSlices, slice);
+    if (errors.length > 0) throw errors[0];
     for (const { type, ...event } of plan.notices)
       await (type === 'Warning' ? warn : inform)(cluster, owner, { component, ...event, once: true });
   });
@@ -99,7 +66,9 @@ function applyPlan(cluster: Cluster, owner: KubeObject, component: string, plan:
 
 export async function syncEndpoints(cluster: Cluster, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
-  const [service, current] = await Promise.all([services, endpoints].map((row) => cluster.get(row, namespace, name)));
+  // In this order, the Endpoints of a Service that is created in between are not taken for leftovers.
+  const current = await cluster.get(endpoints, namespace, name);
+  const service = await cluster.get(services, namespace, name);
   if (service === undefined && current !== undefined) await cluster.delete(endpoints, current);
   if (service === undefined || !selectsPods(service)) return 'done';
   const next = nextEndpoints(service, await readMembers(cluster, service), current);
@@ -135,20 +104,19 @@ export async function mirrorEndpoints(cluster: Cluster, item: string): Promise<O
   const slices = await readSlices(cluster, namespace, name, MIRRORING_ACCOUNT);
   if (service !== undefined && !hasSelector(service) && source !== undefined && isMirrorable(source))
     return applyPlan(cluster, source, 'endpoint-slice-mirroring-controller', planMirroredSlices(source, slices));
-  for (const slice of slices) await cluster.delete(endpointSlices, slice);
+  const errors = await writeEach(slices, (slice) => deleteSlice(cluster, slice));
+  if (errors.length > 0) throw errors[0];
   return 'done';
 }
 
-const sliceWork = (service: KubeObject): WorkItem => controllerWork('endpointslice', `service:${inNamespace(service)}`);
+const sliceWork = (subject: string): WorkItem => controllerWork('endpointslice', `service:${subject}`);
 
-function wakeSelectors(cluster: Cluster, item: string): Promise<void> {
+async function wakeSelectors(cluster: Cluster, item: string): Promise<void> {
   const subjects = item.split('\n').map(parseLabelSubject);
-  return cluster.enqueueFor(services, { namespace: subjects[0]!.namespace }, (service) =>
-    selectsPods(service) &&
-    subjects.some(({ labels }) => matchesLabelSelector({ matchLabels: selectorOf(service) }, labels))
-      ? [controllerWork('endpoints', inNamespace(service)), sliceWork(service)]
-      : [],
+  const selecting = (await readSelecting(cluster, subjects[0]!.namespace)).filter(({ matchLabels }) =>
+    subjects.some(({ labels }) => matchesLabelSelector({ matchLabels }, labels)),
   );
+  await cluster.enqueue(selecting.flatMap(({ subject }) => [controllerWork('endpoints', subject), sliceWork(subject)]));
 }
 
 export const syncEndpointSlices: Handler = bySubject({
@@ -157,5 +125,5 @@ export const syncEndpointSlices: Handler = bySubject({
   node: (cluster, name) =>
     cluster.enqueueFor(pods, { term: `node:${name}` }, (pod) => (canBeEndpoint(pod) ? [podsWork([pod])] : [])),
   zones: (cluster) =>
-    cluster.enqueueFor(services, {}, (service) => (hasAutoTopology(service) ? [sliceWork(service)] : [])),
+    cluster.enqueueFor(services, {}, (service) => (hasAutoTopology(service) ? [sliceWork(inNamespace(service))] : [])),
 });
