@@ -7,6 +7,7 @@ import {
   summarizeNode,
   summarizePending,
   summarizePod,
+  withShape,
 } from '../../durable-objects/control-loops/workloads/scheduler/summaries.ts';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import { container, cpu, HOST, ZONE } from './scheduler-support.ts';
@@ -33,8 +34,8 @@ function outcomes(nodes: KubeObject[], ...pods: KubeObject[]): string[] {
   for (const one of nodes) snapshot.nodes.set(one.metadata.name!, summarizeNode(one));
   const pending = pods.flatMap((one) => {
     const host = snapshot.nodes.get((one.spec as JsonObject).nodeName as string);
-    if (host !== undefined) snapshot.add(summarizePod(one, shapes), host);
-    return host ? [] : [summarizePending(one, shapes)];
+    if (host !== undefined) snapshot.add(withShape(summarizePod(one), shapes), host);
+    return host ? [] : [withShape(summarizePending(one), shapes)];
   });
   const decisions = [...plan(snapshot, pending)];
   expect(decisions).toHaveLength(pending.length);

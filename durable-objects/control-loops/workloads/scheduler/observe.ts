@@ -1,15 +1,28 @@
-/** Reads what one run needs, and no more. */
+/** Reads what one run needs, through views. */
 import { builtinRow } from '../../../../src/admission/lookup.ts';
 import { at, mapOf, objects, size } from '../../../../src/api/fields.ts';
 import { matchesLabelSelector } from '../../../../src/api/label-selector.ts';
-import type { JsonObject } from '../../../../src/api/object.ts';
+import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
+import type { Resource } from '../../../../src/api/resource.ts';
 import { isTerminal, nodeNameOf } from '../../../../src/resources/controlled.ts';
 import { awaitsScheduling } from '../../../../src/resources/workload-triggers/scheduler.ts';
-import { type Cluster, core, fieldIs } from '../../cluster.ts';
+import { type Cluster, core, type Filter, fieldIs } from '../../cluster.ts';
+import { readView } from '../../views.ts';
 import { pods } from '../pods.ts';
+import type { Hold } from './progress.ts';
 import { Snapshot } from './snapshot.ts';
 import { readStorage } from './storage.ts';
-import { type PendingPod, type Shape, summarizeNode, summarizePending, summarizePod } from './summaries.ts';
+import {
+  type PendingPod,
+  type Pod,
+  type Shape,
+  type Stored,
+  slimNode,
+  summarizeNode,
+  summarizePending,
+  summarizePod,
+  withShape,
+} from './summaries.ts';
 
 const SPREAD_OWNERS = new Map([
   ['v1 ReplicationController', core('replicationcontrollers')],
@@ -17,14 +30,30 @@ const SPREAD_OWNERS = new Map([
   ['apps/v1 StatefulSet', builtinRow('apps/v1', 'statefulsets')],
 ]);
 
-export async function readPending(cluster: Cluster): Promise<PendingPod[]> {
+/** Shapes that are kept for the replicas of later runs. */
+const MAX_SHAPES = 256;
+
+/** Lives as long as the view's summaries, so that each is decoded once. */
+const decoded = new WeakMap<Stored<Pod>, Pod>();
+
+const read = <T>(
+  cluster: Cluster,
+  resource: Resource,
+  filter: Filter,
+  summarize: (object: KubeObject) => T | undefined,
+): Promise<ReadonlyMap<string, T>> => readView(cluster, { name: 'scheduler', resource, filter, summarize });
+
+/** By storage key. The pods are copies, which planning may change. */
+async function readPending(cluster: Cluster): Promise<Map<string, PendingPod>> {
+  const stored = await read(cluster, pods, { selector: fieldIs('spec.nodeName', '') }, (pod) =>
+    awaitsScheduling(pod) ? summarizePending(pod) : undefined,
+  );
   const shapes = new Map<string, Shape>();
-  const pending: PendingPod[] = [];
-  await cluster.each(pods, { selector: fieldIs('spec.nodeName', '') }, (pod) => {
-    if (awaitsScheduling(pod)) pending.push(summarizePending(pod, shapes));
-  });
-  return pending;
+  return new Map([...stored].map(([key, pod]) => [key, withShape(pod, shapes)]));
 }
+
+const summarizeBound = (pod: KubeObject): { node: string; pod: Stored<Pod> } | undefined =>
+  nodeNameOf(pod) === '' || isTerminal(pod) ? undefined : { node: nodeNameOf(pod), pod: summarizePod(pod) };
 
 async function ownerSelector(cluster: Cluster, { namespace, owner }: Shape): Promise<JsonObject> {
   const resource = SPREAD_OWNERS.get(`${owner?.apiVersion} ${owner?.kind}`);
@@ -35,8 +64,8 @@ async function ownerSelector(cluster: Cluster, { namespace, owner }: Shape): Pro
 async function readSiblings(cluster: Cluster, snapshot: Snapshot, shapes: readonly Shape[]): Promise<void> {
   const defaulted = shapes.filter(({ spec, labels }) => size(spec.topologySpreadConstraints) === 0 && size(labels) > 0);
   for (const [namespace, members] of Map.groupBy(defaulted, (shape) => shape.namespace)) {
-    const services: JsonObject[] = [];
-    await cluster.each(core('services'), { namespace }, (one) => services.push(mapOf(at(one, 'spec', 'selector'))));
+    const selectors = await read(cluster, core('services'), { namespace }, (one) => mapOf(at(one, 'spec', 'selector')));
+    const services = [...selectors.values()];
     for (const owned of Map.groupBy(members, ({ owner }) => JSON.stringify(owner)).values()) {
       const owner = await ownerSelector(cluster, owned[0]!);
       for (const shape of owned) {
@@ -50,31 +79,83 @@ async function readSiblings(cluster: Cluster, snapshot: Snapshot, shapes: readon
   }
 }
 
-export async function readSnapshot(cluster: Cluster, pending: readonly PendingPod[]): Promise<Snapshot> {
-  const snapshot = new Snapshot();
-  await cluster.each(core('nodes'), {}, (node) => snapshot.nodes.set(node.metadata.name!, summarizeNode(node)));
-  if (snapshot.nodes.size === 0) return snapshot;
-  const known = new Map<string, Shape>();
-  await cluster.each(pods, {}, (pod) => {
-    const node = snapshot.nodes.get(nodeNameOf(pod));
-    if (node !== undefined && !isTerminal(pod)) snapshot.add(summarizePod(pod, known), node);
-  });
-  for (const pod of pending) snapshot.nominate(pod, pod.nominated);
+/** Adds the bound pods, and removes from `pending` those that were bound after it was read. Returns their shapes. */
+async function readBound(
+  cluster: Cluster,
+  snapshot: Snapshot,
+  pending: Map<string, PendingPod>,
+  known: Map<string, Shape>,
+): Promise<Set<Shape>> {
+  const bound = await read(cluster, pods, {}, summarizeBound);
+  for (const key of pending.keys()) if (bound.has(key)) pending.delete(key);
+  const shapes = new Set<Shape>();
+  for (const { node: name, pod: stored } of bound.values()) {
+    const node = snapshot.nodes.get(name);
+    if (node === undefined) continue;
+    if (known.size > MAX_SHAPES) known.clear();
+    if (!decoded.has(stored)) decoded.set(stored, withShape(stored, known));
+    const pod = decoded.get(stored)!;
+    snapshot.add(pod, node);
+    shapes.add(pod.shape);
+  }
+  return shapes;
+}
 
-  const shapes = [...new Set(pending.map(({ shape }) => shape))];
-  const all = [...shapes, ...known.values()];
+async function readSurroundings(
+  cluster: Cluster,
+  snapshot: Snapshot,
+  shapes: readonly Shape[],
+  all: readonly Shape[],
+): Promise<void> {
   if (all.some(({ terms }) => terms.some(({ namespaceSelector }) => size(namespaceSelector) > 0))) {
-    await cluster.each(core('namespaces'), {}, ({ metadata }) =>
-      snapshot.namespaceLabels.set(metadata.name!, metadata.labels ?? {}),
-    );
+    const namespaces = await read(cluster, core('namespaces'), {}, ({ metadata: { name = '', labels = {} } }) => ({
+      name,
+      labels,
+    }));
+    for (const { name, labels } of namespaces.values()) snapshot.namespaceLabels.set(name, labels);
   }
   const highest = shapes.reduce((most, { priority }) => Math.max(most, priority), -Infinity);
   if (all.some(({ priority }) => priority < highest)) {
-    await cluster.each(builtinRow('policy/v1', 'poddisruptionbudgets'), {}, ({ metadata, spec, status }) =>
-      snapshot.budgets.push({ metadata: { namespace: metadata.namespace! }, spec, status }),
-    );
+    const resource = builtinRow('policy/v1', 'poddisruptionbudgets');
+    const budgets = await read(cluster, resource, {}, ({ metadata, spec, status }) => ({
+      metadata: { namespace: metadata.namespace! },
+      spec,
+      status,
+    }));
+    for (const budget of budgets.values()) snapshot.budgets.push(budget);
   }
   if (snapshot.nodes.size > 1) await readSiblings(cluster, snapshot, shapes);
   await readStorage(cluster, snapshot.storage, shapes);
-  return snapshot;
+}
+
+export interface Observation {
+  snapshot: Snapshot;
+  /** All pods that await scheduling, except those whose binding is in progress. */
+  pending: PendingPod[];
+}
+
+/** `holds` is by uid, and must have been taken before this call: a write that ends meanwhile may not be seen. */
+export async function observe(
+  cluster: Cluster,
+  holds: ReadonlyMap<string, Hold>,
+  knownShapes: Map<string, Shape>,
+): Promise<Observation> {
+  const snapshot = new Snapshot();
+  const unbound = await readPending(cluster);
+  if (unbound.size === 0) return { snapshot, pending: [] };
+  for (const node of (await read(cluster, core('nodes'), {}, slimNode)).values())
+    snapshot.nodes.set(node.metadata.name!, summarizeNode(node));
+  if (snapshot.nodes.size === 0) return { snapshot, pending: [...unbound.values()] };
+  const placed = await readBound(cluster, snapshot, unbound, knownShapes);
+  const pending: PendingPod[] = [];
+  for (const pod of unbound.values()) {
+    const { node = pod.nominated, isBinding = false } = holds.get(pod.uid) ?? {};
+    if (!isBinding) {
+      snapshot.nominate(pod, node);
+      pending.push(pod);
+    } else if (snapshot.nodes.has(node)) snapshot.add(pod, snapshot.nodes.get(node)!);
+  }
+  const shapes = [...new Set([...unbound.values()].map(({ shape }) => shape))];
+  await readSurroundings(cluster, snapshot, shapes, [...shapes, ...placed]);
+  return { snapshot, pending };
 }

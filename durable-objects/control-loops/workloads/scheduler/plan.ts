@@ -18,7 +18,10 @@ const createdAt = ({ object }: PendingPod): number => Date.parse(object.metadata
 /** A pod that waits for its volumes is placed already, so the others must see it first. */
 const awaitsVolumes = ({ nominated, shape }: PendingPod): number => Number(nominated !== '' && shape.claims.length > 0);
 const inQueueOrder = (a: PendingPod, b: PendingPod): number =>
-  awaitsVolumes(b) - awaitsVolumes(a) || b.shape.priority - a.shape.priority || createdAt(a) - createdAt(b);
+  awaitsVolumes(b) - awaitsVolumes(a) ||
+  b.shape.priority - a.shape.priority ||
+  a.failedAt - b.failedAt ||
+  createdAt(a) - createdAt(b);
 
 /** Why no node needs to be looked at. */
 function obstacleOf(snapshot: Snapshot, pod: PendingPod): string | undefined {

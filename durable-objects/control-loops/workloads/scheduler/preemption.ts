@@ -84,6 +84,15 @@ function cheaper(a: Candidate, b: Candidate): Candidate {
   return (differences.find((difference) => difference !== 0) ?? 0) > 0 ? b : a;
 }
 
+/** The pods that a preemptor needs removed from a node. None if it fits anywhere, or if their removal would not help. */
+export function neededVictims(snapshot: Snapshot, pod: PendingPod, nodeName: string): Pod[] {
+  const node = snapshot.nodes.get(nodeName);
+  const filter = filterFor(snapshot, pod);
+  if (node === undefined || [...snapshot.nodes.values()].some((one) => filter(one) === undefined)) return [];
+  const found = victimsOn(snapshot, pod, node);
+  return 'victims' in found ? found.victims : [];
+}
+
 export function preempt(
   snapshot: Snapshot,
   pod: PendingPod,

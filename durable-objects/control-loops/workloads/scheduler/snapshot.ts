@@ -75,12 +75,21 @@ export class Snapshot {
     this.nodes.get(name)?.nominees.add(pod);
   }
 
-  /** The pods that pass a test, by node. Kept up to date under `key`, so that replicas do not each scan every pod. */
+  /**
+   * The pods that pass a test, by node. Kept up to date under `key`, so that replicas do not each scan every pod. The test
+   * may depend only on a pod's shape and on whether it is terminating.
+   */
   count(key: string, test: (pod: Pod) => boolean): PodCounts {
     const known = this.#counters.get(key);
     if (known !== undefined) return known.counts;
     const counts: PodCounts = new Map();
-    for (const node of this.nodes.values()) for (const pod of node.pods) if (test(pod)) increase(counts, node, 1);
+    const results = new Map<Shape, boolean>();
+    const passes = (pod: Pod): boolean => {
+      if (pod.terminating) return test(pod);
+      if (!results.has(pod.shape)) results.set(pod.shape, test(pod));
+      return results.get(pod.shape)!;
+    };
+    for (const node of this.nodes.values()) for (const pod of node.pods) if (passes(pod)) increase(counts, node, 1);
     if (this.#counters.size >= MAX_COUNTERS) this.#counters.clear();
     this.#counters.set(key, { test, counts });
     return counts;

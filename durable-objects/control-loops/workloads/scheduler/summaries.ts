@@ -3,7 +3,7 @@ import { at, condition, int, mapOf, objects, quantity, text, texts } from '../..
 import type { JsonObject, JsonValue, KubeObject } from '../../../../src/api/object.ts';
 import { podResources } from '../../../../src/api/pod-resources.ts';
 import { unitsOf } from '../../../../src/api/quantity.ts';
-import { stringifyJson } from '../../../../src/codec/json.ts';
+import { parseTree, stringifyJson } from '../../../../src/codec/json.ts';
 import { isDeleting, nodeNameOf } from '../../../../src/resources/controlled.ts';
 import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
 
@@ -63,7 +63,12 @@ export interface PendingPod extends Pod {
   object: KubeObject;
   /** The nominated node, which planning changes. */
   nominated: string;
+  /** When its last write failed, or 0. */
+  failedAt: number;
 }
+
+/** A pod as a view holds it. Its shape is JSON, which is small and equal for replicas. */
+export type Stored<T extends Pod> = Omit<T, 'shape'> & { shape: string };
 
 export interface Node {
   name: string;
@@ -83,6 +88,13 @@ const amountsOf = (list: JsonObject): Amounts =>
   new Map(
     Object.entries(list).map(([name, value]) => [name, Number(unitsOf(quantity(value), name === 'cpu' ? -3 : 0))]),
   );
+
+/** The fields that {@link summarizeNode} reads. */
+export const slimNode = ({ metadata, spec, status }: KubeObject): KubeObject => ({
+  metadata: pick(metadata, 'name', 'labels'),
+  spec: pick(mapOf(spec), 'taints', 'unschedulable'),
+  status: pick(mapOf(status), 'declaredFeatures', 'allocatable'),
+});
 
 export function summarizeNode(node: KubeObject): Node {
   const { name = '', labels = {} } = node.metadata;
@@ -172,8 +184,7 @@ const CONSTRAINTS = [
   'schedulingGroup',
 ];
 
-/** `known` holds the shapes so far. */
-function shapeOf(pod: KubeObject, known: Map<string, Shape>): Shape {
+function encodeShape(pod: KubeObject): string {
   const spec = mapOf(pod.spec);
   const { namespace = '', name, labels = {} } = pod.metadata;
   const volumes = objects(spec.volumes);
@@ -197,32 +208,39 @@ function shapeOf(pod: KubeObject, known: Map<string, Shape>): Shape {
     features: featuresOf(spec),
     owner: owner && { apiVersion: owner.apiVersion, kind: owner.kind, name: owner.name },
   };
-  const resources = resourceFields(pod);
-  const key = stringifyJson([plain, resources] as unknown as JsonValue);
-  const requestsOf = (of: JsonObject): Amounts =>
-    amountsOf(podResources(of, { whole: true, status: resources.status }).requests);
-  if (!known.has(key)) {
-    const scoredRequests = requestsOf(withAssumedRequests(resources.spec));
-    known.set(key, { ...plain, requests: requestsOf(resources.spec), scoredRequests });
-  }
-  return known.get(key)!;
+  return stringifyJson([plain, resourceFields(pod)] as unknown as JsonValue);
 }
 
-export function summarizePod(pod: KubeObject, shapes: Map<string, Shape>): Pod {
+function decodeShape(json: string): Shape {
+  const [plain, { spec, status }] = parseTree(json) as unknown as [Shape, { spec: JsonObject; status: JsonObject }];
+  const requestsOf = (of: JsonObject): Amounts => amountsOf(podResources(of, { whole: true, status }).requests);
+  return { ...plain, requests: requestsOf(spec), scoredRequests: requestsOf(withAssumedRequests(spec)) };
+}
+
+/** `known` holds the shapes so far. */
+export function withShape<T extends { shape: string }>(
+  pod: T,
+  known: Map<string, Shape>,
+): Omit<T, 'shape'> & { shape: Shape } {
+  if (!known.has(pod.shape)) known.set(pod.shape, decodeShape(pod.shape));
+  return { ...pod, shape: known.get(pod.shape)! };
+}
+
+export function summarizePod(pod: KubeObject): Stored<Pod> {
   const disruption = condition(at(pod, 'status', 'conditions'), 'DisruptionTarget');
   return {
     name: pod.metadata.name ?? '',
     uid: pod.metadata.uid ?? '',
-    shape: shapeOf(pod, shapes),
+    shape: encodeShape(pod),
     startedAt: Date.parse(text(at(pod, 'status', 'startTime'))) || Number.MAX_SAFE_INTEGER,
     terminating: isDeleting(pod),
     preempted: isDeleting(pod) && disruption?.status === 'True' && disruption.reason === PREEMPTION_REASON,
   };
 }
 
-export function summarizePending(pod: KubeObject, shapes: Map<string, Shape>): PendingPod {
+export function summarizePending(pod: KubeObject): Stored<PendingPod> {
   const metadata = pick(pod.metadata, 'name', 'namespace', 'uid', 'resourceVersion', 'generation', 'creationTimestamp');
   const status = pick(mapOf(pod.status), 'conditions', 'nominatedNodeName');
   const object = { apiVersion: 'v1', kind: 'Pod', metadata, status } as KubeObject;
-  return { ...summarizePod(pod, shapes), object, nominated: text(status.nominatedNodeName) };
+  return { ...summarizePod(pod), object, nominated: text(status.nominatedNodeName), failedAt: 0 };
 }

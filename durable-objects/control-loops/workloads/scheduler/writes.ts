@@ -1,15 +1,18 @@
 /** Carries out a decision through the API. */
-import { at, condition, objects, text } from '../../../../src/api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
-import { setPodCondition } from '../../../../src/registry/subresources/binding.ts';
-import { nodeNameOf } from '../../../../src/resources/controlled.ts';
-import { SCHEDULER_NAME as component, schedulerWork } from '../../../../src/resources/workload-triggers/scheduler.ts';
+import { at, condition, text } from '../../../../src/api/fields.ts';
+import { logLimited } from '../../../../src/protocol/platform-errors.ts';
+import {
+  awaitsScheduling,
+  SCHEDULER_NAME as component,
+} from '../../../../src/resources/workload-triggers/scheduler.ts';
 import { type Cluster, core, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, unlessMissing } from '../../connection.ts';
-import { backOff, type EventText, inform, warn } from '../../events.ts';
+import { type EventText, inform, warn } from '../../events.ts';
 import { pods } from '../pods.ts';
+import { conditionsWith, evictVictims } from './evictions.ts';
 import type { Decision } from './plan.ts';
-import { type PendingPod, type Pod, PREEMPTION_REASON } from './summaries.ts';
+import type { Progress, WriteResult } from './progress.ts';
+import type { PendingPod } from './summaries.ts';
 import type { Reservation } from './volume-binding.ts';
 
 const MAX_EVENT_MESSAGE = 1024;
@@ -20,12 +23,6 @@ const failedScheduling = (message: string): EventText => ({
   reason: 'FailedScheduling',
   message: message.length > MAX_EVENT_MESSAGE ? `${message.slice(0, MAX_EVENT_MESSAGE - 4)} ...` : message,
 });
-
-function conditionsWith(cluster: Cluster, pod: KubeObject, added: JsonObject): JsonObject[] {
-  const copy = { ...pod };
-  setPodCondition(copy, { ...added, observedGeneration: pod.metadata.generation }, cluster.connection.now());
-  return objects(at(copy, 'status', 'conditions'));
-}
 
 function isReported({ object }: PendingPod, message: string): boolean {
   const known = condition(at(object, 'status', 'conditions'), 'PodScheduled');
@@ -58,26 +55,6 @@ async function bind(cluster: Cluster, { object }: PendingPod, node: string): Pro
   await inform(cluster, object, { component, action: 'Binding', reason: 'Scheduled', message });
 }
 
-async function evict(cluster: Cluster, victim: Pod, preemptor: Pod, node: string): Promise<void> {
-  const pod = await cluster.get(pods, victim.shape.namespace, victim.name);
-  if (pod?.metadata.uid !== victim.uid) return;
-  if (nodeNameOf(pod) === '') {
-    // It only waits for its volumes, and need not be deleted to give way.
-    await cluster.patch(pods, pod, { status: { nominatedNodeName: null } }, 'status');
-    return cluster.enqueue([schedulerWork()]);
-  }
-  const conditions = conditionsWith(cluster, pod, {
-    type: 'DisruptionTarget',
-    status: 'True',
-    reason: PREEMPTION_REASON,
-    message: `${component}: preempting to accommodate a higher priority pod`,
-  });
-  await cluster.patch(pods, pod, { status: { conditions } }, 'status');
-  await cluster.delete(pods, pod);
-  const message = `Preempted by pod ${preemptor.uid} on node ${node}`;
-  await inform(cluster, pod, { component, action: 'Preempting', reason: 'Preempted', message });
-}
-
 /** The write that binds the claims wakes the scheduler again. */
 async function awaitVolumes(cluster: Cluster, pod: PendingPod, reservations: readonly Reservation[]): Promise<void> {
   if (!isNominationStored(pod))
@@ -85,28 +62,46 @@ async function awaitVolumes(cluster: Cluster, pod: PendingPod, reservations: rea
   for (const { resource, object, patch } of reservations) await cluster.patch(core(resource), object, patch);
 }
 
-async function write(cluster: Cluster, decision: Decision): Promise<void> {
+const isRefusal = (error: unknown): error is ApiError =>
+  error instanceof ApiError && !isConflict(error) && error.code !== 429;
+
+async function write(cluster: Cluster, decision: Decision, progress: Progress): Promise<void> {
   const { pod } = decision;
   if (decision.type === 'bind') return bind(cluster, pod, decision.node);
   if (decision.type === 'await-volumes') return awaitVolumes(cluster, pod, decision.reservations);
   if (!isReported(pod, decision.message)) await warn(cluster, pod.object, failedScheduling(decision.message));
   // The nomination comes first, so that a restart does not find other victims elsewhere.
-  await setUnscheduled(cluster, pod, 'Unschedulable', decision.message);
-  if (decision.type === 'preempt')
-    for (const victim of decision.victims) await evict(cluster, victim, pod, decision.node);
+  const nomination = setUnscheduled(cluster, pod, 'Unschedulable', decision.message);
+  if (decision.type === 'preempt' && (await nomination.then(() => true, isRefusal)))
+    await evictVictims(cluster, decision, progress);
+  await nomination;
 }
 
-/** Returns false if the API rejects a write. */
-export async function carryOut(cluster: Cluster, decision: Decision): Promise<boolean> {
+/** Never rejects. */
+export async function carryOut(cluster: Cluster, decision: Decision, progress: Progress): Promise<WriteResult> {
   try {
-    await write(cluster, decision);
-    return true;
+    await write(cluster, decision, progress);
+    return 'written';
   } catch (error) {
-    if (!(error instanceof ApiError) || isConflict(error) || error.code === 429) throw error;
+    if (isConflict(error)) return 'outdated';
     const { pod, type } = decision;
-    const message = type === 'bind' ? `running Bind plugin "DefaultBinder": ${error.message}` : error.message;
-    await backOff(cluster, pod.object, failedScheduling(message));
-    if (type === 'bind') await setUnscheduled(cluster, pod, 'SchedulerError', message);
-    return false;
+    if (!isRefusal(error)) logLimited('control loop', `scheduler: ${error}`);
+    else {
+      const message = type === 'bind' ? `running Bind plugin "DefaultBinder": ${error.message}` : error.message;
+      await warn(cluster, pod.object, failedScheduling(message));
+      if (type === 'bind' || type === 'await-volumes') return { refusal: message };
+    }
+    return 'failed';
+  }
+}
+
+/** Reports a refused placement, and clears the nomination. Never rejects: the pod is retried anyway. */
+export async function reportRefusal(cluster: Cluster, pod: PendingPod, message: string): Promise<void> {
+  try {
+    const object = await cluster.get(pods, pod.shape.namespace, pod.name);
+    if (object?.metadata.uid === pod.uid && awaitsScheduling(object))
+      await setUnscheduled(cluster, { ...pod, object, nominated: '' }, 'SchedulerError', message);
+  } catch (error) {
+    if (!(error instanceof ApiError)) logLimited('control loop', `scheduler: ${error}`);
   }
 }
