@@ -51,8 +51,9 @@ const subjectOf = ({ loop, item }: Row): string => `${loop} ${item}`;
 /** Decides when each item of the outbox runs. Two entries for one object never run at the same time. */
 export class WorkQueue {
   readonly #entries = new Map<string, Entry>();
-  /** The subjects of the steps in progress. */
-  readonly #running = new Set<string>();
+  /** By subject, the entry whose task is in progress or paused. */
+  readonly #owners = new Map<string, Entry>();
+  readonly #stepping = new Set<Entry>();
   /** Rows that are yet to be removed from the outbox. */
   readonly #finished = new Set<number>();
   /** Of rows that have not been read since the start. */
@@ -94,7 +95,7 @@ export class WorkQueue {
   /** Takes in the head of the outbox. */
   update(rows: readonly Row[], now: number): void {
     const present = new Set(rows.map(({ id }) => id));
-    for (const [key, { id }] of this.#entries) if (!present.has(id)) this.#entries.delete(key);
+    for (const entry of this.#entries.values()) if (!present.has(entry.id)) this.#remove(entry);
     let [repeats, hasNews, isResync] = [0, false, false];
     for (const row of rows) {
       const entry = this.#entries.get(keyOf(row));
@@ -133,8 +134,14 @@ export class WorkQueue {
 
   /** Removes an item without running it. */
   discard(entry: Entry): void {
-    this.#entries.delete(keyOf(entry));
+    this.#remove(entry);
     this.#finished.add(entry.id);
+  }
+
+  #remove(entry: Entry): void {
+    this.#entries.delete(keyOf(entry));
+    if (!this.#stepping.has(entry) && this.#owners.get(subjectOf(entry)) === entry)
+      this.#owners.delete(subjectOf(entry));
   }
 
   /** Includes entries that are running. Longest wait first. */
@@ -142,8 +149,9 @@ export class WorkQueue {
     return [...this.#entries.values()].filter(({ due }) => due <= now).sort((a, b) => a.due - b.due);
   }
 
+  /** Whether it has a step in progress, or another entry for its object has a task. */
   isRunning(entry: Entry): boolean {
-    return this.#running.has(subjectOf(entry));
+    return this.#stepping.has(entry) || (this.#owners.get(subjectOf(entry)) ?? entry) !== entry;
   }
 
   #idle(): Entry[] {
@@ -175,13 +183,16 @@ export class WorkQueue {
 
   start(entry: Entry, now: number): void {
     entry.lastRun ??= now;
-    this.#running.add(subjectOf(entry));
+    this.#stepping.add(entry);
+    this.#owners.set(subjectOf(entry), entry);
   }
 
   /** Records the end of a step of the entry's task. */
   settle(entry: Entry, result: Result | 'paused', now: number): void {
-    this.#running.delete(subjectOf(entry));
-    if (this.#entries.get(keyOf(entry)) !== entry) return;
+    const isCurrent = this.#entries.get(keyOf(entry)) === entry;
+    this.#stepping.delete(entry);
+    if (result !== 'paused' || !isCurrent) this.#owners.delete(subjectOf(entry));
+    if (!isCurrent) return;
     entry.lastRun = entry.due = entry.wakeAt = now;
     if (result === 'paused') return;
     for (const item of result.unblocks) this.#unblock(keyOf({ loop: entry.loop, item }), now);

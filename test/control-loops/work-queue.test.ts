@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { resultOf } from '../../durable-objects/control-loops/outcome.ts';
 import { WorkQueue } from '../../durable-objects/control-loops/work-queue.ts';
 
 test.each([
@@ -13,4 +14,33 @@ test.each([
   );
   queue.acknowledged(queue.finished);
   expect(queue.window).toBe(window);
+});
+
+test('a timed entry waits while another one for its object is running or paused', () => {
+  const queue = new WorkQueue();
+  queue.update(
+    [0, 1].map((id) => ({ id, loop: 'job', item: 'a', at: id })),
+    1,
+  );
+  const [first, timed] = queue.due(1);
+  const blocked = () => [first!, timed!].map((entry) => queue.isRunning(entry));
+  queue.start(first!, 1);
+  expect(blocked()).toEqual([true, true]);
+  queue.settle(first!, 'paused', 1);
+  expect(blocked()).toEqual([false, true]);
+  queue.start(first!, 1);
+  queue.settle(first!, resultOf([]), 1);
+  expect([blocked(), queue.finished]).toEqual([[false, false], [0]]);
+});
+
+test('a stored delay does not hold back a row that was added later', () => {
+  const rows = [1, 2].map((id) => ({ id, loop: 'job', item: 'a' }) as const);
+  for (const read of [rows, rows.slice(1)]) {
+    const queue = new WorkQueue([[1, 60_000]]);
+    queue.update(read, 0);
+    expect(queue.due(0)).toMatchObject([{ id: 2 }]);
+  }
+  const queue = new WorkQueue([[1, 60_000]]);
+  queue.update(rows.slice(0, 1), 0);
+  expect([queue.due(0), queue.nextWake]).toEqual([[], 60_000]);
 });
