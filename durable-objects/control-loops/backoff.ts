@@ -11,6 +11,7 @@ const PATIENCE_MS = 900_000;
 const CEILINGS_MS: Partial<Record<Row['loop'], number>> = {
   apiservice: 30_000,
   'endpointslice-mirroring': 100_000,
+  horizontalpodautoscaler: 15_000,
   job: 60_000,
   namespace: 60_000,
   'node-lifecycle': 5_000,

@@ -18,6 +18,7 @@ const SUBJECTS: Partial<Record<Row['loop'], [groupVersion: string, resource: str
   deployment: ['apps/v1', 'deployments'],
   statefulset: ['apps/v1', 'statefulsets'],
   daemonset: ['apps/v1', 'daemonsets'],
+  horizontalpodautoscaler: ['autoscaling/v2', 'horizontalpodautoscalers'],
   job: ['batch/v1', 'jobs'],
   cronjob: ['batch/v1', 'cronjobs'],
   customresourcedefinition: ['apiextensions.k8s.io/v1', 'customresourcedefinitions'],

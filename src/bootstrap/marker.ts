@@ -5,7 +5,7 @@ import { isLoopOn, type LoopName, loopNames } from '../config/control-loops.ts';
 import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
-import { resyncOperation } from '../protocol/controller-work.ts';
+import { resyncOperation, WORKLOAD_QUEUES } from '../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../protocol/keyspace.ts';
 import { authenticationData } from './objects.ts';
 
@@ -19,7 +19,7 @@ export interface Synced {
   serverCA: string;
   apis: string;
   loops: LoopName[];
-  /** Absent while the workload controllers are off. */
+  /** Absent while the workload controllers are off. Covers their names, so that a new one sees the existing objects. */
   workloads?: string;
 }
 
@@ -49,7 +49,10 @@ export function syncedFor(config: Config): Synced {
     apis: digest(config.runtimeConfig, config.featureGates),
     loops: loopNames.filter((loop) => isLoopOn(config.controlLoops, loop)),
     ...(runsWorkloads(config) && {
-      workloads: digest(Object.keys(workloadFields).map((name) => config[name as keyof Config])),
+      workloads: digest(
+        Object.keys(workloadFields).map((name) => config[name as keyof Config]),
+        WORKLOAD_QUEUES,
+      ),
     }),
   };
 }

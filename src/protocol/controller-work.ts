@@ -12,6 +12,7 @@ export const WORKLOAD_QUEUES = [
   'replicationcontroller',
   'deployment',
   'disruption',
+  'horizontalpodautoscaler',
   'statefulset',
   'daemonset',
   'job',

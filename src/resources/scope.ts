@@ -121,7 +121,8 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
   const now = scope.ctx.now();
   const own = workOfPut(key, object, old, now);
   const shared = runsWorkloads(config) ? withSharedOwnerCheck(own, object, user.name) : own;
-  const work = [...shared, ...workloadWork({ object, old, now, writer: user.name }, config)];
+  const change = { object, old, now, writer: user.name, scale: scope.resource.custom?.scale };
+  const work = [...shared, ...workloadWork(change, config)];
   if (scope.ctx.tenant === 'system' && key.startsWith(CLUSTERS_PREFIX)) work.push(...clusterWork(object, old));
   return {
     type: 'put',
@@ -133,9 +134,9 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
 }
 
 /** The operation that removes an object, with the work that this makes. */
-export function deleteOf({ ctx }: Scope, key: string, object: KubeObject): Operation {
+export function deleteOf({ ctx, resource }: Scope, key: string, object: KubeObject): Operation {
   const now = ctx.now();
-  const change = { object, gone: true, now, writer: ctx.user.name };
+  const change = { object, gone: true, now, writer: ctx.user.name, scale: resource.custom?.scale };
   return { type: 'delete', key, work: [...workOfDelete(object, now), ...workloadWork(change, ctx.config)] };
 }
 

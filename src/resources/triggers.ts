@@ -16,6 +16,7 @@ import {
   type Triggered,
 } from './change.ts';
 import * as is from './controlled.ts';
+import { autoscalerTerms } from './workload-triggers/autoscaling.ts';
 
 type Trigger = (change: Change) => Triggered;
 
@@ -230,6 +231,7 @@ export const triggeredWork = (change: Change): WorkItem[] =>
 export function triggerTerms(object: KubeObject): string[] {
   if (groupKindOf(object) === '/Node' && is.noExecuteTaints(object).length > 0)
     return [is.noExecuteTerm(nameOf(object))];
+  if (groupKindOf(object) === 'autoscaling/HorizontalPodAutoscaler') return autoscalerTerms(object);
   if (groupKindOf(object) === 'policy/PodDisruptionBudget') return [is.budgetTerm(object)];
   return object.kind === 'ServiceCIDR' && is.isDeleting(object) ? [is.TERMINATING_CIDR] : [];
 }

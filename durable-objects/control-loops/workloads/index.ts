@@ -5,6 +5,7 @@ import type { LoopConnection } from '../connection.ts';
 import type { Outcome } from '../outcome.ts';
 import type { Pause } from '../task.ts';
 import { wakeAdopters } from './adoption.ts';
+import { autoscalingControllers } from './autoscaling/index.ts';
 import { batchControllers } from './batch/index.ts';
 import { type Controllers, managed } from './controller.ts';
 import { deploymentControllers } from './deployments/index.ts';
@@ -22,6 +23,7 @@ const controllers: Controllers = {
   replicaset: managed('replicaset-controller', syncReplicaSet),
   replicationcontroller: managed('replication-controller', syncReplicationController),
   ...deploymentControllers,
+  ...autoscalingControllers,
   ...setControllers,
   ...batchControllers,
   ...networkControllers,

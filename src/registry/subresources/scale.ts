@@ -46,7 +46,7 @@ const replicasPaths = ({ custom, groupVersion }: Resource): ReplicasPaths =>
   custom?.replicasPaths ?? { [groupVersion]: 'spec.replicas' };
 
 /** A label selector as text, requirements in the order of their keys. */
-function selectorText(selector: JsonObject): string {
+export function selectorText(selector: JsonObject): string {
   const terms = Object.entries(objectAt(selector, 'matchLabels')).map(([key, value]) => [
     key,
     `${key}=${String(value)}`,

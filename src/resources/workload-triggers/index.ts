@@ -3,6 +3,7 @@ import { runsWorkloads } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { compact, groupKindOf } from '../change.ts';
+import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
 import { batchTriggers } from './batch.ts';
 import { deploymentTriggers } from './deployments.ts';
 import { leaseTriggers } from './leases.ts';
@@ -19,6 +20,7 @@ const byKind = Map.groupBy(
     ownerTriggers,
     leaseTriggers,
     deploymentTriggers,
+    autoscalingTriggers,
     setTriggers,
     batchTriggers,
     networkTriggers,
@@ -35,5 +37,6 @@ export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Con
   if (config === undefined || !runsWorkloads(config)) return [];
   const triggers = byKind.get(groupKindOf(change.object)) ?? [];
   const items = triggers.flatMap(([, trigger]) => compact(trigger({ ...change, config })));
+  if (change.scale !== undefined) items.push(...compact(scaleTarget({ ...change, config })));
   return [...new Map(items.map((work) => [work.item, work])).values()];
 }

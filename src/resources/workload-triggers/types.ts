@@ -1,4 +1,5 @@
 import type { KubeObject, OwnerReference } from '../../api/object.ts';
+import type { Resource } from '../../api/resource.ts';
 import type { Config } from '../../config/index.ts';
 import type { Change, Triggered } from '../change.ts';
 
@@ -6,6 +7,8 @@ export interface WorkloadChange extends Change {
   config: Config;
   /** The user who wrote. Undefined for an object that is copied or looked at again. */
   writer?: string | undefined;
+  /** Of a custom resource that has the scale subresource. */
+  scale?: NonNullable<Resource['custom']>['scale'] | undefined;
 }
 
 /** By `GROUP/KIND`. Every item is a billed row, so a write that changes nothing for a controller must make none. */
