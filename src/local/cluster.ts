@@ -69,6 +69,7 @@ export async function startCluster(
   options: Options,
   say: (line: string) => void,
   stopping?: AbortSignal,
+  onLogLines?: (lines: string) => void,
 ): Promise<LocalCluster> {
   const { data } = options;
   const settings = checkInputs(options);
@@ -125,7 +126,8 @@ export async function startCluster(
 
   const reaper = startReaper();
   const runFile = join(data, 'run.json');
-  const supervisor = new Supervisor(writeConfigs(wiring, runFolder, options.inspect), say, (pids) => {
+  const specs = writeConfigs(wiring, runFolder, options.inspect).map((spec) => ({ ...spec, onLines: onLogLines }));
+  const supervisor = new Supervisor(specs, say, (pids) => {
     reaper.watch([...pids.values()]);
     processStats.meter.children = [...pids.values()];
     const running = {

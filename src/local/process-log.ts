@@ -10,6 +10,8 @@ const TAIL_CHARACTERS = 8 << 10;
 export class ProcessLog {
   /** The cluster whose code ran last. Empty if that is unknown. */
   cluster: string;
+  /** Gets whole lines, as they are logged. */
+  onLines: ((lines: string) => void) | undefined;
   readonly #append: (data: Buffer) => Promise<void>;
   readonly #marker: string | undefined;
   #tail = '';
@@ -48,6 +50,7 @@ export class ProcessLog {
       text += part.slice(end + 1);
     }
     if (text === '') return;
+    this.onLines?.(text);
     this.#tail = (this.#tail + text.slice(-TAIL_CHARACTERS)).slice(-TAIL_CHARACTERS);
     // A full disk must not end the server.
     this.#append(Buffer.from(text, 'latin1')).catch(() => undefined);

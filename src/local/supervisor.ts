@@ -15,6 +15,7 @@ export interface ProcessSpec {
   logFile: string;
   /** See {@link ProcessLog}. */
   marker?: string | undefined;
+  onLines?: ((lines: string) => void) | undefined;
   /** Without it, a hang is not noticed. */
   probe?: Watched['probe'] | undefined;
 }
@@ -66,6 +67,7 @@ export class Supervisor {
     const { spec } = slot;
     for (const path of spec.sockets) rmSync(path, { force: true });
     const log = new ProcessLog(spec.logFile, spec.marker);
+    log.onLines = spec.onLines;
     const child = spawn(spec.binary, spec.args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     for (const stream of [child.stdout, child.stderr]) log.read(stream);
     slot.child = child;

@@ -46,3 +46,6 @@ export function isSimulatedAddress(host: string, simulatedNodes = 0): boolean {
     range.family === family && (address ^ range.address) >> BigInt((family === 4 ? 32 : 128) - range.length) === 0n;
   return contains(RANGES[4]) || contains(RANGES[6]) || (simulatedNodes > 0 && contains(LOAD_BALANCERS));
 }
+
+/** Begins the line that cluster `default` logs when a simulated webhook rejects a request. The webhook's name follows. */
+export const SIMULATED_WEBHOOK_LOG = 'simulated webhook';

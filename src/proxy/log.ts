@@ -20,6 +20,7 @@ import { openBridge, switchingProtocols } from './bridge.ts';
 import { containerOf, kubeletOfPod, podOf } from './pod.ts';
 import { type Fields, readQuery } from './query.ts';
 import { revocableOutbound } from './revocable.ts';
+import { isOnSimulatedNode, serveSimulatedLog } from './simulated-log.ts';
 
 const FIELDS: Fields = {
   container: 'text',
@@ -70,9 +71,11 @@ export async function serveLog(ctx: RequestContext, resource: Resource): Promise
   if (faults.length > 0) throw invalid({ group: '', name: 'PodLogOptions' }, name, faults);
   const pod = await podOf(ctx, name);
   const container = containerOf(pod, text((options as JsonObject).container));
-  const kubelet = await kubeletOfPod(ctx, pod);
+  const kubelet = (await isOnSimulatedNode(ctx, pod)) ? 'simulated' : await kubeletOfPod(ctx, pod);
   if (kubelet === undefined) return new Response(null, { status: 204 });
-  if (isWebSocket(ctx.request) && subprotocolOf(ctx) === undefined) return new Response(null, { status: 403 });
+  const subprotocol = isWebSocket(ctx.request) ? subprotocolOf(ctx) : undefined;
+  if (isWebSocket(ctx.request) && subprotocol === undefined) return new Response(null, { status: 403 });
+  if (kubelet === 'simulated') return serveSimulatedLog(ctx, pod, container, options as JsonObject, subprotocol);
   const landed = ctx.longRunning(resource);
   const { insecureSkipTLSVerifyBackend } = options as JsonObject;
   const answer = await openLog(ctx, {

@@ -50,7 +50,7 @@ function pipeFor(headers: Headers): IdentityTransformStream {
 }
 
 /** Aborted when the credential ends. The caller aborts it when the stream ends first. */
-function lifetimeOf(credential: IssuedCredential, keyspace: Keyspace, now: Date): AbortController {
+export function lifetimeOf(credential: IssuedCredential, keyspace: Keyspace, now: Date): AbortController {
   const lifetime = new AbortController();
   const end = (): void => lifetime.abort();
   const expiry = setTimeout(end, Math.min(remainingMs(credential, now), MAX_TIMER_MS));

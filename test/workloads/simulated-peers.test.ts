@@ -1,4 +1,5 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { webhookHint } from '../../src/local/webhook-hint.ts';
 import { unreachable } from '../../src/outbound/index.ts';
 import { createNode, createPod, createService, NODES, NS, PODS } from '../control-loops/objects.ts';
 import { Cluster } from '../control-loops/support.ts';
@@ -50,7 +51,7 @@ async function createSecret() {
   return { code: response.status, message, warning: response.headers.get('Warning') };
 }
 
-test('logs, streams and proxies say that no container runs', async () => {
+test('streams and proxies say that no container runs', async () => {
   await createPod(cluster, 'web', { nodeName: 'simulated-0' });
   await createService(cluster, 'hook');
   await cluster.api.create(`${NS}/endpoints`, {
@@ -58,7 +59,7 @@ test('logs, streams and proxies say that no container runs', async () => {
     subsets: [{ addresses: [{ ip: '244.0.0.2' }], ports: [{ port: 80 }] }],
   });
   await cluster.settle();
-  const ofPod = ['log', 'exec?command=sh&stdout=1', 'attach?stdout=1', 'portforward', 'proxy/'];
+  const ofPod = ['exec?command=sh&stdout=1', 'attach?stdout=1', 'portforward', 'proxy/'];
   const paths = [
     ...ofPod.map((path) => `${PODS}/web/${path}`),
     `${NODES}/simulated-0/proxy/`,
@@ -73,7 +74,12 @@ test('a webhook without pods yet fails with the name of the flag, which skips it
   await createService(cluster, 'hook', { selector: { app: 'hook' } });
   await addWebhook('mutating');
   await addWebhook('validating');
+  const said: string[] = [];
+  const log = vi.spyOn(console, 'warn').mockImplementation(webhookHint((line) => said.push(line)));
+  await createSecret();
   const { code, message } = await createSecret();
+  log.mockRestore();
+  expect(said).toEqual([expect.stringMatching(/^Webhook mutating\.example\.com .* --skip-simulated-webhooks\.$/)]);
   expect(code).toBe(500);
   expect(message).toContain(`${SIMULATED}; to skip such webhooks, use --skip-simulated-webhooks`);
   await cluster.restart({ skipSimulatedWebhooks: true });

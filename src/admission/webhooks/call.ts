@@ -1,12 +1,15 @@
+import { isDefaultTenant } from '../../api/identity.ts';
 import type { Resource } from '../../api/resource.ts';
 import { CONDITIONS_BUDGET, Evaluator, withDecisions } from '../../cel/expressions.ts';
 import type { Decisions } from '../../cel/library/authorizer.ts';
 import type { Verdict } from '../../cel/match-conditions.ts';
 import type { Attributes } from '../../context/context.ts';
 import { callHook, SimulatedHookError } from '../../context/hook.ts';
+import { SIMULATED_WEBHOOK_LOG } from '../../meta/simulation.ts';
 import { spendOnTree } from '../../meta/tree-size.ts';
 import { credentialsFor } from '../../outbound/credentials.ts';
 import { HookError } from '../../outbound/hook.ts';
+import { logLimited } from '../../protocol/platform-errors.ts';
 import { badRequest, internalError, StatusError } from '../../status/status.ts';
 import { spend } from '../../util/work-meter.ts';
 import { refusal } from '../chain.ts';
@@ -106,6 +109,9 @@ export async function ask(
 /** Admits the request unchanged if the cluster has opted in. Throws {@link CallFailure} otherwise. */
 function skipSimulated(webhook: Webhook, { ctx }: Attributes, { message, code }: SimulatedHookError): Answer {
   if (!ctx.config?.skipSimulatedWebhooks) {
+    // A controller's rejected write shows only in an event, so `gunwale run` looks for this line.
+    if (!webhook.ignoresFailures && isDefaultTenant(ctx.tenant))
+      logLimited(SIMULATED_WEBHOOK_LOG, webhook.name, 'warn');
     const remedy = 'to skip such webhooks, use --skip-simulated-webhooks (the cluster setting skipSimulatedWebhooks)';
     throw new CallFailure(webhook, `${message}; ${remedy}`, code);
   }

@@ -7,6 +7,7 @@ import { type Options, parseOptions } from '../options.ts';
 import { onStopSignal } from '../signals.ts';
 import { dataFlags, withTemporaryFolder } from '../throwaway.ts';
 import { exitCodeOf, UserCommand } from '../user-command.ts';
+import { webhookHint } from '../webhook-hint.ts';
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
@@ -23,7 +24,7 @@ export function run(flags: string[], command: readonly string[]): Promise<number
 
   return withTemporaryFolder(async (folder) => {
     const options = parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]);
-    const cluster = await startCluster(options, say, stopping.signal);
+    const cluster = await startCluster(options, say, stopping.signal, webhookHint(say));
     try {
       await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);
       if (stopping.signal.aborted) return exitCodeOf(stopping.signal.reason);
