@@ -83,7 +83,7 @@ function splitRoute(route: string, port: number): ServiceAddress {
   return { host, port: given === undefined ? port : Number(given) };
 }
 
-async function hasRealNode(keyspace: Pick<Keyspace, 'list'>): Promise<boolean> {
+export async function hasRealNode(keyspace: Pick<Keyspace, 'list'>): Promise<boolean> {
   const selector: Selector = { labels: [{ op: 'notIn', key: SIMULATED_LABEL, values: ['true'] }], fields: [] };
   return !(await isEmpty(keyspace, { prefix: NODES, selector }));
 }

@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import type { JsonObject } from '../../src/api/object.ts';
 import { NODES, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
@@ -78,7 +78,7 @@ test('a pod becomes Ready with its init containers and sidecars, and is not writ
 
 test('addresses are unique in both families, and host network pods share those of the node', async () => {
   cluster = await workloadCluster({ simulatedNodes: 2, serviceClusterIPRange: 'fd00::/112,10.0.0.0/24' });
-  await run('z', { restartPolicy: 'Never' });
+  await run('z', { restartPolicy: 'Never' }, { 'gunwale.dev/simulate-duration': '0s' });
   for (const name of ['a', 'b', 'c'])
     await cluster.api.create(PODS, { metadata: { name }, spec: template({}, { nodeName: 'simulated-1' }).spec });
   await run('host', { hostNetwork: true });
@@ -100,10 +100,54 @@ test.each([
   ['Always', 'unready', 'Running', undefined],
   ['Always', 'explode', 'Pending', 'CreateContainerConfigError'],
 ])('restartPolicy %s with the annotation "%s" is %s and unready', async (restartPolicy, value, phase, reason) => {
-  const status = await run('p', { restartPolicy }, simulate(value));
+  const first = await run('p', { restartPolicy }, simulate(value));
+  const finishes = ['Succeeded', 'Failed'].includes(phase);
+  expect([first.phase, readyOf(first)?.status]).toEqual(finishes ? ['Running', 'True'] : [phase, 'False']);
+  await cluster.pass(3_000);
+  const status = await statusOf('p');
   const { terminated, waiting } = status.containerStatuses[0].state;
   expect([status.phase, (terminated ?? waiting)?.reason, readyOf(status)?.status]).toEqual([phase, reason, 'False']);
   await cluster.idle();
+});
+
+test('a Job lasts three seconds, and its later pods one each', async () => {
+  const job = '/apis/batch/v1/namespaces/default/jobs';
+  const spec = { completions: 3, ttlSecondsAfterFinished: 0, template: template({}, { restartPolicy: 'Never' }) };
+  await cluster.api.create(job, { metadata: { name: 'hook' }, spec });
+  await cluster.settle();
+  const finished: number[] = [];
+  for (let second = 1; second <= 4; second++) {
+    await cluster.pass(1_000);
+    finished.push((await items(cluster, PODS)).filter(({ status }) => status.phase === 'Succeeded').length);
+  }
+  expect(finished).toEqual([0, 0, 1, 2]);
+  await cluster.idle(10_000);
+  expect(await cluster.names(job)).toEqual([]);
+});
+
+test('a slow status delays no other pod of the node, and keeps its address', async () => {
+  const slow = Promise.withResolvers<void>();
+  cluster.intercept = ({ path }) => (path.endsWith('/a/status') ? slow.promise : undefined);
+  const create = async (name: string) => {
+    await cluster.api.create(PODS, { metadata: { name }, spec: template({}, { nodeName: 'simulated-1' }).spec });
+    return cluster.settle();
+  };
+  const runs = [create('a')];
+  await vi.waitUntil(() => cluster.calls.some(({ path }) => path.endsWith('/a/status')));
+  runs.push(create('b'));
+  await vi.waitUntil(async () => (await cluster.find(`${PODS}/b`))?.status.phase === 'Running', 10_000);
+  slow.resolve();
+  await Promise.all(runs);
+  await vi.waitUntil(async () => (await cluster.work()).length === 0, 10_000);
+  expect([(await statusOf('a')).podIP, (await statusOf('b')).podIP]).toEqual(['244.0.1.2', '244.0.1.3']);
+});
+
+test('a pod whose final status is rejected is still deleted', async () => {
+  await run('web');
+  cluster.intercept = ({ path }) => (path.endsWith('/status') ? 'denied' : undefined);
+  await cluster.api.delete(`${PODS}/web`, {});
+  await cluster.idle(60_000);
+  expect(await cluster.names(PODS)).toEqual([]);
 });
 
 test('durations and deadlines end a pod, also across hibernation', async () => {
@@ -177,7 +221,7 @@ test('a pod whose status is rejected backs off, and holds up no other', async ()
   });
   expect([(await run('a')).phase, (await run('b')).phase]).toEqual(['Pending', 'Running']);
   await cluster.pass(60_000);
-  expect(await items(cluster, '/api/v1/namespaces/default/events')).toMatchObject([{ reason: 'FailedSync', count: 9 }]);
+  expect(await items(cluster, '/api/v1/namespaces/default/events')).toMatchObject([{ reason: 'FailedSync', count: 8 }]);
 });
 
 test('beside a real kube-controller-manager pods still run, and nodes send heartbeats until it leaves', async () => {

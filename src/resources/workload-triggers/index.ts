@@ -7,6 +7,7 @@ import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
 import { batchTriggers } from './batch.ts';
 import { deploymentTriggers } from './deployments.ts';
 import { leaseTriggers } from './leases.ts';
+import { loadBalancerTriggers } from './load-balancers.ts';
 import { networkTriggers } from './network.ts';
 import { nodeTriggers } from './nodes.ts';
 import { ownerTriggers } from './owners.ts';
@@ -24,6 +25,7 @@ const byKind = Map.groupBy(
     setTriggers,
     batchTriggers,
     networkTriggers,
+    loadBalancerTriggers,
     volumeTriggers,
     schedulerTriggers,
     nodeTriggers,

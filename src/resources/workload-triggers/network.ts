@@ -1,10 +1,10 @@
-/** Wakes the controllers of Endpoints, EndpointSlices and simulated load balancers. */
+/** Wakes the controllers of Endpoints and EndpointSlices. */
 import { at, list, size, text } from '../../api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
-import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
+import { edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, isReady, isTerminal, nodeNameOf } from '../controlled.ts';
 import { labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
@@ -45,13 +45,6 @@ export function zoneCapacityOf(node: KubeObject): { zone: string; cpu: string } 
   return { zone: zoneOf(node), cpu: text(at(node, 'status', 'allocatable', 'cpu')) || '0' };
 }
 
-/** A Service with a class belongs to the controller of that class. */
-export const awaitsLoadBalancer = (service: KubeObject): boolean =>
-  at(service, 'spec', 'type') === 'LoadBalancer' &&
-  at(service, 'spec', 'loadBalancerClass') === undefined &&
-  !isDeleting(service) &&
-  size(at(service, 'status', 'loadBalancer', 'ingress')) === 0;
-
 /** An item about the Services that select any of these pods. */
 export const podsWork = (pods: readonly KubeObject[]): WorkItem =>
   work('endpointslice', `pods:${[...new Set(pods.map(labelSubject))].join('\n')}`);
@@ -82,7 +75,7 @@ function node(change: WorkloadChange): Triggered {
 }
 
 function service(change: WorkloadChange): Triggered {
-  const { object, old, gone, config } = change;
+  const { object, old, gone } = change;
   const subject = inNamespace(object);
   if (gone) return [work('endpoints', subject), !hasSelector(object) && work('endpointslice-mirroring', subject)];
   const changed = isNew(change) || edited(change, 'spec') || edited(change, 'metadata', 'labels');
@@ -91,7 +84,6 @@ function service(change: WorkloadChange): Triggered {
     changed && selectsPods(object) && work('endpoints', subject),
     hinted && selectsPods(object) && work('endpointslice', `service:${subject}`),
     hasSelector(object) !== (old === undefined || hasSelector(old)) && work('endpointslice-mirroring', subject),
-    config.simulatedNodes > 0 && became(change, awaitsLoadBalancer) && work('simulated-load-balancer'),
   ];
 }
 

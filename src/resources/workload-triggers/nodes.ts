@@ -92,7 +92,7 @@ function pod(change: WorkloadChange): Triggered {
   const timerChanged = arrived || isLeaving || edited(change, 'spec', 'tolerations');
   return [
     timerChanged && { ...work('taint-eviction', node), ifTerm: noExecuteTerm(node) },
-    needsKubelet && work('simulated-pod', node),
+    needsKubelet && work('simulated-pod', inNamespace(object)),
   ];
 }
 

@@ -9,6 +9,10 @@ import { conditionsOf, stamp, timeOf, withCondition } from './objects.ts';
 
 /** A crash loop is reported at its longest back-off, which is also where a Job's default limit is reached. */
 const CRASH_RESTARTS = 6;
+/** Without a duration, a pod that finishes runs until the next second, so that large Jobs stay fast. */
+const MOMENT_MS = 1_000;
+/** It also lasts this long after its submission: Helm fails if a hook is gone before it begins to watch. */
+const VISIBLE_MS = 3_000;
 const BEHAVIOURS = ['', 'run', 'unready', 'fail'];
 
 /** What all containers of a pod are doing. */
@@ -18,9 +22,14 @@ type Activity =
   | { state: 'invalid'; message: string }
   | { state: 'exited'; code: number; reason?: string; message?: string };
 
-function activityOf(pod: KubeObject, startedAt: number, now: number): { activity: Activity; due?: number } {
+function activityOf(
+  pod: KubeObject,
+  startedAt: number,
+  submittedAt: number,
+  now: number,
+): { activity: Activity; due?: number } {
   const spec = mapOf(pod.spec);
-  const { [SIMULATE]: behaviour = '', [SIMULATE_DURATION]: durationText = '0s' } = pod.metadata.annotations ?? {};
+  const { [SIMULATE]: behaviour = '', [SIMULATE_DURATION]: durationText } = pod.metadata.annotations ?? {};
   const isServer = spec.restartPolicy === 'Always';
   // A server exits cleanly on SIGTERM. An interrupted task must not count as completed.
   if (isDeleting(pod)) return { activity: { state: 'exited', code: isServer ? 0 : 143 } };
@@ -33,15 +42,19 @@ function activityOf(pod: KubeObject, startedAt: number, now: number): { activity
     activity,
     due: Math.min(end, deadline),
   });
-  const duration = parseDuration(durationText);
+  const duration = parseDuration(durationText ?? '0s');
   if (!BEHAVIOURS.includes(behaviour))
     return until({ state: 'invalid', message: `the annotation ${SIMULATE} must be fail, unready or run` });
   if (typeof duration !== 'number' || duration < 0)
     return until({ state: 'invalid', message: `the annotation ${SIMULATE_DURATION} must be a duration such as 30s` });
   const exits = behaviour === 'fail' || (behaviour === '' && !isServer);
-  const end = exits ? startedAt + duration : Infinity;
+  // A pod that is to crash must not be Ready first, or its rollout would go on.
+  const crashes = behaviour === 'fail' && spec.restartPolicy !== 'Never';
+  const byDefault = crashes ? startedAt : Math.max(startedAt + MOMENT_MS, submittedAt + VISIBLE_MS);
+  const exitsAt = durationText === undefined ? byDefault : startedAt + duration;
+  const end = exits ? exitsAt : Infinity;
   if (now < end) return until({ state: 'running', ready: behaviour !== 'unready' }, end);
-  if (behaviour === 'fail' && spec.restartPolicy !== 'Never') return until({ state: 'crashing' });
+  if (crashes) return until({ state: 'crashing' });
   return { activity: { state: 'exited', code: behaviour === 'fail' ? 1 : 0 } };
 }
 
@@ -175,11 +188,12 @@ export interface Addresses {
 export function simulatedStatus(
   pod: KubeObject,
   addresses: Addresses,
+  submittedAt: number,
   now: number,
 ): { status: JsonObject; due: number } {
   const before = mapOf(pod.status);
   const startTime = before.startTime ?? stamp(now);
-  const { activity, due = Infinity } = activityOf(pod, timeOf(startTime), now);
+  const { activity, due = Infinity } = activityOf(pod, timeOf(startTime), submittedAt, now);
   const status = {
     ...before,
     observedGeneration: pod.metadata.generation,

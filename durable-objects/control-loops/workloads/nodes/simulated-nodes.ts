@@ -54,6 +54,7 @@ export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
     const node = simulatedNode(index, familiesOf(config), cluster.now);
     return attempt(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
   });
-  if (missing.size > 0 || !isMonitored) await cluster.enqueue([controllerWork('simulated-volume')]);
+  if (missing.size > 0 || !isMonitored)
+    await cluster.enqueue([controllerWork('simulated-volume'), controllerWork('simulated-load-balancer')]);
   return againIn(Math.min(due, retry) - cluster.now);
 }

@@ -1,7 +1,7 @@
-/** The kubelet of a simulated node. The item is the node, so that one run at a time hands out its addresses. */
-import { at, objects, text } from '../../../../src/api/fields.ts';
-import { deepEqual, type JsonObject, type KubeObject } from '../../../../src/api/object.ts';
-import { parseTree, stringifyJson } from '../../../../src/codec/json.ts';
+/** The kubelet of the simulated nodes. Items are `NAMESPACE/POD`, or `NODE` for all its pods. */
+import { builtinRow } from '../../../../src/admission/lookup.ts';
+import { at, mapOf, objects, text } from '../../../../src/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { familiesOf } from '../../../../src/config/fields/pod-ranges.ts';
 import {
   isSimulated,
@@ -9,109 +9,96 @@ import {
   simulatedNodeAddress,
   simulatedPodAddress,
 } from '../../../../src/meta/simulation.ts';
-import { isDeleting, isShutDown, isTerminal, readinessOf } from '../../../../src/resources/controlled.ts';
-import type { Cluster } from '../../cluster.ts';
+import { controllerWork } from '../../../../src/protocol/controller-work.ts';
+import { inNamespace } from '../../../../src/resources/change.ts';
+import { isDeleting, isShutDown, isTerminal, nodeNameOf, readinessOf } from '../../../../src/resources/controlled.ts';
+import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
+import { type Cluster, core } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
-import { pods } from '../pods.ts';
-import { attempt, inBatches, KUBELET, nodes } from './objects.ts';
-import { type Addresses, simulatedStatus } from './pod-status.ts';
+import { readView } from '../../views.ts';
+import { attempt, KUBELET, nodes, timeOf } from './objects.ts';
+import { simulatedStatus } from './pod-status.ts';
+import { withFreeAddress } from './simulated-addresses.ts';
 
+const pods = core('pods');
+const jobs = builtinRow('batch/v1', 'jobs');
 /** 2 to 254. */
 const HOSTS = Array.from({ length: 253 }, (_, i) => i + 2);
 const OUT_OF_PODS = { phase: 'Failed', reason: 'OutOfpods', message: 'Pod was rejected: the node has no free address' };
 
 const addressesOf = (pod: KubeObject): string[] => objects(at(pod, 'status', 'podIPs')).map(({ ip }) => text(ip));
 
-/** The addresses of one node. */
-class AddressPool {
-  readonly #node: number;
-  readonly #families: readonly (4 | 6)[];
-  readonly #taken = new Set<string>();
-  readonly #released = new Set<string>();
-  readonly #free = this.#freeHosts();
-
-  constructor(node: number, families: readonly (4 | 6)[]) {
-    this.#node = node;
-    this.#families = families;
+/** The addresses that finished pods still show come last. */
+async function freeHosts(cluster: Cluster, node: string, addresses: (host: number) => string[]): Promise<number[]> {
+  const view = await readView(cluster, {
+    name: 'simulated-addresses',
+    resource: pods,
+    filter: { term: `node:${node}` },
+    summarize: (pod) => ({ shown: addressesOf(pod), isFinished: isTerminal(pod) }),
+  });
+  const [taken, released] = [new Set<string>(), new Set<string>()];
+  for (const { shown, isFinished } of view.values()) for (const one of shown) (isFinished ? released : taken).add(one);
+  const [unused, reusable]: [number[], number[]] = [[], []];
+  for (const host of HOSTS) {
+    const own = addresses(host);
+    if (!own.some((one) => taken.has(one))) (own.some((one) => released.has(one)) ? reusable : unused).push(host);
   }
+  return [...unused, ...reusable];
+}
 
-  note(pod: KubeObject): void {
-    for (const address of addressesOf(pod)) (isTerminal(pod) ? this.#released : this.#taken).add(address);
-  }
-
-  /** Undefined if none is left. All pods must be noted before the first new address is given. */
-  assign(pod: KubeObject): Addresses | undefined {
-    const host = this.#families.map((family) => simulatedNodeAddress(family, this.#node));
-    if (addressesOf(pod).length > 0 || isDeleting(pod)) return { host, pod: addressesOf(pod) };
-    if (at(pod, 'spec', 'hostNetwork') === true) return { host, pod: host };
-    const number = this.#free.next().value;
-    return number === undefined ? undefined : { host, pod: this.#addresses(number) };
-  }
-
-  #addresses(host: number): string[] {
-    return this.#families.map((family) => simulatedPodAddress(family, this.#node, host));
-  }
-
-  /** The addresses that finished pods still show come last. */
-  *#freeHosts(): Generator<number, undefined> {
-    const shown: number[] = [];
-    for (const host of HOSTS) {
-      const addresses = this.#addresses(host);
-      if (addresses.some((one) => this.#taken.has(one))) continue;
-      if (addresses.some((one) => this.#released.has(one))) shown.push(host);
-      else yield host;
-    }
-    yield* shown;
-  }
+/** When the pod's Job was created, or else the pod. */
+async function submittedAt(cluster: Cluster, pod: KubeObject): Promise<number> {
+  const owner = controllerOf(pod);
+  if (owner?.kind !== jobs.kind) return timeOf(pod.metadata.creationTimestamp);
+  // A pod that only starts does not finish yet anyway.
+  if (at(pod, 'status', 'startTime') === undefined || isDeleting(pod)) return 0;
+  return timeOf((await cluster.get(jobs, pod.metadata.namespace!, owner.name))?.metadata.creationTimestamp);
 }
 
 /** Returns when the pod is due again. */
-async function syncPod(cluster: Cluster, pod: KubeObject, pool: AddressPool): Promise<number> {
-  let next: { status?: JsonObject; due: number } = { due: Infinity };
-  if (!isTerminal(pod)) {
-    const addresses = pool.assign(pod);
-    next = addresses
-      ? simulatedStatus(pod, addresses, cluster.now)
-      : { status: { ...(pod.status as JsonObject), ...OUT_OF_PODS }, due: Infinity };
-  }
-  const { status, due } = next;
-  const retry = await attempt(cluster, pod, KUBELET, async () => {
-    // Spares most pods of a node the costlier comparison of `updateStatus`.
-    if (status !== undefined && !deepEqual(parseTree(stringifyJson(status)), pod.status))
-      await cluster.updateStatus(pods, pod, status);
+async function report(cluster: Cluster, pod: KubeObject, status: JsonObject | undefined): Promise<number> {
+  return attempt(cluster, pod, KUBELET, async () => {
+    try {
+      if (status !== undefined) await cluster.updateStatus(pods, pod, status);
+    } catch (error) {
+      // A finalizer's owner waits for the final status. Otherwise a rejected status must not keep the pod.
+      if (!isDeleting(pod) || pod.metadata.finalizers?.length) throw error;
+    }
     if (isDeleting(pod) && !isShutDown(pod)) await cluster.delete(pods, pod, { gracePeriodSeconds: 0 });
   });
-  return Math.min(due, retry);
 }
 
-/** Pods that are held in memory before they are written. */
-const HELD = 32;
-
-export async function syncSimulatedPods(cluster: Cluster, name: string): Promise<Outcome> {
-  const [node, index] = [await cluster.get(nodes, '', name), simulatedIndex(name)];
-  if (node === undefined || index === undefined || !isSimulated(node)) return 'done';
-  const pool = new AddressPool(index, familiesOf(cluster.connection.config));
-  const filter = { term: `node:${name}` };
-  const held: KubeObject[] = [];
-  let due = Infinity;
-  const flush = async (): Promise<void> => {
-    due = Math.min(due, await inBatches(held.splice(0), (pod) => syncPod(cluster, pod, pool)));
+async function syncPod(cluster: Cluster, pod: KubeObject, index: number): Promise<number> {
+  if (isTerminal(pod)) return report(cluster, pod, undefined);
+  const families = familiesOf(cluster.connection.config);
+  const host = families.map((family) => simulatedNodeAddress(family, index));
+  const since = await submittedAt(cluster, pod);
+  const run = async (addresses: string[]): Promise<number> => {
+    const { status, due } = simulatedStatus(pod, { host, pod: addresses }, since, cluster.now);
+    return Math.min(due, await report(cluster, pod, status));
   };
+  if (addressesOf(pod).length > 0 || isDeleting(pod)) return run(addressesOf(pod));
+  if (at(pod, 'spec', 'hostNetwork') === true) return run(host);
+  const node = nodeNameOf(pod);
+  const addresses = (number: number): string[] => families.map((family) => simulatedPodAddress(family, index, number));
+  return withFreeAddress(cluster, { pool: node, free: () => freeHosts(cluster, node, addresses) }, (number) =>
+    number === undefined ? report(cluster, pod, { ...mapOf(pod.status), ...OUT_OF_PODS }) : run(addresses(number)),
+  );
+}
+
+export async function syncSimulatedPods(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name] = item.split('/');
+  if (name === undefined) {
+    await cluster.enqueueFor(pods, { term: `node:${item}` }, (pod) =>
+      isTerminal(pod) && !isDeleting(pod) ? [] : [controllerWork('simulated-pod', inNamespace(pod))],
+    );
+    return 'done';
+  }
+  const pod = await cluster.get(pods, namespace, name);
+  const index = pod && simulatedIndex(nodeNameOf(pod));
+  if (pod === undefined || index === undefined) return 'done';
+  const node = await cluster.get(nodes, '', nodeNameOf(pod));
   // The node lifecycle controller has the last word on the pods of an unreachable node.
-  const isDue = (pod: KubeObject): boolean => isDeleting(pod) || (!isTerminal(pod) && readinessOf(node) !== 'Unknown');
-  const needsAddress = (pod: KubeObject): boolean => !isDeleting(pod) && addressesOf(pod).length === 0;
-  const waiting: string[][] = [];
-  await cluster.each(pods, filter, (pod) => {
-    pool.note(pod);
-    if (isDue(pod) && needsAddress(pod)) waiting.push([pod.metadata.namespace!, pod.metadata.name!]);
-    else if (isDue(pod)) held.push(pod);
-    return held.length >= HELD && flush();
-  });
-  await flush();
-  // New pods come last, when it is known which addresses are taken.
-  const later = await inBatches(waiting, async ([namespace, podName]) => {
-    const pod = await cluster.get(pods, namespace!, podName!);
-    return pod !== undefined && at(pod, 'spec', 'nodeName') === name ? syncPod(cluster, pod, pool) : Infinity;
-  });
-  return againIn(Math.min(due, later) - cluster.now);
+  if (node === undefined || !isSimulated(node) || (readinessOf(node) === 'Unknown' && !isDeleting(pod))) return 'done';
+  return againIn((await syncPod(cluster, pod, index)) - cluster.now);
 }
