@@ -55,7 +55,7 @@ async function createFromSnapshot(
   const created = await postCluster(system, name, change({ settings: snapshot.header.settings }));
   try {
     await untilSettled(system, created, flags);
-    await restoreSnapshot(system, name, snapshot);
+    await restoreSnapshot(system, name, snapshot, { isClone: true });
   } catch (error) {
     await deleteCluster(system, created.metadata, flags).then(
       () => say(`The restore failed, so cluster ${name} was deleted.`),

@@ -16,13 +16,17 @@ const STALL_MS = 30 * 60_000;
 const isTransient = (error: unknown): boolean =>
   hasStatus(error, 429, 500, 502, 503, 504) || (error instanceof RequestError && error.status === undefined);
 
-/** Returns when the cluster serves the snapshot's objects. */
+/** Returns when the cluster serves the snapshot's objects. A clone is a new cluster, which the source's nodes do not know. */
 export async function restoreSnapshot(
   system: Pick<Client, 'json'>,
   name: string,
   source: SnapshotSource,
+  { isClone } = { isClone: false },
 ): Promise<void> {
-  const { id } = await system.json<RestoreStatus>('POST', clusterPath(name, 'restore'));
+  const { id } = await system.json<RestoreStatus>(
+    'POST',
+    clusterPath(name, 'restore') + (isClone ? '?clone=true' : ''),
+  );
   const path = `${clusterPath(name, 'restore')}?id=${id}`;
   const call = (method: string, query = '', body?: Uint8Array): Promise<RestoreStatus> =>
     retry(RETRY_MS, () => system.json(method, path + query, body), isTransient);

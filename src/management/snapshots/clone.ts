@@ -14,6 +14,7 @@ import { type ManagedCluster, PermanentError, type StepResult } from '../operati
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { type Job, runJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
+import { withoutRealNodes } from './real-nodes.ts';
 import { addObject, type CopySize, fitsQuota, storedBytes } from './storage-limit.ts';
 import { type Commit, clearObjects, putJson, writeEntries } from './writer.ts';
 
@@ -109,8 +110,10 @@ async function* copyObjects(
 ): AsyncGenerator<void, void> {
   const size: CopySize = { bytes: 0 };
   const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
+  const copied = (records: StoredRecord[]): AsyncIterable<Entry> | Iterable<Entry> =>
+    config.simulatedNodes > 0 ? withoutRealNodes(entriesOf(records)) : entriesOf(records);
   for (let quota = config.storageQuotaBytes; !reader.done; yield) {
-    await reader.nextPage((records) => writeEntries(entriesOf(records), config, commit, measure));
+    await reader.nextPage((records) => writeEntries(copied(records), config, commit, measure));
     // The limit may have been raised meanwhile.
     if (!fitsQuota(size, quota)) quota = (await target.config()).storageQuotaBytes;
     if (fitsQuota(size, quota)) continue;

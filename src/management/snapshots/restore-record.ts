@@ -23,6 +23,8 @@ export interface RestoreStatus {
 export interface Restore extends RestoreStatus, CopySize {
   read: ReadState;
   policyBytes: number;
+  /** The snapshot is of another cluster, whose real nodes give way to simulated ones. */
+  replacesNodes?: boolean;
   /** Identifies the last part, so that a client can repeat it. */
   lastPart: string;
   /** When it is aborted unless committed. */

@@ -14,6 +14,7 @@ import { linesOf } from './format.ts';
 import { type Job, runJob } from './jobs.ts';
 import { restoreMarker } from './marker.ts';
 import { shardKeys } from './reader.ts';
+import { withoutRealNodes } from './real-nodes.ts';
 import { isCommitted, partKey, RESTORE_KEY, RestoreRecord } from './restore-record.ts';
 import { clearObjects, deletesOf, putJson, writeEntries } from './writer.ts';
 
@@ -87,7 +88,9 @@ async function* rollForward(
   }
   for (let part = record.value.partsWritten; part < record.value.parts; part++) {
     const memory = await isolateMemory.reserve(PART_MEMORY);
-    await writeEntries(stagedEntries(managed, part), config, commit).finally(memory.release);
+    const staged = stagedEntries(managed, part);
+    const entries = record.value.replacesNodes ? withoutRealNodes(staged) : staged;
+    await writeEntries(entries, config, commit).finally(memory.release);
     await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);
     yield;
   }

@@ -44,7 +44,7 @@ const overLimit = ({ tenant }: Config, limit: string): Error =>
   forbidden(CLUSTER_RESOURCE, tenant.name, `the snapshot does not fit the cluster's ${limit}`);
 
 /** Replaces an unfinished upload, so that a killed client blocks nobody. */
-async function begin(managed: ManagedCluster): Promise<RestoreStatus> {
+async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
   const { tenant, deployment } = managed;
   if (tenant.ref.uid === deployment.system.ref.uid) throw badRequest('cluster system cannot be restored');
   if (managed.cluster.spec.suspended)
@@ -63,6 +63,7 @@ async function begin(managed: ManagedCluster): Promise<RestoreStatus> {
     read: initialReadState(),
     bytes: 0,
     policyBytes: 0,
+    replacesNodes: managed.url.searchParams.get('clone') === 'true' && (await tenant.config()).simulatedNodes > 0,
     lastPart: '',
     expiresAt: expiry(managed),
     previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
