@@ -6,9 +6,10 @@ import { isMonitoringPath } from '../metrics/paths.ts';
 import { unreachable } from '../outbound/index.ts';
 import { isSingleOperation } from '../policy/credential.ts';
 import { pause, refuse } from '../request/stage.ts';
-import { StatusError } from '../status/status.ts';
+import { StatusError, unauthorized } from '../status/status.ts';
 import { constraintOf, impersonate } from './impersonation.ts';
 import { authenticate } from './index.ts';
+import { isForOtherCluster, OTHER_CLUSTER } from './other-cluster.ts';
 import type { AuthenticationDeps } from './types.ts';
 
 export const authentication: Filter<{ metrics: Metrics }> = (deps) => async (c, next) => {
@@ -35,10 +36,13 @@ export const authentication: Filter<{ metrics: Metrics }> = (deps) => async (c, 
     },
     onCertificate: (expires) => deps.metrics.clientCertificate(expires - now().getTime()),
   };
-  const known = await authenticate(c.req.raw, asked).catch((error: unknown) => {
+  const known = await authenticate(c.req.raw, asked).catch(async (error: unknown) => {
     deps.metrics.authenticationFailed(invalid || !(error instanceof StatusError) ? 'error' : 'failure');
     deps.auditor?.refused({ ...c.var, request: c.req.raw }, now());
-    throw error;
+    if (!invalid || !(await isForOtherCluster(c.req.raw, config))) throw error;
+    // kubectl drops the message of a failed discovery request.
+    c.get('warnings').push(OTHER_CLUSTER);
+    throw unauthorized(OTHER_CLUSTER);
   });
   const deferred = (c.get('credential') ?? c.get('issued')) !== undefined;
   if (!deferred) deps.metrics.authenticated(known.user.name);

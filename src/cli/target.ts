@@ -1,5 +1,6 @@
 /** Finds the deployment that a management command talks to. */
 import { existsSync, readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
@@ -31,6 +32,17 @@ export function withTargetFlags(command: Command): Command {
 /** The URL of a cluster, given that of another in the same deployment. */
 export function clusterUrl(server: string, name: string): string {
   return server.replace(CLUSTER_SUFFIX, '') + (name === 'default' ? '' : `/clusters/${name}`);
+}
+
+/** The address without a path, `https://NAME.HOST`. Throws UsageError if the host can have no subdomains. */
+export function subdomainUrl(server: string, name: string): string {
+  const base = clusterUrl(server, 'default');
+  if (name === 'default') return base;
+  const { protocol, hostname, port } = new URL(base);
+  const host = ['127.0.0.1', '[::1]'].includes(hostname) ? 'localhost' : hostname;
+  if (isIP(host) !== 0 || host.startsWith('[') || host.endsWith('.workers.dev'))
+    throw new UsageError(`${host} has no subdomains. They need a deployment with --domain and --wildcard-zone.`);
+  return `${protocol}//${name}.${host}${port && `:${port}`}`;
 }
 
 export const clusterAt = (server: string): string => CLUSTER_SUFFIX.exec(server)?.[1] ?? 'default';

@@ -1,3 +1,4 @@
+import { createPrivateKey } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { join, resolve } from 'node:path';
 import { normalizeAddress } from '../config/fields/network.ts';
@@ -8,6 +9,12 @@ import { writePrivately } from './files.ts';
 
 /** The credential of a kubeconfig: a client certificate, or a bearer token. */
 export type Credential = KeyPair | { token: string };
+
+/** An EC key as SEC1: fabric8 takes every PKCS #8 key for RSA. */
+function portableKey(pem: string): string {
+  const key = createPrivateKey(pem);
+  return key.asymmetricKeyType === 'ec' ? key.export({ type: 'sec1', format: 'pem' }).toString() : pem;
+}
 
 /** A kubeconfig (JSON, which is YAML) with one context; certificate data is embedded. */
 export function kubeconfig(
@@ -20,7 +27,7 @@ export function kubeconfig(
   const user =
     'token' in credential
       ? { token: credential.token }
-      : { 'client-certificate-data': base64(credential.cert), 'client-key-data': base64(credential.key) };
+      : { 'client-certificate-data': base64(credential.cert), 'client-key-data': base64(portableKey(credential.key)) };
   const config = {
     apiVersion: 'v1',
     kind: 'Config',

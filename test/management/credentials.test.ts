@@ -1,4 +1,6 @@
+import { UnsecuredJWT } from 'jose';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { generateToken } from '../../src/authn/issued-token-format.ts';
 import { revocationOf } from '../../src/authn/revocation.ts';
 import { MAX_CREDENTIALS } from '../../src/management/credentials/store.ts';
 import { currentPolicy } from '../../src/policy/bundle.ts';
@@ -193,4 +195,20 @@ test('the watch of a credential resumes after a compaction and sees a revocation
   watch.mockResolvedValueOnce({ next, progress() {}, close() {} });
   await revocationOf(credential, { ...tenant.keyspace(), watch }, new AbortController().signal);
   expect(watch).toHaveBeenCalledTimes(2);
+});
+
+test("another cluster's token gets a 401 that names the dropped prefix, without more reads", async () => {
+  const other = await api.deployment.create('other');
+  const { token: issued } = await generateToken(await other.config());
+  const iss = `https://kubernetes.default.svc/${crypto.randomUUID()}`;
+  const own = await api.issue();
+  await revoke(`id=${own.id}`);
+  for (const token of [issued, new UnsecuredJWT({ iss }).encode()]) {
+    const { body } = await api.send(token, '/api');
+    expect(body).toMatchObject({ code: 401, reason: 'Unauthorized', message: expect.stringContaining('path prefix') });
+    const explicit = () => api.send(token, '/clusters/default/api');
+    expect((await explicit()).body.message).toBe('Unauthorized');
+    expect(await callsDuring(() => api.send(token, '/api'))).toEqual(await callsDuring(explicit));
+  }
+  for (const token of [own.token, 'guess']) expect((await api.send(token, '/api')).body.message).toBe('Unauthorized');
 });

@@ -4,12 +4,13 @@ import { duration } from '../../local/options.ts';
 import type { CredentialRequest, NewCredential } from '../../tenants/credentials.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { say } from '../output.ts';
-import { clusterUrl, type TargetFlags } from '../target.ts';
+import { clusterUrl, subdomainUrl, type TargetFlags } from '../target.ts';
 
 interface Flags extends TargetFlags {
   user?: string;
   group?: string[];
   expires: string;
+  subdomain?: boolean;
 }
 
 export function declareKubeconfig(parent: Command): void {
@@ -17,6 +18,7 @@ export function declareKubeconfig(parent: Command): void {
     .option('--user <name>', 'user name; has only the permissions that the cluster grants it')
     .option('--group <name>', 'group of the user; repeatable', (group, groups: string[] = []) => [...groups, group])
     .option('--expires <duration>', 'how long the token is valid', '24h')
+    .option('--subdomain', 'use the address NAME.HOST, for clients that drop the path /clusters/NAME')
     .action(printKubeconfig);
 }
 
@@ -25,10 +27,11 @@ async function printKubeconfig(name: string, flags: Flags): Promise<void> {
   const request: CredentialRequest = { user: flags.user, groups: flags.group, expirationSeconds };
   const system = systemClient(flags);
   const path = clusterPath(name, 'kubeconfig');
-  const { id, user, token, expiresAt } = await system.json<NewCredential>('POST', path, request);
   const { server, authority, serverName } = system.target;
+  const url = (flags.subdomain ? subdomainUrl : clusterUrl)(server, name);
+  const { id, user, token, expiresAt } = await system.json<NewCredential>('POST', path, request);
   // Distinct names let kubectl merge the kubeconfigs of several clusters.
   const names = { context: name, user: `${user}@${name}` };
-  process.stdout.write(kubeconfig(clusterUrl(server, name), authority, { token }, serverName || undefined, names));
+  process.stdout.write(kubeconfig(url, authority, { token }, serverName || undefined, names));
   say(`Issued credential ${id} for ${user}, valid until ${expiresAt}.`);
 }
