@@ -131,6 +131,12 @@ export class Cluster {
     return [...this.#stored.keys()].flatMap((key) => (key.startsWith('note ') ? [key.slice(5)] : []));
   }
 
+  /** As a restore does. */
+  loseNotes(): void {
+    for (const key of this.notes) this.#stored.delete(`note ${key}`);
+    this.evict();
+  }
+
   /** Lets the loops work for this long, and checks that nothing then keeps the cluster awake. */
   async idle(milliseconds = 0): Promise<void> {
     await this.settle();

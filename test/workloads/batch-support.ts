@@ -37,6 +37,28 @@ export function exit(cluster: Cluster, name: string, exitCode = 0, more: object 
   return cluster.api.mergePatch(`${PODS}/${name}/status`, { status });
 }
 
+/** Lets the controllers' writes that pass the test take effect, and answers them with 504. Returns how to end that. */
+export function timeOut(cluster: Cluster, test: (request: Request) => boolean): () => void {
+  const { api } = cluster.connection;
+  cluster.connection.api = async (request) => {
+    const isLost = request.headers.has(CONTROLLER_HEADER) && test(request);
+    const response = await api(request);
+    return isLost ? Response.json({ reason: 'Timeout', message: 'timed out' }, { status: 504 }) : response;
+  };
+  return () => {
+    cluster.connection.api = api;
+  };
+}
+
+/** The number of records that the server and its loops list during an action. */
+export async function recordsListed({ keyspace }: Cluster, action: () => Promise<unknown>): Promise<number> {
+  const spy = vi.spyOn(keyspace, 'list');
+  await action();
+  const pages = await Promise.all(spy.mock.results.map(({ value }) => value));
+  spy.mockRestore();
+  return pages.reduce((sum, { records }) => sum + records.length, 0);
+}
+
 /**
  * Runs a scenario once for each write of the controllers, which die right after it. `settle` restarts them.
  * Returns the number of writes.

@@ -3,7 +3,16 @@ import { formatIn, timetableOf, zoneNamed } from '../../durable-objects/control-
 import { parseSchedule } from '../../src/validation/cron.ts';
 import { NS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
-import { activePods, crashAtEveryWrite, exit, failOnLoopErrors, JOBS, jobSpec } from './batch-support.ts';
+import {
+  activePods,
+  crashAtEveryWrite,
+  exit,
+  failOnLoopErrors,
+  JOBS,
+  jobSpec,
+  recordsListed,
+  timeOut,
+} from './batch-support.ts';
 import { workloadCluster } from './support.ts';
 
 const CRON_JOBS = '/apis/batch/v1/namespaces/default/cronjobs';
@@ -190,6 +199,124 @@ describe('the controller', () => {
     cluster.connection.api = api;
     await cluster.pass(20_000);
     expect([await cluster.names(JOBS), (await status()).lastScheduleTime]).toEqual([[], '2026-11-29T12:01:00Z']);
+  });
+
+  test('an expired Job goes as soon as the status shows its run', async () => {
+    await create({ schedule: '1 12 * * *', jobTemplate: { spec: jobSpec({ ttlSecondsAfterFinished: 0 }) } });
+    cluster.intercept = ({ path }) => (path.endsWith('/tick/status') ? 'protected' : undefined);
+    await cluster.pass(MINUTE);
+    await finish();
+    await cluster.pass(60 * MINUTE);
+    expect(await cluster.names(JOBS)).toEqual([jobAt(1)]);
+    await cluster.api.mergePatch(`${CRON}/status`, { status: { lastScheduleTime: '2026-11-29T12:01:00Z' } });
+    expect((await cluster.work()).filter((row) => row.includes('ttl-after-finished'))).toHaveLength(2);
+    await cluster.settle();
+    expect(await cluster.names(JOBS)).toEqual([]);
+  });
+
+  test('while the status cannot be written, each time runs once and the history stays short', async () => {
+    await create({ successfulJobsHistoryLimit: 0, concurrencyPolicy: 'Forbid' });
+    cluster.intercept = ({ path }) => (path.endsWith('/tick/status') ? 'protected' : undefined);
+    for (const minute of [1, 2, 3]) {
+      await cluster.pass(MINUTE);
+      expect(await activePods(cluster)).toHaveLength(1);
+      await finish();
+      expect([await cluster.names(JOBS), await activePods(cluster)]).toEqual([[jobAt(minute)], []]);
+    }
+  });
+
+  test('a Job that cannot be deleted keeps no other in the history', async () => {
+    await create({ successfulJobsHistoryLimit: 1 });
+    cluster.intercept = ({ method, path }) => (method === 'DELETE' && path.endsWith(jobAt(1)) ? 'no' : undefined);
+    await cluster.pass(3 * MINUTE);
+    await finish();
+    expect(await cluster.names(JOBS)).toEqual([1, 3].map(jobAt));
+  });
+
+  test('each time runs once if every write takes effect and times out', async () => {
+    await create({ concurrencyPolicy: 'Forbid' });
+    timeOut(cluster, ({ url }) => !url.includes('/events'));
+    await cluster.pass(2.5 * MINUTE);
+    expect([await cluster.names(JOBS), (await status()).active.length]).toEqual([[jobAt(1)], 1]);
+  });
+
+  test.each([
+    ['fail', () => 'the webhook is down'],
+    ['hang', () => new Promise(() => undefined)],
+  ])('events that %s stop no run', async (_, verdict) => {
+    await create();
+    cluster.intercept = ({ path }) => (path.includes('/events') ? verdict() : undefined);
+    // A pass waits briefly for its events, by the cluster's clock.
+    const whileTimePasses = async (action: Promise<unknown>) => {
+      let isOver = false;
+      void action.then(() => (isOver = true));
+      while (!isOver) await new Promise((resolve) => setTimeout(resolve, 20)).then(() => cluster.pass(100));
+    };
+    for (let run = 0; run < 2; run++) {
+      await whileTimePasses(cluster.ring());
+      await whileTimePasses(finish());
+      await whileTimePasses(cluster.pass(5_000));
+    }
+    expect(await cluster.names(JOBS)).toEqual([1, 2].map(jobAt));
+    expect((await status()).lastSuccessfulTime).toMatch(/^2026-11-29T12:02/);
+  });
+
+  test('a step lists no more records beside 30 finished Jobs than beside 3', async () => {
+    const { metadata } = await submit({ schedule: '@yearly', successfulJobsHistoryLimit: 100 });
+    const ownerReferences = [
+      { apiVersion: 'batch/v1', kind: 'CronJob', name: 'tick', uid: metadata.uid, controller: true },
+    ];
+    const job = { metadata: { generateName: 'j', ownerReferences }, spec: jobSpec({ completions: 0 }) };
+    const listed: number[] = [];
+    for (const count of [3, 27]) {
+      for (let i = 0; i < count; i++) await cluster.api.create(JOBS, job);
+      await cluster.settle();
+      listed.push(await recordsListed(cluster, () => cluster.api.create(JOBS, job).then(() => cluster.settle())));
+    }
+    expect(listed[1]).toBeLessThanOrEqual(1.5 * listed[0]!);
+  });
+
+  describe.each([[{ schedule: '0 15 * * *' }], [{ timeZone: 'America/Sao_Paulo' }]])(
+    'moved by %j to three hours ago',
+    (change) => {
+      const HOUR = 60 * MINUTE;
+      beforeEach(async () => {
+        await create({ schedule: '0 12 * * *' });
+        await cluster.pass(24 * HOUR);
+        await finish();
+        await cluster.pass(6 * HOUR);
+        await edit(change);
+        cluster.evict();
+      });
+      const runs = async () => (await cluster.names(JOBS)).map((name) => (Number(name.slice(5)) - START / MINUTE) / 60);
+
+      test('starts nothing until the old time, and then catches up', async () => {
+        await cluster.pass(18 * HOUR - 1);
+        expect(await runs()).toEqual([24]);
+        await cluster.pass(1);
+        expect(await runs()).toEqual([24, 27]);
+        await cluster.pass(3 * HOUR);
+        expect([await runs(), cluster.notes, (await cluster.work()).length]).toEqual([[24, 27, 51], [], 1]);
+      });
+
+      test('catches up at any other change, and leaves nothing behind', async () => {
+        await edit({ failedJobsHistoryLimit: 2 });
+        expect(await runs()).toEqual([24, 27]);
+        await cluster.api.delete(CRON, {});
+        await cluster.idle(1000);
+        expect(cluster.notes).toEqual([]);
+      });
+    },
+  );
+
+  test('a new schedule that fires before the old one is followed', async () => {
+    await create({ schedule: '@yearly' });
+    await cluster.pass(10.5 * MINUTE);
+    await edit({ schedule: '* * * * *' });
+    expect(await cluster.names(JOBS)).toEqual([]);
+    cluster.evict();
+    await cluster.pass(2 * MINUTE);
+    expect(await cluster.names(JOBS)).toEqual([11, 12].map(jobAt));
   });
 
   test('after a crash at any write, each time has run once', async () => {

@@ -9,6 +9,10 @@ import { controllerOf, type Triggers, type WorkloadChange } from './types.ts';
 
 export const JOB_TRACKING = 'batch.kubernetes.io/job-tracking';
 export const TTL_ACCOUNT = 'ttl-after-finished-controller';
+export const CRON_JOB_ACCOUNT = 'cronjob-controller';
+
+export const jobNameOf = ({ metadata }: KubeObject, time: number): string =>
+  `${metadata.name}-${Math.floor(time / 60_000)}`;
 
 /** The condition that ended a Job. */
 export const finalConditionOf = (job: KubeObject): JsonObject | undefined =>
@@ -33,13 +37,10 @@ function strayPod(change: WorkloadChange): Triggered {
   return [changed && work('job', `${inNamespace(pod)}/pod`)];
 }
 
-/** `NAMESPACE/UID/gone`: the pods of a deleted Job. The Job's own item ends a wait for its deadline. */
+/** `NAMESPACE/UID/gone`: the pods of a deleted Job. The Job's own item ends its waits and removes its note. */
 function deletedJob({ object: job, gone }: WorkloadChange): Triggered {
   if (!gone || finalConditionOf(job) !== undefined) return [];
-  return [
-    work('job', `${inNamespace(job, job.metadata.uid)}/gone`),
-    present(at(job, 'spec', 'activeDeadlineSeconds')) && work('job', inNamespace(job)),
-  ];
+  return [work('job', `${inNamespace(job, job.metadata.uid)}/gone`), work('job', inNamespace(job))];
 }
 
 function expiry({ object, old, gone, writer }: WorkloadChange): Triggered {
@@ -47,9 +48,28 @@ function expiry({ object, old, gone, writer }: WorkloadChange): Triggered {
   return [changed && writer !== controllerUser(TTL_ACCOUNT) && work('ttl-after-finished', inNamespace(object))];
 }
 
+/** As upstream, a new schedule or time zone does not wake the controller at once: `NAMESPACE/NAME/edited` does, later. */
+function cronJob(change: WorkloadChange): Triggered {
+  const { object, gone, writer } = change;
+  const isRescheduled = edited(change, 'spec', 'schedule') || edited(change, 'spec', 'timeZone');
+  return [
+    (gone || (!isRescheduled && writer !== controllerUser(CRON_JOB_ACCOUNT))) && work('cronjob', inNamespace(object)),
+    (gone || isRescheduled) && work('cronjob', `${inNamespace(object)}/edited`),
+  ];
+}
+
+/** An expired Job waits until its CronJob's status shows that run. */
+function recordedRun(change: WorkloadChange): Triggered {
+  if (!edited(change, 'status', 'lastScheduleTime')) return [];
+  const { object } = change;
+  const name = jobNameOf(object, Date.parse(text(at(object, 'status', 'lastScheduleTime'))));
+  const isActive = objects(at(object, 'status', 'active')).some((reference) => reference.name === name);
+  const expires = present(at(object, 'spec', 'jobTemplate', 'spec', 'ttlSecondsAfterFinished'));
+  return [(expires || !isActive) && work('ttl-after-finished', inNamespace(object, name))];
+}
+
 export const batchTriggers: Triggers = {
   '/Pod': strayPod,
   'batch/Job': (change) => [...deletedJob(change), ...expiry(change)],
-  // Ends the wait for its next run.
-  'batch/CronJob': ({ object, gone }) => [gone && work('cronjob', inNamespace(object))],
+  'batch/CronJob': (change) => [...cronJob(change), ...recordedRun(change)],
 };

@@ -69,5 +69,4 @@ export const ownerTriggers: Triggers = {
   'apps/StatefulSet': itself,
   'apps/DaemonSet': itself,
   'batch/Job': (change) => [...itself(change), ...owners(change)],
-  'batch/CronJob': itself,
 };

@@ -3,8 +3,9 @@ import { at, int, mapOf, objects, present, text } from '../../../../src/api/fiel
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { formatTime } from '../../../../src/api/time.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
-import { finalConditionOf } from '../../../../src/resources/workload-triggers/batch.ts';
+import { finalConditionOf, jobNameOf } from '../../../../src/resources/workload-triggers/batch.ts';
 import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
+import { EVENTS_PER_RUN } from '../pods.ts';
 import type { JobEvent } from './job-events.ts';
 
 export const SCHEDULED_AT = 'batch.kubernetes.io/cronjob-scheduled-timestamp';
@@ -31,9 +32,6 @@ export interface History {
 
 const statusTime = (object: KubeObject, key: string): number => Date.parse(text(at(object, 'status', key))) || 0;
 
-export const jobNameOf = ({ metadata }: KubeObject, time: number): string =>
-  `${metadata.name}-${Math.floor(time / 60_000)}`;
-
 export function runOf(cronJob: KubeObject, job: KubeObject): Run {
   const { name, namespace, uid, resourceVersion, annotations } = job.metadata;
   const isOwned = controllerOf(job)?.uid === cronJob.metadata.uid;
@@ -48,9 +46,16 @@ export function runOf(cronJob: KubeObject, job: KubeObject): Run {
   };
 }
 
-/** Created by a run of the controller that ended before it wrote the status. */
-export const isUnrecorded = (cronJob: KubeObject, { scheduledAt }: Run, now: number): boolean =>
-  scheduledAt !== undefined && scheduledAt <= now && scheduledAt > statusTime(cronJob, 'lastScheduleTime');
+/** Finds the Jobs that the controller created, and then could not write to the status. */
+export function unrecordedIn(cronJob: KubeObject, now: number): (run: Run) => boolean {
+  const recorded = statusTime(cronJob, 'lastScheduleTime');
+  return ({ scheduledAt }) => scheduledAt !== undefined && scheduledAt <= now && scheduledAt > recorded;
+}
+
+/** Whether this Job is the only record of the last run or the last success. */
+export const isOnlyRecord = (cronJob: KubeObject, history: History, run: Run): boolean =>
+  (run.scheduledAt === history.lastScheduleTime && run.scheduledAt > statusTime(cronJob, 'lastScheduleTime')) ||
+  (run.completedAt === history.lastSuccessfulTime && run.completedAt > statusTime(cronJob, 'lastSuccessfulTime'));
 
 export const referenceTo = ({ metadata: { name, namespace, uid, resourceVersion } }: KubeObject): JsonObject => ({
   apiVersion: 'batch/v1',
@@ -70,22 +75,24 @@ export function reviewRuns(
   let lastScheduleTime = statusTime(cronJob, 'lastScheduleTime');
   let lastSuccessfulTime = statusTime(cronJob, 'lastSuccessfulTime');
   const events: JobEvent[] = [];
+  let unexpected = 0;
   const existing = new Set(runs.map(({ job }) => job.metadata.uid));
   for (const [uid, { name }] of references) {
     if (existing.has(uid)) continue;
     references.delete(uid);
     events.push({ type: 'Normal', reason: 'MissingJob', message: `Active job went missing: ${name}` });
   }
+  const isUnrecorded = unrecordedIn(cronJob, now);
   for (const run of runs) {
     const { name, uid = '' } = run.job.metadata;
-    if (isUnrecorded(cronJob, run, now)) {
+    if (isUnrecorded(run)) {
       references.set(uid, referenceTo(run.job));
       lastScheduleTime = Math.max(lastScheduleTime, run.scheduledAt!);
     }
     if (run.outcome === 'Complete') lastSuccessfulTime = Math.max(lastSuccessfulTime, run.completedAt);
     if (run.outcome === '' && !references.has(uid)) {
       const message = `Saw a job that the controller did not create or forgot: ${name}`;
-      events.push({ type: 'Warning', reason: 'UnexpectedJob', message });
+      if (unexpected++ < EVENTS_PER_RUN) events.push({ type: 'Warning', reason: 'UnexpectedJob', message });
     } else if (run.outcome !== '' && references.delete(uid)) {
       const message = `Saw completed job: ${name}, condition: ${run.outcome}`;
       events.push({ type: 'Normal', reason: 'SawCompletedJob', message });
@@ -103,15 +110,16 @@ export function statusOf({ active, lastScheduleTime, lastSuccessfulTime }: Histo
   };
 }
 
-export function beyondHistoryLimits(cronJob: KubeObject, runs: readonly Run[]): KubeObject[] {
+/** Oldest first. */
+export function beyondHistoryLimits(cronJob: KubeObject, runs: readonly Run[]): Run[] {
   const { successfulJobsHistoryLimit, failedJobsHistoryLimit } = mapOf(cronJob.spec);
   return Object.entries({ Complete: successfulJobsHistoryLimit, Failed: failedJobsHistoryLimit }).flatMap(
-    ([outcome, limit]) =>
-      runs
-        .filter((run) => run.isHistory && run.outcome === outcome)
-        .sort((a, b) => b.startedAt - a.startedAt || (a.job.metadata.name! < b.job.metadata.name! ? 1 : -1))
-        .slice(present(limit) ? int(limit) : Infinity)
-        .map(({ job }) => job)
-        .reverse(),
+    ([outcome, limit]) => {
+      const ended = runs.filter((run) => run.isHistory && run.outcome === outcome);
+      if (!present(limit) || ended.length <= int(limit)) return [];
+      return ended
+        .sort((a, b) => a.startedAt - b.startedAt || (a.job.metadata.name! < b.job.metadata.name! ? -1 : 1))
+        .slice(0, ended.length - int(limit));
+    },
   );
 }

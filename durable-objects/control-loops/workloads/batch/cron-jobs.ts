@@ -3,13 +3,17 @@ import { at, objects, text } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
 import type { Cluster } from '../../cluster.ts';
-import { ApiError, pathOf } from '../../connection.ts';
-import { backOff, type EventText, inform } from '../../events.ts';
+import { pathOf } from '../../connection.ts';
+import { inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
-import { isNamespaceTerminating } from '../rejection.ts';
+import { readView } from '../../views.ts';
+import { BURST } from '../pods.ts';
+import { attemptAll, specGuard } from '../writes.ts';
+import { awaitNewSchedule } from './cron-edits.ts';
 import {
   beyondHistoryLimits,
   type History,
+  isOnlyRecord,
   type Run,
   referenceTo,
   reviewRuns,
@@ -17,51 +21,46 @@ import {
   statusOf,
 } from './cron-history.ts';
 import { type CronPlan, planRun } from './cron-plan.ts';
-import { recordAll } from './job-events.ts';
+import { recordAll, reportFailures, storeStatus } from './job-events.ts';
 import { cronJobs, jobs } from './resources.ts';
 
 const component = 'cronjob-controller';
 
-interface Attempt {
-  history: History;
-  failure?: EventText | undefined;
-}
-
 /** The Jobs that it owns, and those that it lists as active. */
 async function runsOf(cluster: Cluster, cronJob: KubeObject): Promise<Run[]> {
   const { namespace = '', uid } = cronJob.metadata;
-  const runs = new Map<string | undefined, Run>();
-  const keep = (job: KubeObject): unknown => runs.set(job.metadata.uid, structuredClone(runOf(cronJob, job)));
-  await cluster.each(jobs, { namespace, term: `owner:${uid}` }, (job) => controllerOf(job)?.uid === uid && keep(job));
+  const owned = await readView(cluster, {
+    name: 'runs',
+    resource: jobs,
+    filter: { namespace, term: `owner:${uid}` },
+    summarize: (job) => (controllerOf(job)?.uid === uid ? runOf(cronJob, job) : undefined),
+  });
+  const runs = [...owned.values()];
+  const known = new Set(runs.map(({ job }) => job.metadata.uid));
   for (const reference of objects(at(cronJob, 'status', 'active'))) {
-    const job = runs.has(text(reference.uid)) ? undefined : await cluster.get(jobs, namespace, text(reference.name));
-    if (job !== undefined && job.metadata.uid === reference.uid) keep(job);
+    const job = known.has(text(reference.uid)) ? undefined : await cluster.get(jobs, namespace, text(reference.name));
+    if (job === undefined || job.metadata.uid !== reference.uid) continue;
+    known.add(job.metadata.uid);
+    runs.push(structuredClone(runOf(cronJob, job)));
   }
-  return [...runs.values()];
+  return runs;
 }
 
-/** Throws anything but a rejection by the API. */
-function rejection(error: unknown): ApiError {
-  if (error instanceof ApiError && error.code !== 429) return error;
-  throw error;
-}
-
-/** Stops at the first rejection. */
-async function deleteJobs(
-  cluster: Cluster,
-  cronJob: KubeObject,
-  all: readonly KubeObject[],
-): Promise<EventText | undefined> {
-  for (const job of all) {
-    const error = await cluster.delete(jobs, job, { propagationPolicy: 'Background' }).catch(rejection);
-    if (error) return { component, reason: 'FailedDelete', message: `Deleted job: ${error.message}` };
-    await inform(cluster, cronJob, {
-      component,
-      reason: 'SuccessfulDelete',
-      message: `Deleted job ${job.metadata.name}`,
-    });
-  }
-  return undefined;
+/** Returns the uids of the Jobs that it deleted. */
+async function deleteJobs(cluster: Cluster, cronJob: KubeObject, runs: readonly Run[]): Promise<Set<unknown>> {
+  const guard = specGuard(cluster, cronJob);
+  const deleted = new Set<unknown>();
+  const failures = await attemptAll(runs.slice(0, BURST), async ({ job, outcome }) => {
+    await guard();
+    const { name, uid, resourceVersion } = job.metadata;
+    // A running Job changes all the time. A finished one that changed may have left the history.
+    const preconditions = outcome === '' ? { uid } : { uid, resourceVersion };
+    await cluster.delete(jobs, job, { propagationPolicy: 'Background', preconditions });
+    deleted.add(uid);
+    await inform(cluster, cronJob, { component, reason: 'SuccessfulDelete', message: `Deleted job ${name}` });
+  });
+  await reportFailures(cluster, cronJob, component, failures, (cause) => ['FailedDelete', `Deleted job: ${cause}`]);
+  return deleted;
 }
 
 async function start(
@@ -70,47 +69,46 @@ async function start(
   runs: readonly Run[],
   history: History,
   { time, job }: NonNullable<CronPlan['start']>,
-): Promise<Attempt> {
+): Promise<History> {
+  const { name } = job.metadata;
   // An interval of less than a minute gives the same name again.
-  if (runs.some((run) => run.job.metadata.name === job.metadata.name))
-    return { history: { ...history, lastScheduleTime: time } };
-  let { active } = history;
+  if (runs.some((run) => run.job.metadata.name === name)) return { ...history, lastScheduleTime: time };
+  let next = history;
   if (at(cronJob, 'spec', 'concurrencyPolicy') === 'Replace') {
-    const replaced = runs
-      .map((run) => run.job)
-      .filter(({ metadata }) => active.some(({ uid }) => uid === metadata.uid));
-    const failure = await deleteJobs(cluster, cronJob, replaced);
-    if (failure !== undefined) return { history, failure };
-    active = [];
+    const active = new Set<unknown>(history.active.map(({ uid }) => uid));
+    const replaced = runs.filter((run) => active.has(run.job.metadata.uid));
+    const deleted = await deleteJobs(cluster, cronJob, replaced);
+    next = { ...history, active: history.active.filter(({ uid }) => !deleted.has(uid)) };
+    if (next.active.length > 0) return next;
   }
-  const created = await cluster.api.create(pathOf(jobs, cronJob.metadata.namespace!), job).catch(rejection);
-  if (created instanceof ApiError) {
-    const isFinal = created.reason === 'AlreadyExists' || isNamespaceTerminating(created);
-    const failure = { component, reason: 'FailedCreate', message: `Error creating job: ${created.message}` };
-    return { history: { ...history, active }, failure: isFinal ? undefined : failure };
-  }
-  await inform(cluster, cronJob, {
-    component,
-    reason: 'SuccessfulCreate',
-    message: `Created job ${job.metadata.name}`,
+  const failures = await attemptAll([job], async () => {
+    await specGuard(cluster, cronJob)();
+    const created = await cluster.api.create(pathOf(jobs, cronJob.metadata.namespace!), job);
+    next = { ...next, active: [...next.active, referenceTo(created)], lastScheduleTime: time };
+    await inform(cluster, cronJob, { component, reason: 'SuccessfulCreate', message: `Created job ${name}` });
   });
-  return { history: { ...history, active: [...active, referenceTo(created)], lastScheduleTime: time } };
+  const retried = failures.filter(({ error }) => error.reason !== 'AlreadyExists');
+  await reportFailures(cluster, cronJob, component, retried, (cause) => [
+    'FailedCreate',
+    `Error creating job: ${cause}`,
+  ]);
+  return next;
 }
 
+/** Besides `NAMESPACE/NAME`, takes `NAMESPACE/NAME/edited`. */
 export async function syncCronJob(cluster: Cluster, item: string): Promise<Outcome> {
-  const [namespace = '', name = ''] = item.split('/');
+  const [namespace = '', name = '', subject] = item.split('/');
+  if (subject !== undefined) return awaitNewSchedule(cluster, namespace, name);
   const cronJob = await cluster.get(cronJobs, namespace, name);
   if (cronJob === undefined) return 'done';
   const runs = await runsOf(cluster, cronJob);
   const { now } = cluster;
-  const { history, events } = reviewRuns(cronJob, runs, now);
-  const plan = planRun(cronJob, history, now);
-  await recordAll(cluster, cronJob, component, [...events, ...plan.events]);
-  const attempt: Attempt = plan.start ? await start(cluster, cronJob, runs, history, plan.start) : { history };
-  await cluster.updateStatus(cronJobs, cronJob, statusOf(attempt.history));
-  // Only now, since a Job may have been the one record that its time has had a run.
-  const undeleted = await deleteJobs(cluster, cronJob, beyondHistoryLimits(cronJob, runs));
-  const failure = attempt.failure ?? undeleted;
-  if (failure) await backOff(cluster, cronJob, failure);
+  const review = reviewRuns(cronJob, runs, now);
+  const plan = planRun(cronJob, review.history, now);
+  await recordAll(cluster, cronJob, component, [...review.events, ...plan.events]);
+  const history = plan.start ? await start(cluster, cronJob, runs, review.history, plan.start) : review.history;
+  const isStored = await storeStatus(cluster, cronJobs, cronJob, component, statusOf(history));
+  const expired = beyondHistoryLimits(cronJob, runs).filter((run) => isStored || !isOnlyRecord(cronJob, history, run));
+  await deleteJobs(cluster, cronJob, expired);
   return againIn(Math.max(0, plan.next - cluster.now));
 }

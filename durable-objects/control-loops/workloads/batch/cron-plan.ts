@@ -2,9 +2,10 @@
 import { at, int, mapOf, present, text, textOr } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
+import { jobNameOf } from '../../../../src/resources/workload-triggers/batch.ts';
 import { isTimeZone, parseSchedule, scheduleError } from '../../../../src/validation/cron.ts';
 import { controllerReference } from '../adoption.ts';
-import { type History, jobNameOf, SCHEDULED_AT } from './cron-history.ts';
+import { type History, SCHEDULED_AT } from './cron-history.ts';
 import { formatIn, timetableOf, type Zone, zoneNamed } from './cron-times.ts';
 import type { JobEvent } from './job-events.ts';
 

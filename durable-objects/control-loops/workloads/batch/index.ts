@@ -1,5 +1,5 @@
 import { isServed } from '../../../../src/config/served-apis.ts';
-import { TTL_ACCOUNT } from '../../../../src/resources/workload-triggers/batch.ts';
+import { CRON_JOB_ACCOUNT, TTL_ACCOUNT } from '../../../../src/resources/workload-triggers/batch.ts';
 import type { Handler } from '../../cluster.ts';
 import { type Controllers, managed } from '../controller.ts';
 import { syncCronJob } from './cron-jobs.ts';
@@ -15,6 +15,6 @@ const ifServed =
 
 export const batchControllers: Controllers = {
   job: managed('job-controller', ifServed(['jobs'], syncJob)),
-  cronjob: managed('cronjob-controller', ifServed(['jobs', 'cronjobs'], syncCronJob)),
+  cronjob: managed(CRON_JOB_ACCOUNT, ifServed(['jobs', 'cronjobs'], syncCronJob)),
   'ttl-after-finished': managed(TTL_ACCOUNT, ifServed(['jobs'], expireJob)),
 };

@@ -1,10 +1,11 @@
 /** The pods of a Job: what its controller keeps of one, and how it makes one. */
 import { at, condition, int, mapOf, objects, present, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
-import { hasFinalizer, isDeleting, isReady, phaseOf } from '../../../../src/resources/controlled.ts';
+import { hasFinalizer, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../../src/resources/controlled.ts';
 import { JOB_TRACKING } from '../../../../src/resources/workload-triggers/batch.ts';
-import { isActive, isTerminating, podFromTemplate, slimPod } from '../pods.ts';
+import { isActive, isTerminating, podFromTemplate } from '../pods.ts';
 import { type FailureMatch, matchFailurePolicy } from './job-policies.ts';
+import { handleOf } from './job-tracking.ts';
 
 const INDEX = 'batch.kubernetes.io/job-completion-index';
 const FAILURES = 'batch.kubernetes.io/job-index-failure-count';
@@ -12,25 +13,31 @@ const IGNORED_FAILURES = 'batch.kubernetes.io/job-index-ignored-failure-count';
 const INDEX_VARIABLE = 'JOB_COMPLETION_INDEX';
 const MAX_GENERATE_NAME = 58;
 
-export interface JobPod {
-  /** Enough to rank, patch and delete it. */
+/** All that matters of a pod that has ended and is counted. Most pods of a long Job are such. */
+export interface Ending {
+  succeeded: boolean;
+  finishedAt: number;
+  /** When its deletion was requested. */
+  deletedAt: number | undefined;
+}
+
+export interface JobPod extends Ending {
+  /** Enough to patch and delete it. */
   object: KubeObject;
+  /** Lower ranks are removed first. Empty unless it is active. */
+  rank: readonly number[];
   uid: string;
   /** It has the tracking finalizer, so it is not yet in the Job's counters. */
   tracked: boolean;
   active: boolean;
   ready: boolean;
   terminating: boolean;
-  succeeded: boolean;
   /** Also while it terminates, unless the Job waits for that to end. */
   failed: boolean;
   match: FailureMatch | undefined;
   /** -1 unless it is one of the Job's indexes. */
   index: number;
   restarts: number;
-  finishedAt: number;
-  /** When its deletion was requested. */
-  deletedAt: number | undefined;
   /** Of the earlier pods of its index. */
   failures: number;
   ignoredFailures: number;
@@ -54,12 +61,16 @@ function deletedAt({ metadata }: KubeObject): number | undefined {
   return deletionTimestamp ? Date.parse(deletionTimestamp) - int(deletionGracePeriodSeconds) * 1000 : undefined;
 }
 
-function finishedAt(pod: KubeObject): number {
+function sidecarStatuses(pod: KubeObject): JsonObject[] {
   const sidecars = objects(at(pod, 'spec', 'initContainers')).filter(({ restartPolicy }) => restartPolicy === 'Always');
-  const ends = [
-    ...objects(at(pod, 'status', 'containerStatuses')),
-    ...objects(at(pod, 'status', 'initContainerStatuses')).filter(({ name }) => sidecars.some((c) => c.name === name)),
-  ].map(({ state }) => Date.parse(text(at(state, 'terminated', 'finishedAt'))));
+  const names = new Set(sidecars.map(({ name }) => name));
+  return objects(at(pod, 'status', 'initContainerStatuses')).filter(({ name }) => names.has(name));
+}
+
+function finishedAt(pod: KubeObject): number {
+  const ends = [...objects(at(pod, 'status', 'containerStatuses')), ...sidecarStatuses(pod)].map(({ state }) =>
+    Date.parse(text(at(state, 'terminated', 'finishedAt'))),
+  );
   const ready = condition(at(pod, 'status', 'conditions'), 'Ready');
   const unready = ready?.status === 'False' ? Date.parse(text(ready.lastTransitionTime)) : NaN;
   const times = [Math.max(...ends), unready, deletedAt(pod)];
@@ -71,29 +82,57 @@ const restartsOf = (pod: KubeObject): number =>
     .flatMap((key) => objects(at(pod, 'status', key)))
     .reduce((sum, { restartCount }) => sum + int(restartCount), 0);
 
-export function summarizePod(job: KubeObject, pod: KubeObject): JobPod {
-  const { name, namespace, uid, resourceVersion, creationTimestamp, finalizers } = pod.metadata;
-  const metadata = { name, namespace, uid, resourceVersion, creationTimestamp, finalizers } as KubeObject['metadata'];
+/** The pod that has done the least work goes first. Unlike a ReplicaSet, a Job ignores crowding and deletion costs. */
+function rankOf(pod: KubeObject): number[] {
+  const mostRestarts = (statuses: JsonObject[]): number => Math.max(0, ...statuses.map((one) => int(one.restartCount)));
+  const readySince = Date.parse(text(condition(at(pod, 'status', 'conditions'), 'Ready')?.lastTransitionTime));
+  return [
+    Number(nodeNameOf(pod) !== ''),
+    ['Unknown', 'Running'].indexOf(phaseOf(pod)),
+    Number(isReady(pod)),
+    isReady(pod) ? -(readySince || Number.MAX_SAFE_INTEGER) : 0,
+    -mostRestarts(objects(at(pod, 'status', 'containerStatuses'))),
+    -mostRestarts(sidecarStatuses(pod)),
+    -Date.parse(pod.metadata.creationTimestamp!),
+  ];
+}
+
+/** Of the Job, it reads only fields that cannot change. {@link currentPods} applies the others. */
+export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending {
   const phase = phaseOf(pod);
-  const failed = phase === 'Failed' || (isDeleting(pod) && phase !== 'Succeeded' && !awaitsTermination(job));
-  const index = annotatedNumber(pod, INDEX) ?? -1;
+  const ending = { succeeded: phase === 'Succeeded', finishedAt: finishedAt(pod), deletedAt: deletedAt(pod) };
+  const failed = phase === 'Failed';
+  const match = failed ? matchFailurePolicy(job, pod) : undefined;
+  if (isTerminal(pod) && !hasFinalizer(pod, JOB_TRACKING) && match?.action !== 'FailJob') return ending;
   return {
-    object: { ...(isActive(pod) && slimPod(pod)), metadata },
-    uid: uid!,
+    ...ending,
+    object: handleOf(pod),
+    rank: isActive(pod) ? rankOf(pod) : [],
+    uid: pod.metadata.uid!,
     tracked: hasFinalizer(pod, JOB_TRACKING),
     active: isActive(pod),
     ready: isActive(pod) && isReady(pod),
     terminating: isTerminating(pod),
-    succeeded: phase === 'Succeeded',
     failed,
-    match: failed ? matchFailurePolicy(job, pod) : undefined,
-    index: isIndexed(job) && index < int(at(job, 'spec', 'completions')) ? index : -1,
+    match,
+    index: annotatedNumber(pod, INDEX) ?? -1,
     restarts: phase === 'Running' || phase === 'Pending' ? restartsOf(pod) : 0,
-    finishedAt: finishedAt(pod),
-    deletedAt: deletedAt(pod),
     failures: annotatedNumber(pod, FAILURES) ?? 0,
     ignoredFailures: annotatedNumber(pod, IGNORED_FAILURES) ?? 0,
   };
+}
+
+/** The pods that have not ended, or are yet to be counted. */
+export function currentPods(job: KubeObject, all: readonly (JobPod | Ending)[]): JobPod[] {
+  const indexes = isIndexed(job) ? int(at(job, 'spec', 'completions')) : 0;
+  const failsWhenDeleted = !awaitsTermination(job);
+  return all
+    .filter((pod) => 'object' in pod)
+    .map((pod) => ({
+      ...pod,
+      failed: pod.failed || (pod.terminating && failsWhenDeleted),
+      index: pod.index < indexes ? pod.index : -1,
+    }));
 }
 
 export function newPod(job: KubeObject): KubeObject {

@@ -29,6 +29,8 @@ export interface Progress extends Tally {
   /** Infinity without one. */
   deadline: number;
   verdict: Verdict | undefined;
+  /** Whether an earlier run reached the verdict, and so has deleted pods for it. */
+  wasDecided: boolean;
 }
 
 export const isTrue = (job: KubeObject, type: string): boolean =>
@@ -90,14 +92,18 @@ function exceedsBackoffLimit({ job, pods, failed }: Tally): boolean {
   return at(job, 'spec', 'template', 'spec', 'restartPolicy') === 'OnFailure' && restarts >= Math.max(1, limit);
 }
 
-/** In upstream's order of precedence. Reaching `completions` is decided later, once no pod is active. */
-function verdictOf(tally: Tally, isOverdue: boolean): Verdict | undefined {
-  const { job, pods, succeededIndexes, failedIndexes } = tally;
-  const { maxFailedIndexes, completions } = mapOf(job.spec);
+export function storedVerdict(job: KubeObject): Verdict | undefined {
   for (const type of ['SuccessCriteriaMet', 'FailureTarget'] as const) {
     const known = condition(at(job, 'status', 'conditions'), type);
     if (known?.status === 'True') return { type, reason: text(known.reason), message: text(known.message) };
   }
+  return undefined;
+}
+
+/** In upstream's order of precedence. Reaching `completions` is decided later, once no pod is active. */
+function verdictOf(tally: Tally, isOverdue: boolean): Verdict | undefined {
+  const { job, pods, succeededIndexes, failedIndexes } = tally;
+  const { maxFailedIndexes, completions } = mapOf(job.spec);
   const failure = (reason: string, message: string): Verdict => ({ type: 'FailureTarget', reason, message });
   const fatal = pods.find(({ match }) => match?.action === 'FailJob');
   if (fatal !== undefined) return failure('PodFailurePolicy', fatal.match!.message);
@@ -112,8 +118,16 @@ function verdictOf(tally: Tally, isOverdue: boolean): Verdict | undefined {
   return { type: 'SuccessCriteriaMet', reason: 'SuccessPolicy', message: `Matched rules at index ${rule}` };
 }
 
-export function progressOf(job: KubeObject, pods: readonly JobPod[], now: number): Progress {
+/** `noted` is a verdict that the status does not show yet. */
+export function progressOf(
+  job: KubeObject,
+  pods: readonly JobPod[],
+  noted: Verdict | undefined,
+  now: number,
+): Progress {
   const tally = tallyOf(job, pods);
   const deadline = deadlineOf(job, now);
-  return { ...tally, awaitingRetry: awaitingRetry(tally), deadline, verdict: verdictOf(tally, now >= deadline) };
+  const earlier = storedVerdict(job) ?? noted;
+  const verdict = earlier ?? verdictOf(tally, now >= deadline);
+  return { ...tally, awaitingRetry: awaitingRetry(tally), deadline, verdict, wasDecided: earlier !== undefined };
 }

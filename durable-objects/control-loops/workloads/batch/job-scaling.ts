@@ -1,41 +1,26 @@
-/** Which pods a Job creates and deletes while its outcome is open. */
+/** Which pods a Job creates and deletes. */
 import { int, mapOf, present } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
-import { BURST, burstOf, inDeletionOrder } from '../pods.ts';
-import {
-  awaitsTermination,
-  isIndexed,
-  isSuspended,
-  type JobPod,
-  limitsEachIndex,
-  newIndexedPod,
-  newPod,
-} from './job-pods.ts';
+import { BURST, burstOf } from '../pods.ts';
+import { delayAfter } from './job-memory.ts';
+import { awaitsTermination, isIndexed, isSuspended, type JobPod, newIndexedPod, newPod } from './job-pods.ts';
 import type { Progress } from './job-progress.ts';
-
-export const FIRST_DELAY_MS = 10_000;
-const MAX_DELAY_MS = 600_000;
 
 export interface Scaling {
   create: readonly KubeObject[];
+  /** Surplus pods. They lose the finalizer first, or they would count as failed. */
   remove: readonly JobPod[];
+  /** The active pods of a Job that is ending. */
+  stop: readonly JobPod[];
   /** When a delayed pod is due. */
   due: number;
 }
 
-export const UNCHANGED: Scaling = { create: [], remove: [], due: Infinity };
+export const UNCHANGED: Scaling = { create: [], remove: [], stop: [], due: Infinity };
 
-const delayAfter = (failures: number): number => Math.min(FIRST_DELAY_MS * 2 ** (failures - 1), MAX_DELAY_MS);
-
-/** Follows from the failures since the last success. A deleted pod without the finalizer may have been scaled away. */
-function retryTime(pods: readonly JobPod[]): number {
-  const known = pods.filter(({ tracked, deletedAt }) => tracked || deletedAt === undefined);
-  const latest = (some: readonly JobPod[]): number => some.reduce((last, pod) => Math.max(last, pod.finishedAt), 0);
-  const lastSuccess = latest(known.filter((pod) => pod.succeeded));
-  const failures = known.filter((pod) => pod.failed && pod.finishedAt > lastSuccess);
-  return failures.length === 0 ? 0 : latest(failures) + delayAfter(failures.length);
-}
+const byRank = (a: JobPod, b: JobPod): number =>
+  a.rank.map((value, i) => value - b.rank[i]!).find((difference) => difference !== 0) ?? 0;
 
 function wantedActive({ job, succeeded }: Progress, active: number): number {
   const { completions, parallelism } = mapOf(job.spec);
@@ -45,12 +30,11 @@ function wantedActive({ job, succeeded }: Progress, active: number): number {
 }
 
 /** Pods with a wrong or duplicate index, and then as many as are still too many. */
-function surplusOf(job: KubeObject, active: readonly JobPod[], wanted: number, now: number): JobPod[] {
-  const byObject = new Map(active.map((pod) => [pod.object, pod]));
+function surplusOf(job: KubeObject, active: readonly JobPod[], wanted: number): JobPod[] {
+  const indexes = new Set(active.map(({ index }) => index));
+  if (active.length <= wanted && (!isIndexed(job) || (indexes.size === active.length && !indexes.has(-1)))) return [];
   // One without the finalizer is left from an interrupted removal, and its result would not count.
-  const ranked = inDeletionOrder([...byObject.keys()], now)
-    .map((object) => byObject.get(object)!)
-    .sort((a, b) => Number(a.tracked) - Number(b.tracked));
+  const ranked = active.toSorted((a, b) => Number(a.tracked) - Number(b.tracked) || byRank(a, b));
   const best = new Map(ranked.map((pod) => [pod.index, pod]));
   const isMisplaced = (pod: JobPod): boolean => isIndexed(job) && (pod.index < 0 || best.get(pod.index) !== pod);
   const misplaced = ranked.filter(isMisplaced);
@@ -66,24 +50,25 @@ function fillIndexes(progress: Progress, running: readonly JobPod[], count: numb
     return { index, last, due: last ? last.finishedAt + delayAfter(last.failures + last.ignoredFailures + 1) : 0 };
   });
   return {
+    ...UNCHANGED,
     create: pending.filter(({ due }) => due <= now).map(({ index, last }) => newIndexedPod(job, index, last)),
-    remove: [],
     due: Math.min(...pending.map(({ due }) => due).filter((due) => due > now)),
   };
 }
 
-export function planScaling(progress: Progress, now: number): Scaling {
+/** No pod is created before `retryAt`. */
+export function planScaling(progress: Progress, retryAt: number, now: number): Scaling {
   const { job, pods, verdict } = progress;
-  if (verdict !== undefined || isDeleting(job)) return UNCHANGED;
   const active = pods.filter((pod) => pod.active);
+  if (verdict !== undefined) return { ...UNCHANGED, stop: active };
+  if (isDeleting(job)) return UNCHANGED;
   const wanted = wantedActive(progress, active.length);
-  const surplus = surplusOf(job, active, wanted, now);
+  const surplus = surplusOf(job, active, wanted);
   if (surplus.length > 0) return { ...UNCHANGED, remove: surplus.slice(0, BURST) };
   const running = pods.filter((pod) => pod.active || (pod.terminating && awaitsTermination(job)));
   const missing = Math.min(wanted - running.length, burstOf(job));
   if (missing <= 0) return UNCHANGED;
-  const due = limitsEachIndex(job) ? 0 : retryTime(pods);
-  if (due > now) return { ...UNCHANGED, due };
+  if (retryAt > now) return { ...UNCHANGED, due: retryAt };
   if (isIndexed(job)) return fillIndexes(progress, running, missing, now);
   return { ...UNCHANGED, create: Array(missing).fill(newPod(job)) };
 }

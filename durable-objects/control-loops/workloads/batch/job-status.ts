@@ -10,7 +10,7 @@ import { BURST } from '../pods.ts';
 import type { JobEvent } from './job-events.ts';
 import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';
 import { isTrue, type Progress, uncountedOf, type Verdict } from './job-progress.ts';
-import { FIRST_DELAY_MS, type Scaling } from './job-scaling.ts';
+import type { Scaling } from './job-scaling.ts';
 
 const COMPLETIONS_REACHED: Verdict = {
   type: 'SuccessCriteriaMet',
@@ -23,8 +23,6 @@ export interface Report {
   events: JobEvent[];
   /** These lose the finalizer once the status is stored. */
   release: JobPod[];
-  /** These are deleted after that, because the Job is ending. */
-  stop: JobPod[];
   /** When a deadline or a delay ends. */
   due: number;
 }
@@ -33,6 +31,8 @@ interface Transition {
   changes: JsonObject;
   events: JobEvent[];
 }
+
+const NO_TRANSITION: Transition = { changes: {}, events: [] };
 
 /** Go leaves out zeros and empty lists. */
 const unlessZero = (count: number): number | undefined => count || undefined;
@@ -44,10 +44,6 @@ function withCondition(conditions: readonly JsonObject[], next: JsonObject, time
   return position < 0 ? [...conditions, stamped] : conditions.with(position, stamped);
 }
 
-/** No limit ends a series of ignored failures, so a deleted pod stays for the first delay, which follows from it. */
-const heldUntil = (pod: JobPod): number =>
-  isIgnored(pod) && pod.deletedAt !== undefined ? pod.deletedAt + FIRST_DELAY_MS : 0;
-
 function countersOf(progress: Progress, release: readonly JobPod[], verdict: Verdict | undefined): JsonObject {
   const { job, pods, unrecorded, succeededIndexes, failedIndexes } = progress;
   const tracked = new Set(pods.filter((pod) => pod.tracked).map(({ uid }) => uid));
@@ -58,10 +54,9 @@ function countersOf(progress: Progress, release: readonly JobPod[], verdict: Ver
     return [int(at(job, 'status', outcome)) + listed.length - remaining.length, [...remaining, ...added]];
   };
   const [succeeded, successes] = advance('succeeded', (pod) => pod.succeeded && !isIndexed(job));
-  const [failed, failures] = advance(
-    'failed',
-    (pod) => !pod.succeeded && !isIgnored(pod) && (pod.failed || verdict?.type === 'FailureTarget'),
-  );
+  const hasFailed = (pod: JobPod): boolean =>
+    verdict?.type === 'FailureTarget' || (pod.failed && !(progress.wasDecided && pod.deletedAt !== undefined));
+  const [failed, failures] = advance('failed', (pod) => !pod.succeeded && !isIgnored(pod) && hasFailed(pod));
   return {
     succeeded: unlessZero(isIndexed(job) ? succeededIndexes.size : succeeded),
     failed: unlessZero(failed),
@@ -73,7 +68,7 @@ function countersOf(progress: Progress, release: readonly JobPod[], verdict: Ver
 
 function suspension(job: KubeObject, time: string, clearsStartTime: boolean): Transition {
   const suspend = isSuspended(job);
-  if (isDeleting(job) || suspend === isTrue(job, 'Suspended')) return { changes: {}, events: [] };
+  if (isDeleting(job) || suspend === isTrue(job, 'Suspended')) return NO_TRANSITION;
   const reason = suspend ? 'Suspended' : 'Resumed';
   const message = `Job ${reason.toLowerCase()}`;
   const next = { type: 'Suspended', status: suspend ? 'True' : 'False', reason: `Job${reason}`, message };
@@ -109,38 +104,37 @@ function ending({ job, succeeded }: Progress, verdict: Verdict, time: string, is
 export function reportOf(progress: Progress, applied: Scaling, now: number, clearsStartTime: boolean): Report {
   const { job, succeeded, awaitingRetry } = progress;
   const time = formatTime(new Date(now));
-  const removed = new Set(applied.remove);
+  const [removed, stopped] = [new Set(applied.remove), new Set(applied.stop)];
   const pods = progress.pods.filter((pod) => !removed.has(pod));
-  const active = pods.filter((pod) => pod.active).length + applied.create.length;
-  const terminating = pods.filter((pod) => pod.terminating).length + removed.size;
+  const running = new Set(pods.filter((pod) => pod.active && !stopped.has(pod)));
+  const active = running.size + applied.create.length;
+  const terminating = pods.filter((pod) => pod.terminating).length + removed.size + stopped.size;
   const isComplete = active === 0 && succeeded >= int(at(job, 'spec', 'completions') ?? 1);
   const verdict = progress.verdict ?? (isComplete ? COMPLETIONS_REACHED : undefined);
 
   const tracked = pods.filter((pod) => pod.tracked);
   const isDone = (pod: JobPod): boolean =>
-    pod.succeeded || (pod.failed && awaitingRetry.get(pod.index) !== pod && heldUntil(pod) <= now);
-  const release = (verdict !== undefined || isDeleting(job) ? tracked : tracked.filter(isDone)).slice(0, BURST);
-  const released = new Set(release);
+    isDeleting(job) ||
+    (verdict === undefined ? pod.succeeded || (pod.failed && awaitingRetry.get(pod.index) !== pod) : !running.has(pod));
+  const counted = tracked.filter(isDone).slice(0, BURST);
 
+  // As upstream, a verdict shows only once every pod is stopped.
   const { changes, events } =
     verdict === undefined
       ? suspension(job, time, clearsStartTime)
-      : ending(progress, verdict, time, active + terminating + tracked.length === 0);
+      : active > 0
+        ? NO_TRANSITION
+        : ending(progress, verdict, time, terminating + tracked.length === 0);
   const status = {
     ...(!isSuspended(job) && { startTime: time }),
     ...mapOf(job.status),
-    ...countersOf(progress, release, verdict),
+    ...countersOf(progress, counted, verdict),
     active: unlessZero(active),
-    ready: pods.filter((pod) => pod.ready).length,
+    ready: [...running].filter((pod) => pod.ready).length,
     terminating,
     ...changes,
   };
-  if (verdict !== undefined) {
-    const stop = pods.filter((pod) => pod.active && (!pod.tracked || released.has(pod)));
-    return { status, events, release, stop, due: Infinity };
-  }
-  const due = tracked
-    .map(heldUntil)
-    .reduce((first, end) => (end > now ? Math.min(first, end) : first), Math.min(progress.deadline, applied.due));
-  return { status, events, release, stop: [], due };
+  // The deletion has changed a stopped pod, and wakes the run that releases it.
+  const release = counted.filter((pod) => !stopped.has(pod));
+  return { status, events, release, due: verdict === undefined ? Math.min(progress.deadline, applied.due) : Infinity };
 }

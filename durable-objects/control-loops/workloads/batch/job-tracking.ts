@@ -2,37 +2,59 @@
 import { at } from '../../../../src/api/fields.ts';
 import { matchesLabelSelector } from '../../../../src/api/label-selector.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
-import { isDeleting } from '../../../../src/resources/controlled.ts';
+import { hasFinalizer, isDeleting } from '../../../../src/resources/controlled.ts';
 import { finalConditionOf, JOB_TRACKING } from '../../../../src/resources/workload-triggers/batch.ts';
 import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
 import type { Cluster } from '../../cluster.ts';
+import { readView } from '../../views.ts';
 import { selectorOf } from '../adoption.ts';
 import { pods } from '../pods.ts';
+import { attemptAll } from '../writes.ts';
+import { reportFailures } from './job-events.ts';
 import { jobs } from './resources.ts';
 
-const PARALLEL = 32;
+export const component = 'job-controller';
 const BUILT_IN = 'kubernetes.io/job-controller';
 
 export const isManagedElsewhere = (job: KubeObject): boolean => (at(job, 'spec', 'managedBy') ?? BUILT_IN) !== BUILT_IN;
 
-const untrack = (cluster: Cluster, pod: KubeObject): Promise<void> =>
+/** Enough to patch and delete a pod. */
+export function handleOf({ metadata: { name, namespace, uid, resourceVersion, finalizers } }: KubeObject): KubeObject {
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name, namespace, uid, resourceVersion, finalizers },
+  } as KubeObject;
+}
+
+/** A conflict if the pod has changed: it may have ended in a way that counts. */
+export const untrack = (cluster: Cluster, pod: KubeObject): Promise<void> =>
   cluster.setFinalizer(pods, pod, JOB_TRACKING, false);
 
-/** Tries every pod, and then throws the first error. A pod that has changed is a conflict. */
-export async function releasePods(cluster: Cluster, all: readonly KubeObject[]): Promise<void> {
-  const errors: unknown[] = [];
-  for (let i = 0; i < all.length; i += PARALLEL)
-    await Promise.all(all.slice(i, i + PARALLEL).map((pod) => untrack(cluster, pod).catch((e) => errors.push(e))));
-  if (errors.length > 0) throw errors[0];
+export const untrackFailure = (cause: string, { metadata }: KubeObject): [string, string] => [
+  'FailedUpdate',
+  `Error removing the tracking finalizer of pod ${metadata.name}: ${cause}`,
+];
+
+/** A failure is reported on the Job, or without one on the pod. */
+export async function releasePods(
+  cluster: Cluster,
+  job: KubeObject | undefined,
+  all: readonly KubeObject[],
+): Promise<void> {
+  const failures = await attemptAll(all, (pod) => untrack(cluster, pod));
+  if (failures.length > 0) await reportFailures(cluster, job ?? failures[0]!.item, component, failures, untrackFailure);
 }
 
 /** For a Job that is finished or gone. */
 export async function releasePodsOf(cluster: Cluster, namespace: string, uid: string): Promise<void> {
-  await cluster.each(
-    pods,
-    { namespace, term: `owner:${uid}` },
-    (pod) => controllerOf(pod)?.uid === uid && untrack(cluster, pod),
-  );
+  const tracked = await readView(cluster, {
+    name: 'tracked pods',
+    resource: pods,
+    filter: { namespace, term: `owner:${uid}` },
+    summarize: (pod) => (controllerOf(pod)?.uid === uid && hasFinalizer(pod, JOB_TRACKING) ? handleOf(pod) : undefined),
+  });
+  await releasePods(cluster, undefined, [...tracked.values()]);
 }
 
 async function isAccountedFor(cluster: Cluster, pod: KubeObject): Promise<boolean> {
@@ -49,5 +71,5 @@ async function isAccountedFor(cluster: Cluster, pod: KubeObject): Promise<boolea
 
 export async function releaseIfStray(cluster: Cluster, namespace: string, name: string): Promise<void> {
   const pod = await cluster.get(pods, namespace, name);
-  if (pod !== undefined && !(await isAccountedFor(cluster, pod))) await untrack(cluster, pod);
+  if (pod !== undefined && !(await isAccountedFor(cluster, pod))) await releasePods(cluster, undefined, [pod]);
 }

@@ -3,50 +3,42 @@ import { isEnabled } from '../../../../src/api/features.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { finalConditionOf, JOB_TRACKING } from '../../../../src/resources/workload-triggers/batch.ts';
 import type { Cluster } from '../../cluster.ts';
-import { backOff } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { claim } from '../adoption.ts';
-import { createPods, deletePods, type Failure, pods, tooManyPods } from '../pods.ts';
-import { recordAll } from './job-events.ts';
-import { type JobPod, summarizePod } from './job-pods.ts';
-import { progressOf } from './job-progress.ts';
-import { planScaling, type Scaling, UNCHANGED } from './job-scaling.ts';
+import { pods } from '../pods.ts';
+import { recordAll, storeStatus } from './job-events.ts';
+import { forget, nextStreak, recall, remember, retryTime } from './job-memory.ts';
+import { currentPods, type Ending, type JobPod, summarizePod } from './job-pods.ts';
+import { progressOf, storedVerdict } from './job-progress.ts';
+import { planScaling } from './job-scaling.ts';
 import { reportOf } from './job-status.ts';
-import { isManagedElsewhere, releaseIfStray, releasePods, releasePodsOf } from './job-tracking.ts';
+import { component, isManagedElsewhere, releaseIfStray, releasePods, releasePodsOf } from './job-tracking.ts';
+import { applyScaling } from './job-writes.ts';
 import { jobs } from './resources.ts';
 
-const component = 'job-controller';
-
-const objectsOf = (some: readonly JobPod[]): KubeObject[] => some.map(({ object }) => object);
-
-/** The finalizer goes first, or the pod would count as failed. */
-async function removePods(cluster: Cluster, job: KubeObject, remove: readonly JobPod[]): Promise<Failure | undefined> {
-  await releasePods(cluster, objectsOf(remove));
-  return deletePods(cluster, job, component, objectsOf(remove));
-}
-
-const scale = (cluster: Cluster, job: KubeObject, { create, remove }: Scaling): Promise<Failure | undefined> =>
-  remove.length > 0 ? removePods(cluster, job, remove) : createPods(cluster, job, component, create);
-
 async function run(cluster: Cluster, job: KubeObject): Promise<Outcome> {
-  const summarize = (pod: KubeObject): JobPod => summarizePod(job, pod);
+  const summarize = (pod: KubeObject): JobPod | Ending => summarizePod(job, pod);
   const owned = await claim(cluster, job, { resource: pods, summarize, finalizer: JOB_TRACKING });
+  const memory = await recall(cluster, job);
   const { now } = cluster;
-  const progress = progressOf(job, owned, now);
-  const scaling = planScaling(progress, now);
-  const refused = scaling.create.length > 0 ? tooManyPods(cluster, component, owned.length) : undefined;
-  const rejected = refused ?? (await scale(cluster, job, scaling));
-  const clearsStartTime = isEnabled(
-    cluster.connection.config.featureGates,
-    'MutableSchedulingDirectivesForSuspendedJobs',
-  );
-  const report = reportOf(progress, rejected ? { ...UNCHANGED, due: scaling.due } : scaling, now, clearsStartTime);
-  await cluster.updateStatus(jobs, job, report.status);
-  await recordAll(cluster, job, component, report.events);
-  await releasePods(cluster, objectsOf(report.release));
-  const failure = rejected ?? (await deletePods(cluster, job, component, objectsOf(report.stop)));
-  if (failure) await backOff(cluster, job, failure);
-  return againIn(Math.max(0, report.due - cluster.now));
+  const progress = progressOf(job, currentPods(job, owned), memory.decision?.verdict, now);
+  const { verdict } = progress;
+  const streak = verdict === undefined ? nextStreak(memory.streak, progress, owned, now) : memory.streak;
+  const scaling = planScaling(progress, retryTime(streak), now);
+  const decision = verdict && scaling.stop.length > 0 ? { generation: job.metadata.generation, verdict } : undefined;
+  await remember(cluster, job, { streak, decision: decision ?? memory.decision });
+
+  const applied = await applyScaling(cluster, progress, scaling);
+  const { featureGates } = cluster.connection.config;
+  const clearsStartTime = isEnabled(featureGates, 'MutableSchedulingDirectivesForSuspendedJobs');
+  const { status, events, release, due } = reportOf(progress, applied, now, clearsStartTime);
+  if (await storeStatus(cluster, jobs, job, component, status)) {
+    if (storedVerdict({ ...job, status }) !== undefined) await remember(cluster, job, {});
+    await recordAll(cluster, job, component, events);
+    const released = release.map(({ object }) => object);
+    await releasePods(cluster, job, released);
+  }
+  return againIn(Math.max(0, due - cluster.now));
 }
 
 /** Besides `NAMESPACE/NAME`, takes the items of `workload-triggers/batch.ts`. */
@@ -57,8 +49,9 @@ export async function syncJob(cluster: Cluster, item: string): Promise<Outcome> 
     return 'done';
   }
   const job = await cluster.get(jobs, namespace, name);
-  if (job === undefined || isManagedElsewhere(job)) return 'done';
-  if (finalConditionOf(job) === undefined) return run(cluster, job);
-  await releasePodsOf(cluster, namespace, job.metadata.uid!);
+  const isOurs = job !== undefined && !isManagedElsewhere(job);
+  if (isOurs && finalConditionOf(job) === undefined) return run(cluster, job);
+  await forget(cluster, item);
+  if (isOurs) await releasePodsOf(cluster, namespace, job.metadata.uid!);
   return 'done';
 }

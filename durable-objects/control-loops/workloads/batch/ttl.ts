@@ -1,11 +1,13 @@
 /** Deletes a Job `ttlSecondsAfterFinished` after it finished. */
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { isServed } from '../../../../src/config/served-apis.ts';
-import { expiryOf } from '../../../../src/resources/workload-triggers/batch.ts';
+import { expiryOf, TTL_ACCOUNT } from '../../../../src/resources/workload-triggers/batch.ts';
 import { controllerOf } from '../../../../src/resources/workload-triggers/types.ts';
 import type { Cluster } from '../../cluster.ts';
+import type { EventText } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
-import { isUnrecorded, runOf } from './cron-history.ts';
+import { unlessRejected } from '../rejection.ts';
+import { runOf, unrecordedIn } from './cron-history.ts';
 import { cronJobs, jobs } from './resources.ts';
 
 /** A CronJob would start a deleted Job again if its status does not show that run. */
@@ -13,7 +15,7 @@ async function awaitsCronJob(cluster: Cluster, job: KubeObject): Promise<boolean
   const owner = controllerOf(job);
   if (owner?.kind !== cronJobs.kind || !isServed(cluster.connection.config, 'batch/v1', 'cronjobs')) return false;
   const cronJob = await cluster.get(cronJobs, job.metadata.namespace!, owner.name);
-  return cronJob !== undefined && isUnrecorded(cronJob, runOf(cronJob, job), cluster.now);
+  return cronJob !== undefined && unrecordedIn(cronJob, cluster.now)(runOf(cronJob, job));
 }
 
 export async function expireJob(cluster: Cluster, item: string): Promise<Outcome> {
@@ -24,6 +26,11 @@ export async function expireJob(cluster: Cluster, item: string): Promise<Outcome
   if (remaining > 0) return againIn(remaining);
   if (await awaitsCronJob(cluster, job)) return 'later';
   const { uid, resourceVersion } = job.metadata;
-  await cluster.delete(jobs, job, { propagationPolicy: 'Foreground', preconditions: { uid, resourceVersion } });
-  return 'done';
+  const options = { propagationPolicy: 'Foreground', preconditions: { uid, resourceVersion } };
+  const describe = (cause: string): EventText => ({
+    component: TTL_ACCOUNT,
+    reason: 'FailedDelete',
+    message: `Error deleting: ${cause}`,
+  });
+  return unlessRejected(cluster, job, describe, () => cluster.delete(jobs, job, options));
 }
