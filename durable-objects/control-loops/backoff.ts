@@ -12,6 +12,7 @@ const CEILINGS_MS: Partial<Record<Row['loop'], number>> = {
   apiservice: 30_000,
   'endpointslice-mirroring': 100_000,
   horizontalpodautoscaler: 15_000,
+  'finished-pods': 20_000,
   job: 60_000,
   namespace: 60_000,
   'node-lifecycle': 5_000,

@@ -18,6 +18,7 @@ export const WORKLOAD_QUEUES = [
   'job',
   'cronjob',
   'ttl-after-finished',
+  'finished-pods',
   'endpoints',
   'endpointslice',
   'endpointslice-mirroring',

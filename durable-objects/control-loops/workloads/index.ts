@@ -9,6 +9,7 @@ import { autoscalingControllers } from './autoscaling/index.ts';
 import { batchControllers } from './batch/index.ts';
 import { type Controllers, managed } from './controller.ts';
 import { deploymentControllers } from './deployments/index.ts';
+import { collectFinishedPods } from './finished-pods.ts';
 import { networkControllers } from './network/index.ts';
 import { nodeControllers } from './nodes/index.ts';
 import { syncReplicaSet, syncReplicationController } from './replica-sets.ts';
@@ -22,6 +23,7 @@ const controllers: Controllers = {
   adoption: { lease: 'kube-controller-manager', run: wakeAdopters },
   replicaset: managed('replicaset-controller', syncReplicaSet),
   replicationcontroller: managed('replication-controller', syncReplicationController),
+  'finished-pods': managed('pod-garbage-collector', collectFinishedPods),
   ...deploymentControllers,
   ...autoscalingControllers,
   ...setControllers,

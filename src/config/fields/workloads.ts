@@ -11,6 +11,8 @@ export const workloadFields = {
   simulatedNodes: v.optional(v.pipe(nonNegative, v.maxValue(MAX_SIMULATED_NODES)), 0),
   skipSimulatedWebhooks: v.optional(v.boolean(), false),
   nodeMonitorGracePeriodSeconds: v.optional(positive, 50),
+  /** 0 keeps all finished pods. */
+  terminatedPodGCThreshold: v.optional(nonNegative, 12_500),
   allocateNodeCIDRs: v.optional(v.boolean(), true),
   /** Empty: a default range for each IP family of Services. */
   clusterCIDR: v.optional(normalizedBy(normalizeClusterCidr), ''),

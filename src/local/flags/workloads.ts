@@ -70,6 +70,11 @@ export const workloadFlags: readonly FlagGroup[] = [
     default: '50s',
     help: 'with --workload-controllers: how long a node may be silent before it becomes Unknown',
   }),
+  setting('terminated-pod-gc-threshold', 'terminatedPodGCThreshold', {
+    type: converted(integer(-(2 ** 31), 2 ** 31 - 1), (count) => Math.max(0, count)),
+    default: '12500',
+    help: 'with --workload-controllers: how many finished pods are kept; 0 or less keeps all',
+  }),
   toggle('allocate-node-cidrs', 'allocateNodeCIDRs', 'with --workload-controllers: give each node a pod CIDR'),
   podRangeFlags,
 ];

@@ -1,11 +1,12 @@
 /** Wakes the scheduler for a pod to place, and for whatever can make an unschedulable pod fit. */
-import { at, objects, size, textOr } from '../../api/fields.ts';
+import { at, condition, objects, size, textOr } from '../../api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { became, edited, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf } from '../controlled.ts';
+import { reportsResize } from '../resize-reports.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 import { SELECTED_NODE } from './volumes.ts';
 
@@ -25,19 +26,17 @@ export const awaitsScheduling = (pod: KubeObject): boolean =>
 const editedAny = (change: WorkloadChange, paths: readonly string[]): boolean =>
   paths.some((path) => edited(change, ...path.split('.')));
 
-const containerValues = (pod: KubeObject, part: string, lists: readonly string[]): (JsonValue | undefined)[] =>
-  lists.flatMap((list) => objects(at(pod, part, list)).map(({ resources }) => resources));
-
-/** A resize frees resources once the kubelet reports it. Its first report is no resize. */
-function isResized({ object, old }: WorkloadChange): boolean {
-  const differs = (part: string, ...lists: string[]): boolean => {
-    const now = containerValues(object, part, lists);
-    return containerValues(old!, part, lists).some((before, i) => before && now[i] && !deepEqual(before, now[i]));
-  };
-  return (
-    differs('spec', 'containers', 'initContainers') || differs('status', 'containerStatuses', 'initContainerStatuses')
+const requestsOf = (pod: KubeObject): JsonValue[] =>
+  ['containers', 'initContainers'].flatMap((list) =>
+    objects(at(pod, 'spec', list)).map(({ resources }) => resources ?? {}),
   );
-}
+
+const resizeReason = (pod: KubeObject): JsonValue | undefined =>
+  condition(at(pod, 'status', 'conditions'), 'PodResizePending')?.reason;
+
+/** A resize frees resources once the kubelet reports it, or calls it infeasible. */
+const isResized = (pod: KubeObject, old: KubeObject): boolean =>
+  !deepEqual(requestsOf(pod), requestsOf(old)) || reportsResize(pod, old) || resizeReason(pod) !== resizeReason(old);
 
 function podMatters(change: WorkloadChange): boolean {
   const { object, old, gone, writer } = change;
@@ -46,7 +45,7 @@ function podMatters(change: WorkloadChange): boolean {
   if (isTerminal(old) || (writer === SCHEDULER_USER && !gone)) return false;
   if (isTerminal(object) || became(change, isDeleting) || edited(change, 'metadata', 'labels')) return true;
   if (nodeNameOf(old) === '') return editedAny(change, ['spec', 'status.nominatedNodeName']);
-  return edited(change, 'spec', 'resources') || isResized(change);
+  return edited(change, 'spec', 'resources') || isResized(object, old);
 }
 
 /** Wakes for a creation, a deletion, or another writer's edit of one of these fields. */
@@ -69,8 +68,11 @@ function claimWork(change: WorkloadChange): Triggered {
   )(change);
 }
 
+const finishedPodWork = (change: WorkloadChange): WorkItem | false =>
+  change.config.terminatedPodGCThreshold > 0 && became(change, isTerminal) && controllerWork('finished-pods');
+
 export const schedulerTriggers: Triggers = {
-  '/Pod': (change) => [podMatters(change) && schedulerWork()],
+  '/Pod': (change) => [podMatters(change) && schedulerWork(), finishedPodWork(change)],
   '/Node': watching(
     'metadata.labels',
     'spec.taints',
