@@ -304,6 +304,16 @@ describe('limits', () => {
     expect(nextEndpoints(service, members, next)).toBeUndefined();
   });
 
+  test('truncated Endpoints keep their addresses when pods are added, and replace one that goes', () => {
+    const current = nextEndpoints(service, range(100, 1_101), undefined)!;
+    expect(nextEndpoints(service, range(0, 1_101), current)).toBeUndefined();
+    const ips = ({ subsets }: KubeObject) => new Set(objects(objects(subsets)[0]!.addresses).map(({ ip }) => ip));
+    const [gone] = ips(current);
+    const rest = range(0, 1_101).filter(({ addresses }) => addresses[0] !== gone);
+    const next = ips(nextEndpoints(service, rest, current)!);
+    expect([next.size, [...ips(current)].filter((ip) => !next.has(ip))]).toEqual([1_000, [gone]]);
+  });
+
   test('1,000 addresses of a subset are mirrored', () => {
     const addresses = range(0, 1005).map((member) => ({ ip: member.addresses[0] }));
     const { put, notices } = planMirroredSlices({ metadata, subsets: [{ addresses }] }, []);

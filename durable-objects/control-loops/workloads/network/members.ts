@@ -31,6 +31,20 @@ export const portOf = ({ name, port, protocol, appProtocol }: JsonObject): Port 
 export const portKey = ({ name, port, protocol, appProtocol = '' }: Port): string =>
   `${name} ${port} ${protocol} ${appProtocol}`;
 
+const isSamePort = (a: Port, b: Port): boolean =>
+  a.port === b.port && a.name === b.name && a.protocol === b.protocol && a.appProtocol === b.appProtocol;
+
+/** Members with the same ports. Neighbours are usually replicas, so few keys have to be built. */
+export function groupByPorts(members: readonly Member[]): Member[][] {
+  let last: { ports: Port[]; key: string } | undefined;
+  const keyOf = ({ ports }: Member): string => {
+    if (last?.ports.length !== ports.length || !last.ports.every((port, i) => isSamePort(port, ports[i]!)))
+      last = { ports: [...ports], key: ports.map(portKey).sort().join() };
+    return last.key;
+  };
+  return [...Map.groupBy(members, keyOf).values()];
+}
+
 /** A named target is looked up in the containers, then in the sidecars. A pod without it does not serve that port. */
 function targetPorts(service: KubeObject, pod: KubeObject): Port[] {
   const sidecars = objects(at(pod, 'spec', 'initContainers')).filter(({ restartPolicy }) => restartPolicy === 'Always');

@@ -1,9 +1,10 @@
 /** Distributes endpoints over EndpointSlices, so that a change rewrites as few of them as possible. */
-import { at, objects, text, texts } from '../../../../src/api/fields.ts';
+import { list, mapOf, objects, text } from '../../../../src/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../../src/api/object.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
 import { SERVICE_NAME, SLICE_MANAGED_BY, sliceManager } from '../../../../src/resources/workload-triggers/network.ts';
 import { controllerReference } from '../adoption.ts';
+import { isSameList } from './equality.ts';
 import { type Port, portKey, portOf } from './members.ts';
 
 /** Endpoints that can share a slice. A group without any gets one empty slice. */
@@ -52,30 +53,34 @@ interface Draft extends Group {
   changed: boolean;
 }
 
-export const groupKey = ({ addressType, ports }: Omit<Group, 'endpoints'>): string =>
+const groupKey = ({ addressType, ports }: Omit<Group, 'endpoints'>): string =>
   `${addressType} ${ports.map(portKey).sort().join()}`;
 
 const groupKeyOf = (slice: KubeObject): string =>
   groupKey({ addressType: text(slice.addressType), ports: objects(slice.ports).map(portOf) });
 
 const identityOf = ({ addresses, targetRef }: JsonObject): string =>
-  `${texts(addresses).join()} ${text(at(targetRef, 'name'))}`;
+  `${list(addresses)[0]} ${text(mapOf(targetRef).name)}`;
 
 const fullestFirst = (a: Draft, b: Draft): number => b.endpoints.length - a.endpoints.length;
 
 /** Endpoints stay where they are. New ones go to slices that change anyway, then to one that has room for all. */
 function pack(group: Group, slices: readonly KubeObject[], wanted: Wanted): Draft[] {
   const { maxPerSlice, labels, annotations, enforcesAnnotations } = wanted;
-  const unplaced = new Map(group.endpoints.map((endpoint) => [identityOf(endpoint), endpoint]));
-  const take = (endpoint: JsonObject): JsonObject[] => {
-    const next = unplaced.get(identityOf(endpoint));
-    unplaced.delete(identityOf(endpoint));
-    return next ? [next] : [];
+  const unplaced = new Map<string, JsonObject>();
+  for (const endpoint of group.endpoints) unplaced.set(identityOf(endpoint), endpoint);
+  const take = (endpoint: JsonObject): JsonObject | undefined => {
+    const identity = identityOf(endpoint);
+    const next = unplaced.get(identity);
+    unplaced.delete(identity);
+    return next;
   };
   const drafts = slices.map((slice): Draft => {
-    const endpoints = objects(slice.endpoints).flatMap(take);
+    const endpoints = objects(slice.endpoints)
+      .map(take)
+      .filter((endpoint) => endpoint !== undefined);
     const isSame =
-      deepEqual(endpoints, objects(slice.endpoints)) &&
+      isSameList(endpoints, objects(slice.endpoints)) &&
       deepEqual(slice.metadata.labels, labels) &&
       (!enforcesAnnotations || deepEqual(slice.metadata.annotations ?? {}, annotations(slice)));
     return { ...group, slice, endpoints, changed: !isSame };

@@ -1,12 +1,20 @@
 /** Decides the EndpointSlices of a Service that selects pods. */
-import { at, objects, text } from '../../../../src/api/fields.ts';
-import type { KubeObject } from '../../../../src/api/object.ts';
+import { mapOf, objects, text } from '../../../../src/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { familyOf } from '../../../../src/registry/services/ranges.ts';
 import { inNamespace } from '../../../../src/resources/change.ts';
 import { SLICE_ACCOUNT } from '../../../../src/resources/workload-triggers/network.ts';
-import { hasAutoTopology, hintByCapacity, hintNearby, type ZoneCapacity } from './hints.ts';
-import { familiesOf, inheritedLabels, type Member, publishesUnready, triggerTime, withTriggerTime } from './members.ts';
-import { type Group, groupKey, type Notice, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
+import { type Hintable, hasAutoTopology, hintByCapacity, hintNearby, type ZoneCapacity } from './hints.ts';
+import {
+  familiesOf,
+  groupByPorts,
+  inheritedLabels,
+  type Member,
+  publishesUnready,
+  triggerTime,
+  withTriggerTime,
+} from './members.ts';
+import { type Group, type Notice, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
 
 const MAX_PER_SLICE = 100;
 
@@ -20,19 +28,34 @@ export interface Observed {
   capacity: ZoneCapacity;
 }
 
+type Endpoint = JsonObject & Hintable & { conditions: { ready: boolean } };
+
+const isReady = ({ conditions }: Endpoint): boolean => conditions.ready;
+
+function endpointOf(service: KubeObject, member: Member, addressType: string, zone: string): Endpoint | undefined {
+  const { serving, terminating, hostname, nodeName, targetRef } = member;
+  const addresses = member.addresses.filter((address) => familyOf(address) === addressType);
+  const conditions = { ready: publishesUnready(service) || (serving && !terminating), serving, terminating };
+  return addresses.length > 0
+    ? { addresses, conditions, hostname, nodeName, zone: zone || undefined, targetRef }
+    : undefined;
+}
+
 /** The groups of one address family, and what became of its automatic hints. */
 function familyGroups(
   { service, members, slices, zones, capacity }: Observed,
   addressType: string,
 ): [Group[], Notice[]] {
-  const listed = members.flatMap(({ addresses: all, ports, serving, terminating, hostname, nodeName, targetRef }) => {
-    const addresses = all.filter((address) => familyOf(address) === addressType);
-    const conditions = { ready: publishesUnready(service) || (serving && !terminating), serving, terminating };
-    const zone = zones.get(nodeName ?? '') || undefined;
-    const endpoint = { addresses, conditions, hostname, nodeName, zone, targetRef };
-    return addresses.length > 0 ? [{ addressType, ports, endpoint }] : [];
-  });
-  const ready = listed.map(({ endpoint }) => endpoint).filter(({ conditions }) => conditions.ready);
+  const groups = groupByPorts(members)
+    .map((same) => ({
+      addressType,
+      ports: same[0]!.ports,
+      endpoints: same
+        .map((member) => endpointOf(service, member, addressType, zones.get(member.nodeName ?? '') ?? ''))
+        .filter((endpoint) => endpoint !== undefined),
+    }))
+    .filter(({ endpoints }) => endpoints.length > 0);
+  const ready = ([] as Endpoint[]).concat(...groups.map(({ endpoints }) => endpoints)).filter(isReady);
   const notices: Notice[] = [];
   if (hasAutoTopology(service)) {
     const obstacle = hintByCapacity(ready, capacity);
@@ -43,11 +66,6 @@ function familyGroups(
     if (obstacle) notices.push({ type: 'Warning', reason: 'TopologyAwareHintsDisabled', message });
     else if (!wasHinted) notices.push({ type: 'Normal', reason: 'TopologyAwareHintsEnabled', message });
   } else hintNearby(service, ready);
-  const groups = [...Map.groupBy(listed, groupKey).values()].map((same) => ({
-    addressType,
-    ports: same[0]!.ports,
-    endpoints: same.map(({ endpoint }) => endpoint),
-  }));
   return [groups.length > 0 ? groups : [{ addressType, ports: [], endpoints: [] }], notices];
 }
 
@@ -56,12 +74,11 @@ export function planServiceSlices(observed: Observed): SlicePlan {
   const isListed = ({ nodeName = '' }: Member): boolean => zones.has(nodeName) || publishesUnready(service);
   const members = observed.members.filter(isListed);
   const families = familiesOf(service).map((family) => familyGroups({ ...observed, members }, family));
-  const shown = slices
-    .flatMap(({ endpoints }) => objects(endpoints))
-    .map(
-      (endpoint) => [text(at(endpoint, 'targetRef', 'uid')), at(endpoint, 'conditions', 'serving') === true] as const,
-    );
-  const time = triggerTime(service, members, slices.length > 0 ? new Map(shown) : undefined);
+  const shown = new Map<string, boolean>();
+  for (const { endpoints } of slices)
+    for (const { targetRef, conditions } of objects(endpoints))
+      shown.set(text(mapOf(targetRef).uid), mapOf(conditions).serving === true);
+  const time = triggerTime(service, members, slices.length > 0 ? shown : undefined);
   const writes = planSlices(slices, {
     owner: service,
     groups: families.flatMap(([groups]) => groups),

@@ -1,10 +1,12 @@
 /** Decides the Endpoints object of a Service. */
-import { at, objects, size, text } from '../../../../src/api/fields.ts';
+import { at, mapOf, objects, size, text } from '../../../../src/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../../src/api/object.ts';
 import { familyOf } from '../../../../src/registry/services/ranges.ts';
 import { ENDPOINTS_ACCOUNT, ENDPOINTS_MANAGED_BY } from '../../../../src/resources/workload-triggers/network.ts';
+import { isSameList } from './equality.ts';
 import {
   familiesOf,
+  groupByPorts,
   inheritedLabels,
   type Member,
   type Port,
@@ -18,10 +20,14 @@ import {
 const MAX_ADDRESSES = 1_000;
 const OVER_CAPACITY = 'endpoints.kubernetes.io/over-capacity';
 
+const FIELDS = ['addresses', 'notReadyAddresses', 'ports'] as const;
+
 export type Subset = { addresses: JsonObject[]; notReadyAddresses: JsonObject[]; ports: Port[] };
 
-const uidOf = (address: JsonObject): string => text(at(address, 'targetRef', 'uid'));
-const sorted = <T>(map: ReadonlyMap<string, T>): [string, T][] => [...map].sort(([a], [b]) => (a < b ? -1 : 1));
+const uidOf = ({ targetRef }: JsonObject): string => text(mapOf(targetRef).uid);
+/** Without a comparator, the sort needs no callbacks. */
+const sorted = <T>(map: ReadonlyMap<string, T>): [string, T][] =>
+  [...map.keys()].sort().map((key) => [key, map.get(key)!]);
 
 /** The canonical form: ports with the same addresses share a subset. An address listed both ways is not ready. */
 export function repack(subsets: readonly JsonObject[]): Subset[] {
@@ -42,7 +48,7 @@ export function repack(subsets: readonly JsonObject[]): Subset[] {
   const packed = new Map<string, Subset>();
   for (const [, group] of sorted(byPort)) {
     const entries = sorted(group.entries);
-    const key = entries.map(([id, { ready }]) => `${id} ${ready}`).join();
+    const key = byPort.size > 1 ? entries.map(([id, { ready }]) => `${id} ${ready}`).join() : '';
     const those = (ready: boolean): JsonObject[] =>
       entries.filter(([, entry]) => entry.ready === ready).map(([, { address }]) => address);
     const subset = packed.get(key) ?? { addresses: those(true), notReadyAddresses: those(false), ports: [] };
@@ -55,8 +61,15 @@ export function repack(subsets: readonly JsonObject[]): Subset[] {
 const total = (subsets: readonly Subset[], field: keyof Subset): number =>
   subsets.reduce((sum, subset) => sum + subset[field].length, 0);
 
+/** Those that are listed already come first, so that a further pod changes nothing. The order stays. */
+function choose(addresses: readonly JsonObject[], count: number, shown: ReadonlyMap<string, boolean>): JsonObject[] {
+  const isShown = addresses.map((address) => shown.has(uidOf(address)));
+  let vacancies = count - isShown.filter(Boolean).length;
+  return addresses.filter((_, i) => isShown[i] || vacancies-- > 0).slice(0, count);
+}
+
 /** Drops unready addresses first, and shrinks each subset in proportion. */
-function truncate(subsets: readonly Subset[]): Subset[] {
+function truncate(subsets: readonly Subset[], shown: ReadonlyMap<string, boolean>): Subset[] {
   const ready = total(subsets, 'addresses');
   const field = ready > MAX_ADDRESSES ? 'addresses' : 'notReadyAddresses';
   const room = ready > MAX_ADDRESSES ? MAX_ADDRESSES : MAX_ADDRESSES - ready;
@@ -64,7 +77,7 @@ function truncate(subsets: readonly Subset[]): Subset[] {
   let left = room;
   return subsets
     .map((subset) => {
-      const kept = subset[field].slice(0, Math.min(left, Math.ceil(subset[field].length * share)));
+      const kept = choose(subset[field], Math.min(left, Math.ceil(subset[field].length * share)), shown);
       left -= kept.length;
       return { ...subset, notReadyAddresses: [], [field]: kept };
     })
@@ -75,15 +88,27 @@ function subsetsOf(service: KubeObject, members: readonly Member[]): Subset[] {
   const [family] = familiesOf(service);
   const publishesAll = publishesUnready(service);
   const hasPorts = size(at(service, 'spec', 'ports')) > 0;
-  return repack(
-    members.flatMap(({ addresses, ports, hostname, nodeName, targetRef, serving, terminating }) => {
+  const subsetOf = (same: readonly Member[]): Subset => {
+    const subset: Subset = { addresses: [], notReadyAddresses: [], ports: same[0]!.ports };
+    for (const { addresses, hostname, nodeName, targetRef, serving, terminating } of same) {
       const ip = addresses.find((address) => familyOf(address) === family);
-      if (ip === undefined || (terminating && !publishesAll) || (hasPorts && ports.length === 0)) return [];
-      const field = serving || publishesAll ? 'addresses' : 'notReadyAddresses';
-      return [{ [field]: [{ ip, hostname, nodeName, targetRef }], ports }];
-    }),
-  );
+      if (ip === undefined || (terminating && !publishesAll)) continue;
+      (serving || publishesAll ? subset.addresses : subset.notReadyAddresses).push({
+        ip,
+        hostname,
+        nodeName,
+        targetRef,
+      });
+    }
+    return subset;
+  };
+  const isListed = ({ addresses, notReadyAddresses, ports }: Subset): boolean =>
+    addresses.length + notReadyAddresses.length > 0 && (!hasPorts || ports.length > 0);
+  return repack(groupByPorts(members).map(subsetOf).filter(isListed));
 }
+
+const isSame = (a: readonly Subset[], b: readonly Subset[]): boolean =>
+  a.length === b.length && a.every((subset, i) => FIELDS.every((field) => isSameList(subset[field], b[i]![field])));
 
 /** Undefined if the current object is right. */
 export function nextEndpoints(
@@ -93,18 +118,17 @@ export function nextEndpoints(
 ): KubeObject | undefined {
   const all = subsetsOf(service, members);
   const isOver = total(all, 'addresses') + total(all, 'notReadyAddresses') > MAX_ADDRESSES;
-  const subsets = isOver ? truncate(all) : all;
   const labels = { ...inheritedLabels(service), [ENDPOINTS_MANAGED_BY]: ENDPOINTS_ACCOUNT };
   const before = repack(objects(current?.subsets));
-  const shown = new Map(
-    before.flatMap(({ addresses, notReadyAddresses }) => [
-      ...addresses.map((address) => [uidOf(address), true] as const),
-      ...notReadyAddresses.map((address) => [uidOf(address), false] as const),
-    ]),
-  );
+  const shown = new Map<string, boolean>();
+  for (const { addresses, notReadyAddresses } of before) {
+    for (const address of addresses) shown.set(uidOf(address), true);
+    for (const address of notReadyAddresses) shown.set(uidOf(address), false);
+  }
+  const subsets = isOver ? truncate(all, shown) : all;
   const live = members.filter(({ terminating }) => !terminating);
   const { [OVER_CAPACITY]: mark, ...others } = withTriggerTime(current, triggerTime(service, live, current && shown));
-  if (deepEqual(current?.metadata.labels, labels) && (mark !== undefined) === isOver && deepEqual(before, subsets))
+  if (deepEqual(current?.metadata.labels, labels) && (mark !== undefined) === isOver && isSame(before, subsets))
     return undefined;
   const { namespace = '', name = '' } = service.metadata;
   const annotations = isOver ? { ...others, [OVER_CAPACITY]: 'truncated' } : others;
