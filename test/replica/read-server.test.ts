@@ -22,6 +22,36 @@ function serverOf(store: CountedStore, onYield: () => unknown, memory = new Memo
 const list = async (server: ReadServer, body: Uint8Array) =>
   decodeListAnswer(decodeAnswer(await server.list(decodeList(body))).payload);
 
+describe('a list of the changes since a revision', () => {
+  const selector = byLabels({ a: ['b'] });
+  const labelled = (name: string | number) => put(PODS + name, { labels: { a: 'b' } });
+
+  it.each([
+    ['memory', (store: CountedStore) => store],
+    ['storage', (store: CountedStore) => store.wake()],
+  ])('is read from %s, until the history is compacted', async (_, prepare) => {
+    const store = new CountedStore().write(times(20, labelled));
+    const since = { revision: store.state.scalars.revision, records: 20 };
+    const changes = [labelled(1), put(`${PODS}2`), { type: 'delete', key: `${PODS}3` } as const, put('/other/a')];
+    const server = serverOf(prepare(store.write(changes)), () => undefined);
+    const body = encodeList({ ...ALL, selector, since });
+    const removed = [`${PODS}2`, `${PODS}3`];
+    expect(await list(server, body)).toMatchObject({ records: [{ key: `${PODS}1` }], removed, more: false });
+    store.compact();
+    const whole = await list(server, body);
+    expect([whole.records.length, whole.removed]).toEqual([18, undefined]);
+  });
+
+  it('comes in pages', async () => {
+    const store = new CountedStore().write([labelled(0)]);
+    const request = { ...ALL, selector, maxBytes: 1, since: { revision: store.state.scalars.revision, records: 1 } };
+    const server = serverOf(store.write([labelled(2), labelled(1)]), () => undefined);
+    expect(await list(server, encodeList(request))).toMatchObject({ records: [{ key: `${PODS}1` }], more: true });
+    const rest = await list(server, encodeList({ ...request, after: `${PODS}1` }));
+    expect(rest).toMatchObject({ records: [{ key: `${PODS}2` }], more: false, removed: [] });
+  });
+});
+
 describe('a scan that rejects almost everything', () => {
   const last = `${PODS}last`;
   const request = { ...ALL, selector: byLabels({ a: ['b'] }, 'notIn') };
