@@ -1,38 +1,50 @@
-// From nothing to a rolled-out chart, and 1,000 pods on 100 nodes: `gunwale run` beside the reference. Linux only.
+// From nothing to a rolled-out chart, 1,000 pods, a rolling update and a Job: `gunwale run` beside the reference. Linux only.
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { findHelm } from '../edge/acceptance/helm.ts';
 import { integer } from '../edge/flags.ts';
 import { program } from '../runner/requirements.ts';
 import { referenceWithNodes, runWithNodes, type StartWithNodes, workloadBinaries } from './preview-servers.ts';
-import { residentMiB } from './processes.ts';
+import { residentMiB, totalCpuMs } from './processes.ts';
 
 interface Figures {
   seconds: number;
   mib: number;
+  cpu: number;
 }
+
+type CommandLine = [program: string, ...args: string[]];
 
 interface Scenario {
   name: string;
   nodes: number;
   /** Whether the start of the server and its nodes is timed. */
   fromNothing: boolean;
-  commands: [program: string, ...args: string[]][];
+  /** Not timed. */
+  setup?: CommandLine[];
+  commands: CommandLine[];
 }
 
-const { rounds, pods, nodes, alone } = new Command('npm run bench:preview --')
+const SCENARIOS = ['chart', 'pods', 'rollout', 'job'] as const;
+type ScenarioName = (typeof SCENARIOS)[number];
+/** The rolling update's `maxSurge`, and the Job's `parallelism`. */
+const STEP = 10;
+const TIMEOUT = '--timeout=30m';
+const ROLLED_OUT: CommandLine = ['kubectl', 'rollout', 'status', 'deployment/web', TIMEOUT];
+
+const { scenario, rounds, pods, nodes, alone } = new Command('npm run bench:preview --')
+  .addOption(new Option('--scenario <names...>', 'what to run').choices(SCENARIOS).default(SCENARIOS))
   .option('--rounds <n>', 'runs of each scenario; the medians are printed', integer(1, 100), 3)
-  .option('--pods <n>', 'pods of the large rollout', integer(1, 100_000), 1_000)
-  .option('--nodes <n>', 'its nodes', integer(1, 1_000), 100)
+  .option('--pods <n>', 'pods of each scenario (default: 1000 for pods, 2000 for rollout and job)', integer(1, 10_000))
+  .option('--nodes <n>', 'their nodes', integer(1, 1_000), 100)
   .option('--alone', 'leave out the reference')
   .parse()
-  .opts<{ rounds: number; pods: number; nodes: number; alone?: true }>();
+  .opts<{ scenario: ScenarioName[]; rounds: number; pods?: number; nodes: number; alone?: true }>();
 const execute = promisify(execFile);
-const helm = findHelm();
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-bench-'));
 const servers: [string, StartWithNodes][] = [['gunwale', runWithNodes]];
 if (!alone) servers.push(['reference', referenceWithNodes]);
@@ -41,25 +53,51 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exi
 
 try {
   const missing = [program('kubectl'), ...(alone ? [] : [workloadBinaries])].find(({ met }) => !met());
-  if (missing || helm === undefined) throw new Error(`needs ${missing?.name ?? 'helm on PATH'}`);
-  const chart = join(folder, 'web');
-  await execute(helm, ['create', chart]);
-  printRow('scenario', 'server', ['seconds', 'MiB']);
-  await compare({ name: 'chart', nodes: 3, fromNothing: true, commands: [[helm, 'install', 'web', chart, '--wait']] });
-  await compare({
-    name: `${pods} pods`,
-    nodes,
-    fromNothing: false,
-    commands: [
-      ['kubectl', 'create', 'deployment', 'web', '--image=nginx', `--replicas=${pods}`],
-      ['kubectl', 'rollout', 'status', 'deployment/web', '--timeout=10m'],
-    ],
-  });
+  if (missing) throw new Error(`needs ${missing.name}`);
+  const scenarios = await Promise.all(scenario.map(prepare));
+  printRow('scenario', 'server', ['seconds', 'MiB', 'CPU s']);
+  for (const each of scenarios) await compare(each);
 } catch (error) {
   console.error(`bench: ${(error as Error).message}`);
   process.exitCode = 1;
 }
 process.exit();
+
+async function prepare(name: ScenarioName): Promise<Scenario> {
+  if (name === 'chart') {
+    const [helm, chart] = [findHelm(), join(folder, 'web')];
+    if (helm === undefined) throw new Error('needs helm on PATH');
+    await execute(helm, ['create', chart]);
+    return { name, nodes: 3, fromNothing: true, commands: [[helm, 'install', 'web', chart, '--wait']] };
+  }
+  const count = pods ?? (name === 'pods' ? 1_000 : 2_000);
+  const base = { name: `${name} ${count}`, nodes, fromNothing: false };
+  const create: CommandLine = ['kubectl', 'create', 'deployment', 'web', '--image=nginx', `--replicas=${count}`];
+  if (name === 'pods') return { ...base, commands: [create, ROLLED_OUT] };
+  if (name === 'job') return { ...base, commands: jobCommands(count) };
+  const strategy = JSON.stringify({ spec: { strategy: { rollingUpdate: { maxSurge: STEP, maxUnavailable: 0 } } } });
+  return {
+    ...base,
+    setup: [
+      create,
+      ['kubectl', 'expose', 'deployment', 'web', '--port=80'],
+      ['kubectl', 'patch', 'deployment', 'web', '--patch', strategy],
+      ROLLED_OUT,
+    ],
+    commands: [['kubectl', 'set', 'image', 'deployment/web', 'nginx=nginx:next'], ROLLED_OUT],
+  };
+}
+
+function jobCommands(completions: number): CommandLine[] {
+  const file = join(folder, 'job.json');
+  const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'work', image: 'busybox' }] } };
+  const spec = { completions, parallelism: STEP, template };
+  writeFileSync(file, JSON.stringify({ apiVersion: 'batch/v1', kind: 'Job', metadata: { name: 'work' }, spec }));
+  return [
+    ['kubectl', 'create', '--filename', file],
+    ['kubectl', 'wait', '--for=condition=Complete', 'job/work', TIMEOUT],
+  ];
+}
 
 /** Alternates between the servers, one at a time. */
 async function compare(scenario: Scenario): Promise<void> {
@@ -67,23 +105,29 @@ async function compare(scenario: Scenario): Promise<void> {
   for (let round = 0; round < rounds; round++)
     for (const [i, [, start]] of servers.entries()) runs[i]!.push(await measure(scenario, start));
   const medians = runs.map((all) =>
-    (['seconds', 'mib'] as const).map((name) => all.map((run) => run[name]).sort((a, b) => a - b)[rounds >> 1]!),
+    (['seconds', 'mib', 'cpu'] as const).map((name) => all.map((run) => run[name]).sort((a, b) => a - b)[rounds >> 1]!),
   );
-  for (const [i, [seconds, mib]] of medians.entries())
-    printRow(scenario.name, servers[i]![0], [seconds!.toFixed(2), mib!.toFixed(0)]);
+  for (const [i, [seconds, mib, cpu]] of medians.entries())
+    printRow(scenario.name, servers[i]![0], [seconds!.toFixed(2), mib!.toFixed(0), cpu!.toFixed(2)]);
   const [ours, theirs] = medians;
   const ratios = theirs?.map((figure, i) => (ours![i]! / figure).toFixed(2));
   if (ratios) printRow(scenario.name, 'ratio', ratios);
 }
 
-async function measure({ nodes, fromNothing, commands }: Scenario, start: StartWithNodes): Promise<Figures> {
+async function measure(
+  { nodes, fromNothing, setup = [], commands }: Scenario,
+  start: StartWithNodes,
+): Promise<Figures> {
   const data = mkdtempSync(join(folder, 'run-'));
   const server = await start(data, nodes);
   try {
     const env = { ...process.env, KUBECONFIG: server.kubeconfig, KUBECACHEDIR: join(data, 'cache') };
+    for (const [name, ...args] of setup) await execute(name, args, { env });
+    const cpuBefore = fromNothing ? 0 : totalCpuMs(server);
     const started = performance.now() - (fromNothing ? server.startMs : 0);
-    for (const [name, ...args] of commands) await execute(name, args, { env });
-    return { seconds: (performance.now() - started) / 1000, mib: residentMiB(server) };
+    for (const [name, ...args] of commands) await execute(name, args, { env, maxBuffer: Infinity });
+    const seconds = (performance.now() - started) / 1000;
+    return { seconds, mib: residentMiB(server), cpu: (totalCpuMs(server) - cpuBefore) / 1000 };
   } finally {
     await server.stop();
     rmSync(data, { recursive: true, force: true });
@@ -91,5 +135,5 @@ async function measure({ nodes, fromNothing, commands }: Scenario, start: StartW
 }
 
 function printRow(scenario: string, server: string, cells: string[]): void {
-  console.log(scenario.padEnd(12) + server.padEnd(10) + cells.map((cell) => cell.padStart(9)).join(''));
+  console.log(scenario.padEnd(14) + server.padEnd(10) + cells.map((cell) => cell.padStart(9)).join(''));
 }

@@ -24,6 +24,13 @@ export function cpuMs({ pids }: Pick<Server, 'pids'>): number {
   return pids.reduce((sum, pid) => sum + Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10) / 1e6, 0);
 }
 
+/** CPU time of all threads so far, in steps of 10 ms. */
+export function totalCpuMs({ pids }: Pick<Server, 'pids'>): number {
+  const ticksOf = (pid: number): string[] =>
+    readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)!.split(' ').slice(11, 13);
+  return pids.flatMap(ticksOf).reduce((sum, ticks) => sum + Number(ticks) * 10, 0);
+}
+
 const READY_TIMEOUT_MS = 120_000;
 
 /** Processes that run in one folder and end together, at the latest when this one exits. */
