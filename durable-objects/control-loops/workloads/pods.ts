@@ -9,7 +9,7 @@ import { pathOf } from '../connection.ts';
 import { type EventText, inform } from '../events.ts';
 import { controllerReference } from './adoption.ts';
 import { isNamespaceTerminating } from './rejection.ts';
-import { attemptAll, firstRejection, slowStart, specGuard } from './writes.ts';
+import { attemptAll, firstRejection, type Rejected, slowStart, specGuard } from './writes.ts';
 
 export const pods = core('pods');
 /** Pods created or deleted in one run. Their writes wake the controller for the rest. */
@@ -64,9 +64,21 @@ export const untilAvailable = (all: readonly KubeObject[], minReadySeconds: numb
     .map((pod) => availableAt(pod, minReadySeconds) - now)
     .reduce((least, ms) => (ms > 0 ? Math.min(least, ms) : least), Infinity);
 
-/** Sorts the pods that a scale-down removes first to the front: unscheduled, unready, cheap, crowded, young. */
-export function inDeletionOrder(all: readonly KubeObject[], now: number): KubeObject[] {
-  const perNode = Map.groupBy(all, nodeNameOf);
+function compareKeys(a: readonly number[], b: readonly number[]): number {
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
+  return 0;
+}
+
+/**
+ * Sorts the pods that a scale-down removes first to the front: unscheduled, unready, cheap, crowded, young. A node is as
+ * crowded as it has `related` pods.
+ */
+export function inDeletionOrder(
+  all: readonly KubeObject[],
+  now: number,
+  related: readonly KubeObject[] = [],
+): KubeObject[] {
+  const perNode = Map.groupBy(related, nodeNameOf);
   // Ages of the same order of magnitude count as equal.
   const magnitude = (since: number): number => Math.floor(Math.log2(Math.max(1, now - since || 0) * 1e6));
   const keyOf = (pod: KubeObject): number[] => [
@@ -74,14 +86,14 @@ export function inDeletionOrder(all: readonly KubeObject[], now: number): KubeOb
     ownValue(PHASE_ORDER, phaseOf(pod)) ?? 0,
     Number(isReady(pod)),
     Number(pod.metadata.annotations?.[DELETION_COST]) || 0,
-    -perNode.get(nodeNameOf(pod))!.length,
+    -(perNode.get(nodeNameOf(pod))?.length ?? 0),
     isReady(pod) ? magnitude(readySince(pod)) : 0,
     -int(objects(at(pod, 'status', 'containerStatuses'))[0]?.restartCount),
     magnitude(Date.parse(pod.metadata.creationTimestamp ?? '')),
   ];
   return all
     .map((pod) => ({ pod, key: keyOf(pod) }))
-    .sort((a, b) => a.key.map((value, i) => value - b.key[i]!).find((difference) => difference !== 0) ?? 0)
+    .sort((a, b) => compareKeys(a.key, b.key))
     .map(({ pod }) => pod);
 }
 
@@ -102,6 +114,8 @@ export function podFromTemplate(owner: KubeObject, template = mapOf(at(owner, 's
 export interface Failure extends EventText {
   /** The API's own message. */
   cause: string;
+  /** Those whose write failed. */
+  pods?: KubeObject[];
 }
 
 /** Refuses further pods to a workload that has so many, unless the cluster's controllers have no limit. */
@@ -112,8 +126,19 @@ export function tooManyPods({ connection }: Cluster, component: string, existing
   return { component, reason: 'FailedCreate', message: `Error creating: ${cause}`, cause };
 }
 
+function failureOf(
+  rejected: readonly Rejected<KubeObject>[],
+  component: string,
+  reason: string,
+  prefix: string,
+): Failure | undefined {
+  const cause = firstRejection(rejected)?.error.message;
+  if (cause === undefined) return undefined;
+  return { component, reason, message: `${prefix}: ${cause}`, cause, pods: rejected.map(({ item }) => item) };
+}
+
 /**
- * Creates up to {@link BURST} pods, and stops at the first rejection. A terminating namespace is no failure. Throws a
+ * Creates up to {@link BURST} pods, in a {@link slowStart}. A terminating namespace is no failure. Throws a
  * conflict if a slow run finds the owner's spec changed.
  */
 export async function createPods(
@@ -121,17 +146,18 @@ export async function createPods(
   owner: KubeObject,
   component: string,
   wanted: readonly KubeObject[],
+  tolerated = 0,
 ): Promise<Failure | undefined> {
   const guard = specGuard(cluster, owner);
-  const rejected = await slowStart(wanted.slice(0, BURST), async (pod, i) => {
+  const create = async (pod: KubeObject, i: number): Promise<void> => {
     await guard();
     const { metadata } = await cluster.api.create(pathOf(pods, owner.metadata.namespace!), pod);
     if (i < EVENTS_PER_RUN)
       await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
-  });
-  const error = firstRejection(rejected)?.error;
-  if (error === undefined || isNamespaceTerminating(error)) return undefined;
-  return { component, reason: 'FailedCreate', message: `Error creating: ${error.message}`, cause: error.message };
+  };
+  const rejected = await slowStart(wanted.slice(0, BURST), create, tolerated);
+  if (rejected.some(({ error }) => isNamespaceTerminating(error))) return undefined;
+  return failureOf(rejected, component, 'FailedCreate', 'Error creating');
 }
 
 /**
@@ -152,8 +178,6 @@ export async function deletePods(
     const message = `Deleted pod: ${pod.metadata.name}`;
     if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
   };
-  const error = firstRejection(await attemptAll(surplus.slice(0, BURST), remove, burstOf(owner)))?.error;
-  return (
-    error && { component, reason: 'FailedDelete', message: `Error deleting: ${error.message}`, cause: error.message }
-  );
+  const rejected = await attemptAll(surplus.slice(0, BURST), remove, burstOf(owner));
+  return failureOf(rejected, component, 'FailedDelete', 'Error deleting');
 }

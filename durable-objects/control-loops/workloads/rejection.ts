@@ -30,3 +30,22 @@ export async function unlessRejected(
     return backOff(cluster, subject, describe(error.message));
   }
 }
+
+/** Makes a write that the rest of the run does not depend on. Returns whether it succeeded; if not, the item is retried. */
+export async function tryWrite(
+  cluster: Cluster,
+  subject: KubeObject,
+  component: string,
+  write: () => Promise<unknown>,
+): Promise<boolean> {
+  try {
+    await write();
+    return true;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    if (isRejection(error))
+      await backOff(cluster, subject, { component, reason: 'FailedSync', message: error.message });
+    else cluster.fail();
+    return false;
+  }
+}

@@ -5,6 +5,7 @@ import { isDeleting } from '../../../src/resources/controlled.ts';
 import type { Cluster } from '../cluster.ts';
 import { ApiError } from '../connection.ts';
 import { STALL_MS } from '../step-pool.ts';
+import { isRejection } from './rejection.ts';
 
 const PARALLEL = 32;
 /** With the writes that wait for a slow webhook. */
@@ -64,16 +65,21 @@ export async function together<T extends readonly unknown[]>(...parts: T): Promi
   return Promise.all(parts);
 }
 
-/** Writes in batches that double, so that a template that is always rejected costs one request. */
+/**
+ * Writes in batches that double, so that a template that is always rejected costs one request. Stops after the batch
+ * that brings the rejections above `tolerated`.
+ */
 export async function slowStart<T>(
   items: readonly T[],
   write: (item: T, index: number) => Promise<unknown>,
+  tolerated = 0,
 ): Promise<Rejected<T>[]> {
+  const rejected: Rejected<T>[] = [];
   for (let done = 0, size = 1; done < items.length; done += size, size = Math.min(2 * size, PARALLEL)) {
-    const rejected = await attemptAll(items.slice(done, done + size), (item, i) => write(item, done + i));
-    if (rejected.length > 0) return rejected;
+    rejected.push(...(await attemptAll(items.slice(done, done + size), (item, i) => write(item, done + i))));
+    if (rejected.length > tolerated) break;
   }
-  return [];
+  return rejected;
 }
 
 /** The owner's spec changed during the run. That change has queued the next run. */
@@ -109,4 +115,10 @@ export function firstRejection<T>(rejected: readonly Rejected<T>[]): Rejected<T>
   const found = rejected.find(({ error }) => error.code !== 429 && !(error instanceof Superseded));
   if (found === undefined && rejected.length > 0) throw rejected[0]!.error;
   return found;
+}
+
+/** As {@link attemptAll}, and then throws the first error, preferring one that a retry would not cure. */
+export async function writeAll<T>(items: readonly T[], write: (item: T) => Promise<unknown>): Promise<void> {
+  const errors = (await attemptAll(items, write)).map(({ error }) => error);
+  if (errors.length > 0) throw errors.find(isRejection) ?? errors[0];
 }
