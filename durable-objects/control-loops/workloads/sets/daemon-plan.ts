@@ -43,13 +43,17 @@ const byPrecedence = (a: KubeObject, b: KubeObject): number =>
   compareText(a.metadata.creationTimestamp ?? '', b.metadata.creationTimestamp ?? '') ||
   compareText(nameOf(a), nameOf(b));
 
+/** The nodes of `last` come last and in that order, so that a node whose writes are rejected holds up no other. */
 export function slotsOf(
   fits: ReadonlyMap<string, Fit>,
   owned: readonly { node: string | undefined; pod: KubeObject }[],
+  last: readonly string[],
 ): Slot[] {
   const present = owned.filter(({ node, pod }) => node !== undefined && !(isTerminal(pod) && isDeleting(pod)));
   const byNode = Map.groupBy(present, ({ node }) => node!);
-  return [...new Set([...fits.keys(), ...byNode.keys()])].map((node) => ({
+  const nodes = new Set([...fits.keys(), ...byNode.keys()]);
+  for (const node of last) if (nodes.delete(node)) nodes.add(node);
+  return [...nodes].map((node) => ({
     node,
     fit: fits.get(node),
     pods: (byNode.get(node) ?? []).map(({ pod }) => pod).sort(byPrecedence),
@@ -120,6 +124,7 @@ function replace(observed: Observed, nodes: readonly Versions[], maxUnavailable:
   const unavailable = nodes.length - single.filter(({ old, updated }) => isAvailable(observed, old ?? updated)).length;
   const outdated = single.flatMap(({ old }) => old ?? []);
   plan.remove = [
+    ...plan.remove,
     ...outdated.filter((pod) => !isAvailable(observed, pod)),
     ...outdated.filter((pod) => isAvailable(observed, pod)).slice(0, Math.max(0, maxUnavailable - unavailable)),
   ];

@@ -2,11 +2,10 @@
 import { at, int, present } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../../src/api/object.ts';
 import { isDeleting, isReady, isTerminal, phaseOf } from '../../../../src/resources/controlled.ts';
-import { availableAt, BURST, burstOf } from '../pods.ts';
+import { availableAt, BURST, burstOf, isActive } from '../pods.ts';
 import { scaledValue } from './budget.ts';
 import { revisionLabelOf } from './revisions.ts';
 import {
-  claimName,
   claimTemplates,
   isContested,
   isInRange,
@@ -20,8 +19,8 @@ import {
 export interface Observed {
   set: KubeObject;
   members: readonly Member[];
-  /** By name; only their metadata. */
-  claims: ReadonlyMap<string, KubeObject>;
+  /** The claims that exist for an ordinal, by template; only their metadata. */
+  claims: (ordinal: number) => ReadonlyMap<string, KubeObject>;
   /** The names of the revisions that a rollout starts from and leads to. */
   current: string;
   update: string;
@@ -30,16 +29,21 @@ export interface Observed {
   hasMaxUnavailable: boolean;
 }
 
-export type Write =
+export type ClaimWrite =
   | { type: 'createClaim' | 'claimIsDeleting' | 'claimIsContested'; claim: KubeObject }
-  | { type: 'setClaimOwners'; claim: KubeObject; owners: OwnerReference[] }
-  | { type: 'createPod'; revision: string }
-  | { type: 'updatePod' | 'deletePod'; member: Member };
+  | { type: 'setClaimOwners'; claim: KubeObject; owners: OwnerReference[] };
 
-/** The writes for one pod, in order. Steps do not depend on each other. */
+export type PodWrite = { type: 'createPod'; revision: string } | { type: 'updatePod' | 'deletePod'; member: Member };
+
+export type Write = ClaimWrite | PodWrite;
+
+/** Everything for one ordinal, decided in one place. Steps do not depend on each other. */
 export interface Step {
   ordinal: number;
-  writes: Write[];
+  /** The pod is written only after all of these have succeeded. */
+  required: ClaimWrite[];
+  pod: PodWrite | undefined;
+  independent: ClaimWrite[];
 }
 
 /** Claims that one run plans to create, unless a single pod has more. */
@@ -55,59 +59,69 @@ const isAvailable = ({ set, now }: Observed, pod: KubeObject): boolean =>
 
 const isServing = (observed: Observed, pod: KubeObject): boolean => isAvailable(observed, pod) && !isDeleting(pod);
 
-const claimsOf = ({ set, claims }: Observed, ordinal: number): KubeObject[] =>
-  [...claimTemplates(set).keys()].flatMap((template) => claims.get(claimName(set, template, ordinal)) ?? []);
-
-const missingClaims = ({ set, claims }: Observed, ordinal: number): Write[] =>
-  [...claimTemplates(set)].flatMap(([name, template]): Write[] => {
-    const claim = claims.get(claimName(set, name, ordinal));
-    if (claim === undefined) return [{ type: 'createClaim', claim: newClaim(set, template, ordinal) }];
-    return isDeleting(claim) ? [{ type: 'claimIsDeleting', claim }] : [];
-  });
-
-const retention = (observed: Observed, ordinal: number, pod?: KubeObject): Write[] =>
-  claimsOf(observed, ordinal).flatMap((claim): Write[] => {
-    const owners = retainedOwners(observed.set, ordinal, pod, claim);
-    const writes: Write[] = owners === undefined ? [] : [{ type: 'setClaimOwners', claim, owners }];
-    // Reported along with a write, so that a settled set records no events.
-    const reports = (owners !== undefined || pod === undefined) && isContested(observed.set, ordinal, claim);
-    return reports ? [{ type: 'claimIsContested', claim }, ...writes] : writes;
-  });
-
-function creation(observed: Observed, ordinal: number): Write[] {
-  const { set, current, update } = observed;
-  if (claimsOf(observed, ordinal).some((claim) => isStale(set, ordinal, claim))) return [];
-  const rollingUpdate = at(set, 'spec', 'updateStrategy', 'rollingUpdate');
-  const kept = present(rollingUpdate) ? at(rollingUpdate, 'partition') : at(set, 'status', 'currentReplicas');
-  const revision = isRolling(set) && ordinal < ordinalRange(set).start + int(kept) ? current : update;
-  return [...missingClaims(observed, ordinal), ...retention(observed, ordinal), { type: 'createPod', revision }];
-}
-
 const isHealthy = (observed: Observed, member: Member | undefined): boolean =>
   member !== undefined && isRunningAndReady(member.pod) && isServing(observed, member.pod);
 
-function upkeep(observed: Observed, member: Member): Write[] {
-  const { ordinal, pod, hasIdentity, hasStorage } = member;
-  if (isTerminal(pod)) return isDeleting(pod) ? [] : [{ type: 'deletePod', member }];
-  if (isDeleting(pod)) return [];
-  const pending = phaseOf(pod) === 'Pending';
-  const owners = retention(observed, ordinal, pod);
-  const claims = [...(pending || !hasStorage ? missingClaims(observed, ordinal) : []), ...owners];
-  if (!isParallel(observed.set) && !isHealthy(observed, member)) return pending ? claims : [];
-  const updates = !hasIdentity || !hasStorage || (owners.length > 0 && !pending);
-  return updates ? [...claims, { type: 'updatePod', member }] : claims;
+function missingClaims({ set, claims }: Observed, ordinal: number): ClaimWrite[] {
+  const existing = claims(ordinal);
+  return [...claimTemplates(set)].flatMap(([name, template]): ClaimWrite[] => {
+    const claim = existing.get(name);
+    if (claim === undefined) return [{ type: 'createClaim', claim: newClaim(set, template, ordinal) }];
+    return isDeleting(claim) ? [{ type: 'claimIsDeleting', claim }] : [];
+  });
 }
 
-/** In order, only the highest ordinal goes. If it is unavailable, it waits for those below it. */
-function scaleDown(observed: Observed, surplus: readonly Member[]): Step[] {
-  const firstUnavailable = surplus.findLast(({ pod }) => !isServing(observed, pod));
-  return surplus.map((member, i) => {
-    const { ordinal, pod } = member;
-    const isNext = i === 0 && (isHealthy(observed, member) || member === firstUnavailable);
-    const writes = retention(observed, ordinal, pod);
-    if (!isDeleting(pod) && (isParallel(observed.set) || isNext)) writes.push({ type: 'deletePod', member });
-    return { ordinal, writes };
+const retention = ({ set, claims }: Observed, ordinal: number, pod?: KubeObject): ClaimWrite[] =>
+  [...claims(ordinal).values()].flatMap((claim): ClaimWrite[] => {
+    const owners = retainedOwners(set, ordinal, pod, claim);
+    const writes: ClaimWrite[] = owners === undefined ? [] : [{ type: 'setClaimOwners', claim, owners }];
+    // Reported along with a write, so that a settled set records no events.
+    const reports = (owners !== undefined || pod === undefined) && isContested(set, ordinal, claim);
+    return reports ? [{ type: 'claimIsContested', claim }, ...writes] : writes;
   });
+
+const includes = (owners: readonly OwnerReference[] | undefined, { metadata }: KubeObject): boolean =>
+  owners?.some(({ uid }) => uid === metadata.uid) ?? false;
+
+const gains = (write: ClaimWrite, owner: KubeObject): boolean =>
+  write.type === 'setClaimOwners' && includes(write.owners, owner);
+
+const loses = (write: ClaimWrite, owner: KubeObject): boolean =>
+  write.type === 'setClaimOwners' && includes(write.claim.metadata.ownerReferences, owner) && !gains(write, owner);
+
+/** Undefined while a claim of the pod's predecessor awaits its deletion. */
+function creation(observed: Observed, ordinal: number): Step | undefined {
+  const { set, current, update } = observed;
+  if ([...observed.claims(ordinal).values()].some((claim) => isStale(set, ordinal, claim))) return undefined;
+  const rollingUpdate = at(set, 'spec', 'updateStrategy', 'rollingUpdate');
+  const kept = present(rollingUpdate) ? at(rollingUpdate, 'partition') : at(set, 'status', 'currentReplicas');
+  const revision = isRolling(set) && ordinal < ordinalRange(set).start + int(kept) ? current : update;
+  const pod: PodWrite = { type: 'createPod', revision };
+  return { ordinal, required: missingClaims(observed, ordinal), pod, independent: retention(observed, ordinal) };
+}
+
+/** `isDue`: the order of the set lets the controller attend to this pod. */
+function upkeep(observed: Observed, member: Member, type: 'updatePod' | 'deletePod' | undefined, isDue: boolean): Step {
+  const { set } = observed;
+  const { ordinal, pod } = member;
+  // A claim that the spec no longer gives up is saved out of turn, because its pod may go at any moment.
+  const saves = (write: ClaimWrite): boolean => loses(write, pod) || (loses(write, set) && !gains(write, pod));
+  const owners = retention(observed, ordinal, pod).filter((write) => isDue || saves(write));
+  if (type === 'deletePod') {
+    const decidesFate = (write: ClaimWrite): boolean => loses(write, pod) || gains(write, pod);
+    const independent = owners.filter((write) => !decidesFate(write));
+    return { ordinal, required: owners.filter(decidesFate), pod: { type, member }, independent };
+  }
+  const isWaiting = isDue && phaseOf(pod) === 'Pending' && !isDeleting(pod) && isInRange(set, ordinal);
+  const required = isWaiting || (type === 'updatePod' && !member.hasStorage) ? missingClaims(observed, ordinal) : [];
+  return { ordinal, required, pod: type && { type, member }, independent: owners };
+}
+
+/** The surplus pods to delete now. In order, only the highest goes. If it is unavailable, it waits for those below it. */
+function scaleDown(observed: Observed, surplus: readonly Member[]): readonly Member[] {
+  if (isParallel(observed.set)) return surplus;
+  const firstUnavailable = surplus.findLast(({ pod }) => !isServing(observed, pod));
+  return surplus.slice(0, 1).filter((member) => isHealthy(observed, member) || member === firstUnavailable);
 }
 
 /** The outdated pods to delete now. */
@@ -131,27 +145,54 @@ function rollout(observed: Observed, replicas: readonly Member[]): Member[] {
   return [];
 }
 
+/** The steps that create pods, and the first ordinal that an ordered set waits for: Infinity if there is none. */
+function scaleUp(observed: Observed): { creations: Step[]; waitsFor: number } {
+  const { set, members } = observed;
+  const { start, end } = ordinalRange(set);
+  const byOrdinal = new Map(members.map((member) => [member.ordinal, member]));
+  const burst = Math.min(burstOf(set), Math.ceil(MAX_CLAIMS / Math.max(1, claimTemplates(set).size)));
+  const isOrdered = !isParallel(set);
+  const creations: Step[] = [];
+  for (let ordinal = start; ordinal < end && creations.length < burst; ordinal++) {
+    const member = byOrdinal.get(ordinal);
+    const step = member === undefined ? creation(observed, ordinal) : undefined;
+    if (step !== undefined) creations.push(step);
+    if (isOrdered && !isHealthy(observed, member)) return { creations, waitsFor: ordinal };
+  }
+  return { creations, waitsFor: Infinity };
+}
+
+/** Decides what becomes of each pod first, and then makes one step for each. */
 export function planStatefulSet(observed: Observed): Step[] {
   const { set } = observed;
-  const { start, end } = ordinalRange(set);
   const members = observed.members.toSorted(highestFirst);
-  const byOrdinal = new Map(members.map((member) => [member.ordinal, member]));
-  const steps = new Map<number, Step>();
-  const add = (step: Step): unknown => step.writes.length > 0 && steps.set(step.ordinal, step);
-  const burst = Math.min(burstOf(set), Math.ceil(MAX_CLAIMS / Math.max(1, claimTemplates(set).size)));
-  for (let ordinal = start; ordinal < end; ordinal++) {
-    const member = byOrdinal.get(ordinal);
-    add({ ordinal, writes: member === undefined ? creation(observed, ordinal) : upkeep(observed, member) });
-    if (steps.size >= burst || (!isParallel(set) && !isHealthy(observed, member))) return [...steps.values()];
-  }
-  const surplus = members.filter(({ ordinal }) => !isInRange(set, ordinal));
-  for (const step of scaleDown(observed, surplus)) add(step);
-  if (isParallel(set) || surplus.length === 0) {
-    const replicas = members.filter(({ ordinal }) => isInRange(set, ordinal));
-    for (const member of rollout(observed, replicas))
-      add({ ordinal: member.ordinal, writes: [{ type: 'deletePod', member }] });
-  }
-  return [...steps.values()].slice(0, BURST);
+  const { replicas = [], surplus = [] } = Object.groupBy(members, ({ ordinal }) =>
+    isInRange(set, ordinal) ? 'replicas' : 'surplus',
+  );
+  const { creations, waitsFor } = scaleUp(observed);
+  const finished = replicas.filter(({ ordinal, pod }) => ordinal <= waitsFor && isTerminal(pod));
+  const mismatched = new Set(
+    replicas.filter(
+      ({ ordinal, pod, hasIdentity, hasStorage }) =>
+        !(hasIdentity && hasStorage) && ordinal < waitsFor && isActive(pod),
+    ),
+  );
+  // No running pod is given up while others are missing: what rejects those may reject its replacement too.
+  const isComplete = creations.length + mismatched.size === 0 && waitsFor === Infinity;
+  const doomed = new Set([
+    ...finished,
+    ...(isComplete ? scaleDown(observed, surplus) : []),
+    ...(isComplete && (isParallel(set) || surplus.length === 0) ? rollout(observed, replicas) : []),
+  ]);
+  const stepOf = (member: Member, isDue: boolean): Step => {
+    const deletes = doomed.has(member) && !isDeleting(member.pod);
+    return upkeep(observed, member, deletes ? 'deletePod' : mismatched.has(member) ? 'updatePod' : undefined, isDue);
+  };
+  const steps = [
+    ...replicas.map((member) => stepOf(member, member.ordinal <= waitsFor)),
+    ...surplus.map((member) => stepOf(member, isComplete)),
+  ].filter(({ required, pod, independent }) => pod !== undefined || required.length + independent.length > 0);
+  return [...creations, ...steps.slice(0, BURST)];
 }
 
 /**

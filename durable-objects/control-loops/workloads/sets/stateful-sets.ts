@@ -4,33 +4,42 @@ import { at, int, mapOf, text } from '../../../../src/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../../src/api/object.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
+import { keyOf } from '../../../../src/resources/keys.ts';
 import type { Cluster, Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn } from '../../outcome.ts';
+import { readView } from '../../views.ts';
 import { apps, claim } from '../adoption.ts';
-import { pods, tooManyPods, untilAvailable } from '../pods.ts';
+import { BURST, pods, tooManyPods, untilAvailable } from '../pods.ts';
+import { tryWrite } from '../rejection.ts';
 import { deleteRevisions, findSet, type History, revisions, syncHistory } from './history.ts';
 import { type Revision, revisionLabelOf, templateIn, templateOf } from './revisions.ts';
-import { claimTemplates, memberOf, ordinalOf } from './stateful-identity.ts';
+import { claimName, claimTemplates, memberOf, ordinalOf } from './stateful-identity.ts';
 import { type Observed, planStatefulSet, statefulSetStatus } from './stateful-plan.ts';
 import { applySteps, COMPONENT, claims } from './stateful-writes.ts';
 
 const statefulSets = apps('statefulsets');
 
-/** By name and not by label, since a user may create a claim ahead of its pod. */
-async function readClaims(cluster: Cluster, set: KubeObject): Promise<Map<string, KubeObject>> {
-  const prefixes = [...claimTemplates(set).keys()].map((name) => `${name}-`);
-  const found = new Map<string, KubeObject>();
-  if (prefixes.length === 0) return found;
-  await cluster.each(claims, { namespace: set.metadata.namespace! }, (one) => {
-    const name = nameOf(one);
-    if (!prefixes.some((prefix) => name.startsWith(prefix) && ordinalOf(set, name.slice(prefix.length)) !== undefined))
-      return;
-    const { managedFields: _, annotations: __, ...metadata } = one.metadata;
-    const summary = structuredClone({ metadata });
-    found.set(nameOf(summary), summary);
-  });
-  return found;
+function summarizeClaim({ metadata }: KubeObject): KubeObject | undefined {
+  const { name = '', namespace, uid, resourceVersion, ownerReferences, deletionTimestamp } = metadata;
+  if (!/-\d+$/.test(name)) return undefined;
+  return { metadata: { name, namespace, uid, resourceVersion, ownerReferences, deletionTimestamp } } as KubeObject;
+}
+
+/** By name and not by label, since a user may create a claim ahead of its pod. The sets of a namespace share the view. */
+async function readClaims(cluster: Cluster, set: KubeObject): Promise<Observed['claims']> {
+  const templates = [...claimTemplates(set).keys()];
+  const { namespace = '' } = set.metadata;
+  const view = { name: 'claims with ordinals', resource: claims, filter: { namespace }, summarize: summarizeClaim };
+  const all = templates.length > 0 ? await readView(cluster, view) : undefined;
+  return (ordinal) => {
+    const found = new Map<string, KubeObject>();
+    for (const template of templates) {
+      const one = all?.get(keyOf(claims, namespace, claimName(set, template, ordinal)));
+      if (one !== undefined) found.set(template, one);
+    }
+    return found;
+  };
 }
 
 async function observe(cluster: Cluster, set: KubeObject, current: string, update: string): Promise<Observed> {
@@ -75,17 +84,20 @@ export const syncStatefulSet: Handler = async (cluster, item) => {
   const observed = await observe(cluster, set, previous?.metadata.name ?? update, update);
   const planned = planStatefulSet(observed);
   const refused = tooManyPods(cluster, COMPONENT, observed.members.length);
-  const steps = refused ? planned.filter(({ writes }) => writes.at(-1)?.type !== 'createPod') : planned;
-  const { failure = steps.length < planned.length ? refused : undefined, deleted } = await applySteps(
-    cluster,
-    set,
-    steps,
-    (revision) => (revision === update ? templateOf(set) : templateIn(previous!)),
+  const steps = refused ? planned.filter(({ pod }) => pod?.type !== 'createPod') : planned;
+  if (refused !== undefined && steps.length < planned.length) await backOff(cluster, set, refused);
+  const { failed, deleted } = await applySteps(cluster, set, steps, (revision) =>
+    revision === update ? templateOf(set) : templateIn(previous!),
   );
   const status = statefulSetStatus(observed, deleted);
-  await report(cluster, set, { ...status, collisionCount: history.collisionCount });
-  await deleteRevisions(cluster, expired({ ...observed, current: text(status.currentRevision) }, history));
-  if (failure !== undefined) return backOff(cluster, set, failure);
+  const isReported = await tryWrite(cluster, set, COMPONENT, () =>
+    report(cluster, set, { ...status, collisionCount: history.collisionCount }),
+  );
+  const current = isReported ? text(status.currentRevision) : observed.current;
+  await deleteRevisions(cluster, set, COMPONENT, expired({ ...observed, current }, history));
+  // The writes of claims do not wake the set for the rest.
+  if (steps.length >= BURST && !failed) return { again: 0 };
   const all = observed.members.map(({ pod }) => pod);
-  return againIn(untilAvailable(all, int(at(set, 'spec', 'minReadySeconds')), observed.now));
+  const due = observed.now + untilAvailable(all, int(at(set, 'spec', 'minReadySeconds')), observed.now);
+  return againIn(Math.max(0, due - cluster.now));
 };

@@ -3,10 +3,18 @@ import { mapOf } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { type Cluster, core, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
-import { type EventText, inform, warn } from '../../events.ts';
-import { EVENTS_PER_RUN, pods } from '../pods.ts';
-import { firstRejection, slowStart } from '../writes.ts';
-import { identityLabels, type Member, newPod, podName, volumesOf } from './stateful-identity.ts';
+import { backOff, type EventText, inform, warn } from '../../events.ts';
+import { burstOf, EVENTS_PER_RUN, pods } from '../pods.ts';
+import { attemptAll, confirmSpec, Superseded, specGuard, together } from '../writes.ts';
+import {
+  claimTemplates,
+  identityLabels,
+  type Member,
+  newPod,
+  ordinalRange,
+  podName,
+  volumesOf,
+} from './stateful-identity.ts';
 import type { Step, Write } from './stateful-plan.ts';
 
 export const COMPONENT = 'statefulset-controller';
@@ -88,28 +96,81 @@ async function perform(
   }
 }
 
-/** Stops at the first rejection. Returns it, and the ordinals of the deleted pods. */
+/** Whether garbage collection may delete a claim because of this write. */
+const risksClaim = (set: KubeObject, write: Write): boolean =>
+  write.type === 'deletePod'
+    ? claimTemplates(set).size > 0
+    : write.type === 'setClaimOwners' && write.owners.length > 0;
+
+/**
+ * Upstream's slow start: batches of ordinals that double, counting those whose pod exists. So one rejected pod stops
+ * only those that are much higher.
+ */
+function inBatches(set: KubeObject, creations: readonly Step[]): Step[][] {
+  const { start } = ordinalRange(set);
+  return [...Map.groupBy(creations, ({ ordinal }) => Math.floor(Math.log2(ordinal - start + 1))).values()];
+}
+
+export interface Applied {
+  /** The ordinals of the deleted pods. */
+  deleted: Set<number>;
+  /** If so, the item is retried with backoff. */
+  failed: boolean;
+}
+
+/** Reports the first rejection of each kind of write. */
 export async function applySteps(
   cluster: Cluster,
   set: KubeObject,
   steps: readonly Step[],
   templates: Templates,
-): Promise<{ failure: EventText | undefined; deleted: Set<number> }> {
-  const deleted = new Set<number>();
-  let failure: EventText | undefined;
-  const rejected = await slowStart(steps, async ({ ordinal, writes }, i) => {
-    for (const write of writes) {
-      await perform(cluster, set, ordinal, write, templates).catch((error: unknown) => {
-        const lostRace = write.type === 'setClaimOwners' && isConflict(error);
-        if (error instanceof ApiError && !lostRace) failure ??= failureOf(set, ordinal, write, error);
-        throw error;
-      });
-      if (write.type === 'deletePod') deleted.add(ordinal);
-      const event = i < EVENTS_PER_RUN && successOf(set, ordinal, write);
-      if (event) await inform(cluster, set, event);
+): Promise<Applied> {
+  const applied: Applied = { deleted: new Set(), failed: false };
+  const failures = new Map<Write['type'], EventText>();
+  const announced = new Set(steps.slice(0, EVENTS_PER_RUN));
+  const guard = specGuard(cluster, set);
+  const attempt = async (step: Step, write: Write): Promise<boolean> => {
+    try {
+      await (risksClaim(set, write) ? confirmSpec(cluster, set) : guard());
+      await perform(cluster, set, step.ordinal, write, templates);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      applied.failed = true;
+      const lostRace = error instanceof Superseded || (write.type === 'setClaimOwners' && isConflict(error));
+      if (!lostRace && error.code !== 429 && !failures.has(write.type))
+        failures.set(write.type, failureOf(set, step.ordinal, write, error));
+      return false;
     }
-  });
-  const rejection = firstRejection(rejected);
-  if (rejection !== undefined && failure === undefined) throw rejection.error;
-  return { failure, deleted };
+    if (write.type === 'deletePod') applied.deleted.add(step.ordinal);
+    const event = announced.has(step) && successOf(set, step.ordinal, write);
+    if (event) await inform(cluster, set, event);
+    return true;
+  };
+  const attemptEach = async (step: Step, writes: readonly Write[]): Promise<boolean> => {
+    let succeeded = true;
+    for (const write of writes) succeeded = (await attempt(step, write)) && succeeded;
+    return succeeded;
+  };
+  const writePod = async (step: Step): Promise<boolean> =>
+    (await attemptEach(step, step.required)) && (step.pod === undefined || attempt(step, step.pod));
+  /** Returns whether all of the pods were written. */
+  const run = async (some: readonly Step[]): Promise<boolean> => {
+    let succeeded = true;
+    const runStep = async (step: Step): Promise<void> => {
+      const [written] = await together(writePod(step), attemptEach(step, step.independent));
+      succeeded &&= written;
+    };
+    await attemptAll(some, runStep, burstOf(set));
+    return succeeded;
+  };
+  const { creations = [], others = [] } = Object.groupBy(steps, ({ pod }) =>
+    pod?.type === 'createPod' ? 'creations' : 'others',
+  );
+  const create = async (): Promise<void> => {
+    for (const batch of inBatches(set, creations)) if (!(await run(batch))) return;
+  };
+  await together(create(), run(others));
+  for (const failure of failures.values()) await backOff(cluster, set, failure);
+  if (applied.failed) cluster.fail();
+  return applied;
 }
