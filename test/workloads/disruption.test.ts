@@ -174,7 +174,7 @@ test('an eviction that deletes nothing is forgotten after two minutes', async ()
   });
 });
 
-test('a pod makes work only where there are budgets, and only if it counts differently', async () => {
+test('any write of a pod makes work, but only where there are budgets', async () => {
   await addPod('a');
   const object = await cluster.find(`${PODS}/a`);
   const termsOf = (old: typeof object) =>
@@ -182,7 +182,7 @@ test('a pod makes work only where there are budgets, and only if it counts diffe
       .filter(({ item }) => item.startsWith('disruption'))
       .map(({ ifTerm }) => ifTerm);
   expect(termsOf(undefined)).toEqual([budgetTerm(object)]);
-  expect(termsOf({ ...object, status: { ...object.status, podIP: '10.1.0.1' } })).toEqual([]);
+  expect(termsOf({ ...object, status: { ...object.status, podIP: '10.1.0.1' } })).toEqual([budgetTerm(object)]);
 });
 
 test('a budget stored without the index term follows its pods', async () => {

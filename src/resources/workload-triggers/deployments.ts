@@ -6,7 +6,7 @@ import { controllerUser } from '../../authn/loopback.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { became, edited, inNamespace, type Triggered } from '../change.ts';
-import { budgetTerm, isDeleting, isReady, isTerminal } from '../controlled.ts';
+import { budgetTerm, isDeleting, isTerminal } from '../controlled.ts';
 import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
 /** A Recreate rollout waits for the end of its old pods. Only a count of terminating pods shows that in their ReplicaSet. */
@@ -21,19 +21,15 @@ function podEnded(change: WorkloadChange): Triggered {
 
 export const budgetWork = (budget: KubeObject): WorkItem => work('disruption', `budget/${inNamespace(budget)}`);
 
-/** Makes no row in a namespace without budgets. */
-function podCounted(change: WorkloadChange): Triggered {
-  const { object, old } = change;
-  const changed =
-    old === undefined ||
-    isReady(object) !== isReady(old) ||
-    became(change, isDeleting) ||
-    edited(change, 'metadata', 'labels') ||
-    edited(change, 'metadata', 'ownerReferences');
-  if (!changed) return [];
-  return [object, old].map(
-    (pod) => pod && { ...work('disruption', `labels/${labelSubject(pod)}`), ifTerm: budgetTerm(pod) },
-  );
+/** Any write counts, since nothing else tells of a change in a custom owner's scale. Makes no row in a namespace without budgets. */
+const podCounted = ({ object, old }: WorkloadChange): Triggered =>
+  [object, old].map((pod) => pod && { ...work('disruption', `labels/${labelSubject(pod)}`), ifTerm: budgetTerm(pod) });
+
+/** A budget expects the replicas of its pods' owners, even if no pod can be created. A ReplicaSet counts as its Deployment. */
+function ownerScaled(change: WorkloadChange): Triggered {
+  const { object } = change;
+  if (!edited(change, 'spec', 'replicas') || controllerOf(object)?.kind === 'Deployment') return [];
+  return [{ ...work('disruption', `scaled/${object.metadata.namespace}`), ifTerm: budgetTerm(object) }];
 }
 
 /** Since when a pod that lives on is marked for a disruption; Infinity if it is not. The kubelet's own mark never goes stale. */
@@ -51,6 +47,10 @@ function podMarked({ object, old, gone }: WorkloadChange): Triggered {
 
 export const deploymentTriggers: Triggers = {
   '/Pod': (change) => [...podEnded(change), ...podCounted(change), ...podMarked(change)],
+  '/ReplicationController': ownerScaled,
+  'apps/ReplicaSet': ownerScaled,
+  'apps/Deployment': ownerScaled,
+  'apps/StatefulSet': ownerScaled,
   'policy/PodDisruptionBudget': ({ object, writer }) => [
     writer !== controllerUser('disruption-controller') && budgetWork(object),
   ],

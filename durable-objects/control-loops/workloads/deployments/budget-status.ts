@@ -10,6 +10,21 @@ const ALLOWED = 'DisruptionAllowed';
 /** How long an evicted pod that is not deleted counts as disrupted. */
 const DELETION_TIMEOUT_MS = 120_000;
 
+/** What a budget needs of a pod. */
+export interface Counted {
+  name: string;
+  namespace: string;
+  uid: string;
+  owner: OwnerReference | undefined;
+  isDeleting: boolean;
+  isReady: boolean;
+}
+
+export function countedOf(pod: KubeObject): Counted {
+  const { name = '', namespace = '', uid = '' } = pod.metadata;
+  return { name, namespace, uid, owner: controllerOf(pod), isDeleting: isDeleting(pod), isReady: isReady(pod) };
+}
+
 /** Adds up the pods that a budget selects, one at a time. */
 export class Tally {
   pods = 0;
@@ -31,24 +46,21 @@ export class Tally {
     this.#now = now;
   }
 
-  add(pod: KubeObject): void {
-    const { name = '', namespace, uid } = pod.metadata;
-    const owner = controllerOf(pod);
+  add(pod: Counted): void {
+    const { name, namespace, uid, owner } = pod;
     this.pods++;
     if (owner === undefined) this.hasUnmanaged = true;
-    else if (!this.owners.has(owner.uid))
-      this.owners.set(...structuredClone([owner.uid, { owner, pod: name }] as const));
-    if (isDeleting(pod)) return;
+    else if (!this.owners.has(owner.uid)) this.owners.set(owner.uid, { owner, pod: name });
+    if (pod.isDeleting) return;
     const evicted = text(at(this.#evictions, name));
-    const expiry = Date.parse(evicted) + DELETION_TIMEOUT_MS;
+    const expiry = evicted === '' ? 0 : Date.parse(evicted) + DELETION_TIMEOUT_MS;
     if (expiry > this.#now) {
-      this.disrupted.set(structuredClone(name), evicted);
+      this.disrupted.set(name, evicted);
       this.due = Math.min(this.due, expiry);
       return;
     }
-    if (evicted !== '')
-      this.notDeleted.push(structuredClone({ apiVersion: 'v1', kind: 'Pod', metadata: { name, namespace, uid } }));
-    if (isReady(pod)) this.healthy++;
+    if (evicted !== '') this.notDeleted.push({ apiVersion: 'v1', kind: 'Pod', metadata: { name, namespace, uid } });
+    if (pod.isReady) this.healthy++;
   }
 }
 

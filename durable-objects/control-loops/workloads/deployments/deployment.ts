@@ -11,9 +11,11 @@ import { type Cluster, pathTo } from '../../cluster.ts';
 import { isConflict, pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
+import { readView } from '../../views.ts';
 import { apps, claim } from '../adoption.ts';
 import { pods } from '../pods.ts';
-import { isNamespaceTerminating, isRejection } from '../rejection.ts';
+import { isNamespaceTerminating, isRejection, tryWrite } from '../rejection.ts';
+import { attemptAll, specGuard, together, writeAll } from '../writes.ts';
 import { awaitsOldPods, type Plan, plan } from './plan.ts';
 import { classify, collisionsOf, REVISION, type SetSummary, summarize } from './revisions.ts';
 import { type Rollback, requestedRollback, rolledBack } from './rollback.ts';
@@ -27,9 +29,15 @@ const PROMPT_COLLISIONS = 3;
 const MAX_COLLISION_DELAY_MS = 3_600_000;
 
 async function hasLivePods(cluster: Cluster, namespace: string, sets: readonly SetSummary[]): Promise<boolean> {
+  if (sets.some((set) => set.replicas + int(set.status.replicas) > 0)) return true;
   for (const { uid } of sets) {
-    const isLive = (pod: KubeObject): boolean => controllerOf(pod)?.uid === uid && !isTerminal(pod);
-    if (await cluster.some(pods, { namespace, term: `owner:${uid}` }, isLive)) return true;
+    const live = await readView(cluster, {
+      name: 'live pods',
+      resource: pods,
+      filter: { namespace, term: `owner:${uid}` },
+      summarize: (pod) => (controllerOf(pod)?.uid === uid && !isTerminal(pod)) || undefined,
+    });
+    if (live.size > 0) return true;
   }
   return false;
 }
@@ -65,6 +73,7 @@ async function avoidCollision(cluster: Cluster, deployment: KubeObject, name: st
 /** Returns an outcome if the set was not created. */
 async function createSet(cluster: Cluster, deployment: KubeObject, set: KubeObject): Promise<Outcome | undefined> {
   const name = set.metadata.name!;
+  await specGuard(cluster, deployment)();
   try {
     await cluster.api.create(pathOf(replicaSets, deployment.metadata.namespace!), set);
   } catch (error) {
@@ -77,24 +86,37 @@ async function createSet(cluster: Cluster, deployment: KubeObject, set: KubeObje
     };
     const now = cluster.connection.now();
     const status = withProgress(deployment, mapOf(deployment.status), { status: 'False', ...text }, now);
-    await cluster.updateStatus(deployments, deployment, status);
+    await tryWrite(cluster, deployment, component, () => cluster.updateStatus(deployments, deployment, status));
     return backOff(cluster, deployment, { component, ...text });
   }
   await reportScaling(cluster, deployment, name, 0, int(at(set, 'spec', 'replicas')));
   return undefined;
 }
 
-async function updateSets(cluster: Cluster, deployment: KubeObject, updates: Plan['updates']): Promise<void> {
-  const versions = new Map<string, string | undefined>();
+/** The updates of one set, in order. */
+async function updateSet(cluster: Cluster, deployment: KubeObject, updates: Plan['updates']): Promise<void> {
+  const guard = specGuard(cluster, deployment);
+  let resourceVersion: string | undefined = updates[0]!.from.resourceVersion;
   for (const { from, to } of updates) {
     const { name, uid, annotations, replicas, minReadySeconds } = to;
-    const { metadata } = await cluster.api.patched(pathOf(replicaSets, deployment.metadata.namespace!, name), {
-      metadata: { uid, resourceVersion: versions.get(name) ?? from.resourceVersion, annotations },
+    await guard();
+    const set: KubeObject = await cluster.api.patched(pathOf(replicaSets, deployment.metadata.namespace!, name), {
+      metadata: { uid, resourceVersion, annotations },
       spec: { replicas, minReadySeconds },
     });
-    versions.set(name, metadata.resourceVersion);
+    resourceVersion = set.metadata.resourceVersion;
     await reportScaling(cluster, deployment, name, from.replicas, replicas);
   }
+}
+
+/** Only sets that are still as they were read, and so have no pods. */
+function deleteSets(cluster: Cluster, deployment: KubeObject, sets: readonly SetSummary[]): Promise<void> {
+  const { namespace = '' } = deployment.metadata;
+  const guard = specGuard(cluster, deployment);
+  return writeAll(sets, async ({ name, uid, resourceVersion }) => {
+    await guard();
+    await cluster.delete(replicaSets, { metadata: { namespace, name } }, { preconditions: { uid, resourceVersion } });
+  });
 }
 
 /** The revision is written with the status, since any other write of an annotation would raise the generation. */
@@ -107,12 +129,23 @@ async function report(cluster: Cluster, deployment: KubeObject, { status, revisi
 }
 
 async function carryOut(cluster: Cluster, deployment: KubeObject, next: Plan): Promise<Outcome> {
-  const { namespace = '' } = deployment.metadata;
+  // The updates give up old pods for those of the new set.
   const failed = next.create && (await createSet(cluster, deployment, next.create));
   if (failed !== undefined) return failed;
-  await updateSets(cluster, deployment, next.updates);
-  await report(cluster, deployment, next);
-  for (const { name, uid } of next.deletes) await cluster.delete(replicaSets, { metadata: { namespace, name, uid } });
+  const bySet = [...Map.groupBy(next.updates, ({ to }) => to.name).values()];
+  const errors = await attemptAll(bySet, (updates) => updateSet(cluster, deployment, updates));
+  for (const { error } of errors) {
+    // After a lost race the status would be outdated too.
+    if (!isRejection(error)) throw error;
+    await backOff(cluster, deployment, { component, reason: 'FailedSync', message: error.message });
+  }
+  const isRenumbered = !errors.some(({ item }) => item[0]!.to.hasTemplate);
+  await together(
+    tryWrite(cluster, deployment, component, () =>
+      report(cluster, deployment, isRenumbered ? next : { ...next, revision: undefined }),
+    ),
+    tryWrite(cluster, deployment, component, () => deleteSets(cluster, deployment, next.deletes)),
+  );
   return againIn(Math.max(0, next.due - cluster.now));
 }
 

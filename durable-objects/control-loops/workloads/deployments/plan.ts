@@ -34,7 +34,7 @@ export interface Observed {
   now: Date;
 }
 
-/** Writes in the order of the fields. */
+/** `create` comes first. Each update of a set builds on the one before it; those of different sets are independent. */
 export interface Plan {
   create?: KubeObject | undefined;
   updates: { from: SetSummary; to: SetSummary }[];
