@@ -10,6 +10,7 @@ const PATIENCE_MS = 900_000;
 /** Upstream's rate limiters, or the period of a controller that has none. */
 const CEILINGS_MS: Partial<Record<Row['loop'], number>> = {
   apiservice: 30_000,
+  'attach-detach': 122_000,
   'endpointslice-mirroring': 100_000,
   horizontalpodautoscaler: 15_000,
   'finished-pods': 20_000,

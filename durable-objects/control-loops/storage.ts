@@ -1,39 +1,29 @@
 /** Keeps claims, volumes and attributes classes while they are in use, and lets them go afterwards. */
 import { builtinRow } from '../../src/admission/lookup.ts';
-import { at, mapOf, objects, text } from '../../src/api/fields.ts';
+import { at, mapOf, text } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { runsWorkloads } from '../../src/config/fields/workloads.ts';
 import {
   attributesClassesOf,
   claimUidOf,
-  ephemeralVolumesOf,
-  isShutDown,
-  nodeNameOf,
-  owningPod,
   PV_PROTECTION,
   PVC_PROTECTION,
   phaseOf,
   VAC_PROTECTION,
 } from '../../src/resources/controlled.ts';
+import { type ClaimUser, usersOf } from './claim-users.ts';
 import { type Cluster, core } from './cluster.ts';
 
-const [pods, claims, volumes] = [core('pods'), core('persistentvolumeclaims'), core('persistentvolumes')];
+const [claims, volumes] = [core('persistentvolumeclaims'), core('persistentvolumes')];
 const attributesClasses = builtinRow('storage.k8s.io/v1', 'volumeattributesclasses');
-
-/** An unscheduled pod does not count: no kubelet starts it with a claim that is being deleted. */
-function uses(pod: KubeObject, claim: KubeObject): boolean {
-  if (nodeNameOf(pod) === '') return false;
-  const { name } = claim.metadata;
-  if (objects(at(pod, 'spec', 'volumes')).some((volume) => at(volume, 'persistentVolumeClaim', 'claimName') === name))
-    return true;
-  if (isShutDown(pod) || owningPod(claim)?.uid !== pod.metadata.uid) return false;
-  return ephemeralVolumesOf(pod).some((volume) => `${pod.metadata.name}-${text(volume.name)}` === name);
-}
 
 export async function protectClaim(cluster: Cluster, item: string): Promise<void> {
   const [namespace = '', name = ''] = item.split('/');
-  await cluster.protect(claims, await cluster.get(claims, namespace, name), PVC_PROTECTION, (claim) =>
-    cluster.some(pods, { namespace }, (pod) => uses(pod, claim)),
+  // An unscheduled pod does not count: no kubelet starts it with a claim that is being deleted.
+  const blocks = ({ node, named, isShutDown }: ClaimUser): boolean =>
+    node !== '' && (named.includes(name) || !isShutDown);
+  await cluster.protect(claims, await cluster.get(claims, namespace, name), PVC_PROTECTION, async (claim) =>
+    (await usersOf(cluster, namespace, name, claim)).some(blocks),
   );
 }
 

@@ -23,6 +23,8 @@ export const WORKLOAD_QUEUES = [
   'endpointslice',
   'endpointslice-mirroring',
   'persistentvolume-binder',
+  'persistentvolume-expander',
+  'attach-detach',
   'scheduler',
   'node-lifecycle',
   'taint-eviction',

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import type { JsonObject } from '../../src/api/object.ts';
-import { createPod, NS } from '../control-loops/objects.ts';
+import { createNode, createPod, NODES, NS } from '../control-loops/objects.ts';
 import { Cluster } from '../control-loops/support.ts';
 import { beforeWriteOf } from '../support/tiny-pages.ts';
 import { items, lookAgain, revisionOf, workloadCluster } from './support.ts';
@@ -255,4 +255,68 @@ describe('with simulated nodes', () => {
     await cluster.api.delete(`${CLAIMS}/c`, {});
     expect(await states(VOLUMES)).toEqual([`pvc-${metadata.uid} Released`]);
   });
+});
+
+describe('beside real storage', () => {
+  const DRIVERS = '/apis/storage.k8s.io/v1/csidrivers';
+  const LABELLED = { metadata: { labels: { 'gunwale.dev/simulated': 'true' } } };
+  const addDriver = () => cluster.api.create(DRIVERS, { metadata: { name: 'disk.example.com' }, spec: {} });
+
+  test.each([
+    ['a driver, until it goes', addDriver, () => cluster.api.delete(`${DRIVERS}/disk.example.com`, {})],
+    ['a driver, until the class is labelled', addDriver, () => cluster.api.mergePatch(`${CLASSES}/real`, LABELLED)],
+    ['a real node, until it goes', () => createNode(cluster, 'n'), () => cluster.api.delete(`${NODES}/n`, {})],
+  ])('no volume is simulated with %s', async (_, add, allow) => {
+    await cluster.restart({ simulatedNodes: 1 });
+    await add();
+    await addClass('real', { provisioner: 'disk.example.com' });
+    await addClaim('c', { storageClassName: 'real' });
+    await cluster.settle();
+    expect(await cluster.names(VOLUMES)).toEqual([]);
+    expect((await cluster.events()).join()).toContain('NotSimulated: No volume is simulated, because');
+    await allow();
+    await cluster.settle();
+    expect((await cluster.find(`${CLAIMS}/c`)).status.phase).toBe('Bound');
+  });
+});
+
+describe('expansion', () => {
+  const grow = async () => {
+    await cluster.idle();
+    await cluster.api.mergePatch(`${CLAIMS}/c`, { spec: { resources: { requests: { storage: '2Gi' } } } });
+    await cluster.idle();
+    const [volume] = await items(cluster, VOLUMES);
+    return [volume.spec.capacity.storage, (await cluster.find(`${CLAIMS}/c`)).status.capacity.storage];
+  };
+
+  test('of a CSI volume is left to its resizer', async () => {
+    await addClass('real', { allowVolumeExpansion: true });
+    const csi = { driver: 'disk.example.com', volumeHandle: 'h' };
+    await addVolume('v', '1Gi', { storageClassName: 'real', hostPath: undefined, csi });
+    await addClaim('c', { storageClassName: 'real' });
+    expect(await grow()).toEqual(['1Gi', '1Gi']);
+    expect(await cluster.events()).toContain(
+      'ExternalExpanding: waiting for an external controller to expand this PVC',
+    );
+  });
+
+  test('of a simulated volume takes effect', async () => {
+    await cluster.restart({ simulatedNodes: 1 });
+    await addClaim('c');
+    await cluster.api.mergePatch(`${CLAIMS}/c`, SELECTED);
+    expect(await grow()).toEqual(['2Gi', '2Gi']);
+  });
+});
+
+test('a released volume that is retained at the last moment stays', async () => {
+  await addVolume('v', '1Gi', { hostPath: { path: '/tmp/v' }, persistentVolumeReclaimPolicy: 'Delete' });
+  await addClaim('c');
+  await cluster.idle();
+  const retain = { spec: { persistentVolumeReclaimPolicy: 'Retain' } };
+  cluster.intercept = ({ method, path }) =>
+    method === 'DELETE' && path === `${VOLUMES}/v` ? cluster.api.mergePatch(path, retain) : undefined;
+  await cluster.api.delete(`${CLAIMS}/c`, {});
+  await cluster.settle();
+  await expect.poll(() => cluster.pass(1_000).then(() => cluster.work()), { timeout: 30_000 }).toEqual([]);
+  expect(await states(VOLUMES)).toEqual(['v Released']);
 });

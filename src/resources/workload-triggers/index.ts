@@ -3,6 +3,7 @@ import { runsWorkloads } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { compact, groupKindOf } from '../change.ts';
+import { attachmentTriggers } from './attachments.ts';
 import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
 import { batchTriggers } from './batch.ts';
 import { deploymentTriggers } from './deployments.ts';
@@ -27,6 +28,7 @@ const byKind = Map.groupBy(
     networkTriggers,
     loadBalancerTriggers,
     volumeTriggers,
+    attachmentTriggers,
     schedulerTriggers,
     nodeTriggers,
   ].flatMap((triggers) => Object.entries(triggers)),

@@ -1,7 +1,9 @@
-/** Wakes the volume binder and the provisioner of simulated volumes. */
-import { at, text } from '../../api/fields.ts';
+/** Wakes the volume binder, the expander and the provisioner of simulated volumes. */
+import { at, quantity, text } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
+import { compareQuantities } from '../../api/quantity.ts';
 import { controllerUser } from '../../authn/loopback.ts';
+import { isSimulated } from '../../meta/simulation.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
@@ -10,6 +12,7 @@ import type { Triggers, WorkloadChange } from './types.ts';
 
 export const BINDER_ACCOUNT = 'persistent-volume-binder';
 export const SIMULATED_PROVISIONER = 'gunwale.dev/simulated';
+export const SIMULATED_DRIVER = 'simulated.gunwale.dev';
 export const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
 export const STORAGE_PROVISIONER = 'volume.kubernetes.io/storage-provisioner';
 export const PROVISIONED_BY = 'pv.kubernetes.io/provisioned-by';
@@ -27,6 +30,13 @@ export function claimKeyOf(volume: KubeObject): string | undefined {
 export const awaitsProvisioner = (claim: KubeObject): boolean =>
   annotation(claim, STORAGE_PROVISIONER) !== undefined && volumeNameOf(claim) === '' && !isDeleting(claim);
 
+export const awaitsExpansion = (claim: KubeObject): boolean =>
+  phaseOf(claim) === 'Bound' &&
+  compareQuantities(
+    quantity(at(claim, 'spec', 'resources', 'requests', 'storage')),
+    quantity(at(claim, 'status', 'capacity', 'storage')),
+  ) > 0;
+
 export const isSpentSimulatedVolume = (volume: KubeObject): boolean =>
   annotation(volume, PROVISIONED_BY) === SIMULATED_PROVISIONER &&
   phaseOf(volume) === 'Released' &&
@@ -37,7 +47,7 @@ export const isSpentSimulatedVolume = (volume: KubeObject): boolean =>
 export const binderWork = (kind: 'claim' | 'volume' | 'reserved' | 'class', subject: string): WorkItem =>
   controllerWork('persistentvolume-binder', `${kind}:${subject}`);
 
-const provisionWork = (claim: KubeObject): WorkItem =>
+export const provisionWork = (claim: KubeObject): WorkItem =>
   controllerWork('simulated-volume', `claim:${inNamespace(claim)}`);
 
 function editedByOthers(change: WorkloadChange): boolean {
@@ -54,6 +64,8 @@ function claim(change: WorkloadChange): Triggered {
     (isNew(change) || editedByOthers(change)) && binderWork('claim', inNamespace(object)),
     edited(change, 'spec', 'volumeName') && reserved,
     config.simulatedNodes > 0 && (gotNode || became(change, awaitsProvisioner)) && provisionWork(object),
+    (became(change, awaitsExpansion) || (edited(change, 'spec', 'resources') && awaitsExpansion(object))) &&
+      controllerWork('persistentvolume-expander', inNamespace(object)),
   ];
 }
 
@@ -69,11 +81,27 @@ function volume(change: WorkloadChange): Triggered {
   ];
 }
 
+/** A real node or driver keeps claims from being simulated. */
+function simulationAllowed(change: WorkloadChange): Triggered {
+  const { object, old, gone, config } = change;
+  const allows = gone ? !isSimulated(object) : old !== undefined && became(change, isSimulated);
+  return [config.simulatedNodes > 0 && allows && controllerWork('simulated-volume', 'claims')];
+}
+
+function storageClass(change: WorkloadChange): Triggered {
+  const { object, old, config } = change;
+  return [
+    (old === undefined || edited(change, 'metadata', 'annotations')) && binderWork('class', nameOf(object)),
+    config.simulatedNodes > 0 &&
+      (isNew(change) || became(change, isSimulated)) &&
+      controllerWork('simulated-volume', 'claims'),
+  ];
+}
+
 export const volumeTriggers: Triggers = {
+  '/Node': simulationAllowed,
   '/PersistentVolumeClaim': claim,
   '/PersistentVolume': volume,
-  'storage.k8s.io/StorageClass': (change) => [
-    (change.old === undefined || edited(change, 'metadata', 'annotations')) &&
-      binderWork('class', nameOf(change.object)),
-  ],
+  'storage.k8s.io/CSIDriver': simulationAllowed,
+  'storage.k8s.io/StorageClass': storageClass,
 };

@@ -2,9 +2,8 @@
 import { defaultStorageClassOf, storageClassOf } from '../../../../src/admission/default-classes.ts';
 import { text } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
-import { claimNames } from '../../../../src/authz/node-relations.ts';
 import { inNamespace, nameOf } from '../../../../src/resources/change.ts';
-import { claimUidOf, isTerminal, phaseOf } from '../../../../src/resources/controlled.ts';
+import { claimUidOf, phaseOf } from '../../../../src/resources/controlled.ts';
 import {
   annotation,
   binderWork,
@@ -12,10 +11,11 @@ import {
   SELECTED_NODE,
   volumeNameOf,
 } from '../../../../src/resources/workload-triggers/volumes.ts';
-import { type Cluster, fieldIs } from '../../cluster.ts';
+import { usersOf } from '../../claim-users.ts';
+import type { Cluster } from '../../cluster.ts';
+import { ApiError } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
-import { pods } from '../pods.ts';
 import { unlessRejected } from '../rejection.ts';
 import {
   amended,
@@ -27,6 +27,7 @@ import {
   unboundStatus,
   wasBound,
 } from './binding.ts';
+import { allVolumes } from './candidates.ts';
 import { canHave, compareVolumes, delaysBinding, isReservedFor, mismatchOf } from './matching.ts';
 import { claims, component, readClasses, save, setPhase, storageClasses, volumes } from './store.ts';
 
@@ -68,10 +69,8 @@ async function bindNamed(cluster: Cluster, claim: KubeObject): Promise<void> {
 }
 
 async function awaitConsumer(cluster: Cluster, claim: KubeObject): Promise<void> {
-  const names: string[] = [];
-  await cluster.each(pods, { namespace: claim.metadata.namespace!, selector: fieldIs('spec.nodeName', '') }, (pod) => {
-    if (!isTerminal(pod) && [...claimNames(pod)].includes(nameOf(claim))) names.push(nameOf(pod));
-  });
+  const users = await usersOf(cluster, claim.metadata.namespace!, nameOf(claim), claim);
+  const names = users.filter(({ node, hasStopped }) => node === '' && !hasStopped).map(({ pod }) => nameOf(pod));
   const waiting =
     names.length === 0
       ? event('WaitForFirstConsumer', 'waiting for first consumer to be created before binding')
@@ -79,7 +78,7 @@ async function awaitConsumer(cluster: Cluster, claim: KubeObject): Promise<void>
   await inform(cluster, claim, waiting);
 }
 
-/** Simulated volumes stand in for every provisioner. */
+/** Simulated volumes also stand in for in-tree plugins. */
 async function requestVolume(cluster: Cluster, claim: KubeObject, storageClass: KubeObject | undefined): Promise<void> {
   const fail = (message: string): Promise<void> => warn(cluster, claim, event('ProvisioningFailed', message));
   if (storageClass === undefined) return fail(`storageclass.storage.k8s.io "${storageClassOf(claim)}" not found`);
@@ -99,10 +98,13 @@ async function bindAny(cluster: Cluster, claim: KubeObject): Promise<void> {
   const storageClass = await cluster.get(storageClasses, '', className ?? '');
   const isDelayed = delaysBinding(storageClass);
   let best: KubeObject | undefined;
-  await cluster.each(volumes, {}, (volume) => {
+  for (const volume of await allVolumes(cluster))
     if (canHave(claim, volume, isDelayed) && (best === undefined || compareVolumes(volume, best) < 0)) best = volume;
-  });
-  if (best !== undefined) return bind(cluster, claim, best);
+  if (best !== undefined) {
+    const volume = await cluster.get(volumes, '', nameOf(best));
+    if (volume !== undefined && canHave(claim, volume, isDelayed)) return bind(cluster, claim, volume);
+    throw new ApiError(409, 'Conflict', `volume ${nameOf(best)} has changed`);
+  }
   const storageClassName = className === undefined ? defaultStorageClassOf(await readClasses(cluster)) : undefined;
   if (storageClassName !== undefined)
     return bindAny(cluster, await save(cluster, claim, amended(claim, { storageClassName })));

@@ -1,10 +1,16 @@
+import { isServed } from '../../../../src/config/served-apis.ts';
+import { ATTACHER_ACCOUNT } from '../../../../src/resources/workload-triggers/attachments.ts';
 import { BINDER_ACCOUNT } from '../../../../src/resources/workload-triggers/volumes.ts';
 import type { Handler } from '../../cluster.ts';
 import { isConflict } from '../../connection.ts';
 import { type Controllers, managed } from '../controller.ts';
 import { bySubject } from '../subjects.ts';
+import { syncDisk } from './attach.ts';
+import { wakeDiskOfClaim, wakeDiskOfVolume, wakeDisksOfDriver, wakeDisksOfNode } from './attach-wakes.ts';
 import { syncClaim, wakeClaimsOfClass } from './claims.ts';
-import { deleteSpentVolume, provisionVolume, syncDefaultClass } from './simulated.ts';
+import { attachments } from './disk-state.ts';
+import { announceExpansion, expandSimulatedVolume } from './expand.ts';
+import { deleteSpentVolume, provisionVolume, syncDefaultClass, wakeUnprovisioned } from './simulated.ts';
 import { syncVolume, wakeReservedVolumes } from './volumes.ts';
 
 /** More than the items that run at once. */
@@ -29,7 +35,28 @@ const binder = bySubject({
   class: wakeClaimsOfClass,
 });
 
+const attacher = bySubject({
+  disk: (cluster, disk) =>
+    isServed(cluster.connection.config, attachments.groupVersion, attachments.resource)
+      ? syncDisk(cluster, disk)
+      : Promise.resolve(),
+  volume: wakeDiskOfVolume,
+  claim: wakeDiskOfClaim,
+  node: wakeDisksOfNode,
+  driver: wakeDisksOfDriver,
+});
+
+const simulator = bySubject({
+  '': syncDefaultClass,
+  claim: provisionVolume,
+  claims: wakeUnprovisioned,
+  expand: expandSimulatedVolume,
+  volume: deleteSpentVolume,
+});
+
 export const volumeControllers: Controllers = {
   'persistentvolume-binder': managed(BINDER_ACCOUNT, retrying(binder)),
-  'simulated-volume': { run: bySubject({ '': syncDefaultClass, claim: provisionVolume, volume: deleteSpentVolume }) },
+  'persistentvolume-expander': managed('expand-controller', announceExpansion),
+  'attach-detach': managed(ATTACHER_ACCOUNT, attacher),
+  'simulated-volume': { run: retrying(simulator) },
 };

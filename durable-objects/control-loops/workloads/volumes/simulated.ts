@@ -7,24 +7,28 @@ import {
 import { mapOf } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { isServed } from '../../../../src/config/served-apis.ts';
-import { SIMULATED_LABEL } from '../../../../src/meta/simulation.ts';
+import { isSimulated, SIMULATED_LABEL } from '../../../../src/meta/simulation.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import {
   annotation,
   awaitsProvisioner,
   isSpentSimulatedVolume,
   PROVISIONED_BY,
+  provisionWork,
   SELECTED_NODE,
+  SIMULATED_DRIVER,
   SIMULATED_PROVISIONER,
+  STORAGE_PROVISIONER,
 } from '../../../../src/resources/workload-triggers/volumes.ts';
-import type { Cluster } from '../../cluster.ts';
+import { type Cluster, core } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { type EventText, inform } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
+import { readView } from '../../views.ts';
 import { unlessRejected } from '../rejection.ts';
 import { claimReference } from './binding.ts';
 import { delaysBinding, requestOf } from './matching.ts';
-import { claims, readClasses, storageClasses, volumes } from './store.ts';
+import { claims, csiDrivers, deleteVolume, readClasses, storageClasses, volumes } from './store.ts';
 
 const CLASS_NAME = 'standard';
 const LABELS = { [SIMULATED_LABEL]: 'true' };
@@ -45,7 +49,11 @@ export async function syncDefaultClass(cluster: Cluster): Promise<void> {
       metadata: { name: CLASS_NAME, labels: LABELS, annotations: { [DEFAULT_STORAGE_CLASS]: 'true' } },
       provisioner: SIMULATED_PROVISIONER,
       volumeBindingMode: 'WaitForFirstConsumer',
+      allowVolumeExpansion: true,
     });
+  // Earlier releases created it without that field.
+  else if (current?.provisioner === SIMULATED_PROVISIONER && current.allowVolumeExpansion === undefined)
+    await cluster.patch(storageClasses, current, { allowVolumeExpansion: true });
 }
 
 /** Its name follows from the claim's uid, so a claim never gets two. Any node can use it. */
@@ -62,13 +70,30 @@ function volumeFor(claim: KubeObject, storageClass: KubeObject): KubeObject {
       volumeAttributesClassName: volumeAttributesClassName || undefined,
       capacity: { storage: requestOf(claim) },
       claimRef: claimReference(claim),
-      csi: { driver: 'simulated.gunwale.dev', volumeHandle: name },
+      csi: { driver: SIMULATED_DRIVER, volumeHandle: name },
       storageClassName: nameOf(storageClass),
       persistentVolumeReclaimPolicy: storageClass.reclaimPolicy,
       mountOptions: storageClass.mountOptions,
     },
   };
 }
+
+/** Why a claim must wait for its own provisioner: it would never get a real volume after a simulated one. */
+async function signOfRealStorage(
+  cluster: Cluster,
+  claim: KubeObject,
+  storageClass: KubeObject,
+): Promise<string | undefined> {
+  if (storageClass.provisioner === SIMULATED_PROVISIONER || isSimulated(storageClass)) return undefined;
+  const driver = await cluster.get(csiDrivers, '', annotation(claim, STORAGE_PROVISIONER)!);
+  if (driver !== undefined && !isSimulated(driver)) return `the CSIDriver ${nameOf(driver)} is installed`;
+  const summarize = (node: KubeObject): true | undefined => !isSimulated(node) || undefined;
+  const real = await readView(cluster, { name: 'real nodes', resource: core('nodes'), filter: {}, summarize });
+  return real.size > 0 ? 'the cluster has real nodes' : undefined;
+}
+
+export const wakeUnprovisioned = (cluster: Cluster): Promise<void> =>
+  cluster.enqueueFor(claims, {}, (claim) => (awaitsProvisioner(claim) ? [provisionWork(claim)] : []));
 
 export async function provisionVolume(cluster: Cluster, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
@@ -78,6 +103,12 @@ export async function provisionVolume(cluster: Cluster, item: string): Promise<O
   if (storageClass === undefined || (delaysBinding(storageClass) && !annotation(claim, SELECTED_NODE))) return 'done';
   const volume = volumeFor(claim, storageClass);
   if ((await cluster.get(volumes, '', nameOf(volume))) !== undefined) return 'done';
+  const sign = await signOfRealStorage(cluster, claim, storageClass);
+  if (sign !== undefined) {
+    const message = `No volume is simulated, because ${sign}. For one that stores nothing, label the StorageClass ${SIMULATED_LABEL}=true`;
+    await inform(cluster, claim, { ...event('NotSimulated', message), once: true });
+    return 'done';
+  }
   const describe = (cause: string): EventText =>
     event('ProvisioningFailed', `failed to provision volume with StorageClass "${nameOf(storageClass)}": ${cause}`);
   return unlessRejected(cluster, claim, describe, async () => {
@@ -90,5 +121,5 @@ export async function deleteSpentVolume(cluster: Cluster, name: string): Promise
   const volume = await cluster.get(volumes, '', name);
   if (volume === undefined || !isSpentSimulatedVolume(volume)) return 'done';
   const describe = (cause: string): EventText => event('VolumeFailedDelete', cause);
-  return unlessRejected(cluster, volume, describe, () => cluster.delete(volumes, volume));
+  return unlessRejected(cluster, volume, describe, () => deleteVolume(cluster, volume));
 }

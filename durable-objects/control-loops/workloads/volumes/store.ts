@@ -8,6 +8,7 @@ import { type Cluster, core, pathTo } from '../../cluster.ts';
 export const claims = core('persistentvolumeclaims');
 export const volumes = core('persistentvolumes');
 export const storageClasses = builtinRow('storage.k8s.io/v1', 'storageclasses');
+export const csiDrivers = builtinRow('storage.k8s.io/v1', 'csidrivers');
 export const component = 'persistentvolume-controller';
 
 /** Returns the stored object. Fails with a conflict if it changed since it was read. */
@@ -25,6 +26,12 @@ export async function setPhase(
   if (phaseOf(volume) === phase) return volume;
   const status = { ...mapOf(volume.status), phase, message };
   return cluster.api.update(pathTo(volumes, volume, 'status'), { ...volume, status });
+}
+
+/** The volume's reclaim policy or claim may have changed since it was read. */
+export function deleteVolume(cluster: Cluster, volume: KubeObject): Promise<void> {
+  const { uid, resourceVersion } = volume.metadata;
+  return cluster.delete(volumes, volume, { preconditions: { uid, resourceVersion } });
 }
 
 /** Only their metadata. */

@@ -14,22 +14,29 @@ import type { Outcome } from '../../outcome.ts';
 import { claimOf } from '../../storage.ts';
 import { unlessRejected } from '../rejection.ts';
 import { reclaimOf, reclaimPolicyOf, unreserved, withMigration } from './binding.ts';
+import { allVolumes, waitingClaims } from './candidates.ts';
 import { canHave, differInMode } from './matching.ts';
-import { claims, component, save, setPhase, volumes } from './store.ts';
+import { component, deleteVolume, save, setPhase, volumes } from './store.ts';
 
+const ENQUEUE_BATCH = 500;
+
+/** A claim can have a new volume even if its status cannot be written. */
 async function offer(cluster: Cluster, unused: KubeObject): Promise<void> {
-  const volume = await setPhase(cluster, unused, 'Available');
-  await cluster.enqueueFor(claims, {}, (claim) => {
-    const named = volumeNameOf(claim);
-    const waits = named === '' ? canHave(claim, volume, false) : named === nameOf(volume);
-    return waits ? [binderWork('claim', inNamespace(claim))] : [];
-  });
+  const volume = { ...unused, status: { phase: 'Available' } };
+  const waits = (claim: KubeObject): boolean =>
+    volumeNameOf(claim) === '' ? canHave(claim, volume, false) : volumeNameOf(claim) === nameOf(volume);
+  try {
+    await setPhase(cluster, unused, 'Available');
+  } finally {
+    const work = (await waitingClaims(cluster)).filter(waits).map((claim) => binderWork('claim', inNamespace(claim)));
+    for (let i = 0; i < work.length; i += ENQUEUE_BATCH) await cluster.enqueue(work.slice(i, i + ENQUEUE_BATCH));
+  }
 }
 
 async function release(cluster: Cluster, unclaimed: KubeObject): Promise<void> {
   const volume = phaseOf(unclaimed) === 'Failed' ? unclaimed : await setPhase(cluster, unclaimed, 'Released');
   const reclaim = reclaimOf(volume);
-  if (reclaim === 'delete' && !isDeleting(volume)) await cluster.delete(volumes, volume);
+  if (reclaim === 'delete' && !isDeleting(volume)) await deleteVolume(cluster, volume);
   if (typeof reclaim === 'string' || phaseOf(volume) === 'Failed') return;
   await setPhase(cluster, volume, 'Failed', reclaim.message);
   await warn(cluster, volume, { component, ...reclaim });
@@ -69,7 +76,7 @@ export async function syncVolume(cluster: Cluster, name: string): Promise<Outcom
   );
 }
 
-export const wakeReservedVolumes = (cluster: Cluster, claimUid: string): Promise<void> =>
-  cluster.enqueueFor(volumes, {}, (volume) =>
-    claimUidOf(volume) === claimUid ? [binderWork('volume', nameOf(volume))] : [],
-  );
+export async function wakeReservedVolumes(cluster: Cluster, claimUid: string): Promise<void> {
+  const reserved = (await allVolumes(cluster)).filter((volume) => claimUidOf(volume) === claimUid);
+  await cluster.enqueue(reserved.map((volume) => binderWork('volume', nameOf(volume))));
+}
