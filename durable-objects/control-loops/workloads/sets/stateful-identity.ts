@@ -1,10 +1,14 @@
 /** The name, labels, volumes and claims that follow from the ordinal of a StatefulSet's pod. */
 import { at, int, mapOf, objects, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../../src/api/object.ts';
+import { isReady, phaseOf } from '../../../../src/resources/controlled.ts';
+import { collectionPrefix } from '../../../../src/resources/keys.ts';
+import { core } from '../../cluster.ts';
 import { controllerReference } from '../adoption.ts';
-import { podFromTemplate, slimPod } from '../pods.ts';
-import { REVISION_LABEL } from './revisions.ts';
+import { availableAt, podFromTemplate, slimPod } from '../pods.ts';
+import { REVISION_LABEL, revisionLabelOf } from './revisions.ts';
 
+export const claims = core('persistentvolumeclaims');
 const NAME_LABEL = 'statefulset.kubernetes.io/pod-name';
 const INDEX_LABEL = 'apps.kubernetes.io/pod-index';
 
@@ -15,6 +19,12 @@ export interface Member {
   hasIdentity: boolean;
   /** Whether it mounts a claim of each template. */
   hasStorage: boolean;
+  /** The storage keys of its claims. */
+  claimKeys: string[];
+  revision: string | undefined;
+  isRunningAndReady: boolean;
+  /** See `availableAt`. */
+  availableAt: number;
 }
 
 export const podName = (set: KubeObject, ordinal: number): string => `${set.metadata.name}-${ordinal}`;
@@ -43,6 +53,12 @@ export const claimTemplates = (set: KubeObject): Map<string, JsonObject> =>
 export const claimName = (set: KubeObject, template: string, ordinal: number): string =>
   `${template}-${podName(set, ordinal)}`;
 
+/** In the order of {@link claimTemplates}. */
+export function claimKeys(set: KubeObject, ordinal: number): string[] {
+  const prefix = collectionPrefix(claims, set.metadata.namespace!, []);
+  return [...claimTemplates(set).keys()].map((template) => prefix + claimName(set, template, ordinal));
+}
+
 export const identityLabels = (set: KubeObject, ordinal: number): Record<string, string> => ({
   [NAME_LABEL]: podName(set, ordinal),
   [INDEX_LABEL]: String(ordinal),
@@ -68,7 +84,16 @@ export function memberOf(set: KubeObject, pod: KubeObject): Member {
   );
   const mounts = (template: string): boolean => mounted.get(template) === claimName(set, template, ordinal);
   const hasStorage = [...claimTemplates(set).keys()].every(mounts);
-  return { ordinal, pod: slimPod(pod), hasIdentity: labels?.[NAME_LABEL] === name, hasStorage };
+  return {
+    ordinal,
+    pod: slimPod(pod),
+    hasIdentity: labels?.[NAME_LABEL] === name,
+    hasStorage,
+    claimKeys: claimKeys(set, ordinal),
+    revision: revisionLabelOf(pod),
+    isRunningAndReady: phaseOf(pod) === 'Running' && isReady(pod),
+    availableAt: availableAt(pod, int(at(set, 'spec', 'minReadySeconds'))),
+  };
 }
 
 export function newPod(set: KubeObject, ordinal: number, template: JsonObject, revision: string): KubeObject {
@@ -118,6 +143,16 @@ export const isStale = (set: KubeObject, ordinal: number, { metadata }: KubeObje
 export const isContested = (set: KubeObject, ordinal: number, { metadata }: KubeObject): boolean =>
   (deletes(set, 'whenScaled') || deletes(set, 'whenDeleted')) &&
   (metadata.ownerReferences ?? []).some((one) => one.controller && !namesSet(set, one) && !namesPod(set, ordinal, one));
+
+/** A quick test for the claims of pods in range. One that passes needs no other owners. */
+export function hasUsualOwners(set: KubeObject): (claim: KubeObject | undefined) => boolean {
+  const isOwned = deletes(set, 'whenDeleted');
+  return (claim) => {
+    const owners = claim?.metadata.ownerReferences ?? [];
+    if (!isOwned) return owners.length === 0;
+    return owners.length === 1 && owners[0]!.uid === set.metadata.uid && owners[0]!.controller === true;
+  };
+}
 
 /** The owners by which garbage collection carries out the retention policy. Undefined if the claim needs no change. */
 export function retainedOwners(

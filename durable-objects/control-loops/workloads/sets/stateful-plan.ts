@@ -1,12 +1,13 @@
-/** What a StatefulSet needs next, and its status. */
+/** What a StatefulSet needs next. */
 import { at, int, present } from '../../../../src/api/fields.ts';
-import type { JsonObject, KubeObject, OwnerReference } from '../../../../src/api/object.ts';
-import { isDeleting, isReady, isTerminal, phaseOf } from '../../../../src/resources/controlled.ts';
-import { availableAt, BURST, burstOf, isActive } from '../pods.ts';
+import type { KubeObject, OwnerReference } from '../../../../src/api/object.ts';
+import { isDeleting, isTerminal, phaseOf } from '../../../../src/resources/controlled.ts';
+import { BURST, burstOf, isActive } from '../pods.ts';
 import { scaledValue } from './budget.ts';
-import { revisionLabelOf } from './revisions.ts';
 import {
+  claimKeys,
   claimTemplates,
+  hasUsualOwners,
   isContested,
   isInRange,
   isStale,
@@ -19,8 +20,8 @@ import {
 export interface Observed {
   set: KubeObject;
   members: readonly Member[];
-  /** The claims that exist for an ordinal, by template; only their metadata. */
-  claims: (ordinal: number) => ReadonlyMap<string, KubeObject>;
+  /** By storage key; only their metadata. */
+  claims: ReadonlyMap<string, KubeObject>;
   /** The names of the revisions that a rollout starts from and leads to. */
   current: string;
   update: string;
@@ -50,29 +51,29 @@ export interface Step {
 const MAX_CLAIMS = 2 * BURST;
 
 const isParallel = (set: KubeObject): boolean => at(set, 'spec', 'podManagementPolicy') === 'Parallel';
-const isRolling = (set: KubeObject): boolean => at(set, 'spec', 'updateStrategy', 'type') === 'RollingUpdate';
-const isRunningAndReady = (pod: KubeObject): boolean => phaseOf(pod) === 'Running' && isReady(pod);
+export const isRolling = (set: KubeObject): boolean => at(set, 'spec', 'updateStrategy', 'type') === 'RollingUpdate';
 const highestFirst = (a: Member, b: Member): number => b.ordinal - a.ordinal;
 
-const isAvailable = ({ set, now }: Observed, pod: KubeObject): boolean =>
-  availableAt(pod, int(at(set, 'spec', 'minReadySeconds'))) <= now;
-
-const isServing = (observed: Observed, pod: KubeObject): boolean => isAvailable(observed, pod) && !isDeleting(pod);
+const isServing = ({ now }: Observed, member: Member): boolean => member.availableAt <= now && !isDeleting(member.pod);
 
 const isHealthy = (observed: Observed, member: Member | undefined): boolean =>
-  member !== undefined && isRunningAndReady(member.pod) && isServing(observed, member.pod);
+  member?.isRunningAndReady === true && isServing(observed, member);
+
+const claimsOf = ({ set, claims }: Observed, ordinal: number): KubeObject[] =>
+  claimKeys(set, ordinal).flatMap((key) => claims.get(key) ?? []);
 
 function missingClaims({ set, claims }: Observed, ordinal: number): ClaimWrite[] {
-  const existing = claims(ordinal);
-  return [...claimTemplates(set)].flatMap(([name, template]): ClaimWrite[] => {
-    const claim = existing.get(name);
+  const keys = claimKeys(set, ordinal);
+  return [...claimTemplates(set).values()].flatMap((template, i): ClaimWrite[] => {
+    const claim = claims.get(keys[i]!);
     if (claim === undefined) return [{ type: 'createClaim', claim: newClaim(set, template, ordinal) }];
     return isDeleting(claim) ? [{ type: 'claimIsDeleting', claim }] : [];
   });
 }
 
-const retention = ({ set, claims }: Observed, ordinal: number, pod?: KubeObject): ClaimWrite[] =>
-  [...claims(ordinal).values()].flatMap((claim): ClaimWrite[] => {
+const retention = (observed: Observed, ordinal: number, pod?: KubeObject): ClaimWrite[] =>
+  claimsOf(observed, ordinal).flatMap((claim): ClaimWrite[] => {
+    const { set } = observed;
     const owners = retainedOwners(set, ordinal, pod, claim);
     const writes: ClaimWrite[] = owners === undefined ? [] : [{ type: 'setClaimOwners', claim, owners }];
     // Reported along with a write, so that a settled set records no events.
@@ -92,7 +93,7 @@ const loses = (write: ClaimWrite, owner: KubeObject): boolean =>
 /** Undefined while a claim of the pod's predecessor awaits its deletion. */
 function creation(observed: Observed, ordinal: number): Step | undefined {
   const { set, current, update } = observed;
-  if ([...observed.claims(ordinal).values()].some((claim) => isStale(set, ordinal, claim))) return undefined;
+  if (claimsOf(observed, ordinal).some((claim) => isStale(set, ordinal, claim))) return undefined;
   const rollingUpdate = at(set, 'spec', 'updateStrategy', 'rollingUpdate');
   const kept = present(rollingUpdate) ? at(rollingUpdate, 'partition') : at(set, 'status', 'currentReplicas');
   const revision = isRolling(set) && ordinal < ordinalRange(set).start + int(kept) ? current : update;
@@ -120,7 +121,7 @@ function upkeep(observed: Observed, member: Member, type: 'updatePod' | 'deleteP
 /** The surplus pods to delete now. In order, only the highest goes. If it is unavailable, it waits for those below it. */
 function scaleDown(observed: Observed, surplus: readonly Member[]): readonly Member[] {
   if (isParallel(observed.set)) return surplus;
-  const firstUnavailable = surplus.findLast(({ pod }) => !isServing(observed, pod));
+  const firstUnavailable = surplus.findLast((member) => !isServing(observed, member));
   return surplus.slice(0, 1).filter((member) => isHealthy(observed, member) || member === firstUnavailable);
 }
 
@@ -130,17 +131,18 @@ function rollout(observed: Observed, replicas: readonly Member[]): Member[] {
   if (!isRolling(set)) return [];
   const { start, end } = ordinalRange(set);
   const rollingUpdate = at(set, 'spec', 'updateStrategy', 'rollingUpdate');
-  const candidates = replicas.filter(({ ordinal }) => ordinal >= start + int(at(rollingUpdate, 'partition')));
-  const isOutdated = ({ pod }: Member): boolean => revisionLabelOf(pod) !== update && !isDeleting(pod);
+  const lowest = start + int(at(rollingUpdate, 'partition'));
+  const candidates = replicas.filter(({ ordinal }) => ordinal >= lowest);
+  const isOutdated = ({ pod, revision }: Member): boolean => revision !== update && !isDeleting(pod);
   if (observed.hasMaxUnavailable) {
     const budget = Math.max(1, Math.floor(scaledValue(at(rollingUpdate, 'maxUnavailable'), end - start)));
-    const unavailable = end - start - replicas.filter(({ pod }) => isServing(observed, pod)).length;
+    const unavailable = end - start - replicas.filter((member) => isServing(observed, member)).length;
     return candidates.filter(isOutdated).slice(0, Math.max(0, budget - unavailable));
   }
   for (const [i, member] of candidates.entries()) {
     if (member.ordinal !== end - 1 - i) break;
     if (isOutdated(member)) return [member];
-    if (!isServing(observed, member.pod)) break;
+    if (!isServing(observed, member)) break;
   }
   return [];
 }
@@ -166,11 +168,12 @@ function scaleUp(observed: Observed): { creations: Step[]; waitsFor: number } {
 export function planStatefulSet(observed: Observed): Step[] {
   const { set } = observed;
   const members = observed.members.toSorted(highestFirst);
+  const { start, end } = ordinalRange(set);
   const { replicas = [], surplus = [] } = Object.groupBy(members, ({ ordinal }) =>
-    isInRange(set, ordinal) ? 'replicas' : 'surplus',
+    ordinal >= start && ordinal < end ? 'replicas' : 'surplus',
   );
   const { creations, waitsFor } = scaleUp(observed);
-  const finished = replicas.filter(({ ordinal, pod }) => ordinal <= waitsFor && isTerminal(pod));
+  const finished = replicas.filter((one) => !one.isRunningAndReady && one.ordinal <= waitsFor && isTerminal(one.pod));
   const mismatched = new Set(
     replicas.filter(
       ({ ordinal, pod, hasIdentity, hasStorage }) =>
@@ -188,34 +191,15 @@ export function planStatefulSet(observed: Observed): Step[] {
     const deletes = doomed.has(member) && !isDeleting(member.pod);
     return upkeep(observed, member, deletes ? 'deletePod' : mismatched.has(member) ? 'updatePod' : undefined, isDue);
   };
+  const isUsual = hasUsualOwners(set);
+  const isSettled = (member: Member): boolean =>
+    member.isRunningAndReady &&
+    !doomed.has(member) &&
+    !mismatched.has(member) &&
+    member.claimKeys.every((key) => isUsual(observed.claims.get(key)));
   const steps = [
-    ...replicas.map((member) => stepOf(member, member.ordinal <= waitsFor)),
+    ...replicas.filter((member) => !isSettled(member)).map((member) => stepOf(member, member.ordinal <= waitsFor)),
     ...surplus.map((member) => stepOf(member, isComplete)),
   ].filter(({ required, pod, independent }) => pod !== undefined || required.length + independent.length > 0);
   return [...creations, ...steps.slice(0, BURST)];
-}
-
-/**
- * `deleted`: the ordinals of pods deleted since they were observed. Without a partition, `currentReplicas` decides the
- * revision of their replacements. Go leaves out most counts of 0.
- */
-export function statefulSetStatus(observed: Observed, deleted: ReadonlySet<number>): JsonObject {
-  const { set, members, current, update } = observed;
-  const ready = members.filter(({ pod }) => isRunningAndReady(pod));
-  const countAt = (revision: string): number =>
-    members.filter(({ pod, ordinal }) => revisionLabelOf(pod) === revision && !isDeleting(pod) && !deleted.has(ordinal))
-      .length;
-  const wanted = int(at(set, 'spec', 'replicas'));
-  const isComplete = isRolling(set) && [members.length, ready.length, countAt(update)].every((n) => n === wanted);
-  const currentRevision = isComplete ? update : current;
-  return {
-    observedGeneration: set.metadata.generation,
-    replicas: members.length,
-    readyReplicas: ready.length || undefined,
-    availableReplicas: ready.filter(({ pod }) => isAvailable(observed, pod)).length,
-    currentReplicas: countAt(currentRevision) || undefined,
-    updatedReplicas: countAt(update) || undefined,
-    currentRevision,
-    updateRevision: update,
-  };
 }

@@ -4,19 +4,19 @@ import { at, int, mapOf, text } from '../../../../src/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../../src/api/object.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
-import { keyOf } from '../../../../src/resources/keys.ts';
 import type { Cluster, Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn } from '../../outcome.ts';
 import { readView } from '../../views.ts';
 import { apps, claim } from '../adoption.ts';
-import { BURST, pods, tooManyPods, untilAvailable } from '../pods.ts';
+import { BURST, pods, tooManyPods } from '../pods.ts';
 import { tryWrite } from '../rejection.ts';
 import { deleteRevisions, findSet, type History, revisions, syncHistory } from './history.ts';
-import { type Revision, revisionLabelOf, templateIn, templateOf } from './revisions.ts';
-import { claimName, claimTemplates, memberOf, ordinalOf } from './stateful-identity.ts';
-import { type Observed, planStatefulSet, statefulSetStatus } from './stateful-plan.ts';
-import { applySteps, COMPONENT, claims } from './stateful-writes.ts';
+import { type Revision, templateIn, templateOf } from './revisions.ts';
+import { claims, claimTemplates, memberOf, ordinalOf } from './stateful-identity.ts';
+import { type Observed, planStatefulSet } from './stateful-plan.ts';
+import { statefulSetStatus } from './stateful-status.ts';
+import { applySteps, COMPONENT } from './stateful-writes.ts';
 
 const statefulSets = apps('statefulsets');
 
@@ -28,18 +28,9 @@ function summarizeClaim({ metadata }: KubeObject): KubeObject | undefined {
 
 /** By name and not by label, since a user may create a claim ahead of its pod. The sets of a namespace share the view. */
 async function readClaims(cluster: Cluster, set: KubeObject): Promise<Observed['claims']> {
-  const templates = [...claimTemplates(set).keys()];
-  const { namespace = '' } = set.metadata;
-  const view = { name: 'claims with ordinals', resource: claims, filter: { namespace }, summarize: summarizeClaim };
-  const all = templates.length > 0 ? await readView(cluster, view) : undefined;
-  return (ordinal) => {
-    const found = new Map<string, KubeObject>();
-    for (const template of templates) {
-      const one = all?.get(keyOf(claims, namespace, claimName(set, template, ordinal)));
-      if (one !== undefined) found.set(template, one);
-    }
-    return found;
-  };
+  if (claimTemplates(set).size === 0) return new Map();
+  const filter = { namespace: set.metadata.namespace! };
+  return readView(cluster, { name: 'claims with ordinals', resource: claims, filter, summarize: summarizeClaim });
 }
 
 async function observe(cluster: Cluster, set: KubeObject, current: string, update: string): Promise<Observed> {
@@ -60,7 +51,7 @@ async function report(cluster: Cluster, set: KubeObject, status: JsonObject): Pr
 
 /** The limit applies to the revisions that are not in use. A negative one keeps all. */
 function expired({ set, members, current }: Observed, { others }: History): Revision[] {
-  const inUse = new Set([current, ...members.map(({ pod }) => revisionLabelOf(pod))]);
+  const inUse = new Set([current, ...members.map(({ revision }) => revision)]);
   const unused = others.filter(({ metadata }) => !inUse.has(metadata.name));
   const limit = int(at(set, 'spec', 'revisionHistoryLimit'));
   return limit < 0 ? [] : unused.slice(0, Math.max(0, unused.length - limit));
@@ -97,7 +88,9 @@ export const syncStatefulSet: Handler = async (cluster, item) => {
   await deleteRevisions(cluster, set, COMPONENT, expired({ ...observed, current }, history));
   // The writes of claims do not wake the set for the rest.
   if (steps.length >= BURST && !failed) return { again: 0 };
-  const all = observed.members.map(({ pod }) => pod);
-  const due = observed.now + untilAvailable(all, int(at(set, 'spec', 'minReadySeconds')), observed.now);
+  const due = observed.members.reduce(
+    (first, { availableAt }) => (availableAt > observed.now ? Math.min(first, availableAt) : first),
+    Infinity,
+  );
   return againIn(Math.max(0, due - cluster.now));
 };

@@ -1,12 +1,13 @@
 /** Carries out the steps of a StatefulSet, with upstream's events. */
 import { mapOf } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
-import { type Cluster, core, pathTo } from '../../cluster.ts';
+import { type Cluster, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, type EventText, inform, warn } from '../../events.ts';
 import { burstOf, EVENTS_PER_RUN, pods } from '../pods.ts';
 import { attemptAll, confirmSpec, Superseded, specGuard, together } from '../writes.ts';
 import {
+  claims,
   claimTemplates,
   identityLabels,
   type Member,
@@ -18,7 +19,6 @@ import {
 import type { Step, Write } from './stateful-plan.ts';
 
 export const COMPONENT = 'statefulset-controller';
-export const claims = core('persistentvolumeclaims');
 
 /** The template of a revision, by its name. */
 type Templates = (revision: string) => JsonObject;
