@@ -183,10 +183,11 @@ test('one run plans a bounded amount, whatever the workload asks for', () => {
   const volumeClaimTemplates = Array.from({ length: 500 }, (_, i) => ({ metadata: { name: `v${i}` } }));
   const set = workload('db', HUGE, { podManagementPolicy: 'Parallel', volumeClaimTemplates }) as never;
   const observed = { set, members: [], claims: new Map(), current: 'r', update: 'r', now: 0, hasMaxUnavailable: false };
-  expect(planStatefulSet(observed).flatMap(({ writes }) => writes)).toHaveLength(2 * 501);
+  expect(planStatefulSet(observed).flatMap(({ required, pod }) => [...required, pod])).toHaveLength(2 * 501);
   expect(burstOf(workload('big', HUGE, { padding: 'x'.repeat(1 << 20) }) as never)).toBe(8);
   const refusal = (limits: object | undefined, pods: number): string | undefined =>
-    tooManyPods(new Cluster({ config: { limits } } as never, async () => undefined), 'c', pods)?.reason;
+    tooManyPods(new Cluster({ config: { limits }, now: () => new Date() } as never, async () => undefined), 'c', pods)
+      ?.reason;
   const limits = { controllerWritesPerHour: 5_000 };
   expect([refusal(limits, 9_999), refusal(limits, 10_000), refusal(undefined, 10_000)]).toEqual([
     undefined,
