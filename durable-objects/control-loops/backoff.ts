@@ -18,6 +18,7 @@ const CEILINGS_MS: Partial<Record<Row['loop'], number>> = {
   namespace: 60_000,
   'node-lifecycle': 5_000,
   'persistentvolume-binder': 15_000,
+  'pod-readiness': 5_000,
   podgc: 20_000,
   scheduler: 10_000,
 };

@@ -96,6 +96,7 @@ export function fullTier(): Suite[] {
     dialing(endToEnd('e2e-slow', SLOW_E2E)),
     { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
     { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
+    suite('node-outage', node('test/robustness/node-outage.ts')),
     suite('upgrade-lost-disks', vitest('--config', 'test/upgrade/vitest.config.ts', SLOW_UPGRADE)),
     dialing(suite('recovery', vitest('--config', 'test/cli/vitest.config.ts', 'recovery.e2e'))),
     { ...suite('operations', vitest('test/lifecycle/operations')), env: { OPERATION_POINTS: '5' } },

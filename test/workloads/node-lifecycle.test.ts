@@ -5,59 +5,14 @@ import { parseFlags } from '../../src/local/flags/parse.ts';
 import { workloadFlags } from '../../src/local/flags/workloads.ts';
 import { createPod, NODES, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
+import { kubelets, kubeletTime, UNREACHABLE } from './node-support.ts';
 import { items, setReady, workloadCluster } from './support.ts';
-
-const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
-const UNREACHABLE = ['unreachable:NoExecute', 'unreachable:NoSchedule'];
 
 let cluster: Cluster;
 beforeEach(async () => {
   cluster = await workloadCluster();
 });
-
-/** The kubelet's clock is years behind. */
-let beats = 0;
-const kubeletTime = (): string => new Date(Date.UTC(2020, 0) + 1000 * beats++).toISOString().replace('Z', '000Z');
-
-async function report(name: string, status = 'True', ...more: JsonObject[]) {
-  const conditions = [{ type: 'Ready', status, lastHeartbeatTime: kubeletTime() }, ...more];
-  await cluster.api.mergePatch(`${NODES}/${name}/status`, { status: { conditions } });
-  await cluster.settle();
-}
-
-async function join(...names: string[]) {
-  for (const name of names) {
-    await cluster.api.create(NODES, { metadata: { name, labels: { 'kubernetes.io/hostname': name } } });
-    await cluster.api.create(LEASES, { metadata: { name }, spec: { renewTime: kubeletTime() } });
-    await report(name);
-  }
-}
-
-const renew = (name: string) => cluster.api.mergePatch(`${LEASES}/${name}`, { spec: { renewTime: kubeletTime() } });
-
-/** Lets time pass while these nodes renew their leases. */
-async function live(seconds: number, ...names: string[]) {
-  for (let left = seconds; left > 0; left -= 10) {
-    for (const name of names) await renew(name);
-    await cluster.pass(Math.min(left, 10) * 1000);
-    cluster.evict();
-  }
-}
-
-async function edit(name: string, patch: JsonObject) {
-  await cluster.api.mergePatch(`${NODES}/${name}`, patch);
-  await cluster.settle();
-}
-
-const taints = async (name: string): Promise<string[]> =>
-  ((await cluster.find(`${NODES}/${name}`)).spec.taints ?? [])
-    .map(({ key, effect }: Record<string, string>) => `${key!.replace('node.kubernetes.io/', '')}:${effect}`)
-    .sort();
-const conditions = async (path: string) => (await cluster.find(path)).status.conditions;
-const deleted = async () =>
-  (await items(cluster, PODS))
-    .filter(({ metadata }) => metadata.deletionTimestamp)
-    .map(({ metadata }) => metadata.name);
+const { report, join, renew, live, edit, taints, conditions, deleted } = kubelets(() => cluster);
 
 test('taints follow conditions and cordoning, and beta labels the stable ones', async () => {
   await join('a', 'b');
@@ -142,7 +97,7 @@ test('after the server was down, nodes get a new grace period', async () => {
   expect(await taints('dead')).toEqual([]);
   await live(1, 'alive');
   expect([await taints('dead'), await taints('alive')]).toEqual([UNREACHABLE, []]);
-  await cluster.idle(60_000);
+  await cluster.idle(70_000);
 });
 
 test.each([
@@ -153,38 +108,39 @@ test.each([
   { down: 3, up: 0, tainted: 1, wait: 10_000 },
 ])('in a zone with $down nodes down and $up up, $tainted is tainted at once', ({ down, up, tainted, wait }) => {
   const nodes = (count: number, readiness: string, zone = 'z'): Health[] =>
-    Array(count).fill({ name: 'n', zone, simulated: false, counts: true, readiness, taints: [], taintedAt: 0 });
+    Array(count).fill({ name: 'n', zone, simulated: false, counts: true, readiness, taints: [] });
   const now = Date.UTC(2026, 0);
-  const { changes, due } = planTaints([...nodes(down, 'Unknown'), ...nodes(up, 'True'), ...nodes(1, 'True', 'y')], now);
+  const { changes, due } = planTaints(
+    [...nodes(down, 'Unknown'), ...nodes(up, 'True'), ...nodes(1, 'True', 'y')],
+    undefined,
+    now,
+  );
   expect([changes.length, due - now]).toEqual([tainted, wait]);
 });
 
-test.each(['with', 'without'])(
-  '%s managed fields, tolerationSeconds count from the taint or the arrival of the pod',
-  async (kind) => {
-    await join('a');
-    if (kind === 'without') await edit('a', { metadata: { managedFields: [{}] } });
-    const add = (name: string, toleration?: JsonObject) =>
-      createPod(cluster, name, {
-        nodeName: 'a',
-        tolerations: toleration && [{ key: 'k', operator: 'Exists', ...toleration }],
-      });
-    await add('never');
-    await add('always', {});
-    await add('brief', { effect: 'NoExecute', tolerationSeconds: 10 });
-    await live(30, 'a');
-    await edit('a', { spec: { taints: [{ key: 'k', effect: 'NoExecute' }] } });
-    await live(9, 'a');
-    expect(await deleted()).toEqual(['never']);
-    await add('late', { effect: 'NoExecute', tolerationSeconds: 10 });
-    await live(9, 'a');
-    expect(await deleted()).toEqual(['brief', 'never']);
-    await add('next');
-    await live(1, 'a');
-    await cluster.settle();
-    expect(await deleted()).toEqual(['brief', 'late', 'never', 'next']);
-  },
-);
+test('tolerationSeconds count from the taint or the arrival of the pod', async () => {
+  await join('a');
+  const add = (name: string, toleration?: JsonObject) =>
+    createPod(cluster, name, {
+      nodeName: 'a',
+      tolerations: toleration && [{ key: 'k', operator: 'Exists', ...toleration }],
+    });
+  await add('never');
+  await add('always', {});
+  await add('brief', { effect: 'NoExecute', tolerationSeconds: 10 });
+  await live(30, 'a');
+  await edit('a', { spec: { taints: [{ key: 'k', effect: 'NoExecute' }] } });
+  await live(9, 'a');
+  expect(await deleted()).toEqual(['never']);
+  await add('late', { effect: 'NoExecute', tolerationSeconds: 10 });
+  await cluster.settle();
+  await live(9, 'a');
+  expect(await deleted()).toEqual(['brief', 'never']);
+  await add('next');
+  await live(1, 'a');
+  await cluster.settle();
+  expect(await deleted()).toEqual(['brief', 'late', 'never', 'next']);
+});
 
 const ranges = async () => (await items(cluster, NODES)).map(({ spec }) => spec.podCIDRs?.join());
 

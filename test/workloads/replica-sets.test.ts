@@ -153,7 +153,7 @@ test('the controllers stand down while kube-controller-manager holds its lease',
   expect(await cluster.work()).toHaveLength(1);
   await cluster.pass(14_000);
   expect(await cluster.names(PODS)).toEqual([]);
-  await cluster.idle(1_000);
+  await cluster.idle(6_000);
   expect(await cluster.names(PODS)).toHaveLength(1);
 });
 

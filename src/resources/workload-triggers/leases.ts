@@ -2,7 +2,7 @@
 import { at, int, text } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
-import { edited, nameOf } from '../change.ts';
+import { type Change, edited, nameOf } from '../change.ts';
 import type { Triggers } from './types.ts';
 
 export const LEADER_LEASES = ['kube-controller-manager', 'kube-scheduler'] as const;
@@ -10,24 +10,28 @@ export type LeaderLease = (typeof LEADER_LEASES)[number];
 
 const renewedAt = (lease: KubeObject): number => Date.parse(text(at(lease, 'spec', 'renewTime'))) || 0;
 
-/** 0 for a lease that nobody holds. */
-export function heldUntil(lease: KubeObject | undefined): number {
+/** In milliseconds; 0 for a lease that nobody holds. */
+export function durationOf(lease: KubeObject | undefined): number {
   if (lease === undefined || text(at(lease, 'spec', 'holderIdentity')) === '') return 0;
-  return renewedAt(lease) + int(at(lease, 'spec', 'leaseDurationSeconds')) * 1000;
+  return Math.max(0, int(at(lease, 'spec', 'leaseDurationSeconds')) * 1000);
 }
 
 /** A running process renews its lease within seconds, whatever its duration. */
-const RENEWAL_MS = 120_000;
+export const RENEWAL_MS = 120_000;
 
-export const isRenewed = (lease: KubeObject | undefined, now: number): boolean =>
-  lease !== undefined && heldUntil(lease) > now && Math.abs(now - renewedAt(lease)) < RENEWAL_MS;
+/** Such a write makes no work. Both times are from the holder's clock. */
+export function isTimelyRenewal(change: Change): boolean {
+  const { object, old } = change;
+  if (old === undefined || ['holderIdentity', 'leaseDurationSeconds'].some((field) => edited(change, 'spec', field)))
+    return false;
+  return Math.abs(renewedAt(object) - renewedAt(old)) < Math.min(durationOf(old), RENEWAL_MS);
+}
 
 export const leaseTriggers: Triggers = {
   'coordination.k8s.io/Lease': (change) => {
-    const { object, old } = change;
+    const { object } = change;
     if (object.metadata.namespace !== 'kube-system' || !LEADER_LEASES.some((name) => name === nameOf(object)))
       return [];
-    const isRenewal = !edited(change, 'spec', 'holderIdentity') && renewedAt(object) < heldUntil(old);
-    return [!isRenewal && controllerWork('standby', nameOf(object))];
+    return [!isTimelyRenewal(change) && controllerWork('standby', nameOf(object))];
   },
 };

@@ -1,4 +1,4 @@
-/** Wakes the controllers of nodes. Heartbeats wake none: the monitor looks when a grace period would end. */
+/** Wakes the controllers of nodes. Heartbeats wake none: the monitor checks them on a timer. */
 import { at, condition, objects, text } from '../../api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../api/object.ts';
 import { isSimulated, SIMULATE, SIMULATE_DURATION, simulatedIndex } from '../../meta/simulation.ts';
@@ -6,7 +6,7 @@ import { controllerWork as work } from '../../protocol/controller-work.ts';
 import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf, noExecuteTaints, noExecuteTerm, readinessOf } from '../controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../node-conditions.ts';
-import { isRenewed } from './leases.ts';
+import { isTimelyRenewal } from './leases.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 
 /** Whether an update changed what `view` shows of the object. */
@@ -21,6 +21,8 @@ function lifecycle(change: WorkloadChange): Triggered {
   const monitor = work('node-lifecycle', 'monitor');
   if (gone) return [monitor, announces && work('node-lifecycle', `removed/${name}/${object.metadata.uid}`)];
   const isDue =
+    // Its item may have been dropped while a real kube-controller-manager ran.
+    (now === undefined && (isReal || readinessOf(object) !== 'True' || noExecuteTaints(object).length > 0)) ||
     withConditionTaints(object, '') !== undefined ||
     Object.keys(betaLabelsDue(object)).length > 0 ||
     became(change, (node) => readinessOf(node) === 'Unknown');
@@ -38,8 +40,9 @@ function lifecycle(change: WorkloadChange): Triggered {
 function eviction(change: WorkloadChange): Triggered {
   const { object, old, gone } = change;
   const isTainted = noExecuteTaints(object).length > 0;
-  if (!differs(change, noExecuteTaints) && !(old === undefined && isTainted)) return [];
   const name = nameOf(object);
+  if (!differs(change, noExecuteTaints))
+    return [isTainted && (old === undefined || differs(change, readinessOf)) && work('taint-eviction', name)];
   return [
     work('taint-eviction', name),
     !gone && !isTainted && work('taint-eviction', `${name}/${JSON.stringify(noExecuteTaints(old!))}`),
@@ -47,9 +50,13 @@ function eviction(change: WorkloadChange): Triggered {
 }
 
 function ipam(change: WorkloadChange): Triggered {
-  const { object, gone, config } = change;
-  const hasRange = text(at(object, 'spec', 'podCIDR')) !== '';
-  return [config.allocateNodeCIDRs && (gone ? hasRange : isNew(change) && !hasRange) && work('node-ipam')];
+  const { object, gone, now, config } = change;
+  if (!config.allocateNodeCIDRs) return [];
+  const isWaiting = isNew(change) && text(at(object, 'spec', 'podCIDR')) === '';
+  return [
+    (gone || isNew(change) || edited(change, 'spec', 'podCIDR')) && work('node-ipam'),
+    isWaiting && now === undefined && work('node-ipam', nameOf(object)),
+  ];
 }
 
 function simulation(change: WorkloadChange): Triggered {
@@ -98,9 +105,9 @@ function pod(change: WorkloadChange): Triggered {
 
 /** A real kube-controller-manager expects heartbeats. */
 function lease(change: WorkloadChange): Triggered {
-  const { object, old, now, config } = change;
+  const { object, config } = change;
   if (config.simulatedNodes === 0 || inNamespace(object) !== 'kube-system/kube-controller-manager') return [];
-  return [!isRenewed(old, now?.getTime() ?? 0) && work('simulated-nodes')];
+  return [!isTimelyRenewal(change) && work('simulated-nodes')];
 }
 
 export const nodeTriggers: Triggers = {

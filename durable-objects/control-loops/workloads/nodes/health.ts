@@ -1,33 +1,18 @@
-/** Decides which nodes are silent, and which get or lose a NoExecute taint. */
-import { at, condition, text } from '../../../../src/api/fields.ts';
+/** The conditions of a silent node, and which nodes get or lose a NoExecute taint. */
+import { condition, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/api/object.ts';
 import { isSimulated } from '../../../../src/meta/simulation.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { readinessOf, taintsOf } from '../../../../src/resources/controlled.ts';
 import { NOT_READY, UNREACHABLE } from '../../../../src/resources/node-conditions.ts';
 import { ownValue } from '../../../../src/util/own.ts';
-import { conditionsOf, stamp, timeOf, withCondition, writtenAt } from './objects.ts';
+import { conditionsOf, stamp, withCondition } from './objects.ts';
 
 /** The defaults of kube-controller-manager. */
-const STARTUP_GRACE_MS = 60_000;
 const TAINT_INTERVAL_MS = 10_000;
 const SLOW_TAINT_INTERVAL_MS = 100_000;
 const LARGE_ZONE = 50;
 const UNHEALTHY_SHARE = 0.55;
-
-/** The server's times go before the kubelet's, whose clock may be wrong. */
-export const renewedAt = (lease: KubeObject): number =>
-  writtenAt(lease, 'f:spec', 'f:renewTime') ?? timeOf(at(lease, 'spec', 'renewTime'));
-
-/** When a node counts as silent unless it is heard from. Infinity if it cannot, or does already. */
-export function silentAt(node: KubeObject, leaseRenewedAt: number, graceMs: number): number {
-  const ready = condition(conditionsOf(node), 'Ready');
-  if (isSimulated(node) || ready?.status === 'Unknown') return Infinity;
-  const reportedAt =
-    writtenAt(node, 'f:status', 'f:conditions', 'k:{"type":"Ready"}') ?? timeOf(ready?.lastHeartbeatTime);
-  const heardAt = Math.max(timeOf(node.metadata.creationTimestamp), reportedAt, leaseRenewedAt);
-  return heardAt + (ready === undefined ? STARTUP_GRACE_MS : graceMs);
-}
 
 export function unknownConditions(node: KubeObject, now: number): JsonObject[] {
   const never = {
@@ -45,7 +30,7 @@ export function unknownConditions(node: KubeObject, now: number): JsonObject[] {
   }, conditionsOf(node));
 }
 
-const isHealthTaint = ({ key, effect }: JsonObject): boolean =>
+export const isHealthTaint = ({ key, effect }: JsonObject): boolean =>
   effect === 'NoExecute' && (key === NOT_READY || key === UNREACHABLE);
 
 /** A node, as far as NoExecute taints depend on it. */
@@ -58,7 +43,6 @@ export interface Health {
   readiness: string;
   /** The keys of its not-ready and unreachable taints. */
   taints: string[];
-  taintedAt: number;
 }
 
 export function healthOf(node: KubeObject): Health {
@@ -73,7 +57,6 @@ export function healthOf(node: KubeObject): Health {
     counts: labels['node.kubernetes.io/exclude-disruption'] === undefined,
     readiness: readinessOf(node),
     taints: taints.map(({ key }) => text(key)),
-    taintedAt: Math.max(0, ...taints.map(({ timeAdded }) => timeOf(timeAdded))),
   };
 }
 
@@ -88,36 +71,50 @@ function taintInterval(zone: readonly Health[]): number {
   return counted.length > LARGE_ZONE ? SLOW_TAINT_INTERVAL_MS : Infinity;
 }
 
+/** The health taint for a status of the Ready condition; empty for none. */
+export const taintFor = (readiness: string): string =>
+  ownValue({ False: NOT_READY, Unknown: UNREACHABLE }, readiness) ?? '';
+
 export interface TaintPlan {
-  /** The one health taint that each of these nodes must get; undefined for none. */
-  changes: { node: Health; key: string | undefined }[];
-  due: number;
+  /** By node name: the one health taint that it must get, or empty for none. */
+  changes: [name: string, key: string][];
+  /** When each zone was last allowed a new taint. */
+  zones: [zone: string, at: number][];
 }
 
-export function planTaints(all: readonly Health[], now: number): TaintPlan {
-  const plan: TaintPlan = { changes: [], due: Infinity };
+/** A node keeps its turn from the previous plan, so one whose taint is rejected uses up no further turns. */
+export function planTaints(
+  all: readonly Health[],
+  previous: TaintPlan | undefined,
+  now: number,
+): TaintPlan & { due: number } {
+  const [allowed, lastTurns] = [new Map(previous?.changes), new Map(previous?.zones)];
+  const plan: TaintPlan & { due: number } = { changes: [], zones: [], due: Infinity };
   // Simulated nodes are always Ready, which must not hide that all real ones are cut off.
-  for (const group of Map.groupBy(all, ({ simulated }) => simulated).values()) {
+  for (const [simulated, group] of Map.groupBy(all, (node) => node.simulated)) {
     const isCutOff = !group.some((node) => node.counts && isHealthy(node));
-    for (const zone of Map.groupBy(group, (node) => node.zone).values()) {
+    for (const [id, zone] of Map.groupBy(group, (node) => `${simulated}/${node.zone}`)) {
       const interval = taintInterval(zone);
-      let next = Math.max(...zone.map(({ taintedAt }) => taintedAt)) + interval;
+      let last = lastTurns.get(id) ?? 0;
       for (const node of zone) {
-        const key = isCutOff ? undefined : ownValue({ False: NOT_READY, Unknown: UNREACHABLE }, node.readiness);
-        if (node.taints.join() === (key ?? '')) continue;
-        const isNew = node.taints.length === 0;
-        if (isNew && next > now) plan.due = Math.min(plan.due, next);
-        else plan.changes.push({ node, key });
-        if (isNew && next <= now) next = now + interval;
+        const key = isCutOff ? '' : taintFor(node.readiness);
+        if (node.taints.join() === key) continue;
+        const needsTurn = node.taints.length === 0 && !(allowed.get(node.name) && interval < Infinity);
+        if (needsTurn && last + interval > now) plan.due = Math.min(plan.due, last + interval);
+        else {
+          plan.changes.push([node.name, key]);
+          if (needsTurn) last = now;
+        }
       }
+      if (now - last < SLOW_TAINT_INTERVAL_MS && !isCutOff && !zone.every(isHealthy)) plan.zones.push([id, last]);
     }
   }
   return plan;
 }
 
-/** A taint that replaces the other keeps its time, so that a flapping node does not postpone evictions. */
-export function withHealthTaint(node: KubeObject, key: string | undefined, now: number): JsonObject[] {
+/** A taint that replaces the other keeps its time. */
+export function withHealthTaint(node: KubeObject, key: string, now: number): JsonObject[] {
   const timeAdded = taintsOf(node).find(isHealthTaint)?.timeAdded ?? stamp(now);
   const others = taintsOf(node).filter((taint) => !isHealthTaint(taint));
-  return key === undefined ? others : [...others, { key, effect: 'NoExecute', timeAdded }];
+  return key === '' ? others : [...others, { key, effect: 'NoExecute', timeAdded }];
 }

@@ -1,15 +1,31 @@
 /** The node lifecycle controller. */
-import { condition } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
+import { controllerWork } from '../../../../src/protocol/controller-work.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { readinessOf } from '../../../../src/resources/controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../../../../src/resources/node-conditions.ts';
 import type { Cluster } from '../../cluster.ts';
-import { inform, warn } from '../../events.ts';
+import { inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
-import { pods } from '../pods.ts';
-import { NODE_CONTROLLER as component, monitorNodes } from './monitor.ts';
-import { attempt, conditionsOf, nodes, stamp, withCondition } from './objects.ts';
+import { isHeld } from '../standby.ts';
+import { healthOf, taintFor, unknownConditions, withHealthTaint } from './health.ts';
+import { heartbeatOf } from './heartbeats.ts';
+import { monitorNodes, readPlan } from './monitor.ts';
+import { attempt, NODE_CONTROLLER as component, nodes, stamp } from './objects.ts';
+import { queueReadyPods } from './pod-readiness.ts';
+
+const MONITOR = controllerWork('node-lifecycle', 'monitor');
+
+async function markIfSilent(cluster: Cluster, node: KubeObject): Promise<void> {
+  const { silent = [] } = (await readPlan(cluster)) ?? {};
+  if (silent.length === 0 || readinessOf(node) === 'Unknown') return;
+  // A heartbeat wakes nothing, and the monitor has stopped if this was the last live node.
+  if (!silent.includes(await heartbeatOf(cluster, node))) return cluster.enqueue([MONITOR]);
+  await cluster.patch(nodes, node, { status: { conditions: unknownConditions(node, cluster.now) } }, 'status');
+  if (readinessOf(node) !== 'True') return;
+  const message = `Node ${nameOf(node)} status is now: NodeNotReady`;
+  await inform(cluster, node, { component, reason: 'NodeNotReady', message });
+}
 
 async function updateTaintsAndLabels(cluster: Cluster, node: KubeObject): Promise<void> {
   const [taints, labels] = [withConditionTaints(node, stamp(cluster.now)), betaLabelsDue(node)];
@@ -20,37 +36,39 @@ async function updateTaintsAndLabels(cluster: Cluster, node: KubeObject): Promis
   if (Object.keys(patch).length > 0) await cluster.patch(nodes, node, patch);
 }
 
-async function markNotReady(cluster: Cluster, pod: KubeObject): Promise<void> {
-  const ready = condition(conditionsOf(pod), 'Ready');
-  if (ready === undefined || ready.status === 'False') return;
-  const conditions = withCondition(conditionsOf(pod), { ...ready, status: 'False' }, cluster.now);
-  await cluster.patch(pods, pod, { status: { conditions } }, 'status');
-  await warn(cluster, pod, { component, reason: 'NodeNotReady', message: 'Node is not ready' });
+async function updateHealthTaint(cluster: Cluster, node: KubeObject): Promise<void> {
+  const key = (await readPlan(cluster))?.changes.find(([name]) => name === nameOf(node))?.[1];
+  const { readiness, taints } = healthOf(node);
+  if (key === undefined || taints.join() === key || (key !== '' && key !== taintFor(readiness))) return;
+  await cluster.patch(nodes, node, { spec: { taints: withHealthTaint(node, key, cluster.now) } });
 }
 
-async function syncNode(cluster: Cluster, node: KubeObject): Promise<Outcome> {
-  let due = await attempt(cluster, node, component, () => updateTaintsAndLabels(cluster, node));
-  if (readinessOf(node) === 'Unknown')
-    await cluster.each(pods, { term: `node:${nameOf(node)}` }, async (pod) => {
-      due = Math.min(due, await attempt(cluster, pod, component, () => markNotReady(cluster, pod)));
-    });
+/** Each step reads the node again, since the previous one may have changed it or taken long. */
+async function syncNode(cluster: Cluster, name: string): Promise<Outcome> {
+  let due = Infinity;
+  for (const step of [markIfSilent, queueReadyPods, updateTaintsAndLabels, updateHealthTaint]) {
+    const node = await cluster.get(nodes, '', name);
+    if (node === undefined) return 'done';
+    due = Math.min(due, await attempt(cluster, node, component, () => step(cluster, node)));
+  }
   return againIn(due - cluster.now);
 }
 
-/** Items are `monitor`, `overdue`, `node/NAME`, `registered/NAME` and `removed/NAME/UID`. */
+/** Items are `monitor`, `node/NAME`, `registered/NAME` and `removed/NAME/UID`, and `overdue` from an earlier release. */
 export async function syncNodeLifecycle(cluster: Cluster, item: string): Promise<Outcome> {
   const [task, name = '', uid = ''] = item.split('/');
-  if (task === 'monitor' || task === 'overdue') return monitorNodes(cluster, task === 'overdue');
+  if (task === 'monitor') return monitorNodes(cluster);
+  if (await isHeld(cluster, 'kube-controller-manager')) return 'done';
+  if (task === 'node') return syncNode(cluster, name);
   const announce = (node: KubeObject, reason: string, what: string): Promise<void> =>
     inform(cluster, node, { component, reason, message: `Node ${name} event: ${what}` });
-  if (task === 'removed') {
+  if (task === 'overdue') await cluster.enqueue([MONITOR]);
+  else if (task === 'removed') {
     const node = { apiVersion: 'v1', kind: 'Node', metadata: { name, uid } };
     await announce(node, 'RemovingNode', `Removing Node ${name} from Controller`);
-    return 'done';
+  } else {
+    const node = await cluster.get(nodes, '', name);
+    if (node !== undefined) await announce(node, 'RegisteredNode', `Registered Node ${name} in Controller`);
   }
-  const node = await cluster.get(nodes, '', name);
-  if (node === undefined) return 'done';
-  if (task === 'node') return syncNode(cluster, node);
-  await announce(node, 'RegisteredNode', `Registered Node ${name} in Controller`);
   return 'done';
 }

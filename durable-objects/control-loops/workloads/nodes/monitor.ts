@@ -1,71 +1,84 @@
-/** Looks at all nodes when the first grace period would end, or when the health of one has changed. */
-import { builtinRow } from '../../../../src/admission/lookup.ts';
-import type { KubeObject } from '../../../../src/api/object.ts';
+/** Finds silent nodes and plans NoExecute taints. It leaves the writes to each node's own item, so none can delay a check. */
 import { controllerWork } from '../../../../src/protocol/controller-work.ts';
-import { nameOf } from '../../../../src/resources/change.ts';
-import { readinessOf } from '../../../../src/resources/controlled.ts';
+import type { WorkItem } from '../../../../src/protocol/keyspace.ts';
 import type { Cluster } from '../../cluster.ts';
-import { inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
-import {
-  type Health,
-  healthOf,
-  planTaints,
-  renewedAt,
-  silentAt,
-  unknownConditions,
-  withHealthTaint,
-} from './health.ts';
-import { attempt, inBatches, nodes } from './objects.ts';
+import { isHeld } from '../standby.ts';
+import { checking, closeInterval, isUnbroken, type Uptime, upSince } from '../uptime.ts';
+import { planTaints, type TaintPlan } from './health.ts';
+import { gracePeriod, type NodeState, readNodes } from './heartbeats.ts';
+import { enqueueNew } from './objects.ts';
 
-const leases = builtinRow('coordination.k8s.io/v1', 'leases');
-export const NODE_CONTROLLER = 'node-controller';
-/** A look that is this late means that the server was down, so that no kubelet could report. */
-const LATE_MS = 15_000;
+const [HEARTBEATS, PLAN] = ['node-heartbeats', 'node-plan'];
+/** The default of kube-controller-manager. */
+const STARTUP_GRACE_MS = 60_000;
+/** By default a kubelet renews between any two checks, and the object can hibernate between them. */
+const CHECKS_PER_PERIOD = 4;
 
-async function markUnknown(cluster: Cluster, node: KubeObject): Promise<void> {
-  await cluster.patch(nodes, node, { status: { conditions: unknownConditions(node, cluster.now) } }, 'status');
-  if (readinessOf(node) !== 'True') return;
-  const message = `Node ${nameOf(node)} status is now: NodeNotReady`;
-  await inform(cluster, node, { component: NODE_CONTROLLER, reason: 'NodeNotReady', message });
+interface Heartbeats {
+  /** When each was first seen. */
+  seen: [heartbeat: string, at: number][];
+  uptime: Uptime;
+  /** When the checks last resumed after downtime. */
+  resumedAt: number;
 }
 
-async function applyTaints(cluster: Cluster, all: readonly Health[]): Promise<number> {
-  const { changes, due } = planTaints(all, cluster.now);
-  const retry = await inBatches(changes, async ({ node: { name, readiness }, key }) => {
-    const node = await cluster.get(nodes, '', name);
-    if (node === undefined || readinessOf(node) !== readiness) return Infinity;
-    const spec = { taints: withHealthTaint(node, key, cluster.now) };
-    return attempt(cluster, node, NODE_CONTROLLER, () => cluster.patch(nodes, node, { spec }));
-  });
-  return Math.min(due, retry);
+export interface NodePlan extends TaintPlan {
+  /** The last heartbeats of the nodes that must become Unknown. */
+  silent: string[];
 }
 
-/** Nodes that fell silent while nobody looked get another grace period, after which this runs with `isOverdue`. */
-export async function monitorNodes(cluster: Cluster, isOverdue: boolean): Promise<Outcome> {
-  const graceMs = cluster.connection.config.nodeMonitorGracePeriodSeconds * 1000;
-  const { now } = cluster;
-  const renewals = new Map<string, number>();
-  await cluster.each(leases, { namespace: 'kube-node-lease' }, (lease) =>
-    renewals.set(nameOf(lease), renewedAt(lease)),
-  );
-  const all: Health[] = [];
-  let [due, retry, isLate] = [Infinity, Infinity, false];
-  await cluster.each(nodes, {}, async (node) => {
-    const health = healthOf(node);
-    all.push(health);
-    const deadline = silentAt(node, renewals.get(health.name) ?? 0, graceMs);
-    if (deadline > now) due = Math.min(due, deadline);
-    else if (!isOverdue && now - deadline > LATE_MS) isLate = true;
-    else {
-      health.readiness = 'Unknown';
-      retry = Math.min(retry, await attempt(cluster, node, NODE_CONTROLLER, () => markUnknown(cluster, node)));
-    }
-  });
-  if (isOverdue) {
-    await cluster.enqueue([controllerWork('node-lifecycle', 'monitor')]);
-    return againIn(retry - cluster.now);
+export const readPlan = (cluster: Cluster): Promise<NodePlan | undefined> => cluster.notes.get<NodePlan>(PLAN);
+
+/** When the last downtime that the monitor noticed ended; 0 for none. */
+export async function resumedAt(cluster: Cluster): Promise<number> {
+  const note = await cluster.notes.get<Heartbeats>(HEARTBEATS);
+  if (note === undefined) return 0;
+  return isUnbroken(note.uptime, cluster.now, gracePeriod(cluster)) ? note.resumedAt : cluster.now;
+}
+
+/** Adds to `silent`, and returns the time of the next check. */
+async function checkHeartbeats(cluster: Cluster, live: readonly NodeState[], silent: Set<string>): Promise<number> {
+  const note = await cluster.notes.get<Heartbeats>(HEARTBEATS);
+  const [known, grace, now] = [new Map(note?.seen), gracePeriod(cluster), cluster.now];
+  const [since, interval] = [upSince(note?.uptime, now, grace), grace / CHECKS_PER_PERIOD];
+  const seen: Heartbeats['seen'] = [];
+  let nextCheck = Infinity;
+  for (const { heartbeat, readiness } of live) {
+    const seenAt = known.get(heartbeat) ?? now;
+    const deadline = Math.max(seenAt, since) + (readiness === '' ? STARTUP_GRACE_MS : grace);
+    if (deadline <= now) silent.add(heartbeat);
+    if (silent.has(heartbeat)) continue;
+    seen.push([heartbeat, seenAt]);
+    nextCheck = Math.min(nextCheck, deadline, now + (now - seenAt < interval ? interval : closeInterval(grace)));
   }
-  if (isLate) await cluster.enqueue([controllerWork('node-lifecycle', 'overdue', now + graceMs)]);
-  return againIn(Math.min(due, retry, await applyTaints(cluster, all)) - cluster.now);
+  const next: Heartbeats = { seen, uptime: { since, nextCheck }, resumedAt: await resumedAt(cluster) };
+  await cluster.notes.set(HEARTBEATS, seen.length > 0 ? next : undefined);
+  return nextCheck;
+}
+
+async function check(cluster: Cluster): Promise<number> {
+  const all = (await isHeld(cluster, 'kube-controller-manager')) ? [] : await readNodes(cluster);
+  const previous = await readPlan(cluster);
+  const live = all.filter(({ simulated, readiness }) => !simulated && readiness !== 'Unknown');
+  const found = new Set(previous?.silent);
+  const nextCheck = await checkHeartbeats(cluster, live, found);
+  const silent = new Set(live.filter(({ heartbeat }) => found.has(heartbeat)));
+  const expected = all.map((node) => (silent.has(node) ? { ...node, readiness: 'Unknown' } : node));
+  const { due, changes, zones } = planTaints(expected, previous, cluster.now);
+  const plan: NodePlan = { changes, zones, silent: [...silent].map(({ heartbeat }) => heartbeat) };
+  await cluster.notes.set(PLAN, changes.length + zones.length + silent.size > 0 ? plan : undefined);
+  const taints = new Map(changes);
+  const work = all
+    .filter((node) => silent.has(node) || taints.has(node.name))
+    .map((node): [string, WorkItem] => [
+      `${node.version} ${silent.has(node) && node.heartbeat} ${taints.get(node.name)}`,
+      controllerWork('node-lifecycle', `node/${node.name}`),
+    ]);
+  await enqueueNew(cluster, PLAN, new Map(work));
+  return Math.min(nextCheck, due);
+}
+
+export async function monitorNodes(cluster: Cluster): Promise<Outcome> {
+  return againIn((await checking(cluster, HEARTBEATS, () => check(cluster))) - cluster.now);
 }

@@ -2,12 +2,14 @@
 import { at, condition, objects, text } from '../../../../src/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../../src/api/object.ts';
 import { formatTime } from '../../../../src/api/time.ts';
+import type { WorkItem } from '../../../../src/protocol/keyspace.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { ApiError, isConflict } from '../../connection.ts';
 import { backOff } from '../../events.ts';
 
 export const nodes = core('nodes');
 
+export const NODE_CONTROLLER = 'node-controller';
 export const KUBELET = 'simulated-kubelet';
 
 export const conditionsOf = (object: KubeObject): JsonObject[] => objects(at(object, 'status', 'conditions'));
@@ -24,14 +26,13 @@ export function withCondition(conditions: JsonObject[], next: JsonObject, now: n
   return known === undefined ? [...conditions, updated] : conditions.map((one) => (one === known ? updated : one));
 }
 
-/** When a manager of this field last changed the object, by the server's clock. Undefined without managed fields. */
-export function writtenAt({ metadata }: KubeObject, ...path: string[]): number | undefined {
-  const entries = objects(at(metadata, 'managedFields')).filter((one) => at(one, 'fieldsV1', ...path) !== undefined);
-  return Math.max(0, ...entries.map(({ time }) => timeOf(time))) || undefined;
+async function hasChanged(cluster: Cluster, { kind, metadata }: KubeObject): Promise<boolean> {
+  const current = await cluster.get(kind === 'Pod' ? core('pods') : nodes, metadata.namespace ?? '', metadata.name!);
+  return current?.metadata.resourceVersion !== metadata.resourceVersion;
 }
 
 /**
- * Does the writes for one object among many, so that its rejection holds up no other. Returns when to look again: at once
+ * Does the writes for a node or pod, so that their rejection stops no others. Returns when to look again: at once
  * after a conflict. A rejection becomes an event, and the item is retried with backoff.
  */
 export async function attempt(
@@ -46,10 +47,28 @@ export async function attempt(
   } catch (error) {
     if (!(error instanceof ApiError) || error.code === 429) throw error;
     // Admission may deny with any code, and would do so again.
-    if (isConflict(error) && !error.message.includes(' denied ')) return cluster.now;
+    if (isConflict(error) && (await hasChanged(cluster, subject))) return cluster.now;
     await backOff(cluster, subject, { component, reason: 'FailedSync', message: error.message });
     return Infinity;
   }
+}
+
+/**
+ * Queues the work whose id was not in the previous call for this key. Queueing it again would cost a row and cut its backoff
+ * short. A call without work removes the note.
+ */
+export async function enqueueNew(cluster: Cluster, key: string, work: ReadonlyMap<string, WorkItem>): Promise<void> {
+  const known = new Set(await cluster.notes.get<string[]>(`queued ${key}`));
+  const added = [...work].flatMap(([id, item]) => (known.has(id) ? [] : [item]));
+  await enqueueAll(cluster, added);
+  await cluster.notes.set(`queued ${key}`, work.size > 0 ? [...work.keys()] : undefined);
+}
+
+const ENQUEUE_BATCH = 500;
+
+export async function enqueueAll(cluster: Cluster, work: readonly WorkItem[]): Promise<void> {
+  for (let start = 0; start < work.length; start += ENQUEUE_BATCH)
+    await cluster.enqueue(work.slice(start, start + ENQUEUE_BATCH));
 }
 
 const PARALLEL = 16;

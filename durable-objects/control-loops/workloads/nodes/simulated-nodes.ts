@@ -1,5 +1,4 @@
 /** Keeps exactly the nodes that `--simulated-nodes` asks for. */
-import { builtinRow } from '../../../../src/admission/lookup.ts';
 import { condition } from '../../../../src/api/fields.ts';
 import type { KubeObject } from '../../../../src/api/object.ts';
 import { familiesOf } from '../../../../src/config/fields/pod-ranges.ts';
@@ -7,15 +6,14 @@ import { isSimulated, simulatedIndex } from '../../../../src/meta/simulation.ts'
 import { controllerWork } from '../../../../src/protocol/controller-work.ts';
 import { nameOf } from '../../../../src/resources/change.ts';
 import { isDeleting } from '../../../../src/resources/controlled.ts';
-import { isRenewed } from '../../../../src/resources/workload-triggers/leases.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { collectPods } from '../../pod-collector.ts';
+import { isRenewed } from '../standby.ts';
 import { healthyConditions, simulatedNode } from './node-template.ts';
 import { attempt, conditionsOf, inBatches, KUBELET, nodes, stamp, timeOf } from './objects.ts';
 
-const leases = builtinRow('coordination.k8s.io/v1', 'leases');
 /** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
 const HEARTBEAT_MS = 15_000;
 
@@ -34,10 +32,10 @@ async function reportStatus(cluster: Cluster, node: KubeObject, isMonitored: boo
 
 export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
   const { config } = cluster.connection;
-  const isMonitored = isRenewed(await cluster.get(leases, 'kube-system', 'kube-controller-manager'), cluster.now);
+  const isMonitored = config.simulatedNodes > 0 && (await isRenewed(cluster, 'kube-controller-manager'));
   const missing = new Set(Array(config.simulatedNodes).keys());
   const removed: string[] = [];
-  let due = isMonitored && config.simulatedNodes > 0 ? cluster.now + HEARTBEAT_MS : Infinity;
+  let due = isMonitored ? cluster.now + HEARTBEAT_MS : Infinity;
   await cluster.each(nodes, {}, async (node) => {
     const index = simulatedIndex(nameOf(node));
     if (index === undefined) return;

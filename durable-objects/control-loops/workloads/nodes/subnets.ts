@@ -3,6 +3,9 @@ import { addressText, type Cidr, masked } from '../../../../src/meta/cidr.ts';
 
 const sizeOf = ({ family }: Cidr, length: number): bigint => 1n << BigInt((family === 4 ? 32 : 128) - length);
 
+export const overlap = (a: Cidr, b: Cidr): boolean =>
+  a.family === b.family && masked(a) < masked(b) + sizeOf(b, b.length) && masked(b) < masked(a) + sizeOf(a, a.length);
+
 /** The parts of a range that overlap none of `taken`, in ascending order. */
 export function* freeSubnets(range: PodRange, taken: readonly Cidr[]): Generator<string, undefined> {
   const step = sizeOf(range, range.maskSize);
