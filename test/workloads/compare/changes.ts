@@ -1,85 +1,80 @@
 /** Workloads, and random changes to them. A change depends on the seed and on what both clusters have in common. */
-import { type Answer, type Api, type Tree, until } from '../../e2e/api.ts';
+import { type Tree, until } from '../../e2e/api.ts';
 import type { Random } from '../../robustness/random.ts';
-
-/** Each kind has one workload, whose name is also the value of its `app` label. */
-export const COLLECTIONS = {
-  deployment: 'apis/apps/v1/namespaces/*/deployments',
-  replicaset: 'apis/apps/v1/namespaces/*/replicasets',
-  controller: 'api/v1/namespaces/*/replicationcontrollers',
-  statefulset: 'apis/apps/v1/namespaces/*/statefulsets',
-  daemonset: 'apis/apps/v1/namespaces/*/daemonsets',
-  job: 'apis/batch/v1/namespaces/*/jobs',
-  budget: 'apis/policy/v1/namespaces/*/poddisruptionbudgets',
-  service: 'api/v1/namespaces/*/services',
-  slice: 'apis/discovery.k8s.io/v1/namespaces/*/endpointslices',
-  revision: 'apis/apps/v1/namespaces/*/controllerrevisions',
-  pod: 'api/v1/namespaces/*/pods',
-} as const;
-
-export type Kind = keyof typeof COLLECTIONS;
-
-export const pathOf = (kind: Kind, namespace: string): string => `/${COLLECTIONS[kind].replace('*', namespace)}`;
+import { type Kind, pathOf, pathTo, succeeded } from './mirror.ts';
+import { imageOf, type Site } from './site.ts';
+import type { Target } from './webhook.ts';
 
 export interface Change {
   title: string;
-  apply(api: Api, namespace: string): Promise<void>;
+  apply(site: Site): unknown;
+  /** The fields of the workload's spec that it sets. */
+  spec?: Tree;
+  /** The writes that it rejects or delays. */
+  target?: Target;
+  /** It lets rejected writes succeed, once they are retried. */
+  relieves?: boolean;
 }
 
-export async function succeeded(request: Promise<Answer>): Promise<Tree> {
-  const { code, text, json } = await request;
-  if (code >= 300) throw new Error(text);
-  return json;
+/** Pods of the image `unready` never become ready. */
+export const withImage = (image: string): Tree => ({ template: { spec: { containers: [{ name: 'c', image }] } } });
+
+/** Each kind has one workload, whose name is also the value of its `app` label. */
+export function create(site: Site, kind: Kind, spec: Tree, name: string = kind): Promise<unknown> {
+  const tolerations = [{ key: 'node.kubernetes.io/unreachable', effect: 'NoExecute', operator: 'Exists' }];
+  const template = spec.template && {
+    metadata: { labels: { app: kind } },
+    spec: {
+      ...spec.template.spec,
+      nodeSelector: { pool: site.pool },
+      automountServiceAccountToken: false,
+      ...(kind !== 'daemonset' && { tolerations: tolerations.map((one) => ({ ...one, tolerationSeconds: 2 })) }),
+      ...(kind === 'job' && { restartPolicy: 'Never' }),
+    },
+  };
+  const selects = ['deployment', 'replicaset', 'statefulset', 'daemonset'].includes(kind);
+  const whole = { ...spec, template, ...(selects && { selector: { matchLabels: { app: kind } } }) };
+  return succeeded(site.api.post(pathOf(kind, site.namespace), { metadata: { name }, spec: whole }));
 }
 
-/** Pods of the image `unready` have a readiness gate that nothing opens. */
-const podSpec = (image: string): Tree => ({
-  containers: [{ name: 'c', image }],
-  readinessGates: image === 'unready' ? [{ conditionType: 'example.com/never' }] : null,
-});
-
-const selecting = (app: string): Tree => ({
-  selector: { matchLabels: { app } },
-  template: { metadata: { labels: { app } }, spec: podSpec('v1') },
-});
-
-const SPECS: Partial<Record<Kind, Tree>> = {
-  deployment: { ...selecting('deployment'), replicas: 4, revisionHistoryLimit: 2 },
-  replicaset: { ...selecting('replicaset'), replicas: 1 },
-  controller: { template: selecting('controller').template, replicas: 1 },
-  statefulset: { ...selecting('statefulset'), replicas: 2 },
-  daemonset: selecting('daemonset'),
+export const SPECS: Partial<Record<Kind, Tree>> = {
+  deployment: { ...withImage('v1'), replicas: 4, revisionHistoryLimit: 2 },
+  replicaset: { ...withImage('v1'), replicas: 1 },
+  controller: { ...withImage('v1'), replicas: 1 },
+  statefulset: { ...withImage('v1'), replicas: 2 },
+  daemonset: withImage('v1'),
   budget: { selector: { matchLabels: { app: 'deployment' } }, maxUnavailable: 1 },
   service: { selector: { app: 'deployment' }, ports: [{ port: 80 }] },
 };
 
 export const createWorkloads: Change = {
   title: 'create the workloads',
-  async apply(api, namespace) {
-    for (const [name, spec] of Object.entries(SPECS))
-      await succeeded(api.post(pathOf(name as Kind, namespace), { metadata: { name }, spec }));
+  async apply(site) {
+    site.finishesJobs = true;
+    for (const [kind, spec] of Object.entries(SPECS)) await create(site, kind as Kind, spec);
   },
 };
 
-const patch = (kind: Kind, spec: Tree): Change => ({
-  title: `patch ${kind} ${JSON.stringify(spec)}`,
-  apply: (api, namespace) => succeeded(api.merge(`${pathOf(kind, namespace)}/${kind}`, { spec })),
+export const patch = (kind: Kind, spec: Tree): Change => ({
+  title: `patch ${kind} ${JSON.stringify({ ...spec, template: undefined, image: spec.template && imageOf(spec.template.spec) })}`,
+  apply: ({ api, namespace }) => succeeded(api.merge(`${pathOf(kind, namespace)}/${kind}`, { spec })),
+  spec,
 });
 
 /** Deletes a pod that has its like in the other cluster. */
 const deletePod = (app: Kind): Change => ({
   title: `delete a pod of the ${app}`,
-  async apply(api, namespace) {
-    const { items } = await succeeded(api.get(`${pathOf('pod', namespace)}?labelSelector=app%3D${app}`));
-    const image = (pod: Tree): string => pod.spec.containers[0].image;
-    const [pod] = items.sort((a: Tree, b: Tree) => image(a).localeCompare(image(b)));
-    if (pod !== undefined) await succeeded(api.delete(`${pathOf('pod', namespace)}/${pod.metadata.name}`));
+  async apply(site) {
+    const key = (pod: Tree): string => `${imageOf(pod.spec)} ${pod.metadata.name}`;
+    const pods = site.all('pod').filter(({ metadata }) => metadata.labels.app === app);
+    const [pod] = pods.sort((a, b) => key(a).localeCompare(key(b)));
+    if (pod !== undefined) await succeeded(site.api.delete(pathTo('pod', pod)));
   },
 });
 
 const readopt = (kind: Kind): Change => ({
   title: `delete the ${kind} without its dependents, and create it again`,
-  async apply(api, namespace) {
+  async apply({ api, namespace }) {
     const path = `${pathOf(kind, namespace)}/${kind}`;
     const { spec } = await succeeded(api.get(path));
     await succeeded(api.delete(path, { propagationPolicy: 'Orphan' }));
@@ -89,21 +84,19 @@ const readopt = (kind: Kind): Change => ({
 });
 
 function runJob(random: Random): Change {
-  const metadata = { name: `job-${random.below(2 ** 32)}` };
-  const pod = { restartPolicy: 'Never', containers: [{ name: 'c', image: 'job', command: ['true'] }] };
+  const name = `job-${random.below(2 ** 32)}`;
   const options = {
     completions: 1 + random.below(3),
     parallelism: 1 + random.below(2),
     completionMode: random.pick(['Indexed', 'NonIndexed']),
   };
-  const spec = { ...options, template: { metadata: { labels: { app: 'job' } }, spec: pod } };
   return {
     title: `run a job ${JSON.stringify(options)}`,
-    apply: (api, namespace) => succeeded(api.post(pathOf('job', namespace), { metadata, spec })),
+    apply: (site) => create(site, 'job', { ...options, ...withImage('job') }, name),
   };
 }
 
-const STRATEGIES = [
+export const STRATEGIES = [
   { type: 'Recreate', rollingUpdate: null },
   { type: 'RollingUpdate', rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } },
   { type: 'RollingUpdate', rollingUpdate: { maxSurge: 2, maxUnavailable: 0 } },
@@ -116,7 +109,7 @@ const BUDGETS = [
   { minAvailable: null, maxUnavailable: '30%' },
 ];
 
-export const setImage = (kind: Kind, image: string): Change => patch(kind, { template: { spec: podSpec(image) } });
+export const setImage = (kind: Kind, image: string): Change => patch(kind, withImage(image));
 
 export function randomChange(random: Random): Change {
   const image = random.pick(['v1', 'v2', 'v3', 'unready']);
