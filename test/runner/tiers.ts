@@ -5,7 +5,7 @@ import { previewSuites } from '../cli/suites.ts';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { edgeFull, edgeShort } from '../edge/suites.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
-import { upstreamSuite, workloadComparison } from '../suites/suites.ts';
+import { upstreamSuite, workloadComparison, workloadMutations } from '../suites/suites.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
 import { CHECKOUT, type Command } from './execute.ts';
@@ -115,9 +115,11 @@ export function fullTier(): Suite[] {
     suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
     suite('simulation-new', node('test/simulation/main.ts', '--random', '--seeds', '300')),
     dialing(workloadComparison()),
+    dialing(workloadMutations()),
     dialing(upstreamSuite('kubectl', 'all')),
     dialing(upstreamSuite('e2e')),
     dialing(upstreamSuite('e2e-builtin')),
+    dialing(upstreamSuite('e2e-beyond')),
     ...nodeConformance(),
     copyBenchmark(),
     {

@@ -1,5 +1,5 @@
 // Runs one upstream suite against a new cluster. run.ts builds what it needs and provides the network namespace.
-// usage: driver.ts kubectl|e2e|e2e-builtin [CHOICE]
+// usage: driver.ts kubectl|e2e|e2e-builtin|e2e-beyond [CHOICE]
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, type JsonWebKeyInput } from 'node:crypto';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
@@ -46,9 +46,14 @@ function serviceAccountKey({ folder }: StartedCluster): string {
   return path;
 }
 
-async function endToEndSuite(cluster: StartedCluster, focus: string, options: string[] = []): Promise<Result> {
+async function endToEndSuite(
+  cluster: StartedCluster,
+  focus: string,
+  options: string[] = [],
+  env = {},
+): Promise<Result> {
   const args = [join(suites, 'e2e-suite.sh'), ...options, cluster.run().kubeconfig, ...(focus === '' ? [] : [focus])];
-  const output = await run(args, { ...process.env, SERVICE_ACCOUNT_KEY: serviceAccountKey(cluster) });
+  const output = await run(args, { ...process.env, ...env, SERVICE_ACCOUNT_KEY: serviceAccountKey(cluster) });
   const [, passed, total] = /^passed (\d+) of (\d+) /m.exec(output) ?? ['', '0', '1'];
   return result({ passed: Number(passed), failed: Number(total) - Number(passed) });
 }
@@ -66,13 +71,17 @@ const known: Readonly<Record<string, typeof kubectlSuite>> = {
   kubectl: kubectlSuite,
   e2e: endToEndSuite,
   'e2e-builtin': (cluster, focus) => endToEndSuite(cluster, focus, ['--no-controllers']),
+  'e2e-beyond': (cluster, focus) =>
+    endToEndSuite(cluster, focus, ['--no-controllers', '--ceiling', join(suites, 'e2e-beyond.txt')], {
+      E2E_FOCUS: '.',
+    }),
 };
 
 const [name = '', choice = ''] = process.argv.slice(2);
 const suite = known[name];
 if (suite === undefined) throw new Error(`Unknown suite ${name}.`);
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-suite-'));
-const cluster = await startLocalCluster(name === 'e2e-builtin' ? ['--workload-controllers'] : flagsOf(folder), folder);
+const cluster = await startLocalCluster(name.startsWith('e2e-') ? ['--workload-controllers'] : flagsOf(folder), folder);
 try {
   finish(await suite(cluster, choice));
 } finally {

@@ -1,5 +1,6 @@
 // Manifests of real projects, and Kubernetes' own kubectl and conformance suites, each against a new cluster.
-// usage: run.ts [manifests] [kubectl|kubectl=all|kubectl=FUNCTION,…] [e2e[=REGEXP]] [e2e-builtin[=REGEXP]]   (default: manifests kubectl)
+// usage: run.ts [manifests] [kubectl|kubectl=all|kubectl=FUNCTION,…] [e2e[=REGEXP]] [e2e-builtin[=REGEXP]]
+//   [e2e-beyond[=REGEXP]]   (default: manifests kubectl)
 import { finish } from '../runner/result.ts';
 import { runSuites } from '../runner/suite.ts';
 import { upstreamSuite } from './suites.ts';

@@ -9,9 +9,13 @@ const PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map([
   ['kubectl', ['kubectl', 'kubectl-convert', 'tokenproxy', 'kube-controller-manager']],
   ['e2e', E2E_PROGRAMS],
   ['e2e-builtin', E2E_PROGRAMS],
+  ['e2e-beyond', E2E_PROGRAMS],
 ]);
 
-/** The suite `manifests`, `kubectl`, `e2e`, or `e2e-builtin` with Gunwale's own controllers. Throws for an unknown name. */
+/**
+ * The suite `manifests`, `kubectl` or `e2e`. With Gunwale's own controllers: `e2e-builtin`, and `e2e-beyond` for tests
+ * outside conformance. Throws for an unknown name.
+ */
 export function upstreamSuite(name: string, choice = ''): Suite {
   if (name === 'manifests') {
     const command = withCluster([], node('test/suites/manifests.ts'));
@@ -20,7 +24,7 @@ export function upstreamSuite(name: string, choice = ''): Suite {
   const command = node('test/suites/driver.ts', name, choice);
   const programs = PROGRAMS.get(name);
   if (programs === undefined)
-    throw new Error(`Unknown suite ${name}. Choose from: manifests, kubectl, e2e, e2e-builtin.`);
+    throw new Error(`Unknown suite ${name}. Choose from: manifests, kubectl, e2e, e2e-builtin, e2e-beyond.`);
   const prepare: Command[] = [
     ['go', '-C', materialPath('suites'), 'mod', 'download', 'k8s.io/kubernetes'],
     ['bash', materialPath('suites/build.sh'), ...programs],
@@ -29,14 +33,21 @@ export function upstreamSuite(name: string, choice = ''): Suite {
   return { name: `upstream-${name}`, command, isolate: true, prepare, requires };
 }
 
-/** Gunwale's workload controllers against the real ones. */
-export function workloadComparison(): Suite {
-  const programs = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler', 'fakenodes'];
+function comparison(name: string, command: Command): Suite {
+  const programs = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler'];
   return {
-    name: 'workloads',
-    command: node('test/workloads/compare.ts'),
+    name,
+    command,
     isolate: true,
     prepare: [['bash', materialPath('suites/build.sh'), ...programs]],
     requires: [material('suites'), program('go')],
   };
 }
+
+/** Gunwale's workload controllers against the real ones. */
+export const workloadComparison = (): Suite =>
+  comparison('workloads', node('test/workloads/compare.ts', '--seeds', '200'));
+
+/** That the comparison detects known faults. */
+export const workloadMutations = (): Suite =>
+  comparison('workloads-mutations', node('test/workloads/compare/mutations.ts'));
