@@ -86,3 +86,10 @@ test('a restore leaves real nodes out only for a clone that has simulated ones',
   expect(await nodesAfter(await simulating!, '')).toEqual(['/registry/minions/real']);
   expect(await nodesAfter(await plain!, 'clone=true')).toEqual(['/registry/minions/real']);
 });
+
+test('a clone with fewer simulated nodes keeps the bare pods of the others', async () => {
+  const large = await host.create('large', { settings: { simulatedNodes: 2 } });
+  await large.api.create(PODS, { metadata: { name: 'bare' }, spec: template({}, { nodeName: 'simulated-1' }).spec });
+  const small = await host.create('small', { from: 'large', settings });
+  expect(await items(small, PODS)).toMatchObject([{ spec: { nodeName: 'simulated-0' }, status: { phase: 'Running' } }]);
+});

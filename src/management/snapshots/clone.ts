@@ -111,7 +111,7 @@ async function* copyObjects(
   const size: CopySize = { bytes: 0 };
   const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
   const copied = (records: StoredRecord[]): AsyncIterable<Entry> | Iterable<Entry> =>
-    config.simulatedNodes > 0 ? withoutRealNodes(entriesOf(records)) : entriesOf(records);
+    config.simulatedNodes > 0 ? withoutRealNodes(entriesOf(records), config.simulatedNodes) : entriesOf(records);
   for (let quota = config.storageQuotaBytes; !reader.done; yield) {
     await reader.nextPage((records) => writeEntries(copied(records), config, commit, measure));
     // The limit may have been raised meanwhile.

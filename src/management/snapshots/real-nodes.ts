@@ -11,8 +11,10 @@ import { controllerOf } from '../../resources/workload-triggers/types.ts';
 import { PROVISIONED_BY, SELECTED_NODE, SIMULATED_PROVISIONER } from '../../resources/workload-triggers/volumes.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 
+/** Whether this names a node that the copy does not have. */
+type IsGone = (node: JsonValue | undefined) => boolean;
 /** Returns the object itself to keep it unchanged, and undefined to leave it out. */
-type Rule = (object: KubeObject) => KubeObject | undefined;
+type Rule = (object: KubeObject, isGone: IsGone) => KubeObject | undefined;
 
 /** A larger object must not grow, because a restore has already checked its size. */
 const SMALL_BYTES = 64 << 10;
@@ -33,15 +35,13 @@ const VOLUME_FIELDS: readonly string[] = [
   'volumeMode',
 ];
 
-const isReal = (node: JsonValue | undefined): boolean => text(node) !== '' && simulatedIndex(text(node)) === undefined;
-
 const without = <T>(map: Record<string, T> | undefined, ...keys: readonly string[]): Record<string, T> =>
   Object.fromEntries(Object.entries(map ?? {}).filter(([key]) => !keys.includes(key)));
 
 /** Other pods are scheduled again under their names: a bare pod has no controller, and an operator does not run. */
-function pod(object: KubeObject): KubeObject | undefined {
+function pod(object: KubeObject, isGone: IsGone): KubeObject | undefined {
   const node = nodeNameOf(object);
-  if (simulatedIndex(node) !== undefined) return object;
+  if (node !== '' && !isGone(node)) return object;
   if (['DaemonSet', 'Node'].includes(controllerOf(object)?.kind ?? '')) return undefined;
   if (node === '') return object;
   if (isDeleting(object) || object.metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined)
@@ -81,36 +81,45 @@ const driver: Rule = (object) => ({
   spec: { ...mapOf(object.spec), storageCapacity: false },
 });
 
-function claim(object: KubeObject): KubeObject {
+function claim(object: KubeObject, isGone: IsGone): KubeObject {
   const { metadata } = object;
-  if (!isReal(metadata.annotations?.[SELECTED_NODE])) return object;
+  if (!isGone(metadata.annotations?.[SELECTED_NODE])) return object;
   return { ...object, metadata: { ...metadata, annotations: without(metadata.annotations, SELECTED_NODE) } };
 }
 
 /** Until these are gone a webhook counts as real, and could reject the very write that removes them. */
-const isRealPod = (endpoint: JsonObject): boolean =>
-  isReal(endpoint.nodeName) && at(endpoint, 'targetRef', 'kind') === 'Pod';
-const others = (endpoints: JsonValue | undefined): JsonObject[] => objects(endpoints).filter((one) => !isRealPod(one));
+const withoutMoved = (endpoints: JsonValue | undefined, isGone: IsGone): JsonObject[] =>
+  objects(endpoints).filter((one) => !isGone(one.nodeName) || at(one, 'targetRef', 'kind') !== 'Pod');
 
-function endpoints(object: KubeObject): KubeObject {
+function endpoints(object: KubeObject, isGone: IsGone): KubeObject {
   const before = objects(object.subsets);
-  if (!before.some((one) => [...objects(one.addresses), ...objects(one.notReadyAddresses)].some(isRealPod)))
-    return object;
+  const all = before.flatMap((one) => [...objects(one.addresses), ...objects(one.notReadyAddresses)]);
+  if (withoutMoved(all, isGone).length === all.length) return object;
   const subsets = before
-    .map((one) => ({ ...one, addresses: others(one.addresses), notReadyAddresses: others(one.notReadyAddresses) }))
+    .map((one) => ({
+      ...one,
+      addresses: withoutMoved(one.addresses, isGone),
+      notReadyAddresses: withoutMoved(one.notReadyAddresses, isGone),
+    }))
     .filter(({ addresses, notReadyAddresses }) => addresses.length + notReadyAddresses.length > 0);
   return { ...object, subsets };
 }
 
-const unlessOnRealNode: Rule = (object) => (isReal(at(object, 'spec', 'nodeName')) ? undefined : object);
+function endpointSlice(object: KubeObject, isGone: IsGone): KubeObject {
+  const endpoints = withoutMoved(object.endpoints, isGone);
+  return endpoints.length === objects(object.endpoints).length ? object : { ...object, endpoints };
+}
+
+const unlessOnGoneNode: Rule = (object, isGone) => (isGone(at(object, 'spec', 'nodeName')) ? undefined : object);
 
 const RULES: ReadonlyMap<string, Rule> = new Map(
   Object.entries<Rule>({
-    Node: (object) => (isSimulated(object) && !isReal(nameOf(object)) ? object : undefined),
-    CSINode: (object) => (isReal(nameOf(object)) ? undefined : object),
-    Lease: (object) => (object.metadata.namespace === 'kube-node-lease' && isReal(nameOf(object)) ? undefined : object),
-    VolumeAttachment: unlessOnRealNode,
-    ResourceSlice: unlessOnRealNode,
+    Node: (object, isGone) => (isSimulated(object) && !isGone(nameOf(object)) ? object : undefined),
+    CSINode: (object, isGone) => (isGone(nameOf(object)) ? undefined : object),
+    Lease: (object, isGone) =>
+      object.metadata.namespace === 'kube-node-lease' && isGone(nameOf(object)) ? undefined : object,
+    VolumeAttachment: unlessOnGoneNode,
+    ResourceSlice: unlessOnGoneNode,
     Pod: pod,
     PersistentVolume: volume,
     PersistentVolumeClaim: claim,
@@ -118,16 +127,20 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
       object.allowedTopologies ? (without(object, 'allowedTopologies') as KubeObject) : object,
     CSIDriver: driver,
     Endpoints: endpoints,
-    EndpointSlice: (object) =>
-      objects(object.endpoints).some(isRealPod) ? { ...object, endpoints: others(object.endpoints) } : object,
+    EndpointSlice: endpointSlice,
   }),
 );
 
-export async function* withoutRealNodes(entries: AsyncIterable<Entry> | Iterable<Entry>): AsyncGenerator<Entry, void> {
+/** Surplus simulated nodes go too: they would be deleted with the pods that had just moved to them. */
+export async function* withoutRealNodes(
+  entries: AsyncIterable<Entry> | Iterable<Entry>,
+  simulatedNodes: number,
+): AsyncGenerator<Entry, void> {
+  const isGone: IsGone = (node) => text(node) !== '' && (simulatedIndex(text(node)) ?? Infinity) >= simulatedNodes;
   for await (const entry of entries) {
     const resource = builtinAt(entry.key);
     const rule = RULES.get(resource?.kind ?? '');
-    const object = rule === undefined ? entry.object : rule(entry.object);
+    const object = rule === undefined ? entry.object : rule(entry.object, isGone);
     if (object === undefined) continue;
     const moved = object === entry.object ? entry : encodeEntry(resource!, object);
     yield moved.value.length <= Math.max(entry.value.length, SMALL_BYTES) ? moved : entry;

@@ -89,7 +89,7 @@ async function* rollForward(
   for (let part = record.value.partsWritten; part < record.value.parts; part++) {
     const memory = await isolateMemory.reserve(PART_MEMORY);
     const staged = stagedEntries(managed, part);
-    const entries = record.value.replacesNodes ? withoutRealNodes(staged) : staged;
+    const entries = record.value.replacesNodes ? withoutRealNodes(staged, config.simulatedNodes) : staged;
     await writeEntries(entries, config, commit).finally(memory.release);
     await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);
     yield;
