@@ -6,6 +6,7 @@ import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { edgeFull, edgeShort } from '../edge/suites.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { upstreamSuite, workloadComparison, workloadMutations } from '../suites/suites.ts';
+import { autoscalerSuites } from '../workloads/autoscaling/suites.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
 import { CHECKOUT, type Command } from './execute.ts';
@@ -108,6 +109,7 @@ export function fullTier(): Suite[] {
     { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
     ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
     ...nodeClientSuites,
+    ...autoscalerSuites(),
     ...edgeFull(),
     suite('growth-sensitivity', node('test/growth/sensitivity.ts')),
     { ...suite('growth-long', node('test/growth/main.ts')), timeoutSeconds: 6 * 3600 },
