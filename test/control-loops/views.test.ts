@@ -43,7 +43,10 @@ class Rig {
       this.records += page.records.length;
       return page;
     };
-    return new Cluster({ keyspace: { list }, run: { views: this.#views } } as unknown as LoopConnection, pause);
+    return new Cluster(
+      { now: () => new Date(), keyspace: { list }, run: { views: this.#views } } as unknown as LoopConnection,
+      pause,
+    );
   }
 
   async write(...operations: Operation[]): Promise<void> {
@@ -57,7 +60,10 @@ class Rig {
   /** Without any view. */
   async everything(filter: Filter): Promise<[string, string | undefined][]> {
     const all: [string, string | undefined][] = [];
-    const cluster = new Cluster({ keyspace: this.keyspace } as unknown as LoopConnection, async () => undefined);
+    const cluster = new Cluster(
+      { now: () => new Date(), keyspace: this.keyspace } as unknown as LoopConnection,
+      async () => undefined,
+    );
     await cluster.each(resource, filter, (object) =>
       all.push([keyOf(resource, object.metadata.namespace!, object.metadata.name!), viewOf(filter).summarize(object)]),
     );
