@@ -5,6 +5,7 @@ import { type Cluster, core } from './cluster.ts';
 import { ApiError, pathOf } from './connection.ts';
 import { backOff } from './events.ts';
 import type { Outcome } from './outcome.ts';
+import { writeEach } from './write-each.ts';
 
 const claims = core('persistentvolumeclaims');
 
@@ -13,12 +14,12 @@ export async function createEphemeralClaims(cluster: Cluster, item: string): Pro
   const [namespace = '', name = ''] = item.split('/');
   const pod = await cluster.get(core('pods'), namespace, name);
   if (pod === undefined || isDeleting(pod)) return 'done';
-  for (const volume of ephemeralVolumesOf(pod)) {
+  await writeEach(ephemeralVolumesOf(pod), async (volume) => {
     const error = await ensureClaim(cluster, pod, volume);
-    if (error === undefined) continue;
+    if (error === undefined) return;
     const message = `ephemeral volume ${text(volume.name)}: ${error}`;
-    return backOff(cluster, pod, { component: 'ephemeral_volume', reason: 'FailedBinding', message });
-  }
+    await backOff(cluster, pod, { component: 'ephemeral_volume', reason: 'FailedBinding', message });
+  });
   return 'done';
 }
 

@@ -1,5 +1,4 @@
 import { deepEqual, type JsonObject, type OwnerReference } from '../../src/api/object.ts';
-import { writeInParallel } from '../../src/keyspace/parallel-writes.ts';
 import { Cluster } from './cluster.ts';
 import { type ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';
@@ -14,6 +13,7 @@ import {
   type Summary,
 } from './ownership.ts';
 import type { Pause } from './task.ts';
+import { writeEach } from './write-each.ts';
 
 const ORPHAN = 'orphan';
 /** Immediate attempts at an item while it loses races. */
@@ -58,7 +58,7 @@ export class GarbageCollector {
       if (this.#rejection !== undefined) throw this.#rejection;
       if (!this.#raced) return outcome;
     }
-    return 'later';
+    return 'failed';
   }
 
   async #decide(what: string, subject: string): Promise<Outcome> {
@@ -126,7 +126,7 @@ export class GarbageCollector {
       else if (awaited && (await this.#ownership.hasDependents(object.uid))) parents.push(object);
       else await this.#delete(object, propagationOf(object));
     };
-    await writeInParallel(dependents, ({ object }) => object.bytes, collectOne);
+    await writeEach(dependents, collectOne, ({ object }) => object.bytes);
     for (const [i, parent] of parents.entries()) {
       if (i > 0 && i % PARENTS_PER_STEP === 0) await this.#pause();
       await this.#deleteForeground(parent);
@@ -148,7 +148,7 @@ export class GarbageCollector {
       const others = dependent.owners.filter(({ uid }) => uid !== owner.uid);
       await this.#setOwners(dependent, others);
     };
-    await this.#ownership.eachPage(owner.uid, (page) => writeInParallel(page, ({ bytes }) => bytes, release));
+    await this.#ownership.eachPage(owner.uid, (page) => writeEach(page, release, ({ bytes }) => bytes));
     // A dependent that appeared behind the cursor would be deleted with the owner.
     if (await this.#ownership.someDependent(owner.uid, () => true)) return 'later';
     await this.#removeFinalizer(owner, ORPHAN);
@@ -159,7 +159,7 @@ export class GarbageCollector {
     const blocks = ({ owners }: Summary): boolean =>
       owners.some((ref) => ref.uid === owner.uid && ref.blockOwnerDeletion === true);
     const known = { uid: owner.uid, clusterScoped: owner.namespace === '', waits: true };
-    await this.#ownership.eachPage(owner.uid, (page) => this.#collect(page.filter(blocks), known));
+    await this.#ownership.eachPage(owner.uid, (page) => this.#collect(page, known));
     if (await this.#ownership.someDependent(owner.uid, blocks)) return 'later';
     await this.#removeFinalizer(owner, FOREGROUND);
     return { unblocks: this.#ownership.ownerKeys(owner).map((key) => `finalize:${key}`) };
@@ -190,13 +190,13 @@ export class GarbageCollector {
     return this.#succeeds(this.#api.mergePatch(pathOf(resource, namespace, name), patch));
   }
 
-  /** Notes a conflict or rejection, so that one object does not hold up those after it. Server errors end the run. */
+  /** Notes a conflict or rejection, so that one object does not hold up those after it. A busy server ends the run. */
   async #succeeds(write: Promise<void>): Promise<boolean> {
     try {
       await unlessMissing(write);
       return true;
     } catch (error) {
-      if (!(error instanceof ApiError) || error.code === 429 || error.code >= 500) throw error;
+      if (!(error instanceof ApiError) || error.code === 429) throw error;
       if (isConflict(error)) this.#raced = true;
       else this.#rejection ??= error;
       return false;

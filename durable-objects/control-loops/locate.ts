@@ -1,4 +1,5 @@
 import type { Resource } from '../../src/api/resource.ts';
+import { compareVersions } from '../../src/api/version.ts';
 import { servedApis } from '../../src/config/served-apis.ts';
 import type { LoopConnection } from './connection.ts';
 
@@ -26,7 +27,8 @@ export class Resources {
 
   static async load(connection: LoopConnection): Promise<Resources> {
     const builtin = [...servedApis(connection.config).values()].flatMap((rows) => [...rows.values()]);
-    return new Resources([...builtin, ...(await connection.customResources())]);
+    const custom = (await connection.customResources()).toSorted((a, b) => compareVersions(a.version, b.version));
+    return new Resources([...builtin, ...custom]);
   }
 
   /** One row for each storage prefix. */

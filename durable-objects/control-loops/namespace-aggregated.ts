@@ -63,12 +63,19 @@ export async function emptyAggregated(
         return text(mapOf(page.metadata).continue) || undefined;
       }),
     );
+  let fault: string | undefined;
+  const note = (error: unknown): void => {
+    if (!(error instanceof ApiError)) throw error;
+    fault ??= error.message;
+  };
   try {
     if (!resource.verbs.includes('deletecollection') || !(await isSupported(api.delete(collection, BACKGROUND))))
-      await each(({ name }) => unlessMissing(api.delete(pathOf(resource, namespace, text(name)), BACKGROUND)));
+      await each(({ name }) =>
+        unlessMissing(api.delete(pathOf(resource, namespace, text(name)), BACKGROUND)).catch(note),
+      );
     await each(({ finalizers }) => countRemaining(report, resource, texts(finalizers)));
   } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    report.faults.push(error.message);
+    note(error);
   }
+  if (fault !== undefined) report.faults.push(fault);
 }

@@ -2,6 +2,7 @@ import { deepEqual, type KubeObject } from '../../src/api/object.ts';
 import { type ContentLoop, namespaceContent } from '../../src/bootstrap/namespace-content.ts';
 import { ApiClient, ApiError, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
+import { isNamespaceTerminating } from './workloads/rejection.ts';
 
 /** Undefined if the ConfigMap is right, or cannot be changed. */
 function republished(current: KubeObject, wanted: KubeObject): KubeObject | undefined {
@@ -32,7 +33,8 @@ export async function fillNamespace(
     return 'done';
   }
   await api.create(collection, object).catch((error: unknown) => {
-    if (!(error instanceof ApiError) || ![403, 404, 409].includes(error.code)) throw error;
+    if (!(error instanceof ApiError) || !([404, 409].includes(error.code) || isNamespaceTerminating(error)))
+      throw error;
   });
   return 'done';
 }

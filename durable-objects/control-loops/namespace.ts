@@ -8,12 +8,26 @@ import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMis
 import { Resources } from './locate.ts';
 import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
 import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
-import type { Outcome } from './outcome.ts';
+import { againIn, type Outcome } from './outcome.ts';
 import { type Pause, pageByPage } from './task.ts';
+import { writeEach } from './write-each.ts';
 
 const FINALIZER = 'kubernetes';
 /** Collections probed at a time. */
 const PARALLEL = 16;
+/** As upstream. It lets `kubectl delete -f` delete the objects that follow a Namespace in a file. */
+const GRACE_MS = 5_000;
+/** For an object of unknown size, which bounds how many are deleted at a time. */
+const ASSUMED_BYTES = 32 << 10;
+/** Per resource and run, so that a policy that protects a whole collection does not use up the write limit. */
+const MAX_REJECTIONS = 256;
+const BACKGROUND = { propagationPolicy: 'Background' };
+
+interface Fault {
+  /** Of the first rejection. */
+  message: string;
+  count: number;
+}
 
 const path = (name: string, subresource = '') =>
   `/api/v1/namespaces/${name}${subresource === '' ? '' : `/${subresource}`}`;
@@ -45,12 +59,29 @@ export class NamespaceTermination {
   /** Handles one namespace; `later` while content remains. */
   async handle(name: string): Promise<Outcome> {
     const namespace = await unlessMissing(this.#api.get(path(name)));
-    if (namespace === undefined || !isTerminating(namespace)) return 'done';
-    if (!finalizersOf(namespace).includes(FINALIZER)) return 'done';
+    const isDue = namespace !== undefined && isTerminating(namespace) && finalizersOf(namespace).includes(FINALIZER);
+    const outcome = isDue ? await this.#terminate(namespace) : 'done';
+    if (outcome === 'done') await this.#connection.run!.notes.set(`namespace/${name}`, undefined);
+    return outcome;
+  }
+
+  /** Counted from the first sight of the deletion, whose timestamp is in whole seconds and from another clock. */
+  async #graceLeft({ metadata: { name, uid } }: KubeObject): Promise<number> {
+    const { notes } = this.#connection.run!;
+    const now = this.#connection.now().getTime();
+    const known = await notes.get<{ uid: string; until: number }>(`namespace/${name}`);
+    if (known !== undefined && known.uid === uid) return known.until - now;
+    await notes.set(`namespace/${name}`, { uid, until: now + GRACE_MS });
+    return GRACE_MS;
+  }
+
+  async #terminate(namespace: KubeObject): Promise<Outcome> {
+    const grace = await this.#graceLeft(namespace);
+    if (grace > 0) return againIn(grace);
     const report = await this.#empty(namespace);
     await this.#updateConditions(namespace, report);
     if (report.faults.length + report.undiscovered.length > 0) this.#connection.run!.failed = true;
-    if (report.remaining.size > 0 || this.#connection.run!.failed) return 'later';
+    if (report.remaining.size > 0 || report.faults.length + report.undiscovered.length > 0) return 'later';
     return this.#finalize(namespace);
   }
 
@@ -59,42 +90,84 @@ export class NamespaceTermination {
     const aggregated = await discoverAggregated(this.#api, await this.#connection.aggregated(), report);
     const resources = await Resources.load(this.#connection);
     const rows = resources.all().filter((row) => row.namespaced && row.verbs.has('deletecollection'));
-    const pods = rows.filter(isPods);
-    await this.#emptyAll(pods, namespace, report);
-    if (report.remaining.size > 0) return report;
+    await this.#emptyAll(rows.filter(isPods), namespace, report);
+    // As upstream, the rest waits for terminating pods, but not for a pod whose deletion is rejected.
+    if (report.remaining.size > 0 && report.faults.length === 0) return report;
     await this.#emptyAll(
       rows.filter((row) => !isPods(row)),
       namespace,
       report,
     );
+    const stored = report.remaining.size;
     for (const resource of aggregated)
       if (await this.#current(namespace))
         await emptyAggregated(this.#api, this.#pause, resource, namespace.metadata.name!, report);
+    // No write here tells when another server's objects are gone.
+    if (report.remaining.size > stored) this.#connection.run!.failed = true;
     return report;
   }
 
+  /** The first pages are deleted side by side, so that a slow webhook for one resource delays no other. */
   async #emptyAll(rows: readonly Resource[], namespace: KubeObject, report: ContentReport): Promise<void> {
     const { keyspace } = this.#connection;
+    const filled: Resource[] = [];
     for (let at = 0; at < rows.length; at += PARALLEL) {
       const some = rows.slice(at, at + PARALLEL);
       const empty = await Promise.all(some.map((row) => isEmpty(keyspace, { prefix: prefixOf(row, namespace) })));
-      for (const row of some.filter((_, i) => !empty[i])) {
-        await this.#deleteContent(row, namespace, report);
-        await this.#countRemaining(row, namespace, report);
-      }
+      filled.push(...some.filter((_, i) => !empty[i]));
     }
+    const faults = new Map<Resource, Fault>();
+    const cursors = new Map<Resource, string | undefined>();
+    await writeEach(filled, async (row) => cursors.set(row, await this.#deletePage(row, namespace, '', faults)));
+    for (const row of filled) {
+      for (
+        let after = cursors.get(row);
+        after !== undefined;
+        after = await this.#deletePage(row, namespace, after, faults)
+      )
+        await this.#pause();
+      await this.#countRemaining(row, namespace, report);
+    }
+    for (const { message } of faults.values()) report.faults.push(message);
   }
 
-  async #deleteContent(row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
-    const collection = pathOf(row, namespace.metadata.name ?? '');
-    const deletePage = async (after: string): Promise<string | undefined> =>
-      (await this.#current(namespace)) && this.#api.deletePage(collection, { propagationPolicy: 'Background' }, after);
+  /** Returns the key after which the next page starts. */
+  async #deletePage(
+    row: Resource,
+    namespace: KubeObject,
+    after: string,
+    faults: Map<Resource, Fault>,
+  ): Promise<string | undefined> {
+    const name = namespace.metadata.name ?? '';
+    const note = (error: unknown): undefined => {
+      if (!(error instanceof ApiError) || error.code === 429) throw error;
+      if (isConflict(error)) this.#connection.run!.failed = true;
+      else if (faults.has(row)) faults.get(row)!.count++;
+      else faults.set(row, { message: error.message, count: 1 });
+    };
+    const goesOn = async (): Promise<boolean> =>
+      (faults.get(row)?.count ?? 0) < MAX_REJECTIONS && (await this.#current(namespace)) !== undefined;
+    if (!(await goesOn())) return undefined;
     try {
-      await unlessMissing(pageByPage(this.#pause, deletePage));
+      return await unlessMissing(this.#api.deletePage(pathOf(row, name), BACKGROUND, after));
     } catch (error) {
-      if (!(error instanceof ApiError)) throw error;
-      if (!isConflict(error)) report.faults.push(error.message);
+      note(error);
     }
+    // The deletion of a collection stops at a rejection, so the objects of this page are deleted singly.
+    const prefix = prefixOf(row, namespace);
+    let keys: string[] = [];
+    const next = await visitPage(this.#connection.keyspace, { prefix, after, keysOnly: true }, (records) => {
+      keys = records.map(({ key }) => key);
+    });
+    await writeEach(
+      keys,
+      async (key) => {
+        if (await goesOn())
+          await unlessMissing(this.#api.delete(pathOf(row, name, key.slice(prefix.length)), BACKGROUND)).catch(note);
+      },
+      () => ASSUMED_BYTES,
+    );
+    return next;
   }
 
   #countRemaining(row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
@@ -118,7 +191,8 @@ export class NamespaceTermination {
     const changed = { ...namespace, status: { ...status, phase: 'Terminating', conditions } };
     await unlessMissing(this.#api.update(path(namespace.metadata.name ?? '', 'status'), changed)).catch(
       (error: unknown) => {
-        if (!isConflict(error)) throw error;
+        // The conditions only inform, so their rejection does not hold the namespace.
+        if (!(error instanceof ApiError)) throw error;
       },
     );
   }

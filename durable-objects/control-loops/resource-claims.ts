@@ -16,6 +16,7 @@ import { type Cluster, core, pathTo } from './cluster.ts';
 import { ApiError, pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';
 import type { Outcome } from './outcome.ts';
+import { writeEach } from './write-each.ts';
 
 const pods = core('pods');
 const claims = builtinRow('resource.k8s.io/v1', 'resourceclaims');
@@ -55,10 +56,10 @@ async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
   if (isDeleting(pod) || isPodDone(pod)) return 'done';
   const before = objects(at(pod, 'status', 'resourceClaimStatuses'));
   const statuses = new Map(before.map((status) => [status.name, status]));
-  for (const { name, resourceClaimTemplateName: template } of podClaimsOf(pod)) {
+  await writeEach(podClaimsOf(pod), async ({ name, resourceClaimTemplateName: template }) => {
     const known = statuses.get(name);
     // A status without a claim says that none is needed.
-    if (template === undefined || (known !== undefined && known.resourceClaimName === undefined)) continue;
+    if (template === undefined || (known !== undefined && known.resourceClaimName === undefined)) return;
     try {
       const resourceClaimName = await claimFor(cluster, pod, text(name), text(template));
       if (known?.resourceClaimName !== resourceClaimName) statuses.set(name, { name, resourceClaimName });
@@ -71,10 +72,14 @@ async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
         message,
       });
       // The creation of a template wakes this controller.
-      return error.code === 404 ? 'done' : 'failed';
+      if (error.code !== 404) cluster.fail();
     }
-  }
-  const status = { resourceClaimStatuses: [...statuses.values()] };
+  });
+  const status = {
+    resourceClaimStatuses: podClaimsOf(pod)
+      .map(({ name }) => statuses.get(name))
+      .filter((one) => one !== undefined),
+  };
   if (status.resourceClaimStatuses.some((one) => !before.includes(one))) {
     const { name, uid } = pod.metadata;
     const path = `${pathTo(pods, pod, 'status')}?fieldManager=ResourceClaimController&force=true`;
@@ -121,18 +126,18 @@ async function claimFor(cluster: Cluster, pod: KubeObject, podClaim: string, tem
 /** For a pod that got its node without the scheduler. */
 async function reserveClaims(cluster: Cluster, pod: KubeObject): Promise<void> {
   const { namespace = '', name, uid } = pod.metadata;
-  for (const claimName of new Set(resourceClaimNames(pod))) {
+  await writeEach([...new Set(resourceClaimNames(pod))], async (claimName) => {
     const claim = await cluster.get(claims, namespace, claimName);
-    if (claim === undefined || isDeleting(claim) || at(claim, 'status', 'allocation') === undefined) continue;
+    if (claim === undefined || isDeleting(claim) || at(claim, 'status', 'allocation') === undefined) return;
     const consumers = consumersOf(claim);
-    if (consumers.length >= MAX_CONSUMERS || consumers.some((consumer) => consumer.uid === uid)) continue;
+    if (consumers.length >= MAX_CONSUMERS || consumers.some((consumer) => consumer.uid === uid)) return;
     await cluster.patch(
       claims,
       claim,
       { status: { reservedFor: [...consumers, { resource: 'pods', name, uid }] } },
       'status',
     );
-  }
+  });
 }
 
 async function releaseClaim(cluster: Cluster, claim: KubeObject): Promise<void> {

@@ -1,17 +1,16 @@
-import { countable, needsValues, usageOf } from '../../src/admission/quota/recount.ts';
-import { mapOf } from '../../src/api/fields.ts';
+import { at, mapOf } from '../../src/api/fields.ts';
 import type { KubeObject } from '../../src/api/object.ts';
-import { builtins, type Resource } from '../../src/api/resource.ts';
-import { add, listOf, only, type ResourceList, sameList } from '../../src/api/resource-lists.ts';
-import { visitPage } from '../../src/keyspace/single-page.ts';
-import type { StoredRecord } from '../../src/protocol/keyspace.ts';
-import { collectionPrefix } from '../../src/resources/keys.ts';
-import { ApiClient, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import type { Resource } from '../../src/api/resource.ts';
+import { listOf, only, type ResourceList, sameList } from '../../src/api/resource-lists.ts';
+import { logLimited } from '../../src/protocol/platform-errors.ts';
+import { Cluster, core, pathTo } from './cluster.ts';
+import { isConflict, type LoopConnection, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
-import type { Outcome } from './outcome.ts';
-import { type Pause, pageByPage } from './task.ts';
+import { againIn, type Outcome } from './outcome.ts';
+import { countUsage } from './quota-usage.ts';
+import type { Pause } from './task.ts';
 
-const quotas = builtins.get('v1')!.get('resourcequotas')!;
+const quotas = core('resourcequotas');
 /** How often a quota is counted again while others are charged to it. */
 const ATTEMPTS = 5;
 
@@ -20,83 +19,76 @@ const ATTEMPTS = 5;
  * the quota was read, and what is created meanwhile charges the quota, so a count that misses it is not stored.
  */
 export class QuotaRecount {
-  readonly #connection: LoopConnection;
-  readonly #api: ApiClient;
-  readonly #pause: Pause;
+  readonly #cluster: Cluster;
   /** Whether a collection took several pages. Such a count is not repeated at once. */
   #isLarge = false;
+  #changesAt = Infinity;
 
   constructor(connection: LoopConnection, pause: Pause) {
-    this.#pause = pause;
-    this.#connection = connection;
-    this.#api = new ApiClient(connection);
-  }
-
-  /** Counts for every quota of a namespace; `later` where one kept changing. */
-  async handle(namespace: string): Promise<Outcome> {
-    const rows = (await Resources.load(this.#connection)).all();
-    let outcome: Outcome = 'done';
-    const prefix = collectionPrefix(quotas, namespace, []);
-    const names: string[] = [];
-    await this.#walk(prefix, true, (records) => {
-      for (const { key } of records) names.push(key.slice(prefix.length));
+    this.#cluster = new Cluster(connection, () => {
+      this.#isLarge = true;
+      return pause();
     });
-    for (const name of names) if (!(await this.#recount(rows, namespace, name))) outcome = 'later';
-    return outcome;
   }
 
-  async #recount(rows: readonly Resource[], namespace: string, name: string): Promise<boolean> {
-    const path = pathOf(quotas, namespace, name);
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const quota = await unlessMissing(this.#api.get(path));
-      if (quota === undefined) return true;
-      const hard = listOf(mapOf(quota.spec).hard);
-      const used = await this.#count(rows, quota);
-      if (await this.#setStatus(path, quota, hard, used)) return true;
+  /** The item is a namespace, or the entry `count/RESOURCE.GROUP` of a new custom resource. */
+  async handle(item: string): Promise<Outcome> {
+    const cluster = this.#cluster;
+    if (item.startsWith('count/')) {
+      await cluster.enqueueFor(quotas, {}, ({ metadata, spec }) =>
+        at(spec, 'hard', item) === undefined ? [] : [{ loop: 'resourcequota', item: metadata.namespace! }],
+      );
+      return 'done';
+    }
+    const rows = (await Resources.load(cluster.connection)).all();
+    let names = await cluster.names(quotas, { namespace: item });
+    for (let attempt = 0; attempt < ATTEMPTS && names.length > 0; attempt++) {
+      names = await this.#recount(rows, item, names);
       if (this.#isLarge) break;
     }
-    await this.#enforceLimits(path);
-    return false;
+    await Promise.all(names.map((name) => this.#enforceLimits(item, name)));
+    // The charges that a count keeps losing to make no work, so only the timer retries it for certain.
+    if (names.length > 0) return 'later';
+    return againIn(Math.max(0, this.#changesAt - cluster.now));
+  }
+
+  /** Returns the quotas that changed meanwhile. A slow write does not delay the next count. */
+  async #recount(rows: readonly Resource[], namespace: string, names: readonly string[]): Promise<string[]> {
+    const writes: Promise<string[]>[] = [];
+    try {
+      for (const name of names) {
+        const quota = await this.#cluster.get(quotas, namespace, name);
+        if (quota === undefined) continue;
+        const { used, changesAt } = await countUsage(this.#cluster, rows, quota);
+        this.#changesAt = Math.min(this.#changesAt, changesAt);
+        writes.push(this.#setStatus(quota, used).then((isCurrent) => (isCurrent ? [] : [name])));
+      }
+    } finally {
+      await Promise.all(writes);
+    }
+    return (await Promise.all(writes)).flat();
   }
 
   /** Changed limits need not wait for a count that keeps losing to new objects. */
-  async #enforceLimits(path: string): Promise<void> {
-    const quota = await unlessMissing(this.#api.get(path));
+  async #enforceLimits(namespace: string, name: string): Promise<void> {
+    const quota = await this.#cluster.get(quotas, namespace, name);
     if (quota === undefined) return;
-    const hard = listOf(mapOf(quota.spec).hard);
-    const used = only(listOf(mapOf(quota.status).used), Object.keys(hard));
     // Admission rejects what a limit without a count applies to, which lets the next count succeed.
-    await this.#setStatus(path, quota, hard, used);
+    await this.#setStatus(quota, only(listOf(mapOf(quota.status).used), Object.keys(listOf(mapOf(quota.spec).hard))));
   }
 
-  /** Returns false if the quota has changed since it was read. */
-  async #setStatus(path: string, quota: KubeObject, hard: ResourceList, used: ResourceList): Promise<boolean> {
-    const status = mapOf(quota.status);
+  /** Returns false if the quota has changed since it was read. Any other error only has the item retried. */
+  async #setStatus(quota: KubeObject, used: ResourceList): Promise<boolean> {
+    const [hard, status] = [listOf(mapOf(quota.spec).hard), mapOf(quota.status)];
     if (sameList(listOf(status.hard), hard) && sameList(listOf(status.used), used)) return true;
+    const path = pathTo(quotas, quota, 'status');
     try {
-      await unlessMissing(this.#api.update(`${path}/status`, { ...quota, status: { ...status, hard, used } }));
-      return true;
+      await unlessMissing(this.#cluster.api.update(path, { ...quota, status: { ...status, hard, used } }));
     } catch (error) {
-      if (!isConflict(error)) throw error;
-      return false;
+      if (isConflict(error)) return false;
+      logLimited('control loop', `resourcequota: ${path}: ${error}`);
+      this.#cluster.fail();
     }
-  }
-
-  async #count(rows: readonly Resource[], quota: KubeObject): Promise<ResourceList> {
-    const names = Object.keys(listOf(mapOf(quota.spec).hard));
-    let used: ResourceList = {};
-    for (const row of rows.filter((one) => countable(one, names))) {
-      await this.#walk(collectionPrefix(row, quota.metadata.namespace ?? '', []), !needsValues(row), (records) => {
-        used = add(used, usageOf(quota, row, records, this.#connection.now()));
-      });
-    }
-    return used;
-  }
-
-  #walk(prefix: string, keysOnly: boolean, visit: (records: StoredRecord[]) => void): Promise<void> {
-    return pageByPage(this.#pause, (after) => {
-      this.#isLarge ||= after !== '';
-      return visitPage(this.#connection.keyspace, { prefix, after, keysOnly }, visit);
-    });
+    return true;
   }
 }

@@ -1,5 +1,5 @@
 import { convertTo, storageVersion } from '../api/conversion.ts';
-import { int } from '../api/fields.ts';
+import { condition, int } from '../api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { builtins, type Resource } from '../api/resource.ts';
 import { namesDecided } from '../extensions/establish.ts';
@@ -8,6 +8,7 @@ import type { RecordMeta, ValueTag, WorkItem } from '../protocol/keyspace.ts';
 import { isBuiltIn, LOST_REPLICAS_ANNOTATION, OWNER_LABEL } from '../tenants/cluster-resource.ts';
 import { apiServiceTerms, apiServiceWork } from './api-service-work.ts';
 import { BOOTSTRAP_TOKEN_SECRET, isTerminal } from './controlled.ts';
+import { reportsResize } from './resize-reports.ts';
 import { triggeredWork, triggerTerms } from './triggers.ts';
 
 /** Seconds that an event lives after its last write. */
@@ -181,11 +182,22 @@ function needsTypeCheck({ apiVersion, kind, metadata, status }: KubeObject): boo
   return int(metadata.generation) > int(at(status, ['observedGeneration']));
 }
 
-/** The parts of objects that quotas count by, for kinds that may count for less than before. */
+/** The parts of objects that the usage or scope of a quota depends on. */
 const countedBy: Readonly<Record<string, (object: KubeObject) => unknown>> = {
-  Pod: (pod) => [isTerminal(pod), pod.metadata.generation],
-  Service: ({ spec }) => [at(spec, ['type']), at(spec, ['ports'])],
-  PersistentVolumeClaim: (claim) => [at(claim, ['spec', 'resources']), at(claim, ['status', 'allocatedResources'])],
+  Pod: (pod) => [
+    isTerminal(pod),
+    pod.metadata.generation,
+    pod.metadata.deletionTimestamp,
+    condition(at(pod, ['status', 'conditions']), 'PodResizePending')?.reason === 'Infeasible',
+  ],
+  Service: ({ spec }) => [at(spec, ['type']), at(spec, ['ports']), at(spec, ['allocateLoadBalancerNodePorts'])],
+  PersistentVolumeClaim: ({ metadata, spec, status }) => [
+    metadata.annotations?.['volume.beta.kubernetes.io/storage-class'],
+    ['resources', 'storageClassName', 'volumeAttributesClassName'].map((field) => at(spec, [field])),
+    at(status, ['allocatedResources']),
+    at(status, ['currentVolumeAttributesClassName']),
+    at(status, ['modifyVolumeStatus', 'targetVolumeAttributesClassName']),
+  ],
   ResourceQuota: ({ spec }) => spec,
 };
 
@@ -193,6 +205,7 @@ const countedBy: Readonly<Record<string, (object: KubeObject) => unknown>> = {
 function needsCount(object: KubeObject, old: KubeObject | undefined): boolean {
   if (object.apiVersion !== 'v1') return false;
   if (old === undefined) return isQuota(object);
+  if (object.kind === 'Pod' && reportsResize(object, old)) return true;
   const part = Object.hasOwn(countedBy, object.kind ?? '') ? countedBy[object.kind ?? ''] : undefined;
   return part !== undefined && JSON.stringify(part(object)) !== JSON.stringify(part(old));
 }

@@ -1,5 +1,5 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
-import { at, list, mapOf, objects, text, texts } from '../api/fields.ts';
+import { at, condition, list, mapOf, objects, text, texts } from '../api/fields.ts';
 import { deepEqual, type KubeObject } from '../api/object.ts';
 import { claimNames, resourceClaimNames } from '../authz/node-relations.ts';
 import { controllerWork as work } from '../protocol/controller-work.ts';
@@ -23,7 +23,7 @@ type Trigger = (change: Change) => Triggered;
 /** Leaves time for a client that deletes and creates an object in two steps. */
 const REPAIR_DELAY_MS = 3_000;
 const QUOTA_RESET_MS = 30_000;
-/** How long a node may be missing before its pods are collected. */
+/** How long a deleted pod may wait for a node that does not exist. */
 const QUARANTINE_MS = 40_000;
 /** Pods that are deleted within this interval share an item. */
 const POD_BATCH_MS = 5_000;
@@ -79,7 +79,7 @@ const node: Trigger = (change) => {
   const ifTerm = `node:${name}`;
   return [
     (gone || object.metadata.annotations?.[is.NODE_TTL] === undefined) && work('ttl', name),
-    gone && now && { ...work('podgc', `orphaned/${name}`, now.getTime() + QUARANTINE_MS), ifTerm },
+    gone && now && { ...work('podgc', `deleted/${name}`), ifTerm },
     became(change, is.isOutOfService) && { ...work('podgc', `terminating/${name}`), ifTerm },
   ];
 };
@@ -184,6 +184,17 @@ const resourceQuota: Trigger = (change) => {
   return [isOff && now && work('resourcequota-status', object.metadata.namespace, now.getTime() + QUOTA_RESET_MS)];
 };
 
+const isEstablished = (object: KubeObject): boolean =>
+  condition(at(object, 'status', 'conditions'), 'Established')?.status === 'True';
+
+/** A quota rejects the objects of a new kind until it has counted them. */
+const definition: Trigger = (change) => [
+  change.now &&
+    at(change.object, 'spec', 'scope') === 'Namespaced' &&
+    (became(change, isEstablished) || edited(change, 'spec', 'versions')) &&
+    work('resourcequota-status', `count/${nameOf(change.object)}`),
+];
+
 const endpoints: Trigger = (change) => [repairIfNamed(change, 'default/kubernetes')];
 
 const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
@@ -195,6 +206,7 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
   ['/ConfigMap', configMap],
   ['/Service', service],
   ['/ResourceQuota', resourceQuota],
+  ['apiextensions.k8s.io/CustomResourceDefinition', definition],
   ['/Endpoints', endpoints],
   ['/Namespace', (change) => [change.gone && nameOf(change.object) === 'kube-node-lease' && repair(change)]],
   [

@@ -41,6 +41,8 @@ const find = (path: string): Promise<KubeObject | undefined> => unlessMissing(cl
 async function remove(path: string, options: JsonObject = {}): Promise<void> {
   await cluster.api.delete(path, options);
   await cluster.settle();
+  // The grace period.
+  if (path === NAMESPACE) await cluster.ring();
 }
 
 describe('garbage collection in pages', () => {
@@ -120,7 +122,8 @@ describe('namespace deletion in pages', () => {
     await fill(SECRETS, {}, {}, 520);
     const reads = useTinyPages(cluster.keyspace);
     await remove(NAMESPACE);
-    expect(reads.count(SECRET_KEYS)).toBe(500);
+    // One step is for the deleted service account.
+    expect(reads.count(SECRET_KEYS)).toBe(499);
     await cluster.ring();
     expect(reads.count(SECRET_KEYS)).toBe(520);
     expect(await find(NAMESPACE)).toBeUndefined();
@@ -204,15 +207,16 @@ describe('quota recount in pages', () => {
     expect([reads.count(SECRET_KEYS), reads.count('/registry/pods/')]).toEqual([0, COUNT]);
   });
 
-  test('counts twice for a backlog of 2,000 rows', async () => {
+  test('reads each pod once for a backlog of 2,000 rows', async () => {
     await fill(PODS, {}, POD);
     await limit({ cpu: '9' });
     const reads = useTinyPages(cluster.keyspace);
     const work = Array.from({ length: 2_000 }, () => ({ loop: 'resourcequota' as const, item: 'big' }));
     await cluster.keyspace.propose({ conditions: [], operations: [{ type: 'delete', key: '/none', work }] });
+    cluster.evict();
     await cluster.settle();
     await cluster.pass(60_000);
-    expect(reads.count('/registry/pods/')).toBe(2 * COUNT);
+    expect(reads.count('/registry/pods/')).toBe(COUNT);
     expect(await cluster.work()).toEqual([]);
   });
 

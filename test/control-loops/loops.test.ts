@@ -129,6 +129,7 @@ describe('namespace termination', () => {
     });
     await cluster.api.delete(`${NS}/web`, {});
     await cluster.settle();
+    await cluster.pass(5_000);
     expect(await find()).toBeUndefined();
     const keys = await cluster.keyspace.list({ prefix: '/registry/', limit: 0, consistency: { type: 'linearizable' } });
     expect(keys.records.map((r) => r.key).filter((k) => k.includes('/web/'))).toEqual([]);
@@ -139,6 +140,7 @@ describe('namespace termination', () => {
     await configMap('held', { finalizers: ['acme.io/hold'] }, `${NS}/web/configmaps`);
     await cluster.api.delete(`${NS}/web`, {});
     await cluster.settle();
+    await cluster.pass(5_000);
     const { status } = (await find())!;
     expect(status).toMatchObject({ phase: 'Terminating' });
     const { conditions } = status as {
@@ -169,6 +171,7 @@ describe('namespace termination', () => {
     });
     await cluster.api.delete(`${NS}/web`, {});
     await cluster.settle();
+    await cluster.pass(5_000);
     expect((await find())?.spec).toEqual({ finalizers: ['acme.io/mine'] });
   });
 });

@@ -135,6 +135,7 @@ describe('namespace deletion and an aggregated API server', () => {
     stored['a/flunders']![0]!.finalizers = ['wardle.io/hold'];
     await cluster.api.delete(NAMESPACE, {});
     await cluster.settle();
+    await cluster.pass(5_000);
     expect(await failing()).toEqual([
       'Some resources are remaining: flunders.wardle.io has 1 resource instances',
       'Some content in the namespace has finalizers remaining: wardle.io/hold in 1 resource instances',
@@ -149,6 +150,7 @@ describe('namespace deletion and an aggregated API server', () => {
     isDown = true;
     await cluster.api.delete(NAMESPACE, {});
     await cluster.settle();
+    await cluster.pass(5_000);
     expect(await failing()).toEqual([
       'Discovery failed for some groups, 1 failing: unable to retrieve the complete list of server APIs: wardle.io/v1: stale GroupVersion discovery: wardle.io/v1',
     ]);

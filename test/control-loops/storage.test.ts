@@ -34,7 +34,7 @@ describe('claims', () => {
     await cluster.api.create('/api/v1/namespaces', { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'a' } });
     await createClaim('c', {}, '/api/v1/namespaces/a/persistentvolumeclaims');
     await cluster.api.delete('/api/v1/namespaces/a', {});
-    await cluster.idle(2_000);
+    await cluster.idle(7_000);
     expect(await cluster.find('/api/v1/namespaces/a')).toBeUndefined();
   });
 

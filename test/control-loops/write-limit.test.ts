@@ -83,7 +83,7 @@ test('a loop that only reads is bounded too', async () => {
   await loops.api.create('/api/v1/namespaces', { metadata: { name: 'stuck' } });
   await loops.api.create('/api/v1/namespaces/stuck/configmaps', { metadata: { name: 'c', finalizers: ['a.b/c'] } });
   await loops.api.delete('/api/v1/namespaces/stuck', {});
-  for (let pokes = 0; pokes < 200; pokes++) await loops.run(2_000);
+  for (let pokes = 0; pokes < 240; pokes++) await loops.run(2_000);
   const { passes } = loops.counts;
   await loops.run(HOUR);
   expect([loops.counts.passes, await throttled('reader')]).toEqual([passes, 'True']);

@@ -258,7 +258,7 @@ describe.skipIf(!existsSync(shared))('manifests of real projects', () => {
     expect(again.filter((line) => !line.endsWith('unchanged'))).toEqual([]);
     expect(kubectl(['get', '-n', name, '-f', path, '-o', 'name']).trim().split('\n')).toHaveLength(again.length);
     kubectl(['delete', '-n', name, '-f', path]);
-    kubectl(['delete', 'namespace', name, '--timeout=90s']);
+    kubectl(['delete', 'namespace', name, '--wait=false']);
   });
 });
 

@@ -113,7 +113,7 @@ it('a namespace deletion that a restore interrupts at any write deletes nothing 
   let nth = 1;
   for (; ; nth++) {
     await loops.api.delete(NAMESPACE, {});
-    const release = await hold(deployment.storage, cluster.tenant.ref.uid, nth, () => loops.poke());
+    const release = await hold(deployment.storage, cluster.tenant.ref.uid, nth, () => loops.run(6_000));
     if (release === undefined) break;
     await cluster.restore(file);
     await release();

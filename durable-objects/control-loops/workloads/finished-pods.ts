@@ -31,11 +31,11 @@ interface Finished {
 }
 
 function summarize(pod: KubeObject): Finished {
-  const { namespace = '', name = '', uid = '', creationTimestamp = '', deletionGracePeriodSeconds } = pod.metadata;
+  const { namespace = '', name = '', uid = '', creationTimestamp, deletionGracePeriodSeconds } = pod.metadata;
   return {
     metadata: { namespace, name, uid },
     isEvicted: phaseOf(pod) === 'Failed' && at(pod, 'status', 'reason') === 'Evicted',
-    createdAt: Date.parse(creationTimestamp),
+    createdAt: Date.parse(creationTimestamp ?? ''),
     isDeleted: deletionGracePeriodSeconds === 0,
   };
 }

@@ -74,13 +74,17 @@ const scopes: Readonly<Record<string, (pod: KubeObject, requirement: ScopeRequir
   CrossNamespacePodAffinity: hasCrossNamespaceAffinity,
 };
 
-/** Whether a pod has ended, or should have by now: then only the object counts. */
-function isOver({ metadata, status }: KubeObject, now: Date): boolean {
-  const { phase } = mapOf(status);
-  if (phase === 'Failed' || phase === 'Succeeded') return true;
+/** The time after which a terminating pod should have ended. */
+export function overdueAfter({ metadata }: KubeObject): number | undefined {
   const { deletionTimestamp, deletionGracePeriodSeconds } = metadata;
-  if (deletionTimestamp === undefined || deletionGracePeriodSeconds === undefined) return false;
-  return now.getTime() > Date.parse(deletionTimestamp) + deletionGracePeriodSeconds * 1000;
+  if (deletionTimestamp === undefined || deletionGracePeriodSeconds === undefined) return undefined;
+  return Date.parse(deletionTimestamp) + int(deletionGracePeriodSeconds) * 1000;
+}
+
+/** Whether a pod has ended, or should have by now: then only the object counts. */
+function isOver(pod: KubeObject, now: Date): boolean {
+  const { phase } = mapOf(pod.status);
+  return phase === 'Failed' || phase === 'Succeeded' || now.getTime() > (overdueAfter(pod) ?? Infinity);
 }
 
 /** Which containers say nothing of what a quota makes them say. */

@@ -1,9 +1,7 @@
 import { mapOf } from '../../api/fields.ts';
 import type { KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
-import { add, listOf, only, type ResourceList } from '../../api/resource-lists.ts';
-import { decodeStored } from '../../codec/stored.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import { listOf, only, type ResourceList } from '../../api/resource-lists.ts';
 import { isInScopes } from './charge.ts';
 import { evaluatorOf } from './evaluators.ts';
 
@@ -16,14 +14,12 @@ export function countable(row: Resource, names: readonly string[]): boolean {
 /** Whether usage depends on the content of a resource's objects, and not only on their number. */
 export const needsValues = (row: Resource): boolean => evaluatorOf(row)?.ignoresContent !== true;
 
-/** What some records of a {@link countable} resource add to a quota's entries. */
-export function usageOf(quota: KubeObject, row: Resource, records: readonly StoredRecord[], now: Date): ResourceList {
+/** The entries of a quota that count a {@link countable} resource. */
+export const entriesFor = (quota: KubeObject, row: Resource): string[] =>
+  Object.keys(listOf(mapOf(quota.spec).hard)).filter(evaluatorOf(row)!.counts);
+
+/** What one object adds to a quota's entries. */
+export function usageOf(quota: KubeObject, row: Resource, object: KubeObject, now: Date): ResourceList {
   const evaluator = evaluatorOf(row)!;
-  const names = Object.keys(listOf(mapOf(quota.spec).hard)).filter(evaluator.counts);
-  let used: ResourceList = Object.fromEntries(names.map((name) => [name, '0']));
-  for (const record of records) {
-    const object = evaluator.ignoresContent ? { metadata: {} } : decodeStored(record);
-    if (isInScopes(evaluator, quota, object)) used = add(used, only(evaluator.usage(object, now), names));
-  }
-  return used;
+  return isInScopes(evaluator, quota, object) ? only(evaluator.usage(object, now), entriesFor(quota, row)) : {};
 }
