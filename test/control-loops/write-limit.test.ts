@@ -83,7 +83,11 @@ test('a loop that only reads is bounded too', async () => {
   await loops.api.create('/api/v1/namespaces', { metadata: { name: 'stuck' } });
   await loops.api.create('/api/v1/namespaces/stuck/configmaps', { metadata: { name: 'c', finalizers: ['a.b/c'] } });
   await loops.api.delete('/api/v1/namespaces/stuck', {});
-  for (let pokes = 0; pokes < 240; pokes++) await loops.run(2_000);
+  // Each edit has the namespace's content read again.
+  for (let edits = 0; edits < 120; edits++) {
+    await loops.api.mergePatch('/api/v1/namespaces/stuck', { metadata: { labels: { edits: `${edits}` } } });
+    await loops.run(2_000);
+  }
   const { passes } = loops.counts;
   await loops.run(HOUR);
   expect([loops.counts.passes, await throttled('reader')]).toEqual([passes, 'True']);
