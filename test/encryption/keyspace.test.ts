@@ -38,6 +38,14 @@ it('stores ciphertext and returns plaintext on every path', async () => {
   expect(deleted).toMatchObject({ previous: [plain] });
 });
 
+it('decrypts a list of changes', async () => {
+  await setKeys();
+  const since = { revision: (await raw.get([], LATEST)).revision, records: 0 };
+  await isolate().propose(put(KEY, 'hunter2'));
+  const { records, removed } = await isolate().list({ prefix: SECRETS, limit: 0, consistency: LATEST, since });
+  expect([records.map(textOf), removed]).toEqual([['hunter2'], []]);
+});
+
 it('makes a stale writer and an open watch follow each new key', async () => {
   const writer = isolate();
   const start = { type: 'now', consistency: LATEST } as const;

@@ -102,6 +102,16 @@ describe('namespaces', () => {
     expect(refused).toMatchObject({ ok: false, failed: 0, current: { key: '/registry/namespaces/a' } });
   });
 
+  it('lists the changes of a second shard by its own revisions', async () => {
+    const keyspace = tenant().isolate();
+    const [a, b, c] = ['/registry/leases/n/a', '/registry/leases/n/b', '/registry/leases/n/c'];
+    const request = { prefix: '/registry/leases/', limit: 0, consistency: fresh };
+    await keyspace.propose(plain(put(a), put(b), put(c), put('/registry/pods/n/a')));
+    const since = { revision: (await keyspace.list(request)).revision, records: 3 };
+    await keyspace.propose(plain(put(a), { type: 'delete', key: b }));
+    expect(await keyspace.list({ ...request, since })).toMatchObject({ records: [{ key: a }], removed: [b] });
+  });
+
   it('lets no write that began before into a namespace that is gone, whenever it arrives', async () => {
     for (const recreated of [false, true]) {
       const { main, volatile, isolate } = tenant();
