@@ -17,7 +17,7 @@ export const PATIENCE_TICKS = 40;
 const SETTLE_TICKS = 400;
 /** Backoff that began this recently ends within the patience. */
 const BRIEF_MS = 8_000;
-const OWNERS: readonly Kind[] = ['deployment', 'replicaset', 'controller', 'statefulset', 'daemonset', 'job'];
+const OWNERS: readonly Kind[] = ['deployment', 'replicaset', 'controller', 'statefulset', 'daemonset', 'job', 'budget'];
 
 /** Whether something is sure to happen, although nothing may be written for a while. */
 function isBusy(site: Site): boolean {
@@ -88,10 +88,10 @@ export class Pair {
       if (ours.isObstructed) this.#obstructedSince ??= start;
       const quiet = this.#clock.ticksSince(Math.max(ours.lastWrite, theirs.lastWrite));
       if (quiet < QUIET_TICKS || ours.delayed + theirs.delayed > 0) continue;
-      // Upstream's backoff grows with every wake-up, so it has no useful bound.
-      const mayBackOff = this.#isRelieved || theirs.all('quota').length > 0;
-      if (mayBackOff && (await wakeOnce(theirs))) continue;
       const differences = detail === undefined ? [] : this.#differences(detail);
+      const mayBackOff = this.#isRelieved || theirs.all('quota').length > 0;
+      // Upstream's backoff has no useful bound, and it misses some changes, such as the end of a StatefulSet's claim.
+      if ((mayBackOff || differences.length > 0) && (await wakeOnce(theirs))) continue;
       const isLong = Date.now() - (this.#obstructedSince ?? start) > BRIEF_MS + quiet * TICK_MS;
       if (mayBackOff && (detail === undefined || (isLong && differences.length > 0)) && (await wakeOnce(ours)))
         continue;

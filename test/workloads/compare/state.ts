@@ -25,11 +25,10 @@ function statusOf({ metadata, status }: Tree): Tree {
   };
 }
 
-/** Pods with the same identity are interchangeable. */
+/** Without the node, which is an arbitrary choice even in a DaemonSet's rollout. */
 export function identityOf(pod: Tree): string {
   const { metadata, spec } = pod;
-  const owner = ownerOf(pod);
-  const place = owner === 'StatefulSet' ? metadata.name : owner === 'DaemonSet' ? spec.nodeName : indexOf(pod);
+  const place = ownerOf(pod) === 'StatefulSet' ? metadata.name : indexOf(pod);
   const state = [pod.status.phase, isReady(pod) ? 'ready' : 'unready', isDeleting(pod) ? 'terminating' : undefined];
   return [metadata.labels.app, place, imageOf(spec), ...state].filter((part) => part !== undefined).join(' ');
 }

@@ -14,14 +14,18 @@ export interface Trouble {
 
 /**
  * Acts on a pod that has its like in the other cluster. A ReplicaSet's pod gets a deletion cost of its own, so that
- * both clusters treat it alike in a scale-down.
+ * both clusters treat it alike in a scale-down. Mostly it goes first.
  */
 function onPod(random: Random, title: string, act: (site: Site, pod: Tree) => unknown): Change {
-  const [position, cost] = [random.below(60), String(random.below(2e6) - 1e6)];
-  const key = (pod: Tree): string => `${identityOf(pod)} ${pod.metadata.annotations?.[DELETION_COST]}`;
+  const [position, cost] = [random.below(60), String(random.below(2e6) - 1.5e6)];
   return {
     title: `${title} (number ${position}, modulo the running pods)`,
     async apply(site) {
+      // A daemon pod's affinity names its node, where it may have a successor.
+      const affinity = ({ spec }: Tree): string | undefined => JSON.stringify(spec.affinity);
+      const peers = (pod: Tree): number => site.all('pod').filter((one) => affinity(one) === affinity(pod)).length;
+      const key = (pod: Tree): string =>
+        `${identityOf(pod)} ${pod.metadata.annotations?.[DELETION_COST]} ${peers(pod)}`;
       const pods = site.all('pod').filter((pod) => isActive(pod) && pod.status.phase === 'Running');
       const pod = pods.sort((a, b) => key(a).localeCompare(key(b)))[position % pods.length];
       if (pod === undefined) return;
