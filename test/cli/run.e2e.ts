@@ -59,9 +59,24 @@ test.each([
   await expectNoTrace(folder);
 });
 
-test('the simulated nodes are Ready when the command starts', async () => {
-  const script = 'kubectl wait --for=condition=Ready nodes --all --timeout=0 -o name --kubeconfig "$KUBECONFIG"';
-  expect((await outputOf(run('--simulated-nodes=20', '--', 'sh', '-c', script))).match(/^node/gm)).toHaveLength(20);
+test('the simulated nodes are Ready when the command starts, and a blocking webhook is named once', async () => {
+  const webhook = {
+    name: 'inject.example.com',
+    clientConfig: { url: 'https://244.0.0.2/' },
+    rules: [{ apiGroups: [''], apiVersions: ['v1'], resources: ['pods'], operations: ['CREATE'] }],
+    sideEffects: 'None',
+    admissionReviewVersions: ['v1'],
+  };
+  const type = { apiVersion: 'admissionregistration.k8s.io/v1', kind: 'MutatingWebhookConfiguration' };
+  const script = `
+    kubectl wait --for=condition=Ready nodes --all --timeout=0 -o name --kubeconfig "$KUBECONFIG"
+    echo '${JSON.stringify({ ...type, metadata: { name: 'inject' }, webhooks: [webhook] })}' |
+      kubectl create --validate=false -f - --kubeconfig "$KUBECONFIG"
+    kubectl create deployment web --image=web --kubeconfig "$KUBECONFIG"
+    kubectl wait --for=condition=ReplicaFailure deployment/web --kubeconfig "$KUBECONFIG"`;
+  const { code, stdout, stderr } = await run('--simulated-nodes=20', '--', 'sh', '-ec', script).ended;
+  expect([code, stdout.match(/^node/gm)?.length], stderr).toEqual([0, 20]);
+  expect(stderr.match(/inject\.example\.com .* --skip-simulated-webhooks/g)).toHaveLength(1);
 });
 
 test('a port that is taken fails the start', async () => {

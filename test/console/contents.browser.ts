@@ -35,8 +35,7 @@ function workload(name: string, spec: object = {}, pod: object = {}) {
 }
 
 test('workloads show their rollout live, and lead to their pods and events', async () => {
-  const { page, expectErrors } = await open('shop/workloads');
-  expectErrors(/400.*\/log/);
+  const { page } = await open('shop/workloads');
   await sees(page, 'No workloads in this cluster');
   await audit(page, 'workloads-empty');
   await admin.json('POST', `${APPS}/deployments`, workload('web', { replicas: 3 }));
@@ -71,8 +70,8 @@ test('workloads show their rollout live, and lead to their pods and events', asy
   await row(page, 'db-0').waitFor();
   await audit(page, 'pods');
   await link(page, 'db-0').click();
-  await sees(page, /simulated/);
-  await audit(page, 'logs-none');
+  await sees(page, /This pod is simulated/);
+  await audit(page, 'logs-simulated');
 });
 
 test('events are live, can be filtered, link to their object, and stay text', async () => {
