@@ -1,5 +1,8 @@
 /** How long an item waits after a run that did not finish it. */
-import type { Row } from './work-queue.ts';
+import type { Controller } from '../../src/protocol/controller-work.ts';
+import type { WorkItem } from '../../src/protocol/keyspace.ts';
+
+type Queue = Controller | WorkItem['loop'];
 
 const FIRST_DELAY_MS = 250;
 /** client-go's default ceiling. It is also the interval at which a cluster that cannot settle wakes up. */
@@ -8,7 +11,7 @@ const RARE_MS = 1_000_000;
 const PATIENCE_MS = 900_000;
 
 /** Upstream's rate limiters, or the period of a controller that has none. */
-const CEILINGS_MS: Partial<Record<Row['loop'], number>> = {
+const CEILINGS_MS: Partial<Record<Queue, number>> = {
   apiservice: 30_000,
   'attach-detach': 122_000,
   'endpointslice-mirroring': 100_000,
@@ -31,7 +34,7 @@ export interface Retry {
 }
 
 /** `tries` counts from 1. An item that `waits` is woken by writes, so its timer is only a backstop. */
-export function retryOf(loop: Row['loop'], tries: number, waits: boolean, now: number): Retry {
+export function retryOf(loop: Queue, tries: number, waits: boolean, now: number): Retry {
   const ceiling = CEILINGS_MS[loop] ?? RARE_MS;
   const doubled = FIRST_DELAY_MS * 2 ** (tries - 1);
   const isPatient = !waits && ceiling < RARE_MS && tries * ceiling <= PATIENCE_MS;

@@ -1,4 +1,3 @@
-import type { LoopConnection } from './connection.ts';
 import type { Notes } from './notes.ts';
 import type { ViewCache } from './view-cache.ts';
 
@@ -10,17 +9,4 @@ export interface Run {
   views: ViewCache;
   /** Writes an event, usually after this has returned. `write` must not reject. */
   record(name: string, write: () => Promise<void>): Promise<void>;
-}
-
-/** The connection for a run. It calls `progress` at the end of each read and API call. */
-export function withRun(connection: LoopConnection, run: Run, progress: () => void): LoopConnection {
-  const { keyspace } = connection;
-  const api: LoopConnection['api'] = (request) => connection.api(request).finally(progress);
-  const list: typeof keyspace.list = (request) => keyspace.list(request).finally(progress);
-  const get: typeof keyspace.get = (keys, consistency) => keyspace.get(keys, consistency).finally(progress);
-  return Object.create(connection, {
-    run: { value: run },
-    api: { value: api },
-    keyspace: { value: { ...keyspace, list, get } },
-  });
 }
