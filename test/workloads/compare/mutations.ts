@@ -10,7 +10,15 @@ import { node } from '../../runner/suite.ts';
 import { isDataFolder } from '../../support/data-folders.ts';
 
 const PATCHES = join(import.meta.dirname, 'mutations');
-const PARTS = ['durable-objects', 'src', 'migrations', 'package.json', 'package-lock.json', 'tsconfig.json'];
+const PARTS = [
+  'durable-objects',
+  'src',
+  'migrations',
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
+  'wrangler.toml',
+];
 /** The `workloads` suite shows that the same seeds pass without a mutation. */
 const ARGS = ['--seeds=100', '--calm=0', '--no-disruptions'];
 

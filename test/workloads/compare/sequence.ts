@@ -30,6 +30,12 @@ function hasGivenUp(site: Site): boolean {
   );
 }
 
+/** A rollout halts while an old ReplicaSet cannot delete its pods. How far it got depends on when new ones became ready. */
+function hasHalted(site: Site): boolean {
+  const active = site.all('replicaset').filter(({ spec }) => spec.replicas > 0);
+  return active.length > 1 && active.some(({ spec, status }) => status.availableReplicas > spec.replicas);
+}
+
 export class Sequence {
   readonly seed: number;
   readonly plan: Plan;
@@ -114,9 +120,13 @@ export class Sequence {
     const lines = await this.pair.settle(this.#isComparable ? detail : undefined);
     if (!this.#isComparable) return this.#fail(lines);
     if (lines.length === 0) this.agreements++;
-    else if (!hasGivenUp(this.pair.sites[1]) && !this.#invariants[1]!.hasForfeitedClaim)
-      this.difference = this.#print('differs', lines);
+    else if (!this.#mayDiffer()) this.difference = this.#print('differs', lines);
     this.#isComparable = lines.length === 0;
+  }
+
+  #mayDiffer(): boolean {
+    const { sites } = this.pair;
+    return hasGivenUp(sites[1]) || sites.some(hasHalted) || this.#invariants[1]!.hasForfeitedClaim;
   }
 
   #fail(lines: string[]): void {
