@@ -180,6 +180,7 @@ describe('eviction', () => {
     async (timeAdded) => {
       await join('a');
       await tolerating('web', 'a', 15);
+      await live(20, 'a');
       await taint({ timeAdded });
       for (let i = 0; i < 4; i++) {
         expect(await deleted()).toEqual([]);
