@@ -240,7 +240,8 @@ export class ControlLoopsObject {
 
   /** The entries to advance. Undefined if there is nothing to do. */
   async #load(supervisor: Supervisor): Promise<Entry[] | undefined> {
-    const rows = await this.#readOutbox(supervisor);
+    const [read, removed] = await Promise.all([this.#readOutbox(supervisor), this.#acknowledge(supervisor)]);
+    const rows = read.filter(({ id }) => !removed.has(id));
     if (await supervisor.review(rows)) return [];
     if (rows.length === 0) supervisor.budget.setThrottled(false);
     const queue = this.#queue;
@@ -272,13 +273,15 @@ export class ControlLoopsObject {
     this.#pool.start(due.map((entry, index) => this.#jobOf(supervisor, entry, upcoming(index + 1))));
     await this.#waitFor(() => this.#pool.isDone, this.#now() + STALL_MS);
     this.#pool.close();
-    await this.#acknowledge(supervisor);
+    // Otherwise the next pass does so while it reads the outbox, which saves a round trip.
+    if (this.#exhausted) await this.#acknowledge(supervisor);
     return true;
   }
 
-  async #acknowledge({ connections }: Supervisor): Promise<void> {
+  /** Removes the finished rows from the outbox, and returns their ids. */
+  async #acknowledge({ connections }: Supervisor): Promise<Set<number>> {
     const ids = this.#queue.finished;
-    if (ids.length === 0) return;
+    if (ids.length === 0) return new Set();
     const operations: Operation[] = ids.map((id) => ({ type: 'done', id }));
     try {
       await fenced(connections.essential, this.#epoch).keyspace.propose({ conditions: [], operations });
@@ -286,6 +289,7 @@ export class ControlLoopsObject {
       if (!(error instanceof EpochEndedError)) throw error;
     }
     this.#queue.acknowledged(ids);
+    return new Set(ids);
   }
 
   #jobOf(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Job {
