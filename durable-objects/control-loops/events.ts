@@ -50,6 +50,9 @@ async function record(
 ): Promise<void> {
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
+  const run = cluster.connection.run!;
+  // Upstream does not filter events.k8s.io, and a state is not reported again.
+  if (!action && !once && !run.eventFilter.admits(`${component} ${uid} ${type}`, cluster.now)) return;
   const namespace = metadata.namespace || 'default';
   const prefix = /^[a-z0-9.-]+$/.test(name) ? trimRight(name.slice(0, MAX_PREFIX), '.-') : 'event';
   const own = `${prefix}.${createHash('sha256')
@@ -78,7 +81,7 @@ async function record(
     const known = once ? undefined : await cluster.get(events, namespace, own);
     if (known !== undefined) await cluster.patch(events, known, { count: int(known.count) + 1, lastTimestamp });
   };
-  await cluster.connection.run!.record(`${namespace}/${own}`, async () => {
+  await run.record(`${namespace}/${own}`, async () => {
     try {
       await create().catch((error: unknown) => (isConflict(error) ? countAgain() : Promise.reject(error)));
     } catch (error) {

@@ -7,6 +7,7 @@ import { LoopAlarm } from './alarm.ts';
 import { attemptKey } from './attempts.ts';
 import type { LoopConnection } from './connection.ts';
 import { handleRow, queueNames, rowOf } from './dispatch.ts';
+import { EventFilter } from './event-filter.ts';
 import { EventSink } from './event-sink.ts';
 import { fenced } from './fenced.ts';
 import { Notes } from './notes.ts';
@@ -57,6 +58,7 @@ export class ControlLoopsObject {
   readonly #state: Promise<StoredState>;
   readonly #supervisor: Promise<Supervisor>;
   readonly #alarm: LoopAlarm;
+  readonly #eventFilter = new EventFilter();
   readonly #events = new EventSink(() => this.#wake?.());
   readonly #pool = new StepPool({
     now: () => this.#now(),
@@ -326,6 +328,7 @@ export class ControlLoopsObject {
       failed: false,
       notes: new Notes(this.#ctx.storage, this.#epoch, () => !this.#purged),
       views: this.#views,
+      eventFilter: this.#eventFilter,
       record: async (name, write) => (isSuspect ? write() : this.#events.add(name, write)),
     };
     const base = fenced(supervisor.connectionFor(entry), this.#epoch);

@@ -1,3 +1,4 @@
+import type { EventFilter } from './event-filter.ts';
 import type { Notes } from './notes.ts';
 import type { ViewCache } from './view-cache.ts';
 
@@ -7,6 +8,7 @@ export interface Run {
   failed: boolean;
   notes: Notes;
   views: ViewCache;
+  eventFilter: EventFilter;
   /** Writes an event, usually after this has returned. `write` must not reject. */
   record(name: string, write: () => Promise<void>): Promise<void>;
 }

@@ -66,6 +66,19 @@ describe('events', () => {
   });
 });
 
+it('records a burst of 25 events about one object, and then one in five minutes', async () => {
+  const cluster = await workloadCluster();
+  await replicaSet(cluster, 'web', 0);
+  const createdAfter = async (replicas: number) => {
+    await cluster.api.mergePatch(`${APPS}/replicasets/web`, { spec: { replicas } });
+    await cluster.settle();
+    return (await cluster.events()).filter((event) => event.startsWith('SuccessfulCreate')).length;
+  };
+  expect([await createdAfter(10), await createdAfter(20), await createdAfter(30)]).toEqual([10, 20, 25]);
+  await cluster.pass(5 * MINUTE);
+  expect(await createdAfter(33)).toBe(26);
+});
+
 describe('backoff', () => {
   it('grows whatever the error says, and survives hibernation', async () => {
     const cluster = await workloadCluster();
