@@ -9,6 +9,8 @@ const RENEW_MS = 4_000;
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 const CAPACITY = { cpu: '64', memory: '256Gi', pods: '2000' };
 
+const microTime = (time: Date): string => time.toISOString().replace('Z', '000Z');
+
 function readyStatus(): Tree {
   const now = new Date().toISOString();
   return { conditions: [{ type: 'Ready', status: 'True', lastHeartbeatTime: now, lastTransitionTime: now }] };
@@ -44,7 +46,8 @@ export class Nodes {
       const metadata = { name, labels: { pool, 'kubernetes.io/hostname': name } };
       const status = { capacity: CAPACITY, allocatable: CAPACITY, ...readyStatus() };
       await succeeded(this.#api.post('/api/v1/nodes', { metadata, status }));
-      const spec = { holderIdentity: name, leaseDurationSeconds: 40 };
+      // Upstream sees no renewal of a lease that it first saw without a time.
+      const spec = { holderIdentity: name, leaseDurationSeconds: 40, renewTime: microTime(new Date()) };
       await succeeded(this.#api.post(LEASES, { metadata: { name }, spec }));
       this.#renewed.set(name, Date.now());
       void this.#renewForever(name);
@@ -78,8 +81,7 @@ export class Nodes {
 
   async #renew(name: string): Promise<void> {
     const sent = new Date();
-    const renewTime = sent.toISOString().replace('Z', '000Z');
-    await succeeded(this.#api.merge(`${LEASES}/${name}`, { spec: { renewTime } }));
+    await succeeded(this.#api.merge(`${LEASES}/${name}`, { spec: { renewTime: microTime(sent) } }));
     this.#renewed.set(name, sent.getTime());
     if (this.#mirror.all('node').some((node) => node.metadata.name === name && !isReady(node)))
       await this.#api.merge(`/api/v1/nodes/${name}/status`, { status: readyStatus() });
