@@ -18,6 +18,8 @@ function boundsOf(kind: Kind, spec: Tree, readyAtStart: number): [least: number,
   const rolling = (spec.strategy ?? spec.updateStrategy)?.rollingUpdate;
   if (!rolling) return [kind === 'deployment' ? 0 : replicas, replicas];
   const surge = Math.ceil(scaled(rolling.maxSurge, replicas));
+  // A surge replaces a node's pod without regard to the nodes that have no ready one.
+  if (kind === 'daemonset' && surge > 0) return [readyAtStart, replicas + surge];
   return [replicas - Math.floor(scaled(rolling.maxUnavailable, replicas)), replicas + surge];
 }
 
@@ -35,7 +37,7 @@ export class Invariants {
   readonly #released = new Set<number>();
   /** Indexes, or uids of pods without one. */
   readonly #completed = new Set<string>();
-  /** Trouble took a pod that still owned its claim after a reverted scale-down. */
+  /** A claim went with its pod although the scale-down had been reverted. */
   hasForfeitedClaim = false;
 
   constructor(site: Site, kind: Kind) {
@@ -84,6 +86,7 @@ export class Invariants {
   #checkClaim(before: Tree, after: Tree): void {
     if (!beginsDeletion(before, after)) return;
     const ordinal = ordinalOf(before);
+    this.hasForfeitedClaim ||= ordinal < this.#specs.at(-1).replicas;
     const mayGo = this.#released.delete(ordinal) || this.#isScaledAway(ordinal);
     if (!mayGo || this.#specs[0].persistentVolumeClaimRetentionPolicy.whenScaled === 'Retain')
       this.#site.report(`the claim ${before.metadata.name} is lost`);

@@ -47,12 +47,15 @@ export const LINGER_MS = THINNED_MS + WINDOW_MS;
 const attempts = new Map<string, number[]>();
 let rejections = 0;
 
-/** Any write to the namespace may rightly wake a controller, so only attempts long after the last one count. */
+/**
+ * Any write to the namespace may rightly wake a controller, so only attempts long after the last one count.
+ * On a busy machine the controller wakes late, so that time starts with its first attempt.
+ */
 function countAttempt(site: Site, write: string): void {
   const [key, now] = [`${site.side.name} ${site.namespace} ${write}`, Date.now()];
-  const since = Math.max(site.lastWrite + THINNED_MS, now - WINDOW_MS);
-  const recent = [...(attempts.get(key) ?? []), now].filter((time) => time > since);
-  attempts.set(key, recent);
+  const series = [...(attempts.get(key) ?? []).filter((time) => time >= site.lastWrite), now];
+  const recent = series.filter((time) => time > Math.max(series[0]! + THINNED_MS, now - WINDOW_MS));
+  attempts.set(key, series);
   site.rejected++;
   if (recent.length >= TOO_MANY) site.report(`retries do not thin out: ${write}, ${TOO_MANY} times in ${WINDOW_MS} ms`);
 }
