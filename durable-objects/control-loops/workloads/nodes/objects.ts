@@ -60,15 +60,8 @@ export async function attempt(
 export async function enqueueNew(cluster: Cluster, key: string, work: ReadonlyMap<string, WorkItem>): Promise<void> {
   const known = new Set(await cluster.notes.get<string[]>(`queued ${key}`));
   const added = [...work].flatMap(([id, item]) => (known.has(id) ? [] : [item]));
-  await enqueueAll(cluster, added);
+  await cluster.enqueue(added);
   await cluster.notes.set(`queued ${key}`, work.size > 0 ? [...work.keys()] : undefined);
-}
-
-const ENQUEUE_BATCH = 500;
-
-export async function enqueueAll(cluster: Cluster, work: readonly WorkItem[]): Promise<void> {
-  for (let start = 0; start < work.length; start += ENQUEUE_BATCH)
-    await cluster.enqueue(work.slice(start, start + ENQUEUE_BATCH));
 }
 
 const PARALLEL = 16;

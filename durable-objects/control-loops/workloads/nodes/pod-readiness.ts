@@ -10,7 +10,7 @@ import { againIn, type Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
 import { pods } from '../pods.ts';
 import { heartbeatOf } from './heartbeats.ts';
-import { attempt, NODE_CONTROLLER as component, conditionsOf, enqueueAll, nodes, withCondition } from './objects.ts';
+import { attempt, NODE_CONTROLLER as component, conditionsOf, nodes, withCondition } from './objects.ts';
 
 const needsMark = (pod: KubeObject): boolean => !['', 'False'].includes(readinessOf(pod));
 
@@ -24,7 +24,7 @@ export async function queueReadyPods(cluster: Cluster, node: KubeObject): Promis
     summarize: (pod) => (needsMark(pod) ? inNamespace(pod) : undefined),
   });
   const work = [...ready.values()].map((pod) => controllerWork('pod-readiness', `${pod}/${heartbeat}`));
-  await enqueueAll(cluster, work);
+  await cluster.enqueue(work);
 }
 
 /** Items are `NAMESPACE/NAME/HEARTBEAT`. After a later heartbeat, the kubelet reports on its pods again. */

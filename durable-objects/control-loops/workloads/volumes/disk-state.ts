@@ -48,7 +48,7 @@ export interface Site {
 const driverOf = (disk: string): string => disk.slice(0, disk.indexOf('^'));
 
 /** The kubelet computes the same name. */
-export function attachmentName(disk: string, node: string): string {
+function attachmentName(disk: string, node: string): string {
   const handle = disk.slice(disk.indexOf('^') + 1);
   return `csi-${createHash('sha256')
     .update(handle + driverOf(disk) + node)
