@@ -24,7 +24,21 @@ const put = (keyspace: MemoryKeyspace, name: string, bytes = 2, labels: Record<s
 const remove = (keyspace: MemoryKeyspace, name: string) =>
   keyspace.propose({ conditions: [], operations: [{ type: 'delete', key: PODS + name }] });
 
-const settle = () => new Promise((resolve) => setTimeout(resolve, 0));
+const tick = () => new Promise((resolve) => setTimeout(resolve, 0));
+
+let pauses = 0;
+
+async function sleep() {
+  pauses++;
+  await tick();
+  pauses--;
+}
+
+/** A feed pauses between batches, and the real clock decides how often. */
+async function settle() {
+  do await tick();
+  while (pauses > 0);
+}
 
 /** An isolate whose streams from the replicas are counted; each watch is of a request of its own. */
 function isolate(keyspace = memoryKeyspace()) {
@@ -45,7 +59,7 @@ function isolate(keyspace = memoryKeyspace()) {
       return stream;
     },
   };
-  const surroundings = { now: () => Date.now(), sleep: settle as () => Promise<void> };
+  const surroundings = { now: () => Date.now(), sleep };
   const watch = async (start: WatchRequest['start'], prefix = PODS, selector?: Selector) => {
     const request = new AbortController();
     const watches = new SharedWatches(counting, keyspace, feeds, surroundings);
