@@ -184,11 +184,6 @@ export function proposalOperations(payload: Uint8Array): AppliedOperation[] {
   return readBatch(new Reader(payload), COMMAND_LEVEL, 0).operations;
 }
 
-/** The keys that a proposal's payload writes or deletes, without decoding values. */
-export function proposalKeys(payload: Uint8Array): string[] {
-  return proposalOperations(payload).flatMap((operation) => ('work' in operation ? [operation.key] : []));
-}
-
 function readBatch(reader: Reader, level: number, time: number): BatchCommand {
   const id = reader.raw(PROPOSAL_ID_LENGTH);
   const proposal = level < 2 ? '' : latin1(id);

@@ -1,0 +1,212 @@
+/** One call to a shard: finds the replica to ask, and retries what may be retried. */
+import {
+  CompactedError,
+  FutureRevisionError,
+  NoSpaceError,
+  OutcomeUnknownError,
+  OverloadedError,
+  TooLargeError,
+  UnavailableError,
+} from '../protocol/keyspace.ts';
+import { type Answer, decodeAnswer, type Status } from '../protocol/messages.ts';
+import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
+import { ResponseTooLargeError } from './bounded-get.ts';
+import { nearbyFollower, noteLatency, raceOutcome } from './nearby.ts';
+import { readPassively } from './passive.ts';
+import { PreconditionError } from './preconditions.ts';
+import type { Route } from './route.ts';
+import { findGroup, lossOf } from './search.ts';
+import type { Surroundings } from './surroundings.ts';
+import { followTombstone } from './tombstone.ts';
+
+const DEADLINE_MS = 6_000;
+export const ATTEMPT_MS = 2_000;
+/** A shorter attempt would time out on a healthy distant replica and mark it as unreachable. */
+const MIN_ATTEMPT_MS = 750;
+/** Made even past the deadline: the platform's clock stands still during CPU work and then jumps. */
+const MIN_ATTEMPTS = 3;
+const BACKOFF_MS = 15;
+const MAX_BACKOFF_MS = 250;
+
+interface Call {
+  operation: string;
+  body: Uint8Array;
+  first: number;
+  attemptMs: number;
+  /** Whether an attempt without an answer may have had an effect. */
+  writes: boolean;
+  /** Whether any replica can serve it without the leader. */
+  relaxed?: boolean;
+  /** The proposal in the body, whose outcome a nearby follower may know first. */
+  proposal?: Uint8Array | undefined;
+}
+
+/** Where one call stands between its attempts. */
+interface Progress {
+  target: number;
+  suspect: number;
+  mayBeDone: boolean;
+  failures: number;
+  /** Replicas that reported an overload; they are not called again. */
+  overloaded: number[];
+  /** Whether the last attempt is repeated on the same replica. */
+  repeat?: boolean;
+}
+
+export class Calls {
+  readonly #route: Route;
+  readonly #surroundings: Surroundings;
+  readonly #passive: boolean;
+
+  constructor(route: Route, surroundings: Surroundings, passive: boolean) {
+    this.#route = route;
+    this.#surroundings = surroundings;
+    this.#passive = passive;
+  }
+
+  leader(): number {
+    const { memory, members } = this.#route;
+    if (memory.leader !== 0) return memory.leader;
+    const reachable = members.filter((id) => (memory.avoid.get(id) ?? 0) <= this.#surroundings.now());
+    return Math.min(...(reachable.length > 0 ? reachable : members));
+  }
+
+  /** The payload of the answer, and whether an earlier attempt may have had an effect. */
+  async call(call: Call): Promise<{ payload: Uint8Array; mayBeDone: boolean }> {
+    const { now } = this.#surroundings;
+    const payload =
+      this.#passive && !call.writes && (await readPassively(this.#route, call.operation, call.body, now()));
+    if (payload) return { payload, mayBeDone: false };
+    const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0, overloaded: [] };
+    const started = now();
+    try {
+      const served = await this.#attempts(call, progress);
+      if (progress.failures === 0) noteLatency(this.#route, now() - started, now);
+      return { payload: served, mayBeDone: progress.mayBeDone };
+    } catch (cause) {
+      // Every other error promises that nothing was written, and clients repeat the request on that promise.
+      if (!progress.mayBeDone) throw cause;
+      throw new OutcomeUnknownError(`the write may have happened: ${(cause as Error).message}`, { cause });
+    }
+  }
+
+  async #attempts(call: Call, progress: Progress): Promise<Uint8Array> {
+    const { now } = this.#surroundings;
+    const { timeoutScale } = this.#route;
+    let deadline = now() + DEADLINE_MS * timeoutScale;
+    for (;;) {
+      if (progress.overloaded.includes(progress.target)) throw overloadError();
+      const timeout = Math.max(MIN_ATTEMPT_MS, Math.min(call.attemptMs * timeoutScale, deadline - now()));
+      const over = now() + timeout;
+      const answer = await this.#attempt(call, progress, timeout);
+      // While this process stood still nobody could have answered: that time does not count.
+      deadline += Math.max(0, now() - over);
+      if (answer?.status === 'ok') return answer.payload;
+      // A leader with older code cannot check preconditions.
+      if (answer?.status === 'malformed' && call.operation === 'proposeif') throw new PreconditionError(0);
+      if (answer !== undefined) throwFinal(answer);
+      if (now() >= deadline && progress.failures + 1 >= MIN_ATTEMPTS) break;
+      const before = progress.target;
+      if (!progress.repeat) await this.#next(progress, answer);
+      const redirected =
+        answer?.status === 'notLeader' && progress.target === answer.leader && progress.target !== before;
+      if (!redirected || progress.failures > 3) await this.#backOff(progress.failures);
+      progress.failures++;
+    }
+    throw lossOf(this.#route, now()) ?? new UnavailableError('no replica of the shard could answer in time');
+  }
+
+  /** One attempt; undefined when there was no answer of a replica. */
+  async #attempt(call: Call, progress: Progress, timeout: number): Promise<Answer | undefined> {
+    const operation = progress.suspect === 0 ? call.operation : `${call.operation}?suspect=${progress.suspect}`;
+    progress.repeat = false;
+    try {
+      const response = this.#route.link(progress.target).call(operation, call.body, timeout);
+      const answer = decodeAnswer(await (progress.failures === 0 ? this.#raced(call, response) : response));
+      if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
+      if (answer.status === 'unknown') progress.mayBeDone ||= call.writes;
+      if (answer.status === 'unsupportedVersion')
+        this.#log(progress, new Error(`the replica reads protocol versions up to ${answer.revision}`));
+      return answer;
+    } catch (error) {
+      this.#failed(call, progress, error);
+      return undefined;
+    }
+  }
+
+  #raced({ proposal }: Call, response: Promise<Uint8Array>): Promise<Uint8Array> {
+    const { now } = this.#surroundings;
+    const follower = proposal && nearbyFollower(this.#route, now());
+    return proposal && follower ? raceOutcome(this.#route, follower, proposal, response, now) : response;
+  }
+
+  /** Any error leaves the outcome open, an overload too: the platform also reports one when it resets a running object. */
+  #failed(call: Call, progress: Progress, error: unknown): void {
+    this.#log(progress, error);
+    progress.mayBeDone ||= call.writes;
+    // After a restart the same object serves again, so suspecting it would only move the leader away.
+    progress.repeat = progress.failures === 0 && isRetryable(error);
+    if (progress.repeat) return;
+    if (!isOverloaded(error)) progress.suspect = progress.target;
+    else if (call.relaxed) progress.overloaded.push(progress.target);
+    else {
+      // The next request asks another replica who leads, in case this one has lost the leadership.
+      this.#route.failed(progress.target, this.#surroundings.now());
+      throw overloadError();
+    }
+    this.#route.failed(progress.target, this.#surroundings.now());
+  }
+
+  #log({ target }: Progress, error: unknown): void {
+    logPlatformError(`call to replica ${this.#route.shard}/${target}`, error);
+  }
+
+  /** Chooses the next replica to ask: the leader that the answer names, else the one after the last. */
+  async #next(progress: Progress, answer: Answer | undefined): Promise<void> {
+    const now = this.#surroundings.now();
+    if (answer !== undefined && followTombstone(this.#route, answer)) {
+      progress.target = this.leader();
+      return;
+    }
+    if (answer?.status === 'notReplica') {
+      if (await findGroup(this.#route, now)) return;
+      this.#route.failed(progress.target, now);
+    }
+    if (answer === undefined || answer.status === 'notReplica') await this.#route.learn(now);
+    const { members } = this.#route;
+    const named = answer?.leader ?? 0;
+    if (named !== 0 && named !== progress.target && named !== progress.suspect) {
+      progress.target = named;
+      return;
+    }
+    const at = members.indexOf(progress.target);
+    progress.target = members[(at + 1) % members.length]!;
+  }
+
+  #backOff(failures: number): Promise<void> {
+    const { random, sleep } = this.#surroundings;
+    const ceiling = Math.min(MAX_BACKOFF_MS, BACKOFF_MS * 2 ** failures);
+    return sleep(ceiling / 2 + (random() * ceiling) / 2);
+  }
+}
+
+/** Throws for answers that no other replica would better. */
+function throwFinal(answer: Answer): void {
+  const final = FINAL[answer.status];
+  if (final !== undefined) throw final(answer);
+}
+
+const FINAL: Partial<Record<Status, (answer: Answer) => Error>> = {
+  compacted: ({ revision }) => new CompactedError(revision),
+  future: ({ revision }) => new FutureRevisionError(revision, revision),
+  tooLarge: ({ revision: bytes }) =>
+    bytes > 0 ? new ResponseTooLargeError(bytes) : new TooLargeError('the request is too large'),
+  noSpace: () => new NoSpaceError('the storage quota is reached'),
+  malformed: () => new TypeError('the replica could not read the request'),
+  overloaded: overloadError,
+  stale: ({ revision: index }) => new PreconditionError(index),
+};
+
+function overloadError(): Error {
+  return new OverloadedError('the shard is overloaded');
+}
