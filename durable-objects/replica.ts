@@ -371,6 +371,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const size = traitsOf(identity.tenant).limitedByDefault ? new DatabaseSize(this.#bytes) : undefined;
     this.#running = { identity, log, peers, driver, transport, life, settings, size };
     this.#sockets.start(driver);
+    driver.applyCommitted();
   }
 
   #peersOf(identity: Identity): Peers {
@@ -386,6 +387,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       id,
       group,
       checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
+      freeBytes: (state) => settings.limits(state).storageQuotaBytes - this.#bytes(),
       memory: isolateMemory,
       writeCount: this.#writeCount,
       defersCompaction: () => this.#running?.size?.isSmall === true,

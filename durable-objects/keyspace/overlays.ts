@@ -2,7 +2,8 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import type { MemoryBudget, Reservation } from '../../src/util/memory-budget.ts';
 import { byKey, inRange, positionOf, successor } from './key-order.ts';
-import type { Range, RecordRef, Storage, Version } from './storage.ts';
+import type { Range, RecordRef, Storage } from './storage.ts';
+import type { Unwritten } from './unwritten.ts';
 
 /** A key with its version at the overlay's revision, which is 0 if the key was absent. */
 export interface Difference extends RecordRef {
@@ -16,12 +17,14 @@ export interface Overlay extends Range {
 }
 
 /** The overlay of a revision that is at or ahead of the store. */
-export function unwrittenOverlay(versions: readonly Version[], at: Revision, range: Range): Overlay {
+export function unwrittenOverlay({ versions, obsolete, stored }: Unwritten, at: Revision, range: Range): Overlay {
   const differences = new Map<string, Difference>();
+  for (const key of obsolete.keys())
+    if (inRange(key, range)) differences.set(key, { key, revision: 0, isStored: true });
   for (const { key, revision, previous, deleted, record } of versions) {
     if (revision > at) break;
     if (!inRange(key, range)) continue;
-    const isStored = differences.get(key)?.isStored ?? previous > 0;
+    const isStored = differences.get(key)?.isStored ?? (previous > 0 && previous <= stored);
     differences.set(key, { key, revision: deleted ? 0 : revision, record, isStored });
   }
   return { ...range, differences: [...differences.values()].sort(byKey) };

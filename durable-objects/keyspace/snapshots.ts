@@ -5,15 +5,8 @@ import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { candidatesOf, type Filter, passes } from './candidates.ts';
 import { byKey, inRange, isBefore, positionOf, successor } from './key-order.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';
-import {
-  BATCH_ROWS,
-  EVERYTHING,
-  type KeyChange,
-  type Range,
-  type RecordRef,
-  type Storage,
-  type Version,
-} from './storage.ts';
+import { BATCH_ROWS, EVERYTHING, type KeyChange, type Range, type RecordRef, type Storage } from './storage.ts';
+import type { Unwritten } from './unwritten.ts';
 
 /** The work of one step, in rows. */
 export const STEP_ROWS = 1_024;
@@ -28,9 +21,6 @@ interface Count extends Range {
   count: number;
 }
 
-/** The store's revision, and the versions applied since. */
-type Unflushed = () => { stored: Revision; versions: readonly Version[] };
-
 export const sizeOfRef = (ref: RecordRef): number => ref.record?.length ?? ref.size!;
 
 /** For a ref that was selected with its metadata. */
@@ -38,11 +28,11 @@ export const metaOfRef = (ref: RecordRef): RecordMeta => (ref.record ? metaOf(re
 
 export class Snapshots {
   readonly #storage: Storage;
-  readonly #unflushed: Unflushed;
+  readonly #unflushed: () => Unwritten;
   readonly #past: PastOverlays;
   #counts: Count[] = [];
 
-  constructor(storage: Storage, unflushed: Unflushed, budget?: MemoryBudget) {
+  constructor(storage: Storage, unflushed: () => Unwritten, budget?: MemoryBudget) {
     this.#storage = storage;
     this.#unflushed = unflushed;
     this.#past = new PastOverlays(budget);
@@ -131,9 +121,9 @@ export class Snapshots {
   }
 
   #overlay(revision: Revision, range: Range): Overlay | undefined {
-    const { stored, versions } = this.#unflushed();
-    if (revision >= stored) return unwrittenOverlay(versions, revision, range);
-    return this.#past.advance(this.#storage, stored, revision, range);
+    const unwritten = this.#unflushed();
+    if (revision >= unwritten.stored) return unwrittenOverlay(unwritten, revision, range);
+    return this.#past.advance(this.#storage, unwritten.stored, revision, range);
   }
 }
 

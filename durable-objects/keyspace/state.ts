@@ -50,16 +50,16 @@ const CACHE_BYTES = 4 << 20;
 const RANGES_BYTES = 4 << 20;
 /** Bytes of recent history kept in memory for watchers that lag a little. */
 const RECENT_BYTES = 2 << 20;
+/** Finished outbox rows that a read of the outbox skips before it has them deleted. */
+const MAX_DONE_ROWS = 256;
 
 export class StateMachine {
   readonly #storage: Storage;
   /** While true nothing is swept away: somebody copies the history. */
   pinned = false;
   readonly #scalars: Scalars;
-  #unwritten = new Unwritten();
+  #unwritten: Unwritten;
   #unflushed = false;
-  /** The revision of the last flush. */
-  #stored: Revision;
   #nextExpiry: number | undefined;
   readonly #cache: RecordCache;
   readonly #filter = new KeyFilter();
@@ -91,23 +91,19 @@ export class StateMachine {
     this.#cache = new RecordCache(CACHE_BYTES, budget);
     this.ranges = new RangeCache(RANGES_BYTES, budget);
     this.#recent = new Recent(RECENT_BYTES, budget);
-    this.snapshots = new Snapshots(
-      storage,
-      () => ({ stored: this.#stored, versions: this.#unwritten.versions }),
-      budget,
-    );
+    this.snapshots = new Snapshots(storage, () => this.#unwritten, budget);
     this.#isIndexed = storage.isIndexed(EVERYTHING);
     this.#storage = storage;
     this.#format = format;
     this.#transaction = transaction;
     this.#scalars = storage.scalars();
-    this.#stored = this.#scalars.revision;
+    this.#unwritten = new Unwritten(this.#scalars.revision);
     this.#checkLevel(this.#scalars.level);
     this.policyLog = new PolicyLog(this.#scalars.policy);
     for (const answered of storage.answers()) {
       if (Outcomes.accepts(answered.id, this.#scalars.time)) this.#outcomes.set(answered);
     }
-    this.#nextExpiry = storage.nextExpiry();
+    this.#nextExpiry = this.#unwritten.expiries.earliest(storage);
     if (this.#scalars.applied === 0) this.#filter.learn(storage);
   }
 
@@ -127,6 +123,11 @@ export class StateMachine {
 
   get unflushedEntries(): number {
     return this.#unwritten.entries;
+  }
+
+  /** The revision of the last flush. */
+  get storedRevision(): Revision {
+    return this.#unwritten.stored;
   }
 
   /** Memory taken by the answers to recent proposals. */
@@ -188,16 +189,20 @@ export class StateMachine {
   /** Writes what {@link apply} changed, as a whole. */
   flush(): void {
     if (!this.#unflushed) return;
-    const unwritten = this.#unwritten;
+    const changes = this.#unwritten.changes({ ...this.#scalars });
     this.#transaction(() => {
-      this.#storage.write({ scalars: { ...this.#scalars }, ...unwritten }, !this.pinned);
+      this.#storage.write(changes, !this.pinned);
       if (!this.pinned) this.#storage.sweep(this.#scalars);
     });
-    this.#unwritten = new Unwritten();
-    this.#stored = this.#scalars.revision;
-    if (unwritten.expiries.length > 0) this.#nextExpiry = this.#storage.nextExpiry();
+    this.#unwritten = new Unwritten(this.#scalars.revision);
+    if (this.#nextExpiry !== undefined) this.#nextExpiry = this.#unwritten.expiries.earliest(this.#storage);
     this.#unflushed = false;
     this.#filter.learn(this.#storage);
+  }
+
+  /** Drops the compacted history that is only in memory. The next flush then deletes all stored history in one step. */
+  prune(): void {
+    this.#unwritten.prune(this.#scalars);
   }
 
   /** Flushes, and drops some of the compacted history. Returns whether another call is due. */
@@ -262,7 +267,7 @@ export class StateMachine {
     through = this.#scalars.revision,
   ): Iterable<SelectedVersion> {
     const recent = this.#recent.after(after, range);
-    const stored = Math.min(through, this.#stored);
+    const stored = Math.min(through, this.#unwritten.stored);
     if (recent === undefined && after < stored) {
       if (selector === undefined) yield* this.#storage.history(after, range, stored);
       else yield* selectedHistory(this.#storage, after, stored, range, selector);
@@ -288,20 +293,20 @@ export class StateMachine {
 
   /** Outbox rows, oldest first. */
   work(limit: number): WorkRow[] {
-    this.flush();
-    return this.#storage.work(limit);
+    if (this.#unwritten.doneRows > MAX_DONE_ROWS) this.flush();
+    return this.#unwritten.work(this.#storage, limit);
   }
 
-  /** Unlike {@link work} it writes nothing back, so it may count rows that have just been removed. */
-  mayHaveWork(): boolean {
-    return this.#unwritten.work.length > 0 || this.#storage.work(1).length > 0;
+  hasWork(): boolean {
+    return this.#unwritten.work(this.#storage, 1).length > 0;
   }
 
   /** What the leader should expire at `time`: keys with the revisions that carry the expiry. */
   due(time: number, limit: number): ExpireCommand['items'] {
     if (this.#nextExpiry === undefined || this.#nextExpiry > time) return [];
-    this.flush();
-    return this.#storage.due(time, limit).flatMap(({ key }) => {
+    const { expiries } = this.#unwritten;
+    this.#nextExpiry = expiries.earliest(this.#storage);
+    return expiries.due(this.#storage, time, limit).flatMap(({ key }) => {
       const version = this.get(key);
       return version === undefined ? [] : [{ key, revision: version.revision }];
     });
@@ -345,7 +350,7 @@ export class StateMachine {
     const previous: (Version | undefined)[] = [];
     for (const operation of command.operations) {
       let replaced: Version | undefined;
-      if (operation.type === 'done') this.#unwritten.done.push(operation.id);
+      if (operation.type === 'done') this.#unwritten.finishWork(operation.id);
       else if (operation.type === 'delete') replaced = this.#delete(operation.key);
       else if (operation.type === 'put')
         replaced = this.#put(operation.key, operation.body, this.#deadline(operation.ttlSeconds));
@@ -458,7 +463,7 @@ export class StateMachine {
   #addWork(items: readonly WorkItem[]): void {
     for (const { loop, item, ifTerm } of items) {
       if (ifTerm !== undefined && !this.#hasTerm(ifTerm)) continue;
-      this.#unwritten.work.push({ id: this.#scalars.nextWork++, loop, item });
+      this.#unwritten.addWork({ id: this.#scalars.nextWork++, loop, item });
       this.#wroteWork = true;
     }
   }

@@ -107,6 +107,11 @@ export interface Changes {
   versions: readonly Version[];
   /** The newest version of every changed key; a tombstone takes the key out of the live index. */
   live: ReadonlyMap<string, Version>;
+  /**
+   * Stored versions that compaction has made unreadable, and whose successors may be missing from `versions`. If there are
+   * any, all stored history is compacted.
+   */
+  obsolete: readonly Revision[];
   /** Per term and key whether the live record carries it now. */
   terms: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
   /** In order; later ones win. */
@@ -153,10 +158,8 @@ export interface Storage {
   changes(after: Revision, through: Revision, range: Range): KeyChange[];
   /** {@link Version.proposal} without loading the record; empty for a version that is gone. */
   proposalAt(revision: Revision): string;
-  /** Expiries in order of time, those due at `time` only. */
-  due(time: number, limit: number): Expiry[];
-  /** The earliest expiry. */
-  nextExpiry(): number | undefined;
+  /** The expiries that are due at `time`, in order of time and key. */
+  due(time: number, limit: number, after?: Expiry): Expiry[];
   /** Oldest first. */
   work(limit: number): WorkRow[];
   /**

@@ -7,18 +7,16 @@
  * with its callers' answers and with nothing that was acknowledged; an alarm comes at least once, and never again after
  * six failures, so waking is idempotent and any request does what a lost alarm would have done.
  */
-import { encodeEntry, FORMAT, type Format, KIND } from '../../src/protocol/commands.ts';
-import { decodeProposalHead, type ProposalHead } from '../../src/protocol/nearby.ts';
+import { encodeEntry, FORMAT, type Format } from '../../src/protocol/commands.ts';
+import type { ProposalHead } from '../../src/protocol/nearby.ts';
 import { SUSPENDED_KEY } from '../../src/protocol/suspension.ts';
 import type { RetentionLimits } from '../keyspace/retention.ts';
 import { type Outcome, StateMachine } from '../keyspace/state.ts';
-import type { Storage } from '../keyspace/storage.ts';
+import type { Storage, Version } from '../keyspace/storage.ts';
 import { Hub, type HubSink } from '../keyspace/watch.ts';
 import { RawNode } from '../raft/node.ts';
 import type { Entry, Membership as Members, Message, Ready } from '../raft/types.ts';
-import { AwaitedOutcomes } from './awaited-outcomes.ts';
 import type { StateHead } from './chunks.ts';
-import { requireOpenForProposal } from './closed.ts';
 import type { Core } from './core.ts';
 import { DamagedError } from './damage.ts';
 import { Forwarder } from './forwarder.ts';
@@ -28,9 +26,8 @@ import { IndexBuilder } from './index-builder.ts';
 import { LeaderSearch, outranks } from './leader-search.ts';
 import { Membership } from './members.ts';
 import { Pairing } from './pairing.ts';
-import { isOutdated } from './preconditions.ts';
 import { PreferredLeader } from './preferred-leader.ts';
-import { inspectBatch, Proposals } from './proposals.ts';
+import { Proposer } from './proposer.ts';
 import type { RaftLog } from './raft-log.ts';
 import { ReadServer, type ReadSource } from './read-server.ts';
 import { Reading } from './reading.ts';
@@ -38,12 +35,10 @@ import { Refusal } from './refusal.ts';
 import { type Report, Reports } from './reports.ts';
 import { RoundTrips } from './round-trips.ts';
 import { SeatLedger } from './seat-ledger.ts';
-import { zeroStaleSecrets } from './stale-secrets.ts';
 import type { Staging } from './state-sink.ts';
 import { StoredLayout } from './stored-layout.ts';
 import { TailView } from './tail-view.ts';
 import { StateTransfer, type TransferOwner } from './transfer.ts';
-import { reserveUncommitted } from './uncommitted.ts';
 import { WriteBack } from './write-back.ts';
 
 const NO_DATA = new Uint8Array(0);
@@ -81,8 +76,7 @@ export class Driver {
   readonly #writeBack: WriteBack;
   readonly #reports = new Reports();
   readonly #format: Format;
-  readonly #proposals = new Proposals();
-  readonly #awaited = new AwaitedOutcomes();
+  readonly #proposer: Proposer;
   readonly #replayTo: number;
   #running = Promise.resolve();
   #busy = false;
@@ -128,6 +122,13 @@ export class Driver {
     const core = this.#core();
     this.pairing = new Pairing(core, () => this.#isSpread);
     this.reading = new Reading(core);
+    this.#proposer = new Proposer(core, host, {
+      format: this.#format,
+      reading: this.reading,
+      pairing: this.pairing,
+      commonLevel: () => this.#reports.level(log.members, host.id, this.#format.level),
+      logTime: () => this.#logTime(),
+    });
     const source: ReadSource = {
       state: () => (this.#stopped ? undefined : this.state),
       leader: () => this.leader,
@@ -140,7 +141,7 @@ export class Driver {
     this.membership = new Membership(core);
     this.#housekeeping = new Housekeeping(core, limits);
     this.#forwarder = new Forwarder(host);
-    this.#writeBack = new WriteBack(core, host.memory);
+    this.#writeBack = new WriteBack(core, host);
     this.#activeAt = now;
     this.#arm();
   }
@@ -176,6 +177,11 @@ export class Driver {
   /** Whether the previous instance stopped with unflushed entries that are not applied again yet. */
   get replaying(): boolean {
     return this.state.scalars.applied < Math.min(this.#replayTo, this.#log.lastIndex());
+  }
+
+  /** After a crash: applies the entries that are stored as committed, which needs no quorum. */
+  applyCommitted(): void {
+    if (this.#node.applied < this.#node.commit) this.turn();
   }
 
   /** Waits for the replay. Without a quorum it gives up, and the state stays stale. */
@@ -231,7 +237,8 @@ export class Driver {
   status() {
     const { highestId } = this.#log;
     const firstIndex = this.#log.firstIndex();
-    return { ...this.#node.status(), firstIndex, highestId, scalars: this.state.scalars, watchers: this.hub.size };
+    const log = { firstIndex, logBytes: this.#log.bytes };
+    return { ...this.#node.status(), ...log, highestId, scalars: this.state.scalars, watchers: this.hub.size };
   }
 
   /** Takes in messages of a peer; resolves when what they caused is written and its answers are with the host. */
@@ -263,8 +270,8 @@ export class Driver {
     this.#node.tick(now);
     this.#indexBuilder.tick(now);
     this.reading.tick(now);
-    this.#awaited.expire(now);
-    if (this.#writeBack.isDue) this.#writeBack.flush();
+    this.#proposer.awaited.expire(now);
+    this.#writeBack.runIfDue();
     if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
     const level = this.#reports.level(
       this.#log.members,
@@ -277,44 +284,14 @@ export class Driver {
     this.turn();
   }
 
-  /**
-   * Proposes a batch as the Worker encoded it. Resolves with what became of it. Refuses with `notLeader`, `overloaded` or
-   * `malformed` when it is certainly not in the log.
-   */
-  async propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
-    await this.#findLeader(suspect);
-    const entry = this.#encode(KIND.batch, payload);
-    const { keys, level, command } = inspectBatch(entry, this.#format);
-    if (!this.#node.isLeader) throw new Refusal('notLeader');
-    try {
-      if (this.#proposals.full) throw new Refusal('overloaded');
-      requireOpenForProposal(this, payload);
-      this.#host.checkQuota?.(this.state, payload);
-      zeroStaleSecrets(this.state, command);
-      const { isPossible: pairs } = this.pairing;
-      if (pairs && isOutdated(this.state, decodeProposalHead(payload))) return { type: 'policyMoved' };
-      const outcome = this.#append(level <= this.state.scalars.level ? entry : this.#encodeAt(level, payload));
-      if (pairs) this.reading.pendingWrites.add(command, outcome);
-      return await outcome;
-    } finally {
-      for (const key of keys) this.reading.turnDone(key);
-    }
+  /** Proposes a batch as the Worker encoded it. */
+  propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
+    return this.#proposer.propose(payload, suspect);
   }
 
-  /** Throws a refusal unless every member reads the level. */
-  #encodeAt(level: number, batch: Uint8Array): Uint8Array {
-    if (this.#reports.level(this.#log.members, this.#host.id, this.#format.level) < level)
-      throw new Refusal('unavailable');
-    return encodeEntry(KIND.batch, this.#logTime(), batch, level);
-  }
-
-  /** On a follower: the outcome of a proposal that is on its way to the leader. A refusal says nothing about it. */
-  async outcomeOf(head: ProposalHead): Promise<Outcome> {
-    if (this.#stopped || this.state.mayHaveDecided(head.id)) throw new Refusal('unavailable');
-    if (isOutdated(this.state, head)) return { type: 'policyMoved' };
-    const outcome = this.#awaited.add(head.id, this.#host.now());
-    this.#arm();
-    return outcome;
+  /** See {@link Proposer.outcomeOf}. */
+  outcomeOf(head: ProposalHead): Promise<Outcome> {
+    return this.#stopped ? Promise.reject(new Refusal('unavailable')) : this.#proposer.outcomeOf(head);
   }
 
   /**
@@ -402,16 +379,16 @@ export class Driver {
         this.#log.append(ready.entries);
         this.#log.writeHardState();
       });
-      if (this.#writeBack.isDue) this.#writeBack.flush();
+      this.#writeBack.runIfDue();
     }
-    this.#apply(ready.committedEntries, ready.membership);
+    const appliedBytes = this.#apply(ready.committedEntries, ready.membership);
     this.#node.advance(ready);
     this.#host.send(ready.messagesAfterPersist);
     this.reading.settle(ready);
-    this.#writeBack.applied();
+    this.#writeBack.applied(ready.committedEntries.length, appliedBytes);
     if (this.#node.leader !== 0) this.#search.end();
     // The last leader may have stopped between a commit and its notification.
-    if (ready.softState?.role === 'leader' && this.state.work(1).length > 0) this.#host.pokeLoops();
+    if (ready.softState?.role === 'leader' && this.state.hasWork()) this.#host.pokeLoops();
     if (ready.wantedSnapshot !== undefined) this.transfer.receive(ready.wantedSnapshot.from);
   }
 
@@ -470,7 +447,8 @@ export class Driver {
     this.hub = new Hub(this.state, this.#sink);
     this.layout.invalidate();
     this.#housekeeping.inherited();
-    this.#proposals.giveUp();
+    this.#writeBack.inherited();
+    this.#proposer.giveUp();
     this.#node.restore(head, this.#host.now());
     this.reading.applied(this.#host.now());
     this.turn();
@@ -480,8 +458,8 @@ export class Driver {
   stop(): void {
     this.#stopped = true;
     this.#busy = true;
-    this.#proposals.giveUp();
-    this.#awaited.expire();
+    this.#proposer.giveUp();
+    this.#proposer.awaited.expire();
     this.reading.stop();
     this.#writeBack.stop();
     this.tailView.release();
@@ -489,16 +467,18 @@ export class Driver {
     this.#search.end();
   }
 
-  /** Applies entries; a membership that they bring is written at once, together with how far they are applied. */
-  #apply(entries: readonly Entry[], membership: Members | undefined): void {
-    if (entries.length === 0) return;
+  /**
+   * Applies entries; a membership that they bring is written at once, together with how far they are applied. Returns
+   * their size, with that of the stored records that they replace.
+   */
+  #apply(entries: readonly Entry[], membership: Members | undefined): number {
+    if (entries.length === 0) return 0;
     const compacted = this.state.scalars.compacted;
     const { state } = this;
     for (const entry of entries) {
       const { advancedTo } = state;
       const outcome = state.apply(entry.index, entry.type === 'normal' ? entry.data : NO_DATA);
-      this.#proposals.applied(entry, outcome);
-      this.#awaited.applied(entry, outcome);
+      this.#proposer.applied(entry, outcome);
       if (state.advancedTo !== advancedTo) this.#host.writeCount?.skipped(state.advancedFrom, state.advancedTo);
     }
     if (membership !== undefined) {
@@ -518,19 +498,13 @@ export class Driver {
       this.reading.applied(this.#host.now());
     }
     if (this.state.takeWork() && this.#node.isLeader) this.#host.pokeLoops();
-  }
-
-  #append(entry: Uint8Array): Promise<Outcome> {
-    const now = this.#host.now();
-    this.#activeAt = now;
-    const reserved = reserveUncommitted(this.#host.memory, this.#node.unappliedBytes, entry.length);
-    const result = this.#node.propose(entry, now);
-    if (!result.ok) reserved?.release();
-    if (!result.ok) throw new Refusal(result.reason === 'overloaded' ? 'overloaded' : 'notLeader');
-    const { index, term } = result;
-    this.#turnSoon();
-    const outcome = this.#proposals.add(index, term);
-    return reserved === undefined ? outcome : outcome.finally(reserved.release);
+    const isStored = (version: Version | undefined): version is Version =>
+      version !== undefined && version.revision <= state.storedRevision;
+    const replacedBytes = changes.reduce(
+      (sum, { replaced }) => sum + (isStored(replaced) ? replaced.record.length : 0),
+      0,
+    );
+    return entries.reduce((sum, { data }) => sum + data.length, replacedBytes);
   }
 
   /** Waits a moment for a leader where none is known, the suspect aside. */
@@ -562,7 +536,7 @@ export class Driver {
   #rest(now: number): void {
     this.#triedRestAt = now;
     this.#keepHouse(now);
-    const waiting = this.#proposals.pending || this.reading.pending;
+    const waiting = this.#proposer.pending || this.reading.pending;
     if (!waiting) this.#node.quiesce();
   }
 
@@ -571,7 +545,7 @@ export class Driver {
     const now = this.#host.now();
     let next = earliest(this.#node.nextDeadline(), this.#writeBack.deadline(now));
     next = earliest(next, earliest(this.reading.deadline, this.#search.deadline));
-    next = earliest(next, earliest(this.#indexBuilder.deadline, this.#awaited.deadline));
+    next = earliest(next, earliest(this.#indexBuilder.deadline, this.#proposer.awaited.deadline));
     if (this.#node.isLeader && !this.#node.isQuiescent)
       next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));
     this.#host.setTimer(next);
@@ -585,7 +559,7 @@ export class Driver {
   /** A suspended cluster catches up when it is resumed. */
   #leaderAlarm(): number | undefined {
     const housekeeping = this.#host.defersCompaction?.() ? this.state.nextExpiry : this.#housekeeping.alarm;
-    const reminder = this.state.mayHaveWork() ? reminderAt(this.#host.now(), this.state.scalars.time) : undefined;
+    const reminder = this.state.hasWork() ? reminderAt(this.#host.now(), this.state.scalars.time) : undefined;
     const at = earliest(housekeeping, reminder);
     return at === undefined || this.#isSuspended ? undefined : at;
   }
@@ -596,7 +570,7 @@ export class Driver {
 
   /** Whether the control loops may have something to do. */
   get hasWork(): boolean {
-    return this.state.mayHaveWork() && !this.#isSuspended;
+    return this.state.hasWork() && !this.#isSuspended;
   }
 }
 

@@ -48,6 +48,8 @@ export interface Host {
   forward(leader: number, proposal: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** The core's assumptions are broken: build everything anew from disk. */
   fail(error: unknown): void;
+  /** The space left below the storage quota. Absent: there is no quota. */
+  freeBytes?(state: StateMachine): number;
   /** Throws a refusal if the storage quota does not permit a proposal. */
   checkQuota?(state: StateMachine, proposal: Uint8Array): void;
 }

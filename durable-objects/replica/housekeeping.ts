@@ -9,7 +9,7 @@ import {
 import type { Pins } from '../keyspace/pins.ts';
 import { Retention, type RetentionLimits } from '../keyspace/retention.ts';
 import type { Core } from './core.ts';
-import { SPARE_BYTES } from './spare-rows.ts';
+import { SPARE_LIMIT } from './spare-rows.ts';
 
 const INTERVAL_MS = 5_000;
 /** How soon compaction is looked at again while a new leader does not know yet what a living member holds. */
@@ -21,7 +21,7 @@ const EXPIRE_BATCH = 500;
 /** Entries that must have become superfluous before a compaction is proposed for the log's sake alone. */
 const LOG_SLACK = 5_000;
 /** The same in bytes: few enough that the rows can all be reused. */
-const LOG_SLACK_BYTES = SPARE_BYTES / 2;
+const LOG_SLACK_BYTES = SPARE_LIMIT.bytes / 2;
 
 /**
  * What a leader proposes by itself: expiry of records, compaction of history and log, the feature level. All of it goes
@@ -99,7 +99,8 @@ export class Housekeeping {
     const { compacted, logFloor } = this.#core.state().scalars;
     this.holdPaged();
     const floor = this.#unneeded();
-    const superfluous = floor - logFloor >= (log.bytes > LOG_SLACK_BYTES ? 1 : LOG_SLACK);
+    const entryBytes = log.bytes / Math.max(1, log.lastIndex() - log.firstIndex() + 1);
+    const superfluous = floor - logFloor >= Math.min(LOG_SLACK, LOG_SLACK_BYTES / entryBytes);
     if (!superfluous && !this.#retention.isDue(time)) return;
     const target = Math.max(this.#retention.take(time), compacted);
     if (target === compacted && !superfluous) return;
@@ -116,7 +117,7 @@ export class Housekeeping {
     state.pinned = transfer.pinned;
     if (logFloor < index || state.pinned) return false;
     const moreVersions = state.sweep(true);
-    return !log.truncate(index, false) && !moreVersions;
+    return !log.truncate(index) && !moreVersions;
   }
 
   /** Holds the oldest revision that lists here have read since the last call, and returns it for the peers. */

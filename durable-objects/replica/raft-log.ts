@@ -3,13 +3,13 @@ import { checksum } from '../keyspace/checksum.ts';
 import type { Entry, HardState, LogStorage, Membership, SnapshotMetadata } from '../raft/types.ts';
 import { DamagedError, verify } from './damage.ts';
 import { LogCache } from './log-cache.ts';
-import { planDeletion, STEP_ROWS } from './spare-rows.ts';
+import { planDeletion, SPARE_LIMIT, type SpareLimit, STEP_ROWS } from './spare-rows.ts';
 import { blob, firstPart, firstRow, furtherParts, joinParts, reusingInsert, type Sql } from './sql.ts';
 
 const TYPES = ['normal', 'membership'] as const;
 const PARTS = 'SELECT data FROM log_parts WHERE entry = ? ORDER BY part';
 const insertEntries = reusingInsert('log', ['entry', 'term', 'type', 'data', 'checksum']);
-const DEAD = `SELECT entry, length(data) FROM log WHERE entry <= ? ORDER BY entry LIMIT ${STEP_ROWS}`;
+const DEAD = 'SELECT entry, length(data) FROM log WHERE entry <= ? ORDER BY entry LIMIT ?';
 const STATE = 'term, vote, committed, membership, highest_id, before_index, before_term';
 const WRITE_STATE = `INSERT OR REPLACE INTO raft (one, ${STATE}, checksum) VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?)`;
 const NEW_STATE: [number, number, number, string, number, number, number] = [0, 0, 0, '', 0, 0, 0];
@@ -62,7 +62,7 @@ export class RaftLog implements LogStorage {
     this.#last = Number(firstRow(sql, 'SELECT max(entry) FROM log')?.[0] ?? this.#before.index);
     this.#lastChange = this.#last;
     this.#bytes = this.#bytesBetween(index + 1, this.#last);
-    const dead = this.#deadRows(true);
+    const dead = this.#deadRows(SPARE_LIMIT);
     this.#spares = dead.count === 0 ? dead.indexes : [];
     if (row === undefined) this.#writeState(this.#stored);
   }
@@ -170,6 +170,11 @@ export class RaftLog implements LogStorage {
     if (term !== oldTerm || vote !== oldVote || isForMembership) this.#writeState(this.#hardState);
   }
 
+  /** Lets a restart apply the log up to `index`, which is committed and stored, without a quorum. */
+  writeCommit(index: number): void {
+    if (index > this.#stored.commit) this.#writeState({ ...this.#stored, commit: index });
+  }
+
   /** Writes the membership, in the transaction that makes the entry applied. */
   setMembership(membership: Membership): void {
     this.#know(membership);
@@ -204,26 +209,26 @@ export class RaftLog implements LogStorage {
    * Drops entries up to `index`, which the state machine must hold durably, and deletes some of their rows. Returns whether
    * another call is due. Needs no transaction: once the state says that the log begins later, rows from before are dead.
    */
-  truncate(index: number, keepSpares: boolean): boolean {
+  truncate(index: number, spares?: SpareLimit): boolean {
     const to = Math.min(index, this.#last);
     if (to > this.#before.index) {
       this.#bytes -= this.#bytesBetween(this.#before.index + 1, to);
       this.#before = { index: to, term: this.term(to)! };
       this.#writeState(this.#stored);
-    } else if (keepSpares && this.#spares.length > 0) return false;
-    const { indexes, count, more } = this.#deadRows(keepSpares);
+    } else if (spares && this.#spares.length > 0) return false;
+    const { indexes, count, more } = this.#deadRows(spares);
     this.#spares = more ? [] : indexes.slice(count);
-    if (count > 0) {
-      this.#sql.exec('DELETE FROM log_parts WHERE entry <= ?', indexes[count - 1]!);
-      this.#sql.exec('DELETE FROM log WHERE entry <= ?', indexes[count - 1]!);
-    }
+    const last = indexes[count - 1] ?? 0;
+    // Spares lose their further parts too.
+    this.#sql.exec('DELETE FROM log_parts WHERE entry <= ?', more ? last : this.#before.index);
+    if (count > 0) this.#sql.exec('DELETE FROM log WHERE entry <= ?', last);
     return more;
   }
 
-  #deadRows(keepSpares: boolean): { indexes: number[]; count: number; more: boolean } {
-    const rows = [...this.#sql.exec(DEAD, this.#before.index).raw()] as [number, number][];
+  #deadRows(spares?: SpareLimit): { indexes: number[]; count: number; more: boolean } {
+    const rows = [...this.#sql.exec(DEAD, this.#before.index, spares?.rows ?? STEP_ROWS).raw()] as [number, number][];
     const sizes = rows.map(([, bytes]) => bytes);
-    return { indexes: rows.map(([index]) => index), ...planDeletion(sizes, keepSpares) };
+    return { indexes: rows.map(([index]) => index), ...planDeletion(sizes, spares) };
   }
 
   #bytesBetween(from: number, to: number): number {

@@ -97,7 +97,7 @@ export class Reading {
   /** A turn of the core has been carried out: lets the reads go that it answered. */
   settle({ readStates, droppedReads, softState }: Ready): void {
     const { node, log } = this.#core;
-    this.#current ||= node.leader !== 0 && log.term(node.commit) === node.term;
+    this.#current ||= node.leader !== 0 && log.term(node.commit) === node.term && node.applied === node.commit;
     this.#reads.settle(readStates, droppedReads, this.#core.state().scalars.applied);
     if (softState !== undefined) this.#reads.refuseBeyond(node.commit);
     if (node.isLeader) return;

@@ -6,7 +6,7 @@ import { labelTermsOf } from '../keyspace/index-terms.ts';
 import { isBefore } from '../keyspace/key-order.ts';
 import { type Changes, EVERYTHING, type Version } from '../keyspace/storage.ts';
 import { liveChecksum } from './row-checksums.ts';
-import { bulkInsert, type Sql } from './sql.ts';
+import { bulkInsert, exchangingRows, type Sql } from './sql.ts';
 import { clearPostings, type PostingChanges, postingOf, writePostings } from './sql-postings.ts';
 import { indexedTo, type SqlReads } from './sql-reads.ts';
 
@@ -18,10 +18,9 @@ const BUILD_POSTINGS = 1_024;
 const REBUILD_ROWS = 1_024;
 
 const insertKeys = bulkInsert('INSERT OR REPLACE INTO live (key, revision, checksum)', 3);
-const insertRefs = bulkInsert(
-  'INSERT OR REPLACE INTO live (key, revision, checksum, size, record_checksum, meta_checksum, meta)',
-  7,
-);
+const COLUMNS = ['key', 'revision', 'checksum', 'size', 'record_checksum', 'meta_checksum', 'meta'];
+const insertRefs = bulkInsert(`INSERT OR REPLACE INTO live (${COLUMNS.join(', ')})`, COLUMNS.length);
+const exchangeRefs = exchangingRows('live', COLUMNS, 1);
 
 /** Call it while the versions that it replaces are still stored. */
 export function writeLive(sql: Sql, reads: SqlReads, live: Changes['live']): void {
@@ -30,8 +29,10 @@ export function writeLive(sql: Sql, reads: SqlReads, live: Changes['live']): voi
   const end = indexedTo(sql) ?? '';
   const indexed = versions.filter(({ key }) => isBefore(key, end));
   writePostings(sql, postingChanges(reads, indexed));
-  for (const { key, deleted } of versions) if (deleted) sql.exec('DELETE FROM live WHERE key = ?', key);
-  insertRefs(sql, versions.filter(({ deleted }) => !deleted).map(rowOf));
+  const removed = versions.filter(({ deleted }) => deleted).map(({ key }) => [key]);
+  const created = versions.filter(({ deleted, previous }) => !deleted && previous === 0).map(rowOf);
+  const updated = versions.filter(({ deleted, previous }) => !deleted && previous > 0).map(rowOf);
+  insertRefs(sql, [...exchangeRefs(sql, removed, created), ...updated]);
 }
 
 /** One bounded step of indexing existing records. Call it in a transaction. */

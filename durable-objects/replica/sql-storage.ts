@@ -14,17 +14,20 @@ import {
 } from '../keyspace/storage.ts';
 import { verify } from './damage.ts';
 import { rowChecksum } from './row-checksums.ts';
-import { keepsSpares, planDeletion, STEP_ROWS } from './spare-rows.ts';
-import { blob, bulkInsert, firstPart, firstRow, furtherParts, reusingInsert, type Sql } from './sql.ts';
+import { keepsSpares, planDeletion, SPARE_LIMIT, STEP_ROWS } from './spare-rows.ts';
+import { blob, bulkInsert, exchangingRows, firstPart, firstRow, furtherParts, reusingInsert, type Sql } from './sql.ts';
 import { answersBytes, proposalBytes, readAnswers, readProposal } from './sql-answers.ts';
 import { buildIndex, writeLive } from './sql-live.ts';
 import { indexedTo, SqlReads } from './sql-reads.ts';
-import { deleteDead, spareVersions, sweptRevision, unswept } from './sql-sweep.ts';
+import { allSpareVersions, deleteDead, deleteParts, spareVersions, sweptRevision, unswept } from './sql-sweep.ts';
 
 const VERSION_COLUMNS = ['revision', 'key', 'previous', 'deleted', 'expires', 'proposal', 'record', 'checksum'];
 const insertVersions = reusingInsert('versions', VERSION_COLUMNS);
 const insertTerms = bulkInsert('INSERT OR IGNORE INTO terms (term, key)', 2);
 const insertWork = bulkInsert('INSERT INTO work (id, loop, item)', 3);
+const insertExpiries = bulkInsert('INSERT OR IGNORE INTO expiries (at, key)', 2);
+const exchangeExpiries = exchangingRows('expiries', ['at', 'key'], 2);
+const DUE = 'SELECT at, key FROM expiries WHERE (at, key) > (?, ?) AND at <= ? ORDER BY at, key LIMIT ?';
 const SCALARS = 'applied, revision, compacted, policy, time, next_work, log_floor, level';
 const WRITE_SCALARS = `INSERT OR REPLACE INTO scalars (one, indexed_to, ${SCALARS}, digest, checksum, swept)
   VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
@@ -57,15 +60,9 @@ export class SqlStorage extends SqlReads implements Storage {
     return digest;
   }
 
-  due(time: number, limit: number): Expiry[] {
-    const rows = this.#sql
-      .exec('SELECT at, key FROM expiries WHERE at <= ? ORDER BY at, key LIMIT ?', time, limit)
-      .raw();
+  due(time: number, limit: number, after: Expiry = { at: 0, key: '' }): Expiry[] {
+    const rows = this.#sql.exec(DUE, after.at, after.key, time, limit).raw();
     return Array.from(rows, ([at, key]) => ({ at: at as number, key: key as string }));
-  }
-
-  nextExpiry(): number | undefined {
-    return firstRow(this.#sql, 'SELECT at FROM expiries ORDER BY at LIMIT 1')?.[0] as number | undefined;
   }
 
   work(limit: number): WorkRow[] {
@@ -97,15 +94,16 @@ export class SqlStorage extends SqlReads implements Storage {
   write(changes: Changes, reuse = false): void {
     const swept = sweptRevision(this.#sql);
     const reusable = reuse ? changes.scalars.compacted : 0;
-    const { spares, to } = spareVersions(this.#sql, swept, reusable, changes.versions.length);
+    const isPruned = changes.obsolete.length > 0;
+    const { spares, to } = isPruned
+      ? allSpareVersions(this.#sql, swept, changes.obsolete)
+      : spareVersions(this.#sql, swept, reusable, changes.versions.length);
     this.#writeAnswers([...this.#carried(swept, to), ...changes.answers], changes.scalars.time);
     writeLive(this.#sql, this, changes.live);
+    if (isPruned) deleteParts(this.#sql, spares);
     writeVersions(this.#sql, changes.versions, spares);
     this.#writeTerms(changes.terms);
-    for (const { at, key, present } of changes.expiries) {
-      if (present) this.#sql.exec('INSERT OR IGNORE INTO expiries (at, key) VALUES (?, ?)', at, key);
-      else this.#sql.exec('DELETE FROM expiries WHERE at = ? AND key = ?', at, key);
-    }
+    this.#writeExpiries(changes.expiries);
     const work = changes.work.map(({ id, loop, item }) => [id, loop, item]);
     insertWork(this.#sql, work);
     for (const id of changes.done) this.#sql.exec('DELETE FROM work WHERE id = ?', id);
@@ -118,7 +116,7 @@ export class SqlStorage extends SqlReads implements Storage {
     const swept = sweptRevision(this.#sql);
     const rows = unswept(this.#sql, swept, compacted, STEP_ROWS);
     const sizes = rows.map(({ bytes }) => bytes);
-    const { count, more } = planDeletion(sizes, keepsSpares(scalars) && !dropSpares);
+    const { count, more } = planDeletion(sizes, keepsSpares(scalars) && !dropSpares ? SPARE_LIMIT : undefined);
     const to = rows[count - 1]?.revision;
     if (to !== undefined) {
       this.#writeAnswers([...this.#carried(swept, to)], time);
@@ -132,6 +130,13 @@ export class SqlStorage extends SqlReads implements Storage {
 
   buildIndex(): void {
     buildIndex(this.#sql, this);
+  }
+
+  #writeExpiries(expiries: Changes['expiries']): void {
+    const latest = [...new Map(expiries.map((expiry) => [`${expiry.at} ${expiry.key}`, expiry])).values()];
+    const rows = (wanted: boolean): [number, string][] =>
+      latest.filter(({ present }) => present === wanted).map(({ at, key }) => [at, key]);
+    insertExpiries(this.#sql, exchangeExpiries(this.#sql, rows(false), rows(true)));
   }
 
   #writeTerms(terms: Changes['terms']): void {

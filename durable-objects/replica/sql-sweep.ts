@@ -11,6 +11,7 @@ const UNSWEPT = `SELECT v.revision, v.deleted, p.revision, length(p.record)
   WHERE v.revision > ? AND v.revision <= ? ORDER BY v.revision LIMIT ?`;
 const DEAD = `SELECT previous FROM versions WHERE revision > ?1 AND revision <= ?2 AND previous > 0
   UNION ALL SELECT revision FROM versions WHERE revision > ?1 AND revision <= ?2 AND deleted = 1`;
+const EXISTING = 'SELECT v.revision FROM json_each(?) j CROSS JOIN versions v ON v.revision = j.value';
 
 export interface Unswept {
   revision: Revision;
@@ -50,6 +51,25 @@ export function spareVersions(
     to = revision;
   }
   return { spares, to };
+}
+
+/**
+ * All dead rows of a store whose whole history is compacted, and the `obsolete` ones. These go together: once a version is
+ * gone, nothing leads to the one that it replaced. They are spares as above, but may have further parts.
+ */
+export function allSpareVersions(
+  sql: Sql,
+  swept: Revision,
+  obsolete: readonly Revision[],
+): { spares: Revision[]; to: Revision } {
+  const rows = unswept(sql, swept, Number.MAX_SAFE_INTEGER, -1);
+  const dead = JSON.stringify([...rows.flatMap(({ dead }) => dead), ...obsolete]);
+  const spares = Array.from(sql.exec(EXISTING, dead).raw(), ([revision]) => revision as Revision);
+  return { spares, to: rows.at(-1)?.revision ?? swept };
+}
+
+export function deleteParts(sql: Sql, revisions: readonly Revision[]): void {
+  sql.exec('DELETE FROM version_parts WHERE revision IN (SELECT value FROM json_each(?))', JSON.stringify(revisions));
 }
 
 export function deleteDead(sql: Sql, swept: Revision, to: Revision): void {

@@ -53,6 +53,32 @@ export function reusingInsert(
   };
 }
 
+/**
+ * Deletes rows by their primary key, which is the first `keyLength` columns. Each is overwritten with one of `added` where
+ * possible. Returns the added rows that are still to be inserted.
+ */
+export function exchangingRows(
+  table: string,
+  columns: readonly string[],
+  keyLength: number,
+): (sql: Sql, removed: readonly SqlValue[][], added: readonly SqlValue[][]) => SqlValue[][] {
+  const assignments = columns.map((name) => `${name} = ?`);
+  const where = `WHERE ${assignments.slice(0, keyLength).join(' AND ')}`;
+  const update = `UPDATE OR REPLACE ${table} SET ${assignments.join(', ')} ${where}`;
+  const remove = `DELETE FROM ${table} ${where}`;
+  return (sql, removed, added) => {
+    let used = 0;
+    for (const key of removed) {
+      if (used === added.length) sql.exec(remove, ...key);
+      else {
+        sql.exec(update, ...added[used]!, ...key);
+        if (firstRow(sql, 'SELECT changes()')?.[0] === 1) used++;
+      }
+    }
+    return added.slice(used);
+  };
+}
+
 /** The first row of a query. */
 export function firstRow(sql: Sql, query: string, ...bindings: (string | number)[]): unknown[] | undefined {
   for (const row of sql.exec(query, ...bindings).raw()) return row;

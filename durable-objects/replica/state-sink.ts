@@ -31,6 +31,8 @@ export class StateSink {
   /** The stream that the position is one in. It is staged in the place of the applied index, to be known after a restart. */
   #stream: number;
   #position: Position;
+  /** The highest compaction point of the senders so far. The staged history below it has gaps. */
+  #compacted: number;
   /** The slices so far of the record that the position is in the middle of. */
   #slices: Uint8Array[] = [];
   #work: WorkRow[] = [];
@@ -40,7 +42,8 @@ export class StateSink {
     this.#staging = staging;
     this.#transaction = transaction;
     this.#staged = staging.open();
-    const { applied, revision } = this.#staged.scalars();
+    const { applied, revision, compacted } = this.#staged.scalars();
+    this.#compacted = compacted;
     this.#stream = applied;
     this.#position = { ...START, revision };
   }
@@ -55,11 +58,13 @@ export class StateSink {
     const { stream, head, from, next, last } = chunk;
     if (stream !== this.#stream) {
       const staged = this.#position.revision;
+      const { revision, compacted } = head.scalars;
       // What was staged is of no use when the sender is behind it, or has swept away what came after it.
-      if (staged > 0 && (head.scalars.revision < staged || head.scalars.compacted > staged)) {
+      if (staged > 0 && (revision < staged || compacted < this.#compacted || compacted > staged)) {
         this.discard();
         return undefined;
       }
+      this.#compacted = compacted;
       this.#restart(stream);
     }
     const { revision, offset, rest } = this.#position;
@@ -94,7 +99,8 @@ export class StateSink {
   }
 
   #write({ rows, next }: StateChunk): void {
-    const changes = draft({ ...FIRST_SCALARS, applied: this.#stream, revision: next.revision });
+    const progress = { applied: this.#stream, revision: next.revision, compacted: this.#compacted };
+    const changes = draft({ ...FIRST_SCALARS, ...progress });
     for (const row of rows) {
       if (row.type === 'work') this.#work.push(row.row);
       else if (row.type === 'answer') this.#answers.push(row.answered);
@@ -136,7 +142,7 @@ export class StateSink {
 }
 
 function draft(scalars: Changes['scalars']): Draft {
-  const empty = { live: new Map(), terms: new Map(), expiries: [], work: [], done: [], answers: [] };
+  const empty = { live: new Map(), obsolete: [], terms: new Map(), expiries: [], work: [], done: [], answers: [] };
   return { scalars, versions: [], ...empty };
 }
 

@@ -101,6 +101,7 @@ export class TailView {
       for (const { index, type, data } of log.entries(state.scalars.applied + 1, end.index + 1, STEP_BYTES))
         state.apply(index, type === 'normal' ? data : NO_DATA);
       state.takeFresh();
+      state.prune();
       if (state.unflushedBytes > MAX_TAIL_BYTES) throw new Refusal('tooLarge');
     }
     this.#tail = { ...end, state, base, flushed: flushedIndex(base) };

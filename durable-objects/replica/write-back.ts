@@ -1,8 +1,10 @@
 import type { MemoryBudget, Reservation } from '../../src/util/memory-budget.ts';
 import type { Core } from './core.ts';
+import { Deferral } from './deferral.ts';
+import type { Host } from './host.ts';
 import { keepsSpares } from './spare-rows.ts';
 
-/** Longer than the time between two compactions, whose flush then is the only one. */
+/** Longer than the time between two compactions, whose flush then is the only one. A deferral writes the commit index. */
 const LATEST_MS = 80_000;
 /** How long a flush that is needed waits for an append, whose sync it can share. Also the pause between deletion steps. */
 const SOON_MS = 100;
@@ -14,22 +16,27 @@ const PRESSED_BYTES = 64 << 10;
 
 /**
  * Writes applied changes to the state tables, then frees what compaction has made obsolete. The log is the durable copy, so
- * changes can wait: a key's `live` row and the scalars are billed once per flush. A replica never hibernates with any.
+ * changes can wait: a key's `live` row and the scalars are billed once per flush. Under steady traffic they wait much
+ * longer ({@link Deferral}). A replica never hibernates with any.
  */
 export class WriteBack {
   readonly #core: Core;
   readonly #memory: MemoryBudget | undefined;
   readonly #charged: Reservation | undefined;
+  readonly #deferral: Deferral;
+  /** The compaction point of the last pruning. */
+  #pruned = 0;
   #dueAt: number | undefined;
   /** The compaction whose space has been freed. */
   #freed: { compacted: number; logFloor: number } | undefined;
   /** The previous instance may have stopped while it was freeing space. */
   #neverRan = true;
 
-  constructor(core: Core, memory?: MemoryBudget) {
+  constructor(core: Core, host: Pick<Host, 'memory' | 'freeBytes'>) {
     this.#core = core;
-    this.#memory = memory;
-    this.#charged = memory?.charge(0);
+    this.#memory = host.memory;
+    this.#charged = host.memory?.charge(0);
+    this.#deferral = new Deferral(core, host);
     this.#freed = { ...core.state().scalars };
   }
 
@@ -40,15 +47,32 @@ export class WriteBack {
     return this.#dueAt;
   }
 
-  get isDue(): boolean {
-    return (this.#dueAt ?? Number.POSITIVE_INFINITY) <= this.#core.now() || this.#isFull();
+  runIfDue(): void {
+    const isLate = (this.#dueAt ?? Number.POSITIVE_INFINITY) <= this.#core.now();
+    if (!this.#isDeferred()) {
+      if (isLate || this.#isFull()) this.flush();
+    } else if (isLate) {
+      this.#dueAt = undefined;
+      this.#core.log.writeCommit(this.#core.state().scalars.applied);
+    }
   }
 
   /** Call after each batch of entries: a replay or a large value must not pile up until the next append. */
-  applied(): void {
+  applied(entries: number, bytes: number): void {
     const state = this.#core.state();
-    if (state.unflushedBytes > 2 * MAX_BYTES) this.flush();
-    else this.#charge();
+    if (entries > 0) this.#deferral.applied(entries, bytes);
+    if (!this.#isDeferred()) {
+      if (state.unflushedBytes > 2 * MAX_BYTES) this.flush();
+    } else if (state.scalars.compacted > this.#pruned) {
+      this.#pruned = state.scalars.compacted;
+      state.prune();
+    }
+    this.#charge();
+  }
+
+  /** Another replica's state has taken the place of this one's. */
+  inherited(): void {
+    this.#deferral.interrupt();
   }
 
   /** The log is truncated outside of the flush's transaction, which would keep a copy of every page that it frees. */
@@ -60,7 +84,9 @@ export class WriteBack {
     state.pinned = transfer.pinned;
     const moreVersions = state.sweep();
     const { compacted, logFloor, applied } = state.scalars;
-    const moreEntries = log.truncate(Math.min(logFloor, applied, transfer.floor), keepsSpares(state.scalars));
+    const spares = keepsSpares(state.scalars) ? this.#deferral.logSpares : undefined;
+    const moreEntries = log.truncate(Math.min(logFloor, applied, transfer.floor), spares);
+    this.#deferral.flushed();
     if (moreVersions || moreEntries) this.#freed = undefined;
     else if (!state.pinned) this.#freed = { compacted, logFloor };
     this.#charge();
@@ -80,9 +106,17 @@ export class WriteBack {
   #delay(): number | undefined {
     const { unflushed, scalars } = this.#core.state();
     if (this.#core.node.isQuiescent && (unflushed || this.#neverRan)) return 0;
+    if (this.#isDeferred()) return unflushed ? LATEST_MS : undefined;
     const freed = this.#freed?.compacted === scalars.compacted && this.#freed.logFloor === scalars.logFloor;
     if (!freed || this.#isFull()) return SOON_MS;
     return unflushed ? LATEST_MS : undefined;
+  }
+
+  /** A shard whose whole history is compacted is idle, short of space, or has been told to drop its history. */
+  #isDeferred(): boolean {
+    if (this.#freed === undefined || this.#core.node.isQuiescent || !keepsSpares(this.#core.state().scalars))
+      return false;
+    return this.#deferral.isAllowed(this.#freed.compacted);
   }
 
   #isFull(): boolean {

@@ -73,6 +73,6 @@ for (const [name, workload] of Object.entries(WORKLOADS)) {
 }
 console.table(Object.fromEntries(measured.map(({ label, counts, replicas }) => [label, countsRow(counts, replicas)])));
 console.table(Object.fromEntries(measured.map(({ label, counts }) => [label, dollarsRow(counts)])));
-console.log(`"idle, 3 replicas" is the reference: at most 3 rows per write and replica, and 200 object requests a minute.
+console.log(`"idle, 3 replicas" is the reference: at most 1.3 rows per write and replica, and 200 object requests a minute.
 The second table is in dollars a month. "first" is an account's only cluster, with the plan's fee and allowances.
 CPU time is this machine's, and includes the rig's own work.`);

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { IDLE_CLUSTER, measureCost } from './steady-load.ts';
 
 // Default history takes minutes to reach its steady state: test/replica/cost.test.ts covers it on a simulated clock.
-test('an idle cluster writes at most 3 rows per replica and renewal, and is billed at most 200 requests a minute', async () => {
+test('an idle cluster writes at most 1.3 rows per replica and renewal, and is billed at most 200 requests a minute', async () => {
   const cost = await measureCost(IDLE_CLUSTER, { replicas: 3, historySeconds: 20, seconds: 30 });
   const rows = cost.rowsWritten / cost.writes / 3;
-  expect(rows, 'a log entry and a version').toBeGreaterThan(2);
-  expect(rows).toBeLessThanOrEqual(3);
+  expect(rows, 'a log entry').toBeGreaterThan(1);
+  expect(rows).toBeLessThanOrEqual(1.3);
   expect(cost.billedRequests).toBeLessThanOrEqual(200);
 }, 300_000);

@@ -1,5 +1,6 @@
 /** The background traffic of a cluster, and what it is billed for once compaction runs. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { DEFERRAL } from '../../durable-objects/replica/deferral.ts';
 import { LOG_EVENT_BYTES } from '../../src/metrics/cost.ts';
 import type { Overview } from '../../src/tenants/overview.ts';
 import { CORE, named } from './api-support.ts';
@@ -160,7 +161,18 @@ class SteadyLoad implements AsyncDisposable {
   }
 }
 
-/** Measures from one compaction to a later one, so that deferred writes are neither missed nor counted twice. */
+/** The rows that the replicas write back when the traffic has stopped and the group quiesces. */
+async function writeBackRows(rig: Rig): Promise<number> {
+  await rig.resetCounts();
+  while (!(await rig.replicaStatus(1)).quiescent) await sleep(500);
+  await sleep(SETTLE_MS);
+  return (await rig.usage()).rowsWritten;
+}
+
+/**
+ * Measures from one compaction to a later one. Steady traffic defers the write-back for longer than that, so one is forced
+ * at the end, and its rows are spread over the minutes that a deferral lasts at the measured rate.
+ */
 export async function measureCost(workload: Workload, options: CostOptions): Promise<PerMinute> {
   const { replicas, historySeconds, seconds } = options;
   await using resources = new AsyncDisposableStack();
@@ -180,19 +192,25 @@ export async function measureCost(workload: Workload, options: CostOptions): Pro
   await rig.configure({ rtt: 100 });
   await compactionPast((await scalars()).revision);
   await rig.resetCounts();
-  const [startedAt, writesBefore] = [Date.now(), load.writes];
+  const [startedAt, writesBefore, before] = [Date.now(), load.writes, await rig.replicaStatus(1)];
   await sleep(seconds * 1000);
   await compactionPast((await scalars()).compacted);
   const usage = await rig.usage();
   load.check();
   const minutes = (Date.now() - startedAt) / 60_000;
+  const writes = load.writes - writesBefore;
+  const after = await rig.replicaStatus(1);
   const { groups } = await rig.json<Overview>('/gunwale/overview');
   const storedBytes = groups[0]!.replicas.reduce((sum, { databaseBytes = 0 }) => sum + databaseBytes, 0);
+  await load[Symbol.asyncDispose]();
+  const entries = after.lastIndex - before.lastIndex;
+  const bytes = (entries * after.logBytes) / (after.lastIndex - after.firstIndex + 1);
+  const deferrals = Math.max(entries / DEFERRAL.entries, bytes / DEFERRAL.bytes, (minutes * 60_000) / DEFERRAL.ms);
   return {
-    writes: (load.writes - writesBefore) / minutes,
+    writes: writes / minutes,
     workerRequests: usage.workerRequests / minutes,
     billedRequests: (usage.objectRequests + usage.objectMessages / MESSAGES_PER_REQUEST) / minutes,
-    rowsWritten: usage.rowsWritten / minutes,
+    rowsWritten: (usage.rowsWritten + deferrals * (await writeBackRows(rig))) / minutes,
     rowsRead: usage.rowsRead / minutes,
     activeSeconds: usage.activeMs / 1000 / minutes,
     workerCpuMs: usage.workerCpuMs / minutes,

@@ -5,6 +5,7 @@ import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../durable-objects/keyspace/storage.ts';
 import { RaftLog } from '../../durable-objects/replica/raft-log.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
+import { latin1 } from '../../src/protocol/bytes.ts';
 import {
   encodeCompact,
   encodeEntry,
@@ -27,7 +28,9 @@ type Step =
   | { type: 'put'; key: string; terms: string[]; ttlSeconds: number }
   | { type: 'delete'; key: string }
   | { type: 'work'; item: string; ifTerm: string | undefined }
-  | { type: 'done' | 'fail' | 'compact' | 'flush' | 'restart' }
+  | { type: 'done' | 'fail' | 'flush' | 'restart' }
+  /** Keeps that many revisions. The first state machine may then prune. */
+  | { type: 'compact'; keep: number; prune: boolean }
   | { type: 'wait'; ms: number }
   /** Decides what is due, lets something else be written first, then expires. */
   | { type: 'expire'; rewritten: string | undefined };
@@ -53,9 +56,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({
-      type: fc.constantFrom('done', 'fail', 'compact', 'flush', 'restart'),
+      type: fc.constantFrom('done', 'fail', 'flush', 'restart'),
     }) as fc.Arbitrary<Step>,
   },
+  { weight: 2, arbitrary: fc.record({ type: constant('compact'), keep: fc.nat(2), prune: fc.boolean() }) },
   { weight: 2, arbitrary: fc.record({ type: constant('wait'), ms: fc.constantFrom(500, 1_500, 6_000, 400_000) }) },
   { weight: 3, arbitrary: fc.record({ type: constant('expire'), rewritten: fc.option(key, { nil: undefined }) }) },
 );
@@ -65,6 +69,7 @@ class Twins {
   readonly storages: Storage[];
   states: StateMachine[];
   time = 1_000_000_000;
+  readonly ids: string[] = [];
   #index = 0;
   #proposals = 0;
 
@@ -88,7 +93,9 @@ class Twins {
     const random = new Uint8Array(8);
     new DataView(random.buffer).setUint32(0, ++this.#proposals);
     const conditions = absent === undefined ? [] : [{ type: 'absent' as const, key: absent }];
-    this.apply(KIND.batch, encodeProposal(proposalId(this.time, random), { conditions, operations }, undefined));
+    const id = proposalId(this.time, random);
+    this.ids.push(latin1(id));
+    this.apply(KIND.batch, encodeProposal(id, { conditions, operations }, undefined));
   }
 
   put(key: string, terms: string[] = [], ttlSeconds = 0): void {
@@ -104,11 +111,16 @@ class Twins {
     else if (step.type === 'done') this.propose([{ type: 'done', id: this.first.work(1)[0]?.id ?? 1 }]);
     else if (step.type === 'wait') this.time += step.ms;
     else if (step.type === 'expire') this.#expire(step.rewritten);
-    else if (step.type === 'compact') this.apply(KIND.compact, encodeCompact(this.first.scalars.revision, 0));
+    else if (step.type === 'compact') this.#compact(step.keep, step.prune);
     else {
       for (const state of this.states) state.flush();
       if (step.type === 'restart') this.states = this.storages.map((storage) => new StateMachine(storage));
     }
+  }
+
+  #compact(keep: number, prune: boolean): void {
+    this.apply(KIND.compact, encodeCompact(Math.max(0, this.first.scalars.revision - keep), 0));
+    if (prune) this.first.prune();
   }
 
   #work(item: string, ifTerm: string | undefined): void {
@@ -150,7 +162,11 @@ function contents(storage: Storage, time: number) {
     history: [...storage.history(compacted, range)],
     innerHistory: [...storage.history(compacted, inner)],
     changes: storage.changes(compacted, revision - 1, range),
-    due: [storage.due(time, 1), storage.due(time + 3_000, 10), storage.nextExpiry()],
+    due: [
+      storage.due(time, 1),
+      storage.due(time + 3_000, 10),
+      storage.due(Number.MAX_SAFE_INTEGER, 10, { at: time, key: '' }),
+    ],
     work: storage.work(10),
     answers: [...new Set(answers)].sort(),
   };
@@ -170,6 +186,53 @@ describe('the store in memory', () => {
       }),
       { numRuns: 300 },
     );
+  });
+});
+
+describe('changes that are only in memory', () => {
+  const query = { prefix: PREFIX, after: undefined, limit: 0, selector: undefined, term: undefined, keysOnly: false };
+
+  function visible(state: StateMachine, time: number) {
+    const { compacted, revision } = state.scalars;
+    const lists = [compacted, revision].flatMap((at) =>
+      [{}, { limit: 1 }, { term: 't:1' }].map((more) => wholePage(state, { ...query, ...more, revision: at })),
+    );
+    const history = [...state.history(compacted, rangeOf(PREFIX))];
+    return { lists, history, live: KEYS.map((key) => state.get(key)), due: state.due(time, 2), work: state.work(2) };
+  }
+
+  it('read as if they were stored, pruned or not, and leave the same rows', () => {
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
+        const databases = [memorySql(), memorySql()];
+        const twins = new Twins(databases.map((sql) => new SqlStorage(sql)));
+        for (const each of steps) {
+          twins.run(each);
+          twins.states[1]!.flush();
+          expect(visible(twins.first, twins.time)).toEqual(visible(twins.states[1]!, twins.time));
+        }
+        for (const state of twins.states) state.sweep(true);
+        for (const table of ['versions', 'live', 'expiries', 'terms', 'work']) {
+          const [deferred, eager] = databases.map((sql) => [...sql.exec(`SELECT * FROM ${table}`).raw()]);
+          expect(deferred, table).toEqual(eager);
+        }
+        twins.run({ type: 'restart' });
+        expect(twins.ids.filter((id) => !twins.first.mayHaveDecided(id))).toEqual([]);
+      }),
+      { numRuns: 100 },
+    );
+  });
+
+  it('leave no part of a large record behind', () => {
+    const sql = memorySql();
+    const twins = new Twins([new SqlStorage(sql)]);
+    const meta = { labels: {}, fields: {}, terms: [], tag };
+    twins.propose([{ type: 'put', key: KEYS[0]!, value: new Uint8Array(3 << 20), meta }]);
+    twins.run({ type: 'flush' });
+    twins.put(KEYS[0]!);
+    twins.run({ type: 'compact', keep: 0, prune: true });
+    twins.run({ type: 'flush' });
+    expect([...sql.exec('SELECT count(*) FROM version_parts').raw()]).toEqual([[0]]);
   });
 });
 

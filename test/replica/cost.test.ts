@@ -2,67 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { RETENTION } from '../../durable-objects/keyspace/retention.ts';
 import { encodeStateRequest, START } from '../../durable-objects/replica/chunks.ts';
 import { decodeReport, encodeReport } from '../../durable-objects/replica/reports.ts';
-import { SPARE_BYTES } from '../../durable-objects/replica/spare-rows.ts';
+import { SPARE_LIMIT } from '../../durable-objects/replica/spare-rows.ts';
 import { firstRow } from '../../durable-objects/replica/sql.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
-import { Group } from './support/group.ts';
-
-const IDS = [1, 2, 3];
-const SHORT = { ...RETENTION, ms: 20_000 };
-const ROWS = 'SELECT total_changes()';
-const SIZE = 'SELECT (page_count - freelist_count) * 4096 FROM pragma_page_count, pragma_freelist_count';
-
-const highest = (group: Group, query: string): number =>
-  Math.max(...IDS.map((id) => Number(firstRow(group.member(id).sql, query)![0])));
-
-async function elected(options: ConstructorParameters<typeof Group>[1] = {}): Promise<Group> {
-  const group = new Group(IDS, options);
-  await group.elect();
-  return group;
-}
-
-/** Renews leases with these periods in seconds. Returns the number of renewals. */
-async function renew(group: Group, periods: readonly number[], seconds: number): Promise<number> {
-  let renewals = 0;
-  for (let second = 0; second < seconds; second++) {
-    const end = group.now + 1_000;
-    for (const [lease, period] of periods.entries()) {
-      if ((second + lease) % period !== 0) continue;
-      expect(await group.put(`/registry/leases/${lease}`, 900)).toBe('done');
-      renewals++;
-    }
-    while (group.now < end) await group.pass(Math.min(250, end - group.now));
-  }
-  return renewals;
-}
-
-async function restart(group: Group): Promise<void> {
-  for (const id of IDS) group.stop(id);
-  for (const id of IDS) group.start(id);
-  await group.elect();
-}
-
-const asleep = (group: Group) => group.until(() => IDS.every((id) => group.driver(id).asleep));
-
-describe('rows written per renewal and replica', { timeout: 120_000 }, () => {
-  // Metric reports add up to 0.25, and the total must stay within 3.
-  it.each([
-    ['an idle cluster with default history', RETENTION, [2, 2, 10, 10, 10], 2.2],
-    ['an idle cluster with 20 s of history', SHORT, [2, 2, 10, 10, 10], 2.5],
-    ['one lease, with the group quiescent between renewals', RETENTION, [10], 4.5],
-  ])('%s', async (_, retention, periods, bound) => {
-    const group = await elected({ retention });
-    await renew(group, periods, 450);
-    const [rows, size] = [highest(group, ROWS), highest(group, SIZE)];
-    const renewals = await renew(group, periods, 360);
-    expect((highest(group, ROWS) - rows) / renewals).toBeLessThanOrEqual(bound);
-    expect(highest(group, SIZE)).toBeLessThan(size * 1.2);
-    const { revision, compacted } = group.leader!.state.scalars;
-    const historySeconds = ((revision - compacted) / renewals) * 360;
-    expect(historySeconds).toBeGreaterThanOrEqual(retention.ms / 1000);
-    expect(historySeconds).toBeLessThan(retention.ms / 1000 + 80);
-  });
-});
+import type { Group } from './support/group.ts';
+import { asleep, elected, highest, IDS, renew, restart, SHORT, SIZE } from './support/steady.ts';
 
 describe('space', { timeout: 120_000 }, () => {
   async function churned(): Promise<Group> {
@@ -86,7 +30,7 @@ describe('space', { timeout: 120_000 }, () => {
   it('is freed except for the spare rows while leases are renewed', async () => {
     const group = await churned();
     await renew(group, [2], 50);
-    expect(highest(group, SIZE)).toBeLessThan(2 * SPARE_BYTES);
+    expect(highest(group, SIZE)).toBeLessThan(2 * SPARE_LIMIT.bytes);
   });
 
   it('is not freed early under a list that a follower serves', async () => {

@@ -7,6 +7,8 @@ const WRITES = /^\s*(INSERT|UPDATE|DELETE|REPLACE|CREATE|ALTER|DROP)/i;
 export const COUNTED_WRITES: Record<string, string> = {
   'UPDATE log SET': 'storage: log row reused',
   'UPDATE versions SET': 'storage: version row reused',
+  'UPDATE OR REPLACE live': 'storage: live row reused',
+  'DELETE FROM version_parts WHERE revision IN (SELECT value': 'storage: pruned history written back',
   'DELETE FROM versions': 'storage: versions swept',
 };
 /** Open units after which a sync takes all of them in. */

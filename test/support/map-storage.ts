@@ -114,18 +114,10 @@ export class MapStorage implements Storage {
     return this.#versions.get(revision)?.proposal ?? '';
   }
 
-  due(time: number, limit: number): Expiry[] {
-    return this.#byTime()
-      .filter((expiry) => expiry.at <= time)
-      .slice(0, limit);
-  }
-
-  nextExpiry(): number | undefined {
-    return this.#byTime()[0]?.at;
-  }
-
-  #byTime(): Expiry[] {
-    return [...this.#expiries.values()].sort((a, b) => a.at - b.at || (a.key < b.key ? -1 : 1));
+  due(time: number, limit: number, after: Expiry = { at: 0, key: '' }): Expiry[] {
+    const byTime = (a: Expiry, b: Expiry) => a.at - b.at || compareKeys(a.key, b.key);
+    const due = [...this.#expiries.values()].filter((expiry) => expiry.at <= time && byTime(expiry, after) > 0);
+    return due.sort(byTime).slice(0, limit);
   }
 
   work(limit: number): WorkRow[] {
@@ -137,6 +129,8 @@ export class MapStorage implements Storage {
   }
 
   write(changes: Changes): void {
+    if (changes.obsolete.length > 0) this.sweep({ ...this.#scalars, compacted: this.#scalars.revision });
+    for (const revision of changes.obsolete) this.#versions.delete(revision);
     this.#scalars = { ...changes.scalars };
     for (const version of changes.versions) {
       const { revision: first, proposal: id, made } = version;

@@ -12,6 +12,7 @@ export interface ReplicaStatus {
   term: number;
   applied: number;
   firstIndex: number;
+  logBytes: number;
   lastIndex: number;
   quiescent: boolean;
   scalars: { revision: number; compacted: number; logFloor: number };

@@ -21,6 +21,7 @@ const NO_SINK = { send: () => undefined, end: () => undefined, wake: () => undef
 interface Options {
   retention?: RetentionLimits;
   memory?: MemoryBudget;
+  freeBytes?: () => number;
 }
 
 export interface Member {
@@ -131,10 +132,10 @@ export class Group {
   }
 
   /** The proposal of a put, as a Worker encodes it. */
-  proposal(key: string, size = 10): Uint8Array {
+  proposal(key: string, size = 10, ttlSeconds = 0): Uint8Array {
     const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
     const meta = { labels: {}, fields: {}, terms: [], tag };
-    const operation: Operation = { type: 'put', key, value: new Uint8Array(size), meta };
+    const operation: Operation = { type: 'put', key, value: new Uint8Array(size), meta, ttlSeconds };
     const random = new Uint8Array(8);
     new DataView(random.buffer).setUint32(0, ++this.#proposals);
     const batch = { conditions: [], operations: [operation] };
@@ -169,6 +170,7 @@ export class Group {
     return {
       id,
       memory: this.#options.memory,
+      freeBytes: this.#options.freeBytes,
       now: () => this.now,
       random: () => (id % 10) / 10,
       send: (messages) => {
