@@ -34,7 +34,7 @@ export const pathTo = (resource: Resource, { metadata }: KubeObject, subresource
 /** Handles one item of a queue. No outcome means `done`. */
 export type Handler = (cluster: Cluster, item: string) => Promise<Outcome | undefined> | Promise<void>;
 
-/** A controller's view of the built-in objects: linearizable reads of storage, and writes through the API. */
+/** A controller's view of the built-in objects: reads of storage (see `RunReads`), and writes through the API. */
 export class Cluster {
   readonly connection: LoopConnection;
   readonly api: ApiClient;
@@ -55,6 +55,11 @@ export class Cluster {
 
   get notes(): Notes {
     return this.connection.run!.notes;
+  }
+
+  /** See `RunReads.requireConfirmed`. */
+  requireConfirmedReads(): void {
+    this.connection.run?.reads.requireConfirmed();
   }
 
   /** Has the item retried with backoff, whatever the handler returns. */

@@ -20,6 +20,8 @@ export interface LoopConnection {
   refresh?: () => Promise<Revision>;
   /** The bare keyspace: the outbox, index terms and linearizable reads of owners. */
   keyspace: Keyspace;
+  /** The highest revision that `keyspace` or `api` has read or written, if that is known. */
+  latestRevision?: () => Revision | undefined;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */
   api: (request: Request) => Promise<Response>;
   /** The rows of custom resources in force, besides the built-in ones. */

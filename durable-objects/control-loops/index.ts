@@ -1,8 +1,9 @@
 import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
-import { EpochEndedError, FIRST_EPOCH } from '../../src/protocol/epoch.ts';
-import type { Operation, Revision } from '../../src/protocol/keyspace.ts';
+import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
+import { Acknowledgements } from './acknowledgements.ts';
 import { LoopAlarm } from './alarm.ts';
 import { attemptKey } from './attempts.ts';
 import type { LoopConnection } from './connection.ts';
@@ -13,6 +14,7 @@ import { fenced } from './fenced.ts';
 import { Notes } from './notes.ts';
 import { resultOf } from './outcome.ts';
 import { QueueMeter } from './queue-meter.ts';
+import { RunReads } from './reads.ts';
 import type { Run } from './run.ts';
 import { withRun } from './run-connection.ts';
 import { keyOfRow } from './set-aside.ts';
@@ -58,6 +60,7 @@ export class ControlLoopsObject {
   readonly #state: Promise<StoredState>;
   readonly #supervisor: Promise<Supervisor>;
   readonly #alarm: LoopAlarm;
+  readonly #acknowledgements = new Acknowledgements();
   readonly #eventFilter = new EventFilter();
   readonly #events = new EventSink(() => this.#wake?.());
   readonly #pool = new StepPool({
@@ -232,11 +235,11 @@ export class ControlLoopsObject {
   }
 
   /** Hands the rows of Clusters to their scheduler, and returns the others. */
-  async #readOutbox({ budget, connections }: Supervisor): Promise<Row[]> {
+  async #readOutbox({ budget, connections }: Supervisor, notOlderThan: Revision | undefined): Promise<Row[]> {
     const clusters = this.#clusters;
     const most = clusters === undefined && budget.readyAt('ordinary') > 0 ? MAX_HELD_ROWS : Infinity;
     const limit = Math.min(this.#queue.window, most) + (clusters?.heldRows ?? 0);
-    const outbox = connections.essential.keyspace.work(limit);
+    const outbox = connections.essential.keyspace.work(limit, notOlderThan);
     if (clusters !== undefined) {
       const started = await clusters.poll(outbox.then((rows) => rows.filter(({ loop }) => loop === 'cluster')));
       this.#allowance.steps -= started * STEPS_PER_CLUSTER;
@@ -245,16 +248,29 @@ export class ControlLoopsObject {
     return (await outbox).flatMap(rowOf);
   }
 
-  /** The entries to advance. Undefined if there is nothing to do. */
+  /**
+   * The entries to advance. Undefined if there is nothing to do. Only that needs a quorum: a deposed leader's outbox lacks
+   * the newest rows.
+   */
   async #load(supervisor: Supervisor): Promise<Entry[] | undefined> {
-    const [read, removed] = await Promise.all([this.#readOutbox(supervisor), this.#acknowledge(supervisor)]);
+    const latest = supervisor.allowsUnconfirmedReads ? this.#connection.latestRevision?.() : undefined;
+    return (latest ? await this.#loadFrom(supervisor, latest) : undefined) ?? this.#loadFrom(supervisor, undefined);
+  }
+
+  async #loadFrom(supervisor: Supervisor, notOlderThan: Revision | undefined): Promise<Entry[] | undefined> {
+    const isConfirmed = notOlderThan === undefined;
+    const removed = new Set(this.#queue.finished);
+    const [read] = await Promise.all([
+      this.#readOutbox(supervisor, notOlderThan),
+      isConfirmed && this.#acknowledge(supervisor),
+    ]);
     const rows = read.filter(({ id }) => !removed.has(id));
     if (await supervisor.review(rows)) return [];
     if (rows.length === 0) supervisor.budget.setThrottled(false);
     const queue = this.#queue;
     queue.update(rows, this.#now());
     const entries = queue.due(this.#now()).filter((entry) => !queue.isRunning(entry));
-    if (entries.length + queue.finished.length === 0) return undefined;
+    if (entries.length === 0 && !(isConfirmed && queue.finished.length > 0)) return undefined;
     await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     const epoch = (await this.#connection.refresh?.()) ?? this.#epoch;
     if (epoch !== this.#epoch) {
@@ -262,6 +278,7 @@ export class ControlLoopsObject {
       [this.#epoch, this.#queue, this.#views] = [epoch, new WorkQueue(), new ViewCache()];
       return [];
     }
+    if (!isConfirmed) this.#acknowledge(supervisor).catch((error) => logPlatformError('control loops', error));
     supervisor.budget.setRate(this.#connection.config.limits?.controllerWritesPerHour ?? Infinity);
     const lastRow = rows.reduce((last, { id }) => Math.max(last, id), 0);
     const due: Entry[] = [];
@@ -280,23 +297,13 @@ export class ControlLoopsObject {
     this.#pool.start(due.map((entry, index) => this.#jobOf(supervisor, entry, upcoming(index + 1))));
     await this.#waitFor(() => this.#pool.isDone, this.#now() + STALL_MS);
     this.#pool.close();
-    // Otherwise the next pass does so while it reads the outbox, which saves a round trip.
+    // Otherwise the next pass does so beside its own work, which saves a round trip.
     if (this.#exhausted) await this.#acknowledge(supervisor);
     return true;
   }
 
-  /** Removes the finished rows from the outbox, and returns their ids. */
-  async #acknowledge({ connections }: Supervisor): Promise<Set<number>> {
-    const ids = this.#queue.finished;
-    if (ids.length === 0) return new Set();
-    const operations: Operation[] = ids.map((id) => ({ type: 'done', id }));
-    try {
-      await fenced(connections.essential, this.#epoch).keyspace.propose({ conditions: [], operations });
-    } catch (error) {
-      if (!(error instanceof EpochEndedError)) throw error;
-    }
-    this.#queue.acknowledged(ids);
-    return new Set(ids);
+  #acknowledge({ connections }: Supervisor): Promise<void> {
+    return this.#acknowledgements.flush(this.#queue, fenced(connections.essential, this.#epoch).keyspace);
   }
 
   #jobOf(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Job {
@@ -332,14 +339,16 @@ export class ControlLoopsObject {
     const run: Run = {
       failed: false,
       notes: new Notes(this.#ctx.storage, this.#epoch, () => !this.#purged),
+      reads: new RunReads(this.#connection),
       views: this.#views,
       eventFilter: this.#eventFilter,
       record: async (name, write) => (isSuspect ? write() : this.#events.add(name, write)),
     };
     const base = fenced(supervisor.connectionFor(entry), this.#epoch);
-    return new Task((pause, progress) =>
-      this.#meter.run(entry, base.metrics, () => handleRow(entry, withRun(base, run, progress), pause)),
-    );
+    return new Task((pauseTask, progress) => {
+      const pause = (): Promise<void> => pauseTask().then(() => run.reads.resumed());
+      return this.#meter.run(entry, base.metrics, () => handleRow(entry, withRun(base, run, progress), pause));
+    });
   }
 }
 

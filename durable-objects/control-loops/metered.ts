@@ -51,7 +51,8 @@ export function metered(connection: LoopConnection, budget: WriteBudget, priorit
   const keyspace: Keyspace = {
     get: (keys, consistency) => read(connection.keyspace.get(keys, consistency), (got) => costOfRecords(got.records)),
     list: (request) => read(connection.keyspace.list(request), costOfPage),
-    work: (limit) => read(connection.keyspace.work(limit), (rows) => rows.length * COST_PER_ROW_READ),
+    work: (limit, notOlderThan) =>
+      read(connection.keyspace.work(limit, notOlderThan), (rows) => rows.length * COST_PER_ROW_READ),
     async propose(batch, policyRevision) {
       await charge(costOfBatch(batch));
       return connection.keyspace.propose(batch, policyRevision);

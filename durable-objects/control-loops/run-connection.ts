@@ -3,8 +3,8 @@ import type { Run } from './run.ts';
 
 /** The connection for a run. It calls `progress` at the end of each read and API call. */
 export function withRun(connection: LoopConnection, run: Run, progress: () => void): LoopConnection {
-  const { keyspace } = connection;
-  const api: LoopConnection['api'] = (request) => connection.api(request).finally(progress);
+  const { keyspace, api: send } = run.reads.over(connection);
+  const api: LoopConnection['api'] = (request) => send(request).finally(progress);
   const list: typeof keyspace.list = (request) => keyspace.list(request).finally(progress);
   const get: typeof keyspace.get = (keys, consistency) => keyspace.get(keys, consistency).finally(progress);
   return Object.create(connection, {

@@ -1,5 +1,6 @@
 import type { EventFilter } from './event-filter.ts';
 import type { Notes } from './notes.ts';
+import type { RunReads } from './reads.ts';
 import type { ViewCache } from './view-cache.ts';
 
 /** What the work queue gives to one run of an item. */
@@ -7,6 +8,7 @@ export interface Run {
   /** Set it if a write was rejected. The item is then retried with backoff, whatever its handler returns. */
   failed: boolean;
   notes: Notes;
+  reads: RunReads;
   views: ViewCache;
   eventFilter: EventFilter;
   /** Writes an event, usually after this has returned. `write` must not reject. */

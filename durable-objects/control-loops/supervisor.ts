@@ -69,6 +69,11 @@ export class Supervisor {
     return this.#connection.isBuiltIn ? stoppedAt + BUILT_IN_STOP_MS : Infinity;
   }
 
+  /** Setting work aside and holding it back go by which rows there are. */
+  get allowsUnconfirmedReads(): boolean {
+    return this.#setAside.isEmpty && this.budget.throttledAt === undefined;
+  }
+
   /** Begins a run, unless it has to wait: then returns until when. Tasks that have started may finish on a spent budget. */
   async begin(hasTasks: boolean): Promise<number | undefined> {
     const { attempts, budget } = this;

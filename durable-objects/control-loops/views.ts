@@ -23,7 +23,7 @@ export interface View<T> {
 type Summarize<T> = (record: StoredRecord) => T | undefined;
 
 /**
- * A linearizable read, by storage key and in its order. The result never changes, and is the same Map as long as no
+ * A read of the current state, by storage key and in its order. The result never changes, and is the same Map as long as no
  * record does. It may pause, so it must not be called from a visitor of `Cluster.each` or in parallel branches.
  */
 export function readView<T>(cluster: Cluster, view: View<T>): Promise<ReadonlyMap<string, T>> {

@@ -105,8 +105,9 @@ export class WorkQueue {
       if (entry === undefined) this.#add(row, now);
       else {
         repeats++;
-        this.#finished.add(entry.id);
-        entry.id = row.id;
+        // An unconfirmed read may show a row again that has been removed, so the newer one stays.
+        this.#finished.add(Math.min(entry.id, row.id));
+        entry.id = Math.max(entry.id, row.id);
         runAgain(entry, now);
       }
     }

@@ -1,7 +1,7 @@
 import { Reader } from '../../src/protocol/bytes.ts';
-import { type Consistency, POLICY_PREFIXES } from '../../src/protocol/keyspace.ts';
+import { type Consistency, isUnconfirmed, POLICY_PREFIXES } from '../../src/protocol/keyspace.ts';
 import type { MembersRequest } from '../../src/protocol/members.ts';
-import { answerWriter, decodeGet, decodeList, encodeWorkAnswer } from '../../src/protocol/messages.ts';
+import { answerWriter, decodeGet, decodeList, decodeWork, encodeWorkAnswer } from '../../src/protocol/messages.ts';
 import { decodeViewList } from '../../src/protocol/replica-view.ts';
 import { decodeSeatRequest, writeGrants } from '../../src/protocol/seats.ts';
 import { requireOpen, requireOpenFor } from './closed.ts';
@@ -29,8 +29,6 @@ function applied<T extends { consistency: Consistency }>(driver: Driver, request
   if (consistency.type === 'exact' && consistency.revision < compacted) throw new Refusal('compacted', compacted);
   return request;
 }
-
-const isUnconfirmed = ({ type }: Consistency): boolean => type === 'leader' || type === 'turn';
 
 /** What a replica does for the Worker and, `state`, for a peer. `suspect` is a leader that the Worker could not reach, or 0. */
 export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
@@ -139,8 +137,9 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
   [
     'work',
     async (driver, body, suspect) => {
-      await driver.reading.readable({ type: 'linearizable' }, suspect);
-      return encodeWorkAnswer(driver.leader, driver.state.work(new Reader(body).varint()));
+      const { limit, consistency } = decodeWork(body);
+      await driver.reading.readable(consistency, suspect);
+      return encodeWorkAnswer(driver.leader, driver.state.work(limit), driver.state.scalars.revision);
     },
   ],
   [

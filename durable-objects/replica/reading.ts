@@ -1,4 +1,4 @@
-import type { Consistency, Revision } from '../../src/protocol/keyspace.ts';
+import { type Consistency, isUnconfirmed, type Revision } from '../../src/protocol/keyspace.ts';
 import type { Ready } from '../raft/types.ts';
 import type { Core } from './core.ts';
 import { PendingWrites } from './pending-writes.ts';
@@ -40,7 +40,7 @@ export class Reading {
     this.#core.touch(this.#core.now());
     if (consistency.type === 'any' && this.#current) return;
     await this.#core.findLeader(suspect);
-    const unconfirmed = consistency.type === 'leader' || consistency.type === 'turn';
+    const unconfirmed = isUnconfirmed(consistency);
     if (unconfirmed && !node.isLeader) throw new Refusal('notLeader');
     // A new leader may not have applied what the last one acknowledged.
     if (unconfirmed && log.term(node.applied) === node.term) return;

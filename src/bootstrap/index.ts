@@ -1,7 +1,7 @@
 import type { TenantUid } from '../api/identity.ts';
 import type { Config } from '../config/index.ts';
 import { controllerWork, enqueue } from '../protocol/controller-work.ts';
-import type { Condition, Keyspace, Operation, StoredRecord } from '../protocol/keyspace.ts';
+import type { Batch, Condition, Keyspace, Operation, StoredRecord } from '../protocol/keyspace.ts';
 import { portRecord } from '../registry/services/allocation.ts';
 import { MARKER, markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
 import { type BootstrapInput, bootstrapObjects } from './objects.ts';
@@ -37,30 +37,46 @@ export async function bootstrap(
     // A new tenant without a marker is empty. If it is not, a condition fails and the next attempt reads.
     const assumeEmpty = withLoopResults && marker === undefined && attempt === 0;
     const records = assumeEmpty ? [] : (await keyspace.get(keys, { type: 'linearizable' })).records;
-    const conditions: Condition[] = [
-      marker === undefined
-        ? { type: 'absent', key: MARKER }
-        : { type: 'revision', key: MARKER, revision: marker.modRevision },
-    ];
-    const operations: Operation[] = [];
-    const noted = new Set<string>();
-    for (const [i, entry] of entries.entries()) {
-      if (records[i] !== undefined) continue;
-      const put = putObject(entry, createdFrom(entry, now), undefined);
-      conditions.push({ type: 'absent', key: keys[i]! });
-      // The FlowSchemas say already that their levels, which come with them, are there.
-      const work = put.work.filter(
-        ({ loop, item }) => !withLoopResults && loop !== 'flowschema' && !noted.has(`${loop} ${item}`),
-      );
-      for (const { loop, item } of work) noted.add(`${loop} ${item}`);
-      operations.push({ ...put, work });
-      if (entry.resource === 'services' && config.kubernetesServiceNodePort !== 0)
-        operations.push(portRecord(config.kubernetesServiceNodePort, 'default', 'kubernetes'));
-    }
-    operations.push(markerOperation(marker === undefined ? syncedFor(config) : undefined));
-    if (config.simulatedNodes > 0) operations.push(enqueue([controllerWork('simulated-nodes')]));
-    const result = await keyspace.propose({ conditions, operations });
+    const result = await keyspace.propose(missingObjects({ config, now, withLoopResults }, entries, marker, records));
     if (result.ok) return;
   }
   throw new Error('bootstrap: another writer keeps winning');
+}
+
+/** What {@link bootstrap} writes into an empty tenant, with the results of the control loops. */
+export async function firstObjects(config: Config, tenant: TenantUid, now: Date): Promise<Operation[]> {
+  const input = { config, now, withLoopResults: true };
+  const entries = bootstrapObjects({ ...input, identity: await identityOf(tenant) });
+  return missingObjects(input, entries, undefined, []).operations;
+}
+
+function missingObjects(
+  { config, now, withLoopResults }: Omit<BootstrapInput, 'identity'>,
+  entries: ReturnType<typeof bootstrapObjects>,
+  marker: StoredRecord | undefined,
+  records: readonly (StoredRecord | undefined)[],
+): Batch {
+  const conditions: Condition[] = [
+    marker === undefined
+      ? { type: 'absent', key: MARKER }
+      : { type: 'revision', key: MARKER, revision: marker.modRevision },
+  ];
+  const operations: Operation[] = [];
+  const noted = new Set<string>();
+  for (const [i, entry] of entries.entries()) {
+    if (records[i] !== undefined) continue;
+    const put = putObject(entry, createdFrom(entry, now), undefined);
+    conditions.push({ type: 'absent', key: keyOfEntry(entry) });
+    // The FlowSchemas say already that their levels, which come with them, are there.
+    const work = put.work.filter(
+      ({ loop, item }) => !withLoopResults && loop !== 'flowschema' && !noted.has(`${loop} ${item}`),
+    );
+    for (const { loop, item } of work) noted.add(`${loop} ${item}`);
+    operations.push({ ...put, work });
+    if (entry.resource === 'services' && config.kubernetesServiceNodePort !== 0)
+      operations.push(portRecord(config.kubernetesServiceNodePort, 'default', 'kubernetes'));
+  }
+  operations.push(markerOperation(marker === undefined ? syncedFor(config) : undefined));
+  if (config.simulatedNodes > 0) operations.push(enqueue([controllerWork('simulated-nodes')]));
+  return { conditions, operations };
 }

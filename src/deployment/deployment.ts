@@ -116,6 +116,10 @@ export class IsolateDeployment implements Deployment {
     return uid === this.systemRuntime.ref.uid ? undefined : this.isolates;
   }
 
+  servesHere(uid: TenantUid): boolean {
+    return this.#isolatesOf(uid) === undefined;
+  }
+
   /** Every call of a cluster's API passes here. Throws if the cluster is not serving. */
   serve(runtime: TenantRuntime, call: Call): Promise<Response> {
     return this.#isolatesOf(runtime.ref.uid)?.serve(runtime, this.environment, call) ?? serveCall(runtime, call);
@@ -156,9 +160,9 @@ export class IsolateDeployment implements Deployment {
     return stored && runtime.configOf(stored);
   }
 
-  async find(name: string): Promise<Tenant | undefined> {
+  async find(name: string, freshness?: 'asLastRead'): Promise<Tenant | undefined> {
     if (name === 'system') return this.system;
-    const ref = name === 'default' ? this.defaultRuntime.ref : await this.directory.find(name);
+    const ref = name === 'default' ? this.defaultRuntime.ref : await this.directory.find(name, freshness);
     return ref && this.open(ref);
   }
 

@@ -5,11 +5,13 @@ import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts
 import type { TenantUid } from '../api/identity.ts';
 import { webhookBackend } from '../audit/webhook.ts';
 import type { Config } from '../config/index.ts';
+import { readFrom } from '../keyspace/shared-round.ts';
+import type { KeyspaceView } from '../keyspace/view.ts';
 import { clusterOutbound } from '../nodes/outbound.ts';
 import { outboundOf } from '../outbound/index.ts';
-import { currentPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
+import { currentPolicy, type PolicyBundle, passivePolicy, policyAsOf, policyFor } from '../policy/bundle.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
-import type { Keyspace } from '../protocol/keyspace.ts';
+import type { Keyspace, Revision } from '../protocol/keyspace.ts';
 import type { LoopHealth } from '../tenants/conditions.ts';
 import type { TenantRef } from '../tenants/tenant.ts';
 import type { IsolateDeployment } from './deployment.ts';
@@ -18,6 +20,14 @@ import type { TenantRuntime } from './runtime.ts';
 const findRef = async (deployment: IsolateDeployment, uid: TenantUid): Promise<TenantRef | undefined> =>
   deployment.reserved(uid)?.ref ?? deployment.directory.findByUid(uid);
 
+/** The policy as of the outbox that has just been read, or later. */
+async function policyOfOutbox(uid: TenantUid, keyspace: KeyspaceView): Promise<PolicyBundle> {
+  const latest = keyspace.latestRevision?.();
+  if (!latest) return currentPolicy(uid, keyspace);
+  const { policyRevision } = await readFrom(latest, (consistency) => keyspace.get([], consistency));
+  return policyAsOf(uid, keyspace, policyRevision);
+}
+
 /** Every pass of the loops starts with `keyspace.work`, which finds the tenant and returns nothing unless it is serving. */
 export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): LoopConnection {
   let ref: TenantRef | undefined;
@@ -25,12 +35,12 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
   let config: Config;
   const runtime = (): TenantRuntime => deployment.runtimeOf(ref!);
 
-  async function work(limit: number): ReturnType<Keyspace['work']> {
+  async function work(limit: number, notOlderThan?: Revision): ReturnType<Keyspace['work']> {
     const found = refIsCurrent ? ref : await findRef(deployment, uid);
     if (found === undefined) return [];
     [ref, refIsCurrent] = [found, true];
     try {
-      const rows = await runtime().keyspace().work(limit);
+      const rows = await runtime().keyspace().work(limit, notOlderThan);
       return rows.length > 0 && (await runtime().servingServer()) ? rows : [];
     } catch (error) {
       refIsCurrent = false;
@@ -54,7 +64,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
 
   return {
     async refresh() {
-      const server = await runtime().server(currentPolicy);
+      const server = await runtime().server(policyOfOutbox);
       if (server === undefined || server.stored?.state !== undefined) throw runtime().notServing();
       ({ config } = server);
       return (await policyFor(uid, runtime().keyspace())).epoch.revision;
@@ -75,6 +85,8 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
       policyChanges: (after) => runtime().keyspace().policyChanges(after),
       work,
     },
+    // An isolate of the cluster's own makes writes that this one does not see.
+    latestRevision: () => (ref && deployment.servesHere(uid) ? runtime().keyspace().latestRevision?.() : undefined),
     api: (request) => deployment.serve(runtime(), { access: 'controller', request }),
     async customResources() {
       const { resources } = await currentPolicy(uid, runtime().keyspace());

@@ -73,7 +73,7 @@ export class RunningCluster {
       watch: (request, signal) => noting(inner.watch(request, signal), note).then(streamOf),
       policyRevision: () => noting(inner.policyRevision(), note),
       policyChanges: (after) => noting(inner.policyChanges(after), note),
-      work: (limit) => noting(inner.work(limit), note),
+      work: (limit, notOlderThan) => noting(inner.work(limit, notOlderThan), note),
     };
   }
 }

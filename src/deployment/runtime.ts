@@ -120,8 +120,8 @@ export class TenantRuntime {
   };
 
   /** Creates the shard on first use. */
-  creatingKeyspace(): KeyspaceView {
-    return this.#deps.platform.connect({ ...this.shards(), create: true })();
+  creatingKeyspace(options: Pick<ShardedTenant, 'isNew'> = {}): KeyspaceView {
+    return this.#deps.platform.connect({ ...this.shards(), ...options, create: true })();
   }
 
   readonly shards = (): ShardedTenant => ({

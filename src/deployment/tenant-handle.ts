@@ -1,4 +1,5 @@
 import type { Config } from '../config/index.ts';
+import { SharedRound } from '../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import { notePolicyRevision } from '../policy/bundle.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
@@ -14,7 +15,7 @@ import {
   tenantSettingsError,
 } from '../tenants/settings.ts';
 import type { TenantSource } from '../tenants/settings-source.ts';
-import type { SettingsChange, Tenant, TenantRef } from '../tenants/tenant.ts';
+import type { FirstBatch, SettingsChange, Tenant, TenantRef } from '../tenants/tenant.ts';
 import { noSuchCluster } from './not-serving.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -44,8 +45,16 @@ export class TenantHandle implements Tenant {
   readonly api: Tenant['api'];
   readonly #runtime: () => TenantRuntime;
   readonly #creation: Creation;
+  readonly #round: SharedRound | undefined;
 
-  constructor(ref: TenantRef, runtime: () => TenantRuntime, api: Tenant['api'], creation: Creation) {
+  constructor(
+    ref: TenantRef,
+    runtime: () => TenantRuntime,
+    api: Tenant['api'],
+    creation: Creation,
+    round?: SharedRound,
+  ) {
+    this.#round = round;
     this.ref = ref;
     this.api = api;
     this.#runtime = runtime;
@@ -57,7 +66,31 @@ export class TenantHandle implements Tenant {
   }
 
   keyspace(): KeyspaceView {
-    return this.#runtime().keyspace();
+    return this.#inRound(this.#runtime().keyspace());
+  }
+
+  #inRound(keyspace: KeyspaceView): KeyspaceView {
+    return this.#round?.over(keyspace) ?? keyspace;
+  }
+
+  sharingRound(): Tenant {
+    const round = this.#round ?? new SharedRound(() => this.#runtime().keyspace().latestRevision?.());
+    return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, round);
+  }
+
+  async create(batchOf: FirstBatch): Promise<boolean> {
+    const prepare = async (): Promise<Operation[]> => {
+      const { stored, alongside } = await batchOf(await this.#creation.settings(), (each) => this.#validate(each));
+      return [...(await this.#operations(stored, false)), ...alongside];
+    };
+    const keyspace = this.#runtime().creatingKeyspace({ isNew: true });
+    const [, operations] = await Promise.all([keyspace.found?.(), prepare()]);
+    const result = await this.#inRound(keyspace).propose({
+      conditions: [{ type: 'absent', key: SETTINGS_KEY }],
+      operations,
+    });
+    notePolicyRevision(this.ref.uid, result.policyRevision);
+    return result.ok;
   }
 
   async config(): Promise<Config> {

@@ -29,6 +29,7 @@ import {
   decodeWorkAnswer,
   encodeGet,
   encodeList,
+  encodeWork,
 } from '../protocol/messages.ts';
 import { encodeConditional, type Precondition } from '../protocol/nearby.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
@@ -51,6 +52,7 @@ import { claimSeats } from './seats.ts';
 import { ShardedKeyspace } from './sharded.ts';
 import { MAIN } from './shards.ts';
 import { SharedLists } from './shared-lists.ts';
+import { readFrom } from './shared-round.ts';
 import { SharedWatches } from './shared-watches.ts';
 import { type Surroundings, WORKER } from './surroundings.ts';
 import { routeOf, type ShardedTenant } from './tenant-routes.ts';
@@ -97,7 +99,9 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
     const waits = [...shards.keys()].map((name) => awaitShard(routeOf(env, tenant, name, keep)!, open(name).keyspace));
     return (await Promise.all(waits)).reduce((sum, count) => sum + count);
   };
-  return () => Object.assign(combine(open), { passive, awaitReplicas });
+  const main = routeOf(env, tenant, MAIN, keep)!;
+  const latestRevision = tenant.shards.length === 0 && tenant.memory ? () => main.memory.seen : undefined;
+  return () => Object.assign(combine(open), { passive, awaitReplicas, latestRevision, found: main.join });
 }
 
 /** The members of a tenant's shard, to be changed; undefined where there is no such shard. */
@@ -176,7 +180,8 @@ export class Client implements Keyspace {
       });
       const result = decodeProposeAnswer(payload);
       if ('ok' in result) {
-        this.#seen({ revision: (result.ok && result.revisions.at(-1)) || 0, policyRevision: result.policyRevision });
+        const revision = result.ok ? result.revisions.at(-1) : 'current' in result && result.current?.modRevision;
+        this.#seen({ revision: revision || 0, policyRevision: result.policyRevision });
         return result;
       }
       // The log's clock is far from ours. A first attempt was certainly not applied; what came before a repeated one is open.
@@ -200,8 +205,13 @@ export class Client implements Keyspace {
     return (await this.#nearby.policyChanges(after, body)) ?? decodePolicyAnswer(await this.#ask('policy', body));
   }
 
-  async work(limit: number) {
-    return decodeWorkAnswer(await this.#ask('work', new Writer(8).varint(limit).finish()));
+  async work(limit: number, notOlderThan?: Revision) {
+    const payload = await readFrom(notOlderThan, (consistency) => this.#ask('work', encodeWork(limit, consistency)));
+    const { rows, revision } = decodeWorkAnswer(payload);
+    // Later reads must reflect the writes that caused these rows.
+    if (revision !== undefined) this.#seen({ revision, policyRevision: 0 });
+    else if (rows.length > 0) await this.get([], { type: 'linearizable' });
+    return rows;
   }
 
   async #ask(operation: string, body: Uint8Array): Promise<Uint8Array> {

@@ -27,14 +27,14 @@ export type Founding =
  * at any time and from many callers at once: a member starts only with a list of tokens, one for each disk, to which all
  * members have durably agreed, so a member whose disk was lost since stays out (see `replica/identity.ts`). The others
  * start without it as long as they are a majority; it is to be replaced like any other. Empty objects are left
- * untouched unless `mayCreate` says otherwise.
+ * untouched unless `mayCreate` says otherwise; with `new` they are prepared at once.
  */
 export async function found(
   members: readonly number[],
   ask: AskMember,
-  mayCreate: () => Promise<boolean> = async () => true,
+  mayCreate: 'new' | (() => Promise<boolean>) = async () => true,
 ): Promise<Founding> {
-  const seen = await askAll(members, (id) => ask(id, { step: 'peek' }));
+  const seen = await askAll(members, (id) => ask(id, { step: mayCreate === 'new' ? 'prepare' : 'peek' }));
   if (seen === undefined) return { type: 'unreachable' };
   const identities = [...seen.values()];
   if (identities.some((identity) => identity?.state === 'retired')) return { type: 'outdated' };
@@ -46,8 +46,8 @@ export async function found(
     const waiting = members.some((id) => !lost.includes(id) && seen.get(id)?.state === 'prepared');
     return waiting ? agree(members, agreed, ask, isDecided) : outcome(lost);
   }
-  if (!(await mayCreate())) return { type: 'empty' };
-  const prepared = await askAll(members, (id) => ask(id, { step: 'prepare' }));
+  if (mayCreate !== 'new' && !(await mayCreate())) return { type: 'empty' };
+  const prepared = mayCreate === 'new' ? seen : await askAll(members, (id) => ask(id, { step: 'prepare' }));
   if (prepared === undefined) return { type: 'unreachable' };
   return agree(members, Object.fromEntries(members.map((id) => [id, prepared.get(id)!.token])), ask);
 }

@@ -89,8 +89,8 @@ export class InTurn implements Keyspace {
     return this.#inner.policyChanges(after);
   }
 
-  work(limit: number) {
-    return this.#inner.work(limit);
+  work(limit: number, notOlderThan?: Revision) {
+    return this.#inner.work(limit, notOlderThan);
   }
 
   async #turn(key: string, consistency: Consistency): Promise<GetResult> {

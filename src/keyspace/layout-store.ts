@@ -1,6 +1,13 @@
-import { type Condition, type Keyspace, PLAIN_META } from '../protocol/keyspace.ts';
+import { type Condition, type Keyspace, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import { decodeLayout, encodeLayout, LAYOUT_KEY, type Layout } from '../protocol/layout.ts';
 import type { Location } from '../protocol/placement.ts';
+
+export const putLayout = (layout: Layout): Operation => ({
+  type: 'put',
+  key: LAYOUT_KEY,
+  value: encodeLayout(layout),
+  meta: PLAIN_META,
+});
 
 /** Reads and changes the {@link Layout} record of one shard. */
 export class LayoutStore {
@@ -26,8 +33,7 @@ export class LayoutStore {
       const condition: Condition = record
         ? { type: 'revision', key, revision: record.modRevision }
         : { type: 'absent', key };
-      const put = { type: 'put', key, value: encodeLayout(after), meta: PLAIN_META } as const;
-      if ((await this.#shard.propose({ conditions: [condition], operations: [put] })).ok) return after;
+      if ((await this.#shard.propose({ conditions: [condition], operations: [putLayout(after)] })).ok) return after;
     }
   }
 

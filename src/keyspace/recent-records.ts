@@ -139,8 +139,8 @@ export class Remembering implements Keyspace {
     return this.#inner.policyChanges(after);
   }
 
-  work(limit: number) {
-    return this.#inner.work(limit);
+  work(limit: number, notOlderThan?: Revision) {
+    return this.#inner.work(limit, notOlderThan);
   }
 
   #wrote({ conditions, operations }: Batch, revisions: readonly Revision[]): void {

@@ -121,6 +121,8 @@ export interface RouteOptions {
   together?: boolean;
   /** Whether the first call creates a shard that does not exist; true if absent. */
   create?: boolean;
+  /** Whether the caller has just found that the shard's creation is not on record. That saves two round trips. */
+  isNew?: boolean | undefined;
   /** Whether a shard that it creates stays closed until it has settings. */
   rebuilt?: boolean | undefined;
   /** Whether the shard's creation is on record. Then it is never created again, and empty objects mean lost storage. */
@@ -141,6 +143,7 @@ export function routeTo(
     keep,
     together = false,
     create = true,
+    isNew,
     rebuilt,
     existed,
     placement = deployedPlacement(env, tenant),
@@ -151,6 +154,11 @@ export function routeTo(
     if (keep === undefined) return direct(id);
     if (!memory.channels.has(id)) memory.channels.set(id, new SharedLink(() => direct(id), keep));
     return memory.channels.get(id)!;
+  };
+  const mayCreate = async (): Promise<boolean> => {
+    if (await existed?.()) return false;
+    if (!create) throw new ShardAbsentError('the shard has not been created');
+    return true;
   };
   const route: Route = {
     tenant,
@@ -200,11 +208,7 @@ export function routeTo(
       const founding = await found(
         listed,
         (id, step) => joinStep(direct(id), { ...step, ...(rebuilt && { rebuilt }), tenant, shard, id }),
-        async () => {
-          if (await existed?.()) return false;
-          if (!create) throw new ShardAbsentError('the shard has not been created');
-          return true;
-        },
+        isNew ? 'new' : mayCreate,
       );
       if (founding.type === 'lost')
         logPlatformError(`shard ${tenant}/${shard}`, new Error(`the disks of replicas ${founding.ids} are lost`));

@@ -15,6 +15,7 @@ export interface ShardedTenant {
   together: boolean;
   /** See `RouteOptions`. */
   create?: boolean;
+  isNew?: boolean;
   rebuilt?: boolean;
   existed?: ((shard: string) => Promise<boolean>) | undefined;
   placement?: Placement;
@@ -37,6 +38,7 @@ export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep
       keep,
       together,
       create,
+      isNew: tenant.isNew,
       rebuilt: name === MAIN && tenant.rebuilt,
       existed,
       placement,

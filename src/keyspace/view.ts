@@ -1,10 +1,14 @@
-import type { Keyspace } from '../protocol/keyspace.ts';
+import type { Keyspace, Revision } from '../protocol/keyspace.ts';
 import { TokenBucket } from '../util/token-bucket.ts';
 
 /** One request's access to a replicated keyspace. */
 export interface KeyspaceView extends Keyspace {
   /** Reads that do not wake the replicas and that no quorum confirms; see `passive.ts`. */
   readonly passive?: Keyspace;
+  /** The highest revision that this isolate has read or written. Absent if there are several shards. */
+  readonly latestRevision?: (() => Revision) | undefined;
+  /** Founds the main shard, as the first call would. */
+  found?(): Promise<unknown>;
   /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
   endTurn?(): void;
   /** Waits until the replicas of all shards have applied what is acknowledged. Returns how many did not confirm that. */

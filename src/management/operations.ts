@@ -8,6 +8,8 @@ export interface ManagedCluster {
   deployment: Deployment;
   cluster: ClusterObject;
   tenant: Tenant;
+  /** This run of the controller has created the tenant, with the settings and placement of this spec. */
+  isNew?: boolean;
 }
 
 /** An authorized request. Its body has not been read. */

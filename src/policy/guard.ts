@@ -6,6 +6,7 @@ import {
   type Batch,
   type Consistency,
   isPolicyKey,
+  isUnconfirmed,
   type Keyspace,
   type ProposeResult,
   type Revision,
@@ -343,9 +344,10 @@ export class RequestPolicy {
     for (const check of [...this.#checks.values()]) await check(bundle);
   }
 
-  async #checked<T extends { policyRevision: Revision }>(read: Promise<T>, { type }: Consistency): Promise<T> {
-    // These two only prepare a conditional write, and may come from a cache.
-    const confirms = type !== 'leader' && type !== 'turn';
+  async #checked<T extends { policyRevision: Revision }>(read: Promise<T>, consistency: Consistency): Promise<T> {
+    const { type } = consistency;
+    // An unconfirmed read only prepares a conditional write, and may come from a cache.
+    const confirms = !isUnconfirmed(consistency);
     if (confirms && this.#credential)
       await Promise.all([read, this.#verifyCredential(type === 'any' ? type : 'linearizable')]);
     const result = await read;

@@ -125,6 +125,8 @@ export type Consistency =
   | { type: 'notOlderThan'; revision: Revision }
   | { type: 'exact'; revision: Revision; nearby?: true };
 
+export const isUnconfirmed = ({ type }: Consistency): boolean => type === 'leader' || type === 'turn';
+
 /** One requirement of a label or field selector; all must hold. */
 export type Requirement =
   | { op: 'in' | 'notIn'; key: string; values: string[] }
@@ -275,8 +277,8 @@ export interface Keyspace {
   policyRevision(): Promise<Revision>;
   /** What changed in the policy after a policy revision, confirmed by a quorum; a page of about 4 MiB of it. */
   policyChanges(after: Revision): Promise<PolicyChanges>;
-  /** Outbox of the control loops, oldest first. */
-  work(limit: number): Promise<{ id: number; loop: WorkItem['loop']; item: string }[]>;
+  /** Outbox of the control loops, oldest first. A quorum confirms it, unless any state from `notOlderThan` on will do. */
+  work(limit: number, notOlderThan?: Revision): Promise<{ id: number; loop: WorkItem['loop']; item: string }[]>;
 }
 
 /** All API objects. */

@@ -323,21 +323,37 @@ export function decodeProposeAnswer(payload: Uint8Array): ProposeResult | Expire
 export type WorkRow = { id: number; loop: WorkItem['loop']; item: string };
 
 /** Encodes outbox rows. */
-export function encodeWorkAnswer(leader: number, rows: readonly WorkRow[]): Uint8Array {
+export function encodeWorkAnswer(leader: number, rows: readonly WorkRow[], revision: Revision): Uint8Array {
   const writer = answerWriter(leader).varint(rows.length);
   for (const { id, loop, item } of rows) writer.f64(id).u8(LOOPS.indexOf(loop)).string(item);
-  return writer.finish();
+  return writer.f64(revision).finish();
 }
 
-/** Decodes outbox rows. */
-export function decodeWorkAnswer(payload: Uint8Array): WorkRow[] {
+/** Decodes outbox rows. Earlier releases send no revision. */
+export function decodeWorkAnswer(payload: Uint8Array): { rows: WorkRow[]; revision: Revision | undefined } {
   const reader = new Reader(payload);
-  return repeat(reader, () => {
+  const rows = repeat(reader, () => {
     const id = reader.f64();
     const loop = LOOPS[reader.u8()];
     if (loop === undefined) throw new RangeError('unknown loop');
     return { id, loop, item: reader.string() };
   });
+  return { rows, revision: reader.done ? undefined : reader.f64() };
+}
+
+/** Earlier releases ignore `notOlderThan`, and confirm every read. */
+export function encodeWork(limit: number, consistency: Consistency): Uint8Array {
+  const writer = new Writer(16).varint(limit);
+  return (consistency.type === 'notOlderThan' ? writer.f64(consistency.revision) : writer).finish();
+}
+
+export function decodeWork(body: Uint8Array): { limit: number; consistency: Consistency } {
+  const reader = new Reader(body);
+  const limit = reader.varint();
+  return {
+    limit,
+    consistency: reader.done ? { type: 'linearizable' } : { type: 'notOlderThan', revision: reader.f64() },
+  };
 }
 
 function sizeOf(records: readonly (Uint8Array | undefined)[]): number {

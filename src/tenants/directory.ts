@@ -1,8 +1,9 @@
 /** Maps cluster names and uids to their storage: plain records in the shard of `system`, and an isolate's cache of them. */
 import { LRUCache } from 'lru-cache';
 import type { TenantUid } from '../api/identity.ts';
+import { readFrom } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
-import { type Keyspace, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META, type Revision } from '../protocol/keyspace.ts';
 import { ExpiringCache } from '../util/cache.ts';
 import { TokenBucket } from '../util/token-bucket.ts';
 import { PacedReads } from './paced-reads.ts';
@@ -21,8 +22,8 @@ const CONFIRM_INTERVAL_MS = 600_000;
 export const isSameRef = (a: TenantRef | undefined, b: TenantRef | undefined): boolean =>
   a === b || JSON.stringify([a?.uid, a?.placement, a?.members]) === JSON.stringify([b?.uid, b?.placement, b?.members]);
 
-async function readRefs(keyspace: Keyspace, keys: string[]): Promise<(TenantRef | undefined)[]> {
-  const result = await keyspace.get(keys, { type: 'linearizable' }).catch(ifAbsent);
+async function readRefs(keyspace: Keyspace, keys: string[], from?: Revision): Promise<(TenantRef | undefined)[]> {
+  const result = await readFrom(from, (consistency) => keyspace.get(keys, consistency)).catch(ifAbsent);
   return (result?.records ?? []).map((record) => record && JSON.parse(new TextDecoder().decode(record.value)));
 }
 
@@ -72,9 +73,10 @@ export class Directory {
     }
   }
 
-  /** Reads with a quorum. */
-  async find(name: string): Promise<TenantRef | undefined> {
-    return (await readRefs(this.#keyspace(), [nameKey(name)]))[0];
+  /** See `Deployment.find`. */
+  async find(name: string, freshness?: 'asLastRead'): Promise<TenantRef | undefined> {
+    const keyspace = this.#keyspace();
+    return (await readRefs(keyspace, [nameKey(name)], freshness && keyspace.latestRevision?.()))[0];
   }
 
   /** Only a miss needs a quorum. */

@@ -11,6 +11,12 @@ export type { TenantRef };
 
 export type SettingsChange = (current: StoredSettings) => StoredSettings | Promise<StoredSettings>;
 
+/** Gets generated keys, and a function that validates settings. */
+export type FirstBatch = (
+  generated: StoredSettings,
+  configOf: (stored: StoredSettings) => Promise<Config>,
+) => Promise<{ stored: StoredSettings; alongside: Batch['operations'] }>;
+
 /** Privileged access to one tenant, in any state. */
 export interface Tenant {
   readonly ref: TenantRef;
@@ -26,6 +32,13 @@ export interface Tenant {
    * keys, and the shard unless its creation is on record. The change holds for the next request in every isolate.
    */
   updateSettings(change: SettingsChange, alongside?: Batch['operations']): Promise<StoredSettings>;
+  /**
+   * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. False if it
+   * has settings already.
+   */
+  create(batchOf: FirstBatch): Promise<boolean>;
+  /** A handle for one task, whose reads share a quorum round (`SharedRound`). */
+  sharingRound(): Tenant;
   /** Calls the tenant's Kubernetes API as the server itself. */
   api(request: Request): Promise<Response>;
 }
@@ -40,8 +53,11 @@ export interface Deployment {
   keep(work: Promise<unknown>): void;
   /** Does no I/O. */
   open(ref: TenantRef): Tenant;
-  /** Reads the directory with a quorum. Also finds `default` and `system`. */
-  find(name: string): Promise<Tenant | undefined>;
+  /**
+   * Reads the directory with a quorum, or `asLastRead` at least as fresh as this isolate's last read of `system`. Also
+   * finds `default` and `system`.
+   */
+  find(name: string, freshness?: 'asLastRead'): Promise<Tenant | undefined>;
   /** Writes a directory entry, which also records the cluster's creation. Idempotent. */
   publish(ref: TenantRef): Promise<void>;
   /** Removes a directory entry, unless the name now belongs to another uid. */

@@ -130,9 +130,9 @@ export class HostedLoops {
       if (request.method !== 'GET') counts.writes++;
       return real.api(request);
     });
-    const work = live((limit: number) => {
+    const work = live((limit: number, notOlderThan?: number) => {
       counts.passes++;
-      return this.hangsAt('load') ? this.crash() : real.keyspace.work(limit);
+      return this.hangsAt('load') ? this.crash() : real.keyspace.work(limit, notOlderThan);
     });
     const keyspace = { ...real.keyspace, work, propose: live(real.keyspace.propose) };
     const connection = Object.create(real, { api: { value: api }, keyspace: { value: keyspace } });

@@ -36,6 +36,7 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
   return {
     config,
     keyspace: memory,
+    latestRevision: () => memory.latestRevision(),
     now,
     outbound,
     api: async (request) => app.fetch(request),

@@ -44,3 +44,11 @@ test('a stored delay does not hold back a row that was added later', () => {
   queue.update(rows.slice(0, 1), 0);
   expect([queue.due(0), queue.nextWake]).toEqual([[], 60_000]);
 });
+
+test('a removed row that is read again does not take the place of a newer one', () => {
+  const queue = new WorkQueue();
+  const row = (id: number) => ({ id, loop: 'job' as const, item: 'a' });
+  queue.update([row(9)], 0);
+  queue.update([row(5), row(9)], 0);
+  expect([queue.finished, queue.due(0).map(({ id }) => id)]).toEqual([[5], [9]]);
+});

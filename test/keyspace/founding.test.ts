@@ -47,6 +47,19 @@ describe('the first members of a group', () => {
     expect(disks.started).toHaveLength(3);
   });
 
+  it('need three round trips if they are known to be new, and one call to the first', async () => {
+    const disks = new Disks();
+    const steps: string[] = [];
+    const ask = async (id: number, step: FoundingStep) => {
+      if (id === 3) steps.push(step.step);
+      return disks.ask(id, step);
+    };
+    expect([await found(MEMBERS, ask, 'new'), steps]).toEqual([{ type: 'founded' }, ['prepare', 'adopt', 'start']]);
+    disks.lose(3);
+    expect(await found(MEMBERS, ask, 'new')).toEqual({ type: 'lost', ids: [3] });
+    expect(disks.started).toHaveLength(3);
+  });
+
   it('do not start while one of them cannot be reached', async () => {
     const disks = new Disks();
     const ask = async (id: number, step: FoundingStep) => {
@@ -118,7 +131,7 @@ describe('the first members of a group', () => {
     const again = fc.oneof({ weight: 4, arbitrary: fc.constant(false) }, { weight: 1, arbitrary: fc.constant(true) });
     const event = fc.oneof(
       { weight: 16, arbitrary: fc.record({ type: fc.constant('deliver' as const), at, again }) },
-      { weight: 2, arbitrary: fc.record({ type: fc.constant('found' as const) }) },
+      { weight: 2, arbitrary: fc.record({ type: fc.constant('found' as const), isNew: fc.boolean() }) },
       { weight: 1, arbitrary: fc.record({ type: fc.constant('lose' as const), id: fc.constantFrom(1, 2) }) },
     );
     await fc.assert(
@@ -130,7 +143,7 @@ describe('the first members of a group', () => {
             underWay.push(() => resolve(disks.ask(id, step)));
           });
         for (const event of events) {
-          if (event.type === 'found') void found(MEMBERS, ask);
+          if (event.type === 'found') void found(MEMBERS, ask, event.isNew ? 'new' : undefined);
           else if (event.type === 'lose') disks.lose(event.id);
           else if (underWay.length > 0) {
             const [deliver] = underWay.splice(event.at % underWay.length, 1);

@@ -113,7 +113,7 @@ test('a stalled cluster delays no other, and a change during its run is applied 
   await m.call('PATCH', `${CLUSTERS}/slow`, { spec: { settings: adminToken('late') } });
   await m.call('POST', CLUSTERS, manifest('fast'));
   while ((await m.condition('fast', 'Reconciled'))?.status !== 'True') await m.poll();
-  expect(await m.condition('slow', 'Reconciled')).toMatchObject({ status: 'False', observedGeneration: 1 });
+  expect(await m.condition('slow', 'Reconciled')).toBeUndefined();
   resume();
   await m.settle();
   expect((await m.call('GET', pods('slow'), undefined, 'late')).status).toBe(200);
@@ -145,6 +145,22 @@ test("a deleted tenant's size report does not reach a new cluster of its name", 
   expect((await m.get('a')).status.sizeBytes).toBeUndefined();
 });
 
+test.each([
+  ['a creation', {}, 5],
+  ['a clone', { from: 'source' }, 11],
+])('%s takes a fixed number of quorum rounds', async (_, spec, rounds) => {
+  await m.create('source');
+  await m.call('POST', CLUSTERS, manifest('a', spec));
+  const counted: string[] = [];
+  m.deployment.storage.intercept = (uid, method, args) => {
+    const isConfirmed = method === 'work' ? args[1] === undefined : JSON.stringify(args).includes('"linearizable"');
+    if (method === 'propose' || method === 'policyChanges' || isConfirmed) counted.push(`${method} ${uid}`);
+  };
+  await reconcileCluster(m.deployment, 'a');
+  expect(counted).toHaveLength(rounds);
+  expect(await m.condition('a', 'Reconciled')).toMatchObject({ status: 'True' });
+});
+
 /** Runs the controller until it crashes before its nth write or purge. False if it needed fewer. */
 async function crashAt(write: number): Promise<boolean> {
   const { deployment } = m;
@@ -167,23 +183,30 @@ async function crashAt(write: number): Promise<boolean> {
   return left <= 0;
 }
 
-test.each(['resumed', 'deleted'])('a creation that crashes at any write can be %s', async (outcome) => {
-  const before = await m.inventory();
-  let write = 0;
-  for (let crashed = true; crashed; ) {
-    const name = `c${++write}`;
-    await m.call('POST', CLUSTERS, manifest(name, { ttl: '1h', settings: adminToken('t') }));
-    crashed = await crashAt(write);
-    if (outcome === 'resumed') {
-      await m.settle();
-      expect(await m.condition(name, 'Reconciled')).toMatchObject({ status: 'True' });
-      expect((await m.call('POST', pods(name), POD, 't')).status).toBe(201);
+test.each([
+  ['resumed', 0, 5],
+  ['deleted', 0, 5],
+  ['resumed', 1, 6],
+])(
+  'a creation that crashes at any write can be %s, with %d simulated nodes',
+  async (outcome, simulatedNodes, writes) => {
+    const before = await m.inventory();
+    let write = 0;
+    for (let crashed = true; crashed; ) {
+      const name = `c${++write}`;
+      await m.call('POST', CLUSTERS, manifest(name, { ttl: '1h', settings: { ...adminToken('t'), simulatedNodes } }));
+      crashed = await crashAt(write);
+      if (outcome === 'resumed') {
+        await m.settle();
+        expect(await m.condition(name, 'Reconciled')).toMatchObject({ status: 'True' });
+        expect((await m.call('POST', pods(name), POD, 't')).status).toBe(201);
+      }
+      await m.change('DELETE', `${CLUSTERS}/${name}`);
+      expect(await m.inventory()).toEqual(before);
     }
-    await m.change('DELETE', `${CLUSTERS}/${name}`);
-    expect(await m.inventory()).toEqual(before);
-  }
-  expect(write).toBe(8);
-});
+    expect(write).toBe(writes);
+  },
+);
 
 test('an expiry that crashes at any write leaks nothing', async () => {
   const before = await m.inventory();

@@ -40,7 +40,11 @@ const FORMATS: [decode: (bytes: Uint8Array) => unknown, valid: Uint8Array][] = [
     messages.decodeProposeAnswer,
     payload(messages.encodeProposeAnswer(1, 2, { type: 'done', revisions: [3], previous: [record] })),
   ],
-  [messages.decodeWorkAnswer, payload(messages.encodeWorkAnswer(1, [{ id: 1, loop: commands.LOOPS[0], item: key }]))],
+  [
+    messages.decodeWorkAnswer,
+    payload(messages.encodeWorkAnswer(1, [{ id: 1, loop: commands.LOOPS[0], item: key }], 2)),
+  ],
+  [messages.decodeWork, messages.encodeWork(10, { type: 'notOlderThan', revision: 2 })],
   [watch.decodeSpec, watch.encodeSpec({ prefix: key, selector, start: { type: 'state', revision: 3, after: key } })],
   [watch.decodeFrame, watch.encodeEvents('events', 3, [{ type: 'deleted', record }])],
   [watch.decodeControl, watch.encodeControl({ type: 'credit', bytes: 1000 })],

@@ -24,11 +24,11 @@ export class MemoryStorage {
   /** The shards of `default` and `system` whose creation is on record. */
   readonly created = new Set<string>();
   /** Runs before every call; throw to fail it. */
-  intercept: ((uid: string, method: keyof Keyspace) => unknown) | undefined;
+  intercept: ((uid: string, method: keyof Keyspace, args: unknown[]) => unknown) | undefined;
 
   keyspace(uid: string, create = false, existed?: (shard: string) => Promise<boolean>): Keyspace {
     const call = async (method: keyof Keyspace, args: unknown[]): Promise<unknown> => {
-      await this.intercept?.(uid, method);
+      await this.intercept?.(uid, method, args);
       if (this.purged.has(uid)) throw new ShardDeletedError();
       if (!this.shards.has(uid) && (await existed?.('main')) && !this.shards.has(uid))
         throw new StorageLostError({ shard: 'main', missing: [1, 2, 3], survivors: [], unreachable: [] });
@@ -55,9 +55,10 @@ export class MemoryDeployment extends IsolateDeployment {
         has: async (uid, shard) => storage.created.has(`${uid}/${shard}`),
         add: async (uid, shard) => void storage.created.add(`${uid}/${shard}`),
       },
-      connect({ uid, create, existed, decorate }) {
-        const keyspace = storage.keyspace(uid, create, existed);
-        return () => decorate?.(keyspace) ?? keyspace;
+      connect({ uid, create, isNew, existed, decorate }) {
+        const keyspace = storage.keyspace(uid, create, isNew ? undefined : existed);
+        const latestRevision = () => storage.shards.get(uid)?.latestRevision() ?? 0;
+        return () => Object.assign(decorate?.(keyspace) ?? keyspace, { latestRevision });
       },
       async purge({ uid }, lost = []) {
         const damaged = storage.damaged.get(uid)?.find((id) => !lost.includes(id));

@@ -40,6 +40,7 @@ import { wholePage } from './whole-page.ts';
 const MAX_VALUE = 3 << 20;
 
 export interface MemoryKeyspace extends Keyspace {
+  latestRevision(): Revision;
   /** Drops history up to a revision (the present one when left out), as compaction does. */
   compact(revision?: Revision): void;
   /** Moves the log's time on by that many ms and expires what is due. */
@@ -144,6 +145,10 @@ class Memory implements MemoryKeyspace {
 
   async policyChanges(after: Revision): Promise<PolicyChanges> {
     return decodePolicyAnswer(decodeAnswer(encodePolicyAnswer(0, policyPage(this.#state, after))).payload);
+  }
+
+  latestRevision(): Revision {
+    return this.#state.scalars.revision;
   }
 
   async work(limit: number) {

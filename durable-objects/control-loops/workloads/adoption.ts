@@ -146,6 +146,7 @@ export async function claim<T>(cluster: Cluster, owner: KubeObject, rules: Claim
 
 /** The orphan may be one that the owner's deletion has just released. Adopting it would get it deleted. */
 async function requireLive(cluster: Cluster, { kind, metadata }: KubeObject): Promise<void> {
+  cluster.requireConfirmedReads();
   const current = await cluster.get(ADOPTERS.find((row) => row.kind === kind)!, metadata.namespace!, metadata.name!);
   if (current === undefined || current.metadata.uid !== metadata.uid || isDeleting(current))
     throw new ApiError(409, 'Conflict', `${kind} ${metadata.name} is being deleted`);

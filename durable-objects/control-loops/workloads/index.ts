@@ -7,7 +7,7 @@ import type { Pause } from '../task.ts';
 import { wakeAdopters } from './adoption.ts';
 import { autoscalingControllers } from './autoscaling/index.ts';
 import { batchControllers } from './batch/index.ts';
-import { type Controllers, managed } from './controller.ts';
+import { type Controllers, managed, optimistic } from './controller.ts';
 import { deploymentControllers } from './deployments/index.ts';
 import { collectFinishedPods } from './finished-pods.ts';
 import { networkControllers } from './network/index.ts';
@@ -21,8 +21,8 @@ import { volumeControllers } from './volumes/index.ts';
 const controllers: Controllers = {
   standby: { run: awaitLease },
   adoption: { lease: 'kube-controller-manager', run: wakeAdopters },
-  replicaset: managed('replicaset-controller', syncReplicaSet),
-  replicationcontroller: managed('replication-controller', syncReplicationController),
+  replicaset: optimistic(managed('replicaset-controller', syncReplicaSet)),
+  replicationcontroller: optimistic(managed('replication-controller', syncReplicationController)),
   'finished-pods': managed('pod-garbage-collector', collectFinishedPods),
   ...deploymentControllers,
   ...autoscalingControllers,
@@ -44,5 +44,6 @@ export async function runWorkloadController(
   if (controller === undefined) return 'done';
   const cluster = new Cluster(connection, pause, controller);
   if (controller.lease !== undefined && (await isHeld(cluster, controller.lease))) return 'done';
-  return (await controller.run(cluster, item)) ?? 'done';
+  const run = async (): Promise<Outcome> => (await controller.run(cluster, item)) ?? 'done';
+  return controller.isOptimistic && connection.run ? connection.run.reads.optimistically(run) : run();
 }

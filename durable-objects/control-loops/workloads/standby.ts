@@ -1,10 +1,12 @@
 /** Hands over to a real kube-controller-manager or kube-scheduler while it holds its lease, and takes over again. */
 import { builtinRow } from '../../../src/admission/lookup.ts';
 import type { KubeObject } from '../../../src/api/object.ts';
+import { decodeStored } from '../../../src/codec/stored.ts';
 import type { Config } from '../../../src/config/index.ts';
 import { servedApis } from '../../../src/config/served-apis.ts';
 import { controllerWork, parseControllerWork } from '../../../src/protocol/controller-work.ts';
 import { groupKindOf } from '../../../src/resources/change.ts';
+import { keyOf } from '../../../src/resources/keys.ts';
 import { wakesWorkloads, workloadWork } from '../../../src/resources/workload-triggers/index.ts';
 import { durationOf, type LeaderLease, RENEWAL_MS } from '../../../src/resources/workload-triggers/leases.ts';
 import type { Cluster } from '../cluster.ts';
@@ -44,7 +46,10 @@ export async function isHeld(cluster: Cluster, lease: LeaderLease): Promise<bool
   const known = freeUntil.get(cluster.connection.config) ?? new Map<string, number>();
   freeUntil.set(cluster.connection.config, known);
   if (cluster.now < (known.get(lease) ?? 0)) return false;
-  if ((await renewalAge(cluster, lease)) !== undefined) return true;
+  // Only a held lease makes work be dropped, so only that needs a quorum.
+  const { records } = await cluster.connection.keyspace.get([keyOf(leases, 'kube-system', lease)], { type: 'leader' });
+  const hasHolder = records[0] !== undefined && durationOf(decodeStored(records[0])) > 0;
+  if (hasHolder && (await renewalAge(cluster, lease)) !== undefined) return true;
   known.set(lease, cluster.now + FREE_MS);
   return false;
 }

@@ -34,7 +34,7 @@ export async function admitClone(attributes: Attributes, spec: JsonObject, deplo
     );
   }
   const usable = isReady(source) && source.metadata.deletionTimestamp === undefined;
-  const tenant = usable ? await publishedTenant(deployment, source) : undefined;
+  const tenant = usable ? await publishedTenant(deployment, source, 'asLastRead') : undefined;
   if (tenant === undefined) throw reject(causes.invalid('spec.from', from, 'this cluster is not ready'));
   object!.metadata.annotations![SOURCE_ANNOTATION] = tenant.ref.uid;
   if (source.spec.jurisdiction !== undefined) spec.jurisdiction ??= source.spec.jurisdiction;
@@ -49,7 +49,7 @@ export async function admitClone(attributes: Attributes, spec: JsonObject, deplo
 }
 
 export async function sourceOf({ deployment, cluster: { metadata, spec } }: ManagedCluster): Promise<Tenant> {
-  const source = await deployment.find(spec.from!);
+  const source = await deployment.find(spec.from!, 'asLastRead');
   if (source === undefined || source.ref.uid !== metadata.annotations?.[SOURCE_ANNOTATION])
     throw new PermanentError(`cluster "${spec.from}" was deleted before it was copied; delete this cluster`);
   const outside = cloneRefusal(deployment, source.ref.placement.jurisdiction, spec.jurisdiction);

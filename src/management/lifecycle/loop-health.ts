@@ -47,13 +47,13 @@ export async function reportLoopHealth(deployment: Deployment, ref: TenantRef, h
 }
 
 /** A change of the spec, such as resuming or a higher limit, lets the loops try again. */
-export const retryLoops: ReconcileStep = async ({ deployment: { env }, cluster, tenant: { ref } }) => {
+export const retryLoops: ReconcileStep = async ({ deployment: { env }, cluster, tenant: { ref }, isNew }) => {
   const { generation } = cluster.metadata;
   const held = [WORK_SET_ASIDE, CONTROLLERS_THROTTLED]
     .map((type) => conditionOf(cluster, type))
     .filter((condition) => condition?.status === 'True');
   const isChanged = [cluster.status, ...held].some((seen) => seen?.observedGeneration !== generation);
-  if (!isChanged || cluster.spec.suspended || env.LOOPS === undefined) return {};
+  if (isNew || !isChanged || cluster.spec.suspended || env.LOOPS === undefined) return {};
   const loops = tenantObject(env, env.LOOPS, ref.uid, ref.uid);
   const response = await loops.fetch(`http://loops/retry?generation=${generation}`, { method: 'POST' });
   if (!response.ok) throw new Error(`the ControlLoops object responded with ${response.status}`);

@@ -59,8 +59,12 @@ export function initialRef({ metadata, spec }: ClusterObject): TenantRef {
 }
 
 /** The tenant of this object, never that of an earlier or later cluster of the same name. */
-export async function publishedTenant(deployment: Deployment, cluster: ClusterObject): Promise<Tenant | undefined> {
+export async function publishedTenant(
+  deployment: Deployment,
+  cluster: ClusterObject,
+  freshness?: 'asLastRead',
+): Promise<Tenant | undefined> {
   const { name } = cluster.metadata;
-  const tenant = await deployment.find(name);
+  const tenant = await deployment.find(name, freshness);
   return isBuiltIn(name) || tenant?.ref.uid === initialRef(cluster).uid ? tenant : undefined;
 }

@@ -1,8 +1,10 @@
 /** Creates a cluster's tenant and keeps its stored settings equal to the spec. */
 
 import { deepEqual, type JsonObject } from '../../api/object.ts';
-import { bootstrap } from '../../bootstrap/index.ts';
+import { bootstrap, firstObjects } from '../../bootstrap/index.ts';
+import { putLayout } from '../../keyspace/layout-store.ts';
 import { traitsOfName } from '../../protocol/cluster-traits.ts';
+import { firstLayout } from '../../protocol/layout.ts';
 import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION, OWNER_LABEL } from '../../tenants/cluster-resource.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
@@ -30,27 +32,50 @@ export async function applySettings({ cluster, tenant }: ManagedCluster): Promis
   if (wanted.settings !== undefined && stored?.state === undefined) await publishAuthentication(tenant);
 }
 
+/** The first attempt stores all that it can in one batch. Undefined if an earlier one has stored settings. */
+async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<'complete' | 'begun' | undefined> {
+  let isComplete = false;
+  const created = await tenant.create(async (first, configOf) => {
+    const stored = { ...first, ...specified(cluster) };
+    const config = await configOf(stored);
+    // Simulated nodes are work for the control loops, which the end of `provisioning` wakes.
+    isComplete = cluster.spec.from === undefined && config.simulatedNodes === 0;
+    const objects = cluster.spec.from === undefined ? await firstObjects(config, tenant.ref.uid, deployment.now()) : [];
+    return {
+      stored: isComplete ? stored : withState(stored, 'provisioning'),
+      alongside: [putLayout(firstLayout(tenant.ref.placement)), ...objects],
+    };
+  });
+  if (!created) return undefined;
+  return isComplete ? 'complete' : 'begun';
+}
+
 /**
  * Resumes from what is stored: a tenant that is not in the directory has never served a client, and one that is in it is
- * complete unless its state is `provisioning`.
+ * complete unless its state is `provisioning`. The caller has just read `cluster` with a quorum.
  */
 export async function provision(deployment: Deployment, cluster: ClusterObject): Promise<ManagedCluster & StepResult> {
-  const published = await publishedTenant(deployment, cluster);
-  const tenant = published ?? deployment.open(initialRef(cluster));
+  const published = await publishedTenant(deployment, cluster, 'asLastRead');
+  const opened = published ?? deployment.open(initialRef(cluster));
+  const tenant = opened.sharingRound();
   const managed = { deployment, cluster, tenant };
+  const isFirstAttempt = published === undefined && cluster.status === undefined && !cluster.spec.suspended;
+  const created = isFirstAttempt ? await create(managed) : undefined;
   if (published === undefined) {
-    await tenant.updateSettings((current) => withState({ ...current, ...specified(cluster) }, 'provisioning'));
+    if (created === undefined)
+      await tenant.updateSettings((current) => withState({ ...current, ...specified(cluster) }, 'provisioning'));
     await deployment.publish(tenant.ref);
   } else if (!cluster.spec.suspended) await applySettings(managed);
   const conditions = await applySuspension(managed);
+  const result = { deployment, cluster, tenant: opened, isNew: created !== undefined, conditions };
   if (cluster.spec.suspended)
-    return { ...managed, conditions, pending: 'provisioning continues when the cluster is resumed', dueAt: Infinity };
-  if (published !== undefined && (await tenant.settings())?.state !== 'provisioning') return { ...managed, conditions };
+    return { ...result, pending: 'provisioning continues when the cluster is resumed', dueAt: Infinity };
+  if (created === 'complete' || (await tenant.settings())?.state !== 'provisioning') return result;
   const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
-  if (copy.pending !== undefined) return { ...managed, conditions, pending: copy.pending };
+  if (copy.pending !== undefined) return { ...result, pending: copy.pending };
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {
     withLoopResults: true,
   });
   await tenant.updateSettings((current) => withState(current, undefined));
-  return { ...managed, conditions };
+  return result;
 }

@@ -54,15 +54,17 @@ async function expire(deployment: Deployment, { metadata }: ClusterObject): Prom
 }
 
 async function converge(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
-  const published = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
+  const published = isReady(cluster) ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
   if (published !== undefined) return runSteps({ deployment, cluster, tenant: published }, steps);
-  const { tenant, pending, dueAt, conditions = [] } = await provision(deployment, cluster);
+  const { tenant, isNew, pending, dueAt, conditions = [] } = await provision(deployment, cluster);
   if (pending !== undefined) {
     const ready = unmet(READY, cluster.spec.suspended ? 'Suspended' : 'Provisioning', pending);
     await updateStatus(deployment, cluster, {}, [ready, unmet(RECONCILED, 'Progressing', pending), ...conditions]);
     return { dueAt: dueAt ?? deployment.now().getTime() };
   }
   const status = await readyStatus(deployment, cluster, tenant.ref);
+  // The steps have little to do for a new cluster, so one write reports it all.
+  if (isNew) return runSteps({ deployment, cluster, tenant, isNew }, steps, status);
   const ready = await updateStatus(deployment, cluster, status, [
     READY,
     unmet(RECONCILED, 'Progressing', ''),
@@ -73,14 +75,13 @@ async function converge(deployment: Deployment, cluster: ClusterObject, steps: S
 
 const settingsStep: ReconcileStep = async (managed) => {
   const { metadata, status } = managed.cluster;
-  if (status?.observedGeneration !== metadata.generation) await applySettings(managed);
+  if (!managed.isNew && status?.observedGeneration !== metadata.generation) await applySettings(managed);
   return { status: { observedGeneration: metadata.generation, url: await managed.deployment.urlOf(metadata.name) } };
 };
 
 /** A step that fails does not stop the later ones. */
-async function runSteps(managed: ManagedCluster, steps: Steps): Promise<RunResult> {
+async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterStatus = {}): Promise<RunResult> {
   const { deployment, cluster } = managed;
-  const status: ClusterStatus = {};
   const conditions: Condition[] = [];
   const pending: string[] = [];
   const errors: string[] = [];

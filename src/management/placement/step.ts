@@ -21,6 +21,7 @@ const WORK_MS = 2_000;
 const EXISTING = { create: false, existed: async () => true };
 
 export async function reconcilePlacement(managed: ManagedCluster): Promise<StepResult> {
+  if (managed.isNew) return {};
   return isReconciled(managed.cluster) && !isRepaired(managed) ? {} : replaceReplicas(managed, 0);
 }
 

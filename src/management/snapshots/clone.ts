@@ -80,12 +80,16 @@ async function beginAttempt(target: Tenant): Promise<Commit> {
   };
 }
 
-async function* copy({ tenant: target }: ManagedCluster, source: Tenant): Job {
-  const commit = await beginAttempt(target);
+async function* copy(target: Tenant, source: Tenant): Job {
+  // With the marker, bootstrap adds nothing that the source does not have.
+  const [
+    commit,
+    {
+      records: [marker],
+    },
+  ] = await Promise.all([beginAttempt(target), source.keyspace().get([BOOTSTRAP_MARKER], { type: 'linearizable' })]);
   // An earlier attempt may have copied a part of another revision.
   yield* clearObjects(target.keyspace(), commit);
-  // With the marker, bootstrap adds nothing that the source does not have.
-  const [marker] = (await source.keyspace().get([BOOTSTRAP_MARKER], { type: 'linearizable' })).records;
   const reader = await ObjectReader.open(source);
   const inherited = await inheritedSettings(source);
   await target.updateSettings((current) => ({ ...current, inherited }));
@@ -132,5 +136,7 @@ function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
 }
 
 export function cloneInto(managed: ManagedCluster, source: Tenant): Promise<StepResult> {
-  return runJob(managed, `copying cluster ${source.ref.name}`, () => copy(managed, source));
+  return runJob(managed, `copying cluster ${source.ref.name}`, () =>
+    copy(managed.tenant.sharingRound(), source.sharingRound()),
+  );
 }

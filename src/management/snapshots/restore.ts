@@ -22,6 +22,7 @@ import { clearObjects, deletesOf, putJson, writeEntries } from './writer.ts';
 const PART_MEMORY = 16 << 20;
 
 export const finishRestore: ReconcileStep = async (managed) => {
+  if (managed.isNew) return {};
   const system = managed.deployment.system.keyspace();
   const key = restoreMarker(managed.tenant.ref);
   const [marker] = (await system.get([key], { type: 'linearizable' })).records;

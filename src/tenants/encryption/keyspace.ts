@@ -53,7 +53,7 @@ export function encryptingKeyspace(inner: Keyspace, dataKeys: DataKeys): Keyspac
     },
     policyRevision: () => inner.policyRevision(),
     policyChanges: (after) => inner.policyChanges(after),
-    work: (limit) => inner.work(limit),
+    work: (limit, notOlderThan) => inner.work(limit, notOlderThan),
   };
 }
 

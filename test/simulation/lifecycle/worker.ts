@@ -2,11 +2,13 @@ import { type Config, parseConfig } from '../../../src/config/index.ts';
 import { keyspaceClient } from '../../../src/keyspace/client.ts';
 import type { Route } from '../../../src/keyspace/route.ts';
 import type { ShardSpec } from '../../../src/keyspace/shards.ts';
+import { SharedRound } from '../../../src/keyspace/shared-round.ts';
 import { TenantMemory } from '../../../src/keyspace/tenant-memory.ts';
 import { routeOf, type ShardedTenant } from '../../../src/keyspace/tenant-routes.ts';
+import type { KeyspaceView } from '../../../src/keyspace/view.ts';
 import type { ManagedCluster } from '../../../src/management/operations.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
-import { type Keyspace, type Operation, PLAIN_META, SETTINGS_KEY } from '../../../src/protocol/keyspace.ts';
+import { type Operation, PLAIN_META, SETTINGS_KEY } from '../../../src/protocol/keyspace.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../../../src/protocol/replica-settings.ts';
 import type { ClusterObject } from '../../../src/tenants/cluster-resource.ts';
 import { ifAbsent, type StoredSettings } from '../../../src/tenants/settings.ts';
@@ -117,10 +119,10 @@ export function shardsOf(cluster: Cluster): ShardedTenant {
 class PlainTenant implements Tenant {
   readonly ref: TenantRef;
   readonly source = storedTenantSource();
-  readonly keyspace: () => Keyspace;
+  readonly keyspace: () => KeyspaceView;
   readonly #config: Config;
 
-  constructor({ ref, config }: Cluster, keyspace: () => Keyspace) {
+  constructor({ ref, config }: Pick<Cluster, 'ref' | 'config'>, keyspace: () => KeyspaceView) {
     this.ref = ref;
     this.keyspace = keyspace;
     this.#config = config;
@@ -149,6 +151,15 @@ class PlainTenant implements Tenant {
       });
       if (ok) return stored;
     }
+  }
+
+  sharingRound(): Tenant {
+    const round = new SharedRound(() => this.keyspace().latestRevision?.());
+    return new PlainTenant({ ref: this.ref, config: this.#config }, () => round.over(this.keyspace()));
+  }
+
+  create(): never {
+    throw new TypeError('the simulation has no Cluster controller');
   }
 
   api(): never {

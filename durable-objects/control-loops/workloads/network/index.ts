@@ -4,13 +4,13 @@ import {
   MIRRORING_ACCOUNT,
   SLICE_ACCOUNT,
 } from '../../../../src/resources/workload-triggers/network.ts';
-import { type Controllers, managed } from '../controller.ts';
+import { type Controllers, managed, optimistic } from '../controller.ts';
 import { mirrorEndpoints, syncEndpointSlices, syncEndpoints } from './endpoints.ts';
 import { assignLoadBalancers } from './load-balancers.ts';
 
 export const networkControllers: Controllers = {
-  endpoints: managed(ENDPOINTS_ACCOUNT, syncEndpoints),
-  endpointslice: managed(SLICE_ACCOUNT, syncEndpointSlices),
+  endpoints: optimistic(managed(ENDPOINTS_ACCOUNT, syncEndpoints)),
+  endpointslice: optimistic(managed(SLICE_ACCOUNT, syncEndpointSlices)),
   'endpointslice-mirroring': managed(MIRRORING_ACCOUNT, mirrorEndpoints),
   'simulated-load-balancer': { user: controllerUser('service-controller'), run: assignLoadBalancers },
 };

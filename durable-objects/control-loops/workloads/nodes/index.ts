@@ -1,5 +1,5 @@
 import { controllerUser } from '../../../../src/authn/loopback.ts';
-import { type Controllers, managed } from '../controller.ts';
+import { type Controllers, managed, optimistic } from '../controller.ts';
 import { allocatePodRanges } from './ipam.ts';
 import { syncNodeLifecycle } from './lifecycle.ts';
 import { KUBELET } from './objects.ts';
@@ -19,5 +19,5 @@ export const nodeControllers: Controllers = {
   'pod-eviction': managed('node-controller', evictPod),
   'node-ipam': managed('node-controller', allocatePodRanges),
   'simulated-nodes': { agent: KUBELET, run: syncSimulatedNodes },
-  'simulated-pod': { agent: KUBELET, run: syncSimulatedPods },
+  'simulated-pod': optimistic({ agent: KUBELET, run: syncSimulatedPods }),
 };

@@ -21,6 +21,12 @@ const BATCHES_PER_RUN = 16;
 /** Keeps the item in the outbox while writes outlast its run, in case they are lost in a restart. */
 const BACKSTOP_MS = 10_000;
 
+/** Victims are deleted in the background, where a run can no longer be stopped. */
+async function confirmBefore(cluster: Cluster, batch: WriteBatch): Promise<void> {
+  if (cluster.connection.run?.reads.isOptimistic) await batch.flush();
+  cluster.requireConfirmedReads();
+}
+
 /** Returns whether the pods have to be planned again at once. */
 async function placePods(cluster: Cluster, progress: Progress): Promise<boolean> {
   const holds = progress.holds(cluster.now);
@@ -38,6 +44,7 @@ async function placePods(cluster: Cluster, progress: Progress): Promise<boolean>
     // The room that it lacks may be free after all, if a placement is refused.
     if (decision.type === 'preempt' && batch.hasPlacements) await batch.flush();
     if (batch.isOutdated) break;
+    if (decision.type === 'preempt') await confirmBefore(cluster, batch);
     batch.add(decision);
     if (batch.size < BATCH) continue;
     await batch.flush();
@@ -66,4 +73,6 @@ async function run(cluster: Cluster, item: string): Promise<Outcome> {
   return 'done';
 }
 
-export const schedulerControllers: Controllers = { scheduler: { ...CALLER, lease: 'kube-scheduler', run } };
+export const schedulerControllers: Controllers = {
+  scheduler: { ...CALLER, lease: 'kube-scheduler', isOptimistic: true, run },
+};

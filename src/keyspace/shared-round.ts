@@ -1,0 +1,94 @@
+import { type Consistency, FutureRevisionError, type Keyspace, type Revision } from '../protocol/keyspace.ts';
+import { SHARDABLE } from './shards.ts';
+
+const LINEARIZABLE: Consistency = { type: 'linearizable' };
+
+/**
+ * Lets the linearizable reads of one task share the quorum round of its first read or write. The later ones accept any state
+ * that is not older than what the task has seen or written. Such a state was the current one at some moment since the
+ * task began, so each read is one that a quorum could have confirmed, with a response that took long to arrive.
+ *
+ * A lease is always read with a quorum, because the time of that read decides whether its holder is alive.
+ */
+export class SharedRound {
+  readonly #latest: () => Revision | undefined;
+  /** Undefined while the next read needs a quorum. */
+  #floor: Revision | undefined;
+  #expiries = 0;
+
+  /** `latest`: see `KeyspaceView.latestRevision`. Without one, each write and each read of another shard ends the round. */
+  constructor(latest: () => Revision | undefined) {
+    this.#latest = latest;
+  }
+
+  /** The next read needs a quorum again. */
+  expire(): void {
+    this.#floor = undefined;
+    this.#expiries++;
+  }
+
+  /** Goes without a first round: reads may be older than the task. Returns false if its writes could not be followed. */
+  skip(): boolean {
+    this.#floor = this.#latest() || undefined;
+    return this.#floor !== undefined;
+  }
+
+  /** Call it after a write that went another way than {@link over}. */
+  wrote(): void {
+    const latest = this.#latest();
+    if (latest === undefined) this.expire();
+    else this.#floor &&= Math.max(this.#floor, latest);
+  }
+
+  over(keyspace: Keyspace): Keyspace {
+    return {
+      get: (keys, consistency) => this.#read(keys, consistency, (fresh) => keyspace.get(keys, fresh)),
+      list: (request) =>
+        this.#read([request.prefix], request.consistency, (consistency) => keyspace.list({ ...request, consistency })),
+      propose: async (batch, policyRevision) => {
+        const expiries = this.#expiries;
+        const result = await keyspace.propose(batch, policyRevision).finally(() => this.wrote());
+        if (result.ok && expiries === this.#expiries) this.#floor ??= this.#latest() || undefined;
+        return result;
+      },
+      work: (limit) => keyspace.work(limit, this.#latest() && this.#required),
+      watch: (request, signal) => keyspace.watch(request, signal),
+      policyRevision: () => keyspace.policyRevision(),
+      policyChanges: (after) => keyspace.policyChanges(after),
+    };
+  }
+
+  get #required(): Revision | undefined {
+    return this.#floor && Math.max(this.#floor, this.#latest() ?? 0);
+  }
+
+  async #read<T extends { revision: Revision }>(
+    paths: readonly string[],
+    consistency: Consistency,
+    read: (consistency: Consistency) => Promise<T>,
+  ): Promise<T> {
+    if (consistency.type !== 'linearizable') return read(consistency);
+    if (this.#latest() === undefined && paths.some(mayLeaveMain)) return read(consistency).finally(() => this.expire());
+    const expiries = this.#expiries;
+    const isLease = paths.some((path) => path.startsWith(SHARDABLE.leases!));
+    const result = await readFrom(isLease ? undefined : this.#required, read);
+    if (expiries === this.#expiries) this.#floor = Math.max(this.#floor ?? 0, result.revision) || undefined;
+    return result;
+  }
+}
+
+const mayLeaveMain = (path: string): boolean =>
+  Object.values(SHARDABLE).some((prefix) => path.startsWith(prefix) || prefix.startsWith(path));
+
+/** Reads a state at or after `revision`. A quorum confirms the read if there is no revision, or the replica stays behind it. */
+export async function readFrom<T>(
+  revision: Revision | undefined,
+  read: (consistency: Consistency) => Promise<T>,
+): Promise<T> {
+  try {
+    return await read(revision ? { type: 'notOlderThan', revision } : LINEARIZABLE);
+  } catch (error) {
+    if (revision && error instanceof FutureRevisionError) return read(LINEARIZABLE);
+    throw error;
+  }
+}
