@@ -27,7 +27,7 @@ async function freezeSet(): Promise<void> {
   });
 }
 
-test('a Deployment becomes available with one confirmed read: that of the empty outbox', async () => {
+test('a Deployment becomes available with three confirmed reads', async () => {
   await cluster.api.create(`${APPS}/deployments`, { metadata: { name: 'web' }, spec: spec(5) });
   const { keyspace } = cluster;
   const reads: string[] = [];
@@ -45,7 +45,9 @@ test('a Deployment becomes available with one confirmed read: that of the empty 
   cluster.evict();
   await cluster.settle();
   expect(reads.length).toBeGreaterThan(40);
-  expect(reads.filter((type) => type !== 'notOlderThan' && type !== 'leader')).toEqual(['confirmed outbox']);
+  // The garbage collector looks for two owners, and the loops come to rest.
+  const confirmed = reads.filter((type) => type !== 'notOlderThan' && type !== 'leader');
+  expect(confirmed).toEqual(['linearizable', 'linearizable', 'confirmed outbox']);
   expect((await cluster.find(`${APPS}/deployments/web`)).status.availableReplicas).toBe(5);
 });
 
