@@ -47,12 +47,12 @@ export const OBJECT_GIGABYTES = 0.128;
 export const SECONDS_PER_MONTH: number = 30 * 86_400;
 /** https://developers.cloudflare.com/r2/pricing/ */
 const DOLLARS_PER_SNAPSHOT_GIGABYTE = 0.015;
-/** `npm run bench:cost` counts 2.4 to 4 per replica. */
-const ROWS_PER_WRITE = 3;
-/** It counts 20 to 36. */
-const ROWS_READ_PER_WRITE = 30;
-/** It measures 7 to 11, with the watches that the request's write reaches. */
-const CPU_MS_PER_REQUEST = 10;
+/** Per replica. `npm run bench:cost` counts 1.2 to 1.4 with its short history; default history and bursts take more. */
+const ROWS_PER_WRITE = 1.35;
+/** It counts fewer than 2, without the write-back. */
+const ROWS_READ_PER_WRITE = 8;
+/** It measures 5 to 8, with the watches that the request's write reaches. */
+const CPU_MS_PER_REQUEST = 8;
 /** The controllers' duration in an interval in which they write: their work, and the 3 s that their sockets stay open. */
 const CONTROLLER_SECONDS = 5;
 /** The first seconds of a cluster say little about a month. */

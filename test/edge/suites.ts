@@ -37,11 +37,13 @@ const SMOKE = 'test/edge/smoke.edge.ts';
 const FEATURES = [
   'aborted-lists',
   'bookmarks',
+  'credentials',
   'encryption',
   'placement',
   'quota',
   'repair',
   'snapshots',
+  'suspension',
   'telemetry',
   'usage',
 ].map((name) => `test/edge/${name}.edge.ts`);

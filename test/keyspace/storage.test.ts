@@ -230,6 +230,7 @@ describe('changes that are only in memory', () => {
     twins.propose([{ type: 'put', key: KEYS[0]!, value: new Uint8Array(3 << 20), meta }]);
     twins.run({ type: 'flush' });
     twins.put(KEYS[0]!);
+    twins.put(KEYS[0]!);
     twins.run({ type: 'compact', keep: 0, prune: true });
     twins.run({ type: 'flush' });
     expect([...sql.exec('SELECT count(*) FROM version_parts').raw()]).toEqual([[0]]);

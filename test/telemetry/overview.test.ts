@@ -86,12 +86,12 @@ describe('the cost estimate', () => {
 
   // What `npm run bench:cost` counts on the edge rig: docs/performance.md.
   test.each([
-    [78, 1, 15],
-    [78, 3, 40],
-    [220, 1, 48],
-    [220, 3, 112],
-    [840, 1, 171],
-    [840, 3, 432],
+    [78, 1, 11],
+    [78, 3, 27],
+    [220, 1, 21],
+    [220, 3, 53],
+    [840, 1, 67],
+    [840, 3, 166],
   ])('of %i writes a minute on %i replicas is within a quarter of $%i', (writes, replicas, counted) => {
     const { dollars } = estimateCost(steady(writes), { replicas, storedBytes: 0 }, NOW);
     expect(Math.abs(dollars / counted - 1)).toBeLessThan(0.25);
@@ -99,8 +99,8 @@ describe('the cost estimate', () => {
 
   test("of an account's only cluster has the plan's fee and allowances", () => {
     const first = (writes: number) => estimateCost(steady(writes), { replicas: 3, storedBytes: 0 }, NOW).firstDollars;
-    expect(Math.abs(first(78) / 18 - 1)).toBeLessThan(0.25);
-    expect(Math.abs(first(840) / 381 - 1)).toBeLessThan(0.25);
+    expect(Math.abs(first(78) / 19 - 1)).toBeLessThan(0.25);
+    expect(Math.abs(first(840) / 117 - 1)).toBeLessThan(0.25);
   });
 
   test("counts audit events in the Worker's log, and the time of the controllers", () => {

@@ -36,7 +36,7 @@ async function rows(query: string, user?: string): Promise<string[]> {
 }
 
 test('owners see their own clusters, deleted and transferred ones included', async () => {
-  expect(await rows('', 'ann')).toEqual(['shop ann $9.39', 'shop ann $9.39 deleted']);
+  expect(await rows('', 'ann')).toEqual(['shop ann $4.37', 'shop ann $4.37 deleted']);
   expect(await rows('?owner=bob', 'bob')).toEqual(['shop bob $0.00']);
   expect(await rows('?continue=!', 'bob')).toEqual(['shop bob $0.00']);
   expect(await rows('?owner=bob')).toEqual(['shop bob $0.00']);

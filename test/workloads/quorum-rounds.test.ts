@@ -14,15 +14,14 @@ beforeEach(async () => {
 });
 
 /** Makes unconfirmed reads of the ReplicaSet return it as it is now, as a deposed leader would. */
-async function freezeSet(): Promise<void> {
+async function freezeSet(endsWithQuorum: boolean): Promise<void> {
   const { keyspace } = cluster;
   const key = '/registry/replicasets/default/web';
   const get = keyspace.get.bind(keyspace);
   const { records } = await get([key], { type: 'linearizable' });
   vi.spyOn(keyspace, 'get').mockImplementation(async (keys, consistency) => {
     const result = await get(keys, consistency);
-    // A confirmed read finds the new leader.
-    if (keys[0] === key && consistency.type === 'linearizable') vi.restoreAllMocks();
+    if (endsWithQuorum && keys[0] === key && consistency.type === 'linearizable') vi.restoreAllMocks();
     return keys[0] === key && consistency.type === 'notOlderThan' ? { ...result, records } : result;
   });
 }
@@ -55,7 +54,7 @@ test('no pod is deleted on an unconfirmed read', async () => {
   await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(3) });
   await cluster.settle();
   await cluster.api.mergePatch(SET, { spec: { replicas: 0 } });
-  await freezeSet();
+  await freezeSet(true);
   await cluster.api.mergePatch(SET, { spec: { replicas: 3 } });
   await cluster.settle();
   expect(cluster.calls.filter(({ method }) => method === 'DELETE')).toEqual([]);
@@ -64,8 +63,9 @@ test('no pod is deleted on an unconfirmed read', async () => {
 
 test('no pod is adopted on an unconfirmed read of its owner', async () => {
   await createPod(cluster, 'orphan', {}, { labels: { app: 'web' } });
+  await cluster.settle();
   await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(1) });
-  await freezeSet();
+  await freezeSet(false);
   await cluster.api.delete(SET, {});
   await cluster.settle();
   expect((await cluster.find(`${PODS}/orphan`)).metadata.ownerReferences).toBeUndefined();
