@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { type Bill, billOf, OBJECT_GIGABYTES, SECONDS_PER_MONTH } from '../../src/metrics/cost.ts';
 import { buildBundle } from '../edge/bundle.ts';
 import { IDLE_CLUSTER, measureCost, type PerMinute, type Workload } from '../edge/steady-load.ts';
+import { simulatedRowsPerWrite } from './cost-simulated.ts';
 
 const WORKLOADS: Record<string, Workload> = {
   idle: IDLE_CLUSTER,
@@ -49,17 +50,24 @@ function wholeSeconds(text: string): number {
   return Number(text);
 }
 
-const { only, history, seconds } = new Command('npm run bench:cost --')
+const { only, history, seconds, simulated } = new Command('npm run bench:cost --')
   .addOption(new Option('--only <cluster>', 'measure one cluster').choices(Object.keys(WORKLOADS)))
   .option('--history <seconds>', 'watch history and event lifetime; the warm-up takes as long', wholeSeconds, 20)
   .option('--seconds <seconds>', 'least length of each measurement', wholeSeconds, 50)
+  .option('--simulated', 'only count rows, with default history and event lifetime, on a simulated clock')
   .parse()
-  .opts<{ only?: string; history: number; seconds: number }>();
+  .opts<{ only?: string; history: number; seconds: number; simulated?: true }>();
+
+const chosen = Object.entries(WORKLOADS).filter(([name]) => name === (only ?? name));
+if (simulated) {
+  for (const [name, workload] of chosen)
+    console.log(`${name}: ${rounded(await simulatedRowsPerWrite(workload))} rows per write and replica`);
+  process.exit();
+}
 
 await buildBundle();
 const measured: { label: string; counts: PerMinute; replicas: number }[] = [];
-for (const [name, workload] of Object.entries(WORKLOADS)) {
-  if (only !== undefined && only !== name) continue;
+for (const [name, workload] of chosen) {
   const { controllers, nodes, pods, watches } = workload;
   console.log(
     `${name}: ${controllers} leader-election leases every 2 s, ${nodes} node leases every 10 s,`,

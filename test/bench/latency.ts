@@ -9,6 +9,7 @@ import type { Requirement } from '../runner/requirements.ts';
 import { referenceSite, rigSite, type Site } from './latency/sites.ts';
 import { TASKS, type Task, Tools } from './latency/tasks.ts';
 import { workloadBinaries } from './preview-servers.ts';
+import { summarize, summaryText } from './rounds.ts';
 
 const REFERENCE = 'reference';
 const CLIENTS = ['rotating', ...DEFAULT_REGIONS, REFERENCE];
@@ -92,10 +93,9 @@ async function measure({ setUp, run, cleanUp }: Task, tools: Tools): Promise<str
     seconds.push((performance.now() - started) / 1000);
     await cleanUp(tools);
   }
-  const sorted = seconds.sort((a, b) => a - b).map((each) => each.toFixed(1));
-  return sorted[sorted.length >> 1] + (sorted.length > 1 ? ` (${sorted[0]}-${sorted.at(-1)})` : '');
+  return seconds.length > 1 ? summaryText(summarize(seconds), 1) : seconds[0]!.toFixed(1);
 }
 
 function printRow(title: string, cells: readonly string[]): void {
-  console.log(title.padEnd(38) + cells.map((cell) => cell.padStart(18)).join(''));
+  console.log(title.padEnd(38) + cells.map((cell) => cell.padStart(21)).join(''));
 }

@@ -195,6 +195,18 @@ describe('transfer of a state', { timeout: 60_000 }, () => {
     expect(contents(storage, state)).toEqual(contents(two.storage, two.state));
   });
 
+  it('begins again with a sender whose history reaches into what the first one had compacted', () => {
+    const [one, two] = [new Giver(), new Giver()];
+    for (let n = 0; n < 40; n++) one.put(`/registry/a/${n % 30}`, 100_000, n < 30 ? 'a' : 'b');
+    for (const entry of one.log) two.apply(entry);
+    one.compact(0);
+    const taker = new Taker();
+    for (let step = 0; step < 3; step++) expect(taker.step(one)).toBeUndefined();
+    taker.open();
+    const { state, storage } = complete(two, taker);
+    expect(contents(storage, state)).toEqual(contents(two.storage, two.state));
+  });
+
   it('lets history go once nobody has asked for a minute, or the receiver has caught up', () => {
     const giver = new Giver();
     giver.put('/registry/a/x', 10, 'a');
