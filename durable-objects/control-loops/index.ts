@@ -339,7 +339,7 @@ export class ControlLoopsObject {
     const run: Run = {
       failed: false,
       notes: new Notes(this.#ctx.storage, this.#epoch, () => !this.#purged),
-      reads: new RunReads(this.#connection),
+      reads: new RunReads(() => this.#connection.latestRevision?.()),
       views: this.#views,
       eventFilter: this.#eventFilter,
       record: async (name, write) => (isSuspect ? write() : this.#events.add(name, write)),

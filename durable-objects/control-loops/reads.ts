@@ -1,5 +1,10 @@
 import { SharedRound } from '../../src/keyspace/shared-round.ts';
-import type { LoopConnection } from './connection.ts';
+import type { Keyspace, Revision } from '../../src/protocol/keyspace.ts';
+
+interface Access {
+  keyspace: Keyspace;
+  api: (request: Request) => Promise<Response>;
+}
 
 class UnconfirmedError extends Error {}
 
@@ -9,8 +14,8 @@ export class RunReads {
   #isOptimistic = false;
   #wasStopped = false;
 
-  constructor(connection: LoopConnection) {
-    this.#round = new SharedRound(() => connection.latestRevision?.());
+  constructor(latestRevision: () => Revision | undefined) {
+    this.#round = new SharedRound(latestRevision);
   }
 
   get isOptimistic(): boolean {
@@ -42,7 +47,7 @@ export class RunReads {
     this.#round.expire();
   }
 
-  over({ api, keyspace }: LoopConnection): Pick<LoopConnection, 'api' | 'keyspace'> {
+  over({ api, keyspace }: Access): Access {
     return {
       keyspace: this.#round.over(keyspace),
       api: async (request) => {

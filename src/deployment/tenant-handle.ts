@@ -3,8 +3,8 @@ import { SharedRound } from '../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import { notePolicyRevision } from '../policy/bundle.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
-import { resyncOperation } from '../protocol/controller-work.ts';
-import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY, type WorkItem } from '../protocol/keyspace.ts';
+import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
+import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { badRequest, tooManyRequests } from '../status/status.ts';
 import {
@@ -20,8 +20,6 @@ import { noSuchCluster } from './not-serving.ts';
 import type { TenantRuntime } from './runtime.ts';
 
 const ATTEMPTS = 20;
-/** Any outbox row makes the leader notify the control loops, which ignored their work while the tenant was not serving. */
-const WAKE_LOOPS: WorkItem[] = [{ loop: 'namespace', item: 'default' }];
 
 const configurationOf = ({ settings, inherited, deployment, keys, nodeAgents, limits }: StoredSettings): string =>
   JSON.stringify([settings, inherited, deployment, keys, nodeAgents, limits?.simulatedNodes]);

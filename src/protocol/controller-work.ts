@@ -83,3 +83,6 @@ export const enqueue = (work: WorkItem[]): Operation => ({ type: 'delete', key: 
 
 /** Reconciles what kube-apiserver reconciles when it starts, and catches up with changed settings. */
 export const resyncOperation = (): Operation => enqueue([controllerWork('resync')]);
+
+/** Any outbox row makes the leader notify the control loops, which ignored their work while the tenant was not serving. */
+export const WAKE_LOOPS: WorkItem[] = [{ loop: 'namespace', item: 'default' }];

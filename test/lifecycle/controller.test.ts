@@ -146,8 +146,8 @@ test("a deleted tenant's size report does not reach a new cluster of its name", 
 });
 
 test.each([
-  ['a creation', {}, 5],
-  ['a clone', { from: 'source' }, 11],
+  ['a creation', {}, 6],
+  ['a clone', { from: 'source' }, 12],
 ])('%s takes a fixed number of quorum rounds', async (_, spec, rounds) => {
   await m.create('source');
   await m.call('POST', CLUSTERS, manifest('a', spec));
@@ -184,9 +184,9 @@ async function crashAt(write: number): Promise<boolean> {
 }
 
 test.each([
-  ['resumed', 0, 5],
-  ['deleted', 0, 5],
-  ['resumed', 1, 6],
+  ['resumed', 0, 6],
+  ['deleted', 0, 6],
+  ['resumed', 1, 7],
 ])(
   'a creation that crashes at any write can be %s, with %d simulated nodes',
   async (outcome, simulatedNodes, writes) => {

@@ -1,4 +1,5 @@
 /** The Cluster controller. A run works only from what is stored, so it can be interrupted and repeated at any point. */
+import { enqueue, WAKE_LOOPS } from '../../protocol/controller-work.ts';
 import { StorageLostError } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { CLUSTERS_PATH, type ClusterObject, type ClusterStatus, isReady } from '../../tenants/cluster-resource.ts';
@@ -63,14 +64,20 @@ async function converge(deployment: Deployment, cluster: ClusterObject, steps: S
     return { dueAt: dueAt ?? deployment.now().getTime() };
   }
   const status = await readyStatus(deployment, cluster, tenant.ref);
-  // The steps have little to do for a new cluster, so one write reports it all.
-  if (isNew) return runSteps({ deployment, cluster, tenant, isNew }, steps, status);
+  if (isNew) return finishNew({ deployment, cluster, tenant, isNew }, steps, status);
   const ready = await updateStatus(deployment, cluster, status, [
     READY,
     unmet(RECONCILED, 'Progressing', ''),
     ...conditions,
   ]);
   return runSteps({ deployment, cluster: ready, tenant }, steps);
+}
+
+/** The steps have little to do for a new cluster, so one write reports it all. Its loops then report its size. */
+async function finishNew(managed: ManagedCluster, steps: Steps, status: ClusterStatus): Promise<RunResult> {
+  const result = await runSteps(managed, steps, status);
+  await managed.tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
+  return result;
 }
 
 const settingsStep: ReconcileStep = async (managed) => {
