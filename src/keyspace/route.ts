@@ -2,6 +2,7 @@ import { linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } fro
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Keep } from '../protocol/channel.ts';
 import { compareViews, type Group, isRelated } from '../protocol/group.ts';
+import { forwardingIn } from '../protocol/join.ts';
 import { type Revision, ShardAbsentError, type StorageLostError } from '../protocol/keyspace.ts';
 import type { Layout } from '../protocol/layout.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
@@ -196,10 +197,11 @@ export function routeTo(
       memory.learnAt = now + LEARN_MS;
       const all = [...new Set([...route.members, ...members])];
       const reachable = all.filter((id) => (memory.avoid.get(id) ?? 0) <= now);
-      const asked = reachable.map(
-        async (id) => (await askMembers(route, id, { action: 'show' }, LEARN_CALL_MS))?.members,
-      );
-      for (const known of await Promise.all(asked)) if (known !== undefined) route.know(known);
+      const asked = reachable.map((id) => askMembers(route, id, { action: 'show' }, LEARN_CALL_MS));
+      for (const response of await Promise.all(asked)) {
+        const known = response && (response.members ?? forwardingIn(response));
+        if (known !== undefined) route.know({ votersOutgoing: [], ...known });
+      }
     },
     slotOf: (id) => (slotCount(env) === 0 ? 0 : slotOf(env, id)),
     spare: (highest, slot) => spareId(env, highest, slot),

@@ -1,5 +1,5 @@
 /** What a client does with the response of a purged replica. */
-import type { Forwarding } from '../protocol/join.ts';
+import { forwardingIn } from '../protocol/join.ts';
 import { ShardAbsentError } from '../protocol/keyspace.ts';
 import type { Answer } from '../protocol/messages.ts';
 import type { Route } from './route.ts';
@@ -12,10 +12,12 @@ export class ShardDeletedError extends ShardAbsentError {
 }
 
 /** Returns true if a removed replica named its successors, which the route now uses. Throws {@link ShardDeletedError}. */
-export function followTombstone(route: Route, { status, payload }: Answer): boolean {
+export function followTombstone(route: Route, response: Answer): boolean {
+  const { status } = response;
   if (status === 'deleted') throw new ShardDeletedError();
-  if (status === 'ok' || payload.length === 0) return false;
-  const { leader, voters, applied, group } = JSON.parse(new TextDecoder().decode(payload)) as Forwarding;
+  const forwarding = forwardingIn(response);
+  if (forwarding === undefined) return false;
+  const { leader, voters, applied, group } = forwarding;
   route.know({ voters, votersOutgoing: [], applied, group });
   // A replica without a leader also names the voters, since it may have been removed without knowing.
   if (status !== 'notReplica') return false;

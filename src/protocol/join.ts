@@ -16,6 +16,11 @@ export interface Forwarding {
   group?: Group | undefined;
 }
 
+/** What a refusal says of the group's voters, if anything. */
+export function forwardingIn({ status, payload }: { status: string; payload: Uint8Array }): Forwarding | undefined {
+  return status === 'ok' || payload.length === 0 ? undefined : JSON.parse(new TextDecoder().decode(payload));
+}
+
 /** All that a purged replica keeps. */
 export interface Tombstone {
   /** The highest replica id that it knew of, so that a repeated purge finds the others. */

@@ -44,6 +44,16 @@ describe.each([
   });
 });
 
+it('an isolate whose only known replica is unreachable follows the tombstones of the first members', async () => {
+  const shard = await RepairedShard.create();
+  for (const id of shard.ref.members) await shard.replace(id);
+  shard.setUnreachable(true, 1);
+  const route = shard.route();
+  route.know({ voters: [1], votersOutgoing: [], applied: 1 });
+  const { records } = await run(new Client(route, WORKER).get(shard.written, { type: 'linearizable' }));
+  expect(records.map((record) => record?.key)).toEqual(shard.written);
+});
+
 describe('lost disks', () => {
   it.each([
     ['this release', () => undefined],
