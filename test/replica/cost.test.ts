@@ -99,7 +99,8 @@ describe('write-back', { timeout: 120_000 }, () => {
   });
 
   it('keeps only recent outcomes in memory, and still applies a late retry once', async () => {
-    const group = await elected({ retention: SHORT });
+    // Without space for a deferral, so that the outcome's row is written and then reused.
+    const group = await elected({ retention: SHORT, freeBytes: () => 0 });
     const leader = group.leader!;
     const proposal = group.proposal('/once');
     const first = await leader.propose(proposal, 0);
