@@ -230,7 +230,8 @@ export class TenantRuntime {
   }
 
   readonly noteError = (error: unknown): void => {
-    this.deleted ||= error instanceof ShardDeletedError;
+    // A request to `system` can meet another cluster's purged shard. Built-in clusters are never deleted.
+    this.deleted ||= error instanceof ShardDeletedError && traitsOf(this.#ref.uid).inDirectory;
     if (error instanceof UnavailableError) this.doubts++;
   };
 
