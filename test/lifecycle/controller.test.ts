@@ -148,7 +148,7 @@ test("a deleted tenant's size report does not reach a new cluster of its name", 
 test('system keeps serving after one of its requests has met a purged cluster', async () => {
   await m.create('a');
   m.deployment.storage.purged.add((await m.deployment.find('a'))!.ref.uid);
-  expect((await m.fetch('GET', `${CLUSTERS}/a/snapshot`)).ok).toBe(false);
+  expect((await m.fetch('POST', `${CLUSTERS}/a/restore`)).ok).toBe(false);
   expect((await m.call('GET', CLUSTERS)).status).toBe(200);
 });
 
