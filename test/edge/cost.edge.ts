@@ -3,7 +3,7 @@ import { IDLE_CLUSTER, measureCost } from './steady-load.ts';
 
 // Default history takes minutes to reach its steady state: test/replica/cost.test.ts covers it on a simulated clock.
 test('an idle cluster writes at most 1.3 rows per replica and renewal, and is billed at most 200 requests a minute', async () => {
-  // Long enough that one measurement of the distances, 27 pings, does not decide the rate.
+  // Dials and reports come in clusters, so a short measurement varies more.
   const cost = await measureCost(IDLE_CLUSTER, { replicas: 3, historySeconds: 20, seconds: 100 });
   const rows = cost.rowsWritten / cost.writes / 3;
   expect(rows, 'a log entry').toBeGreaterThan(1);
