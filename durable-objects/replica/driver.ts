@@ -12,7 +12,7 @@ import type { ProposalHead } from '../../src/protocol/nearby.ts';
 import { SUSPENDED_KEY } from '../../src/protocol/suspension.ts';
 import type { RetentionLimits } from '../keyspace/retention.ts';
 import { type Outcome, StateMachine } from '../keyspace/state.ts';
-import type { Storage, Version } from '../keyspace/storage.ts';
+import type { Storage } from '../keyspace/storage.ts';
 import { Hub, type HubSink } from '../keyspace/watch.ts';
 import { RawNode } from '../raft/node.ts';
 import type { Entry, Membership as Members, Message, Ready } from '../raft/types.ts';
@@ -498,12 +498,9 @@ export class Driver {
       this.reading.applied(this.#host.now());
     }
     if (this.state.takeWork() && this.#node.isLeader) this.#host.pokeLoops();
-    const isStored = (version: Version | undefined): version is Version =>
-      version !== undefined && version.revision <= state.storedRevision;
-    const replacedBytes = changes.reduce(
-      (sum, { replaced }) => sum + (isStored(replaced) ? replaced.record.length : 0),
-      0,
-    );
+    let replacedBytes = 0;
+    for (const { replaced } of changes)
+      if (replaced !== undefined && replaced.revision <= state.storedRevision) replacedBytes += replaced.record.length;
     return entries.reduce((sum, { data }) => sum + data.length, replacedBytes);
   }
 
