@@ -7,8 +7,8 @@ const layers = {
   filters: ['policy', 'audit', 'flowcontrol', 'authz', 'authn'],
   'object handling': ['context', 'resources', 'admission'],
   handlers: ['nodes', 'proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'management', 'routes'],
-  entry: ['app', 'server', 'deployment', 'worker', 'isolating-worker'],
-  'local programs': ['local', 'cli'],
+  entry: ['app', 'server', 'controllers', 'deployment', 'worker', 'isolating-worker'],
+  'local programs': ['egress', 'local', 'cli'],
   browser: ['console'],
 };
 
@@ -26,8 +26,8 @@ export default {
     ...order.map((name) =>
       forbid(`upward-from-${name}`, { path: src([name]) }, { path: '^src/', pathNot: src(upTo(name)) }),
     ),
-    forbid('api-imports-durable-object', { path: src(upTo('app')) }, { path: '^durable-objects/' }),
-    forbid('upward-from-control-loops', { path: CONTROL_LOOPS }, { path: '^src/', pathNot: src(upTo('app')) }),
+    forbid('api-imports-durable-object', { path: src(upTo('controllers')) }, { path: '^durable-objects/' }),
+    forbid('upward-from-control-loops', { path: CONTROL_LOOPS }, { path: '^src/', pathNot: src(upTo('controllers')) }),
     forbid(
       'replica-imports-api',
       { path: '^durable-objects/', pathNot: CONTROL_LOOPS },

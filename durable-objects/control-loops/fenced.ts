@@ -1,6 +1,6 @@
+import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { EPOCH_HEADER, EpochEndedError, inEpoch } from '../../src/protocol/epoch.ts';
 import type { Keyspace, Revision } from '../../src/protocol/keyspace.ts';
-import type { LoopConnection } from './connection.ts';
 
 /** A connection whose API calls and writes fail once the cluster has left `epoch`. */
 export function fenced(connection: LoopConnection, epoch: Revision): LoopConnection {

@@ -1,6 +1,7 @@
 /** Charges what the loops do to their budget, in writes or in what costs as much (`src/metrics/cost.ts`). */
+
+import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Batch, Keyspace, ListPage, StoredRecord } from '../../src/protocol/keyspace.ts';
-import type { LoopConnection } from './connection.ts';
 import type { Priority, WriteBudget } from './write-budget.ts';
 
 /** An alarm, a notification and the record of attempts. */

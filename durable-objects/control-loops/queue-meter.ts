@@ -1,6 +1,6 @@
+import type { Result } from '../../src/controllers/outcome.ts';
 import type { LoopMetrics } from '../../src/metrics/loop-metrics.ts';
 import type { QueueStats } from '../../src/protocol/stats.ts';
-import type { Result } from './outcome.ts';
 
 interface Item {
   loop: string;

@@ -1,5 +1,5 @@
-import type { LoopConnection } from './connection.ts';
-import type { Run } from './run.ts';
+import type { LoopConnection } from '../../src/controllers/connection.ts';
+import type { Run } from '../../src/controllers/run.ts';
 
 /** The connection for a run. It calls `progress` at the end of each read and API call. */
 export function withRun(connection: LoopConnection, run: Run, progress: () => void): LoopConnection {

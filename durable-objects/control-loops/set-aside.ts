@@ -1,10 +1,10 @@
 import { builtinRow } from '../../src/admission/lookup.ts';
+import type { Cluster } from '../../src/controllers/cluster.ts';
+import type { Row } from '../../src/controllers/work-queue.ts';
 import { CONTROLLERS, controllerWork } from '../../src/protocol/controller-work.ts';
 import type { WorkItem } from '../../src/protocol/keyspace.ts';
 import { type Attempts, attemptKey } from './attempts.ts';
-import type { Cluster } from './cluster.ts';
 import type { StoredState } from './stored-state.ts';
-import type { Row } from './work-queue.ts';
 
 const MAX_ITEMS = 32;
 /** A longer item is not stored, so only a new row brings it back. */

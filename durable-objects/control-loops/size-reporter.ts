@@ -1,15 +1,9 @@
+import type { SizeReports } from '../../src/controllers/connection.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 
 const KEY = 'reportedSize';
 /** A smaller relative change is not worth a write in `system`. */
 const MIN_CHANGE = 0.1;
-
-export interface SizeReports {
-  /** Sets the size in the tenant's Cluster object. False if there is none. */
-  send(bytes: number): Promise<boolean>;
-  /** Nothing is sent before {@link SizeReporter.enable}. */
-  onRequest: boolean;
-}
 
 /** Passes the size in a leader's notification on to the Cluster object. The next notification repeats a failed report. */
 export class SizeReporter {

@@ -1,16 +1,16 @@
+import { Cluster } from '../../src/controllers/cluster.ts';
+import type { LoopConnection } from '../../src/controllers/connection.ts';
+import type { Row } from '../../src/controllers/work-queue.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import type { LoopHealth } from '../../src/tenants/conditions.ts';
 import { IsolateLimitError } from '../../src/tenants/isolate-errors.ts';
 import { Attempts, attemptKey } from './attempts.ts';
-import { Cluster } from './cluster.ts';
 import { ClusterRuns } from './cluster-runs.ts';
-import type { LoopConnection } from './connection.ts';
 import { metered, RUN_COST } from './metered.ts';
 import { queued } from './queued.ts';
 import { keyOfRow, SetAside } from './set-aside.ts';
 import type { StoredState } from './stored-state.ts';
 import type { TrialQueue } from './trial-queue.ts';
-import type { Row } from './work-queue.ts';
 import { type Priority, priorityOf, WriteBudget } from './write-budget.ts';
 
 /** What precedes the items of a pass: reading the outbox, and loading the policy and the settings. */

@@ -1,6 +1,6 @@
+import type { Row } from '../../src/controllers/work-queue.ts';
 import { WORKLOAD_QUEUES } from '../../src/protocol/controller-work.ts';
 import type { StoredState } from './stored-state.ts';
-import type { Row } from './work-queue.ts';
 
 const HOUR_MS = 3_600_000;
 /** Unused writes accumulate for this long. */

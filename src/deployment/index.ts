@@ -1,9 +1,9 @@
 /** From the Worker's bindings to the cluster that serves a request. */
 import { exports, waitUntil } from 'cloudflare:workers';
-import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
 import type { TenantUid } from '../api/identity.ts';
 import type { FanOut } from '../context/fan-out.ts';
+import type { LoopConnection } from '../controllers/connection.ts';
 import { keyspaceClient } from '../keyspace/client.ts';
 import { purgeShard } from '../keyspace/purge.ts';
 import type { Bindings } from '../protocol/bindings.ts';

@@ -1,10 +1,10 @@
 /** Connects a tenant's ControlLoops and Telemetry objects, which know only the uid in their name, to that tenant. */
 
-import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
 import type { TenantUid } from '../api/identity.ts';
 import { webhookBackend } from '../audit/webhook.ts';
 import type { Config } from '../config/index.ts';
+import type { LoopConnection } from '../controllers/connection.ts';
 import { readFrom } from '../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import { clusterOutbound } from '../nodes/outbound.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { operatorToken } from '../tenants/root-key.ts';
 import { writePrivately } from './files.ts';
 import { OPERATOR_KUBECONFIG } from './kubeconfig.ts';
+import { localRootKey, localRootKeyFile } from './pki/root-key.ts';
 import { projectFile } from './project.ts';
-import { localRootKey, localRootKeyFile } from './root-key.ts';
 import { isCheckout } from './wrangler.ts';
 
 /** `ring` must hold the current first key. A running `start` or `wrangler dev` picks it up soon after. */

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSyn
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { deflateRawSync } from 'node:zlib';
-import { writeTables } from './tables.mjs';
+import { writeTables } from './build/tables.mjs';
 
 /** Where the module of the descriptions goes, from the root of the project (`#openapi-descriptions`, package.json). */
 const OUTPUT = 'build/openapi-descriptions.js';

@@ -2,13 +2,13 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ClusterKeys } from './certificates.ts';
 import { workerConfig } from './cluster.ts';
 import { type ClusterRecord, tenantOf } from './data-folder.ts';
 import { writePrivately } from './files.ts';
 import { serverAddresses } from './flags/network.ts';
 import type { Options } from './options.ts';
-import { localRootKey } from './root-key.ts';
+import type { ClusterKeys } from './pki/certificates.ts';
+import { localRootKey } from './pki/root-key.ts';
 import { type Settings, settingsWithDefaults } from './settings.ts';
 import { prepareKeys, readSetup, type Setup } from './setup.ts';
 

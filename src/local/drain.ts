@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ParsedFlags } from './flags/group.ts';
 import { shutdownFlags } from './flags/lifecycle.ts';
-import type { Front } from './front/front.ts';
-import type { Refusal } from './front/request-head.ts';
+import type { Front } from './tls-proxy/front.ts';
+import type { Refusal } from './tls-proxy/request-head.ts';
 import type { WorkerClient } from './worker-client.ts';
 
 const DEFAULT_REQUEST_MS = 60_000;

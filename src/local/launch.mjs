@@ -22,11 +22,11 @@ export async function launch(args) {
 
 /** Installs and builds what is out of date. The packed package has no build script, and is never written to. */
 export async function update(outputs) {
-  if (!existsSync(join(root, 'src/local/build.mjs'))) return;
+  if (!existsSync(join(root, 'src/local/build/build.mjs'))) return;
   const say = (line) => process.stderr.write(`${line}\n`);
   try {
-    await (await import('./install.mjs')).install(root, say);
-    await (await import('./build.mjs')).build(root, say, outputs);
+    await (await import('./build/install.mjs')).install(root, say);
+    await (await import('./build/build.mjs')).build(root, say, outputs);
   } catch (error) {
     fail(error.message);
   }

@@ -1,11 +1,11 @@
 import type { PluginChoice } from '../config/admission/order.ts';
-import { auditDestinationFlags, auditFileFlags, auditPolicyFlags } from './audit-flags.ts';
-import { type AuthenticationFlags, authenticationFlags } from './authentication-flags.ts';
-import { type AuthorizationFlags, authorizationFlags } from './authorization-flags.ts';
 import { pluginChoiceOf, pluginFlags } from './flags/admission.ts';
 import { givenValues, type ParsedFlags } from './flags/group.ts';
 import { parseFlags } from './flags/parse.ts';
 import { processFlags } from './flags/process.ts';
+import { auditDestinationFlags, auditFileFlags, auditPolicyFlags } from './flags/readers/audit.ts';
+import { type AuthenticationFlags, authenticationFlags } from './flags/readers/authentication.ts';
+import { type AuthorizationFlags, authorizationFlags } from './flags/readers/authorization.ts';
 import { positiveDuration } from './flags/values.ts';
 import { UsageError } from './usage.ts';
 

@@ -1,8 +1,8 @@
 /** The files that kube-apiserver and kube-controller-manager reload, and what a new version may not change. */
 import { isDeepStrictEqual } from 'node:util';
-import type { ClusterKeys } from './certificates.ts';
 import { FileReloader } from './file-reloader.ts';
 import type { Options } from './options.ts';
+import type { ClusterKeys } from './pki/certificates.ts';
 import { rereadSettings, type Settings } from './settings.ts';
 import { readSetup, type Setup } from './setup.ts';
 import { UsageError } from './usage.ts';

@@ -6,8 +6,8 @@ import type { FlagGroup, ParsedFlags, Settings } from './flags/group.ts';
 import { groupOf, groups } from './flags/table.ts';
 import { UsageError } from './usage.ts';
 
-export { wantsAuditLog } from './audit-flags.ts';
 export type { Settings } from './flags/group.ts';
+export { wantsAuditLog } from './flags/readers/audit.ts';
 
 export const sameGroup = (a: string, b: string): boolean => groupOf(a) === groupOf(b);
 

@@ -1,15 +1,15 @@
 /** What a local server makes of its flags, the files that they name, and the keys in its data folder. */
 import { join } from 'node:path';
 import { normalizeAddress } from '../config/fields/network.ts';
-import { type ClusterKeys, clusterKeys, keepServer, readKeyFolder, serverNames } from './certificates.ts';
 import { PKI } from './data-folder.ts';
 import { warn } from './files.ts';
 import { serverAddresses } from './flags/network.ts';
+import { identityOf } from './flags/readers/identity.ts';
 import { protocolOf, servingFlags } from './flags/tls.ts';
-import { identityOf } from './identity-flags.ts';
 import { localHost, type Trust } from './kubeconfig.ts';
 import type { Options } from './options.ts';
-import { readCertificateChain } from './pem.ts';
+import { type ClusterKeys, clusterKeys, keepServer, readKeyFolder, serverNames } from './pki/certificates.ts';
+import { readCertificateChain } from './pki/pem.ts';
 import {
   certificateFor,
   defaultPairFiles,
@@ -20,10 +20,10 @@ import {
   type ServingCertificates,
   serverNameFor,
   trustFor,
-} from './serving-certificates.ts';
+} from './pki/serving-certificates.ts';
+import { isPresent, readStoredPair } from './pki/stored-pair.ts';
+import { bundleOf, hasName, parseBundle } from './pki/x509.ts';
 import { type Settings, settingsWithDefaults } from './settings.ts';
-import { isPresent, readStoredPair } from './stored-pair.ts';
-import { bundleOf, hasName, parseBundle } from './x509.ts';
 
 export interface Setup {
   /** Of the flags alone. */

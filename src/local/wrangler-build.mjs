@@ -1,7 +1,8 @@
 // The build command of wrangler.toml. wrangler reads .dev.vars after it, so a first `wrangler dev` is configured in time.
+
+import { writeTables } from './build/tables.mjs';
 import { writeDescriptions } from './descriptions.mjs';
 import { continueIn, PROGRAM, root, update } from './launch.mjs';
-import { writeTables } from './tables.mjs';
 
 writeDescriptions(root);
 writeTables(root);

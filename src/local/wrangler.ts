@@ -21,7 +21,7 @@ export interface WranglerConfig {
   unsafe?: { bindings?: { name: string; type: string }[] };
 }
 
-export const isCheckout = existsSync(projectFile('src/local/build.mjs'));
+export const isCheckout = existsSync(projectFile('src/local/build/build.mjs'));
 
 export function wranglerScript(): string {
   return join(createRequire(import.meta.url).resolve('wrangler/package.json'), '../bin/wrangler.js');

@@ -2,7 +2,7 @@ import type { EgressPolicy } from './destinations.ts';
 import type { OutboundRequest } from './types.ts';
 
 /**
- * How the Worker tells the egress service (src/local/egress.ts) whom to call: the call itself is the HTTP
+ * How the Worker tells the egress service (src/egress/index.ts) whom to call: the call itself is the HTTP
  * request, and this header beside it says the rest.
  */
 export const TARGET_HEADER = 'x-egress-target';

@@ -27,7 +27,7 @@ export interface EgressAddress {
   isRemote?: boolean;
 }
 
-/** Sends through the egress service (src/local/egress.ts), which does TLS and keeps connections open. */
+/** Sends through the egress service (src/egress/index.ts), which does TLS and keeps connections open. */
 export const egressOutbound =
   (
     egress: EgressService,

@@ -1,6 +1,6 @@
 /**
  * A Worker can be upgraded to WebSockets only. The local proxy and the agent therefore wrap any other upgrade, such as
- * SPDY, in a WebSocket (src/local/streams/wrap.ts), which the egress service unwraps.
+ * SPDY, in a WebSocket (src/egress/streams/wrap.ts), which the egress service unwraps.
  */
 import type { ClientRequest } from './client-request.ts';
 

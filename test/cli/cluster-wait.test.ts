@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import { expect, onTestFinished, test } from 'vitest';
 import { Client } from '../../src/cli/client.ts';
 import { untilGone, untilSettled } from '../../src/cli/cluster/wait.ts';
-import { makeServer } from '../../src/local/certificates.ts';
+import { makeServer } from '../../src/local/pki/certificates.ts';
 import type { ClusterObject } from '../../src/tenants/cluster-resource.ts';
 import { makeAuthority } from '../../src/tenants/pki.ts';
 import { listen } from './run.ts';

@@ -18,7 +18,7 @@ test('of two first commands only one runs npm ci, also after an installer was ki
   symlinkSync(String(spawnSync('true').pid), join(root, 'build/install.lock'));
   const script = 'await (await import(process.argv[1])).install(process.cwd(), console.log)';
   const install = (): Running =>
-    launch([process.execPath, '--input-type=module', '-e', script, projectFile('src/local/install.mjs')], root, {
+    launch([process.execPath, '--input-type=module', '-e', script, projectFile('src/local/build/install.mjs')], root, {
       PATH: join(root, 'bin') + delimiter + process.env.PATH,
     });
   const first = install();

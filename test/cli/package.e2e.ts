@@ -3,9 +3,9 @@ import { cpSync, existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { clusterKeys } from '../../src/local/certificates.ts';
 import { openDataFolder } from '../../src/local/data-folder.ts';
 import { parseOptions } from '../../src/local/options.ts';
+import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { copyCheckout, kubectlIn, PATH } from './checkout.ts';
 import { launch, outputOf, type Running } from './run.ts';

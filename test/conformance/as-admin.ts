@@ -1,9 +1,9 @@
 // Runs compare.ts against the local cluster of KUBECONFIG as the user "admin", whom some recorded responses name.
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { makeAdmin } from '../../src/local/certificates.ts';
 import { writePrivately } from '../../src/local/files.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { makeAdmin } from '../../src/local/pki/certificates.ts';
 import type { RunFile } from '../support/local-cluster.ts';
 
 const data = dirname(process.env.KUBECONFIG!);

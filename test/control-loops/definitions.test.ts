@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { unlessMissing } from '../../durable-objects/control-loops/connection.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../src/api/object.ts';
 import { decodeStored, encodeStored } from '../../src/codec/stored.ts';
+import { unlessMissing } from '../../src/controllers/connection.ts';
 import { CLEANUP_FINALIZER } from '../../src/extensions/establish.ts';
 import { Cluster } from './support.ts';
 

@@ -1,7 +1,7 @@
 import { vi } from 'vitest';
-import { ApiClient, type LoopConnection, unlessMissing } from '../../durable-objects/control-loops/connection.ts';
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
 import type { TenantUid } from '../../src/api/identity.ts';
+import { ApiClient, type LoopConnection, unlessMissing } from '../../src/controllers/connection.ts';
 import { loopConnection } from '../../src/deployment/objects.ts';
 import type { ClusterCondition } from '../../src/tenants/cluster-resource.ts';
 import { isolateError } from '../../src/tenants/isolate-errors.ts';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { unlessMissing } from '../../durable-objects/control-loops/connection.ts';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import { builtins } from '../../src/api/resource.ts';
+import { unlessMissing } from '../../src/controllers/connection.ts';
 import { forbidden } from '../../src/status/status.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { beforeWriteOf, useTinyPages } from '../support/tiny-pages.ts';

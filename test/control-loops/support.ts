@@ -1,13 +1,13 @@
 import { expect } from 'vitest';
-import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
-import { ApiClient, unlessMissing } from '../../durable-objects/control-loops/connection.ts';
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
-import { STALL_MS } from '../../durable-objects/control-loops/step-pool.ts';
 import { documentCache } from '../../src/aggregation/documents.ts';
 import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
 import { createLoopbackApp } from '../../src/app.ts';
 import { bootstrap } from '../../src/bootstrap/index.ts';
 import { type Config, parseConfig } from '../../src/config/index.ts';
+import type { LoopConnection } from '../../src/controllers/connection.ts';
+import { ApiClient, unlessMissing } from '../../src/controllers/connection.ts';
+import { STALL_MS } from '../../src/controllers/step-pool.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';
 import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { Cluster, core, type Filter } from '../../durable-objects/control-loops/cluster.ts';
-import type { LoopConnection } from '../../durable-objects/control-loops/connection.ts';
-import { ViewCache } from '../../durable-objects/control-loops/view-cache.ts';
-import { readKeys, readView, type View } from '../../durable-objects/control-loops/views.ts';
 import type { KubeObject } from '../../src/api/object.ts';
 import { encodeStored } from '../../src/codec/stored.ts';
+import { Cluster, core, type Filter } from '../../src/controllers/cluster.ts';
+import type { LoopConnection } from '../../src/controllers/connection.ts';
+import { ViewCache } from '../../src/controllers/view-cache.ts';
+import { readKeys, readView, type View } from '../../src/controllers/views.ts';
 import type { ListRequest, Operation } from '../../src/protocol/keyspace.ts';
 import { keyOf } from '../../src/resources/keys.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';

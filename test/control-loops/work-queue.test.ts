@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { resultOf } from '../../durable-objects/control-loops/outcome.ts';
-import { WorkQueue } from '../../durable-objects/control-loops/work-queue.ts';
+import { resultOf } from '../../src/controllers/outcome.ts';
+import { WorkQueue } from '../../src/controllers/work-queue.ts';
 
 test.each([
   ['distinct items', (i: number) => `item-${i}`, 200],

@@ -3,7 +3,7 @@ import { createServer as createProxy, type IncomingMessage, type ServerResponse 
 import { createServer, request } from 'node:https';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
-import { clusterKeys } from '../../src/local/certificates.ts';
+import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import { listen } from '../cli/run.ts';
 import type { Rig } from '../edge/rig.ts';
 

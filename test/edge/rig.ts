@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ClusterKeys, clusterKeys } from '../../src/local/certificates.ts';
-import { openEgress } from '../../src/local/egress.ts';
+import { openEgress } from '../../src/egress/index.ts';
 import { writePrivately } from '../../src/local/files.ts';
 import { lockFolder } from '../../src/local/folder-lock.ts';
 import { kubeconfig, operatorKubeconfig } from '../../src/local/kubeconfig.ts';
+import { type ClusterKeys, clusterKeys } from '../../src/local/pki/certificates.ts';
 import { replicaName } from '../../src/protocol/address.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import type { Placement } from '../../src/protocol/placement.ts';

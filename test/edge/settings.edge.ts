@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { makeAdmin } from '../../src/local/certificates.ts';
+import { makeAdmin } from '../../src/local/pki/certificates.ts';
 import type { Placement } from '../../src/protocol/placement.ts';
 import { CLUSTER_PATH, type ClusterInfo } from '../../src/tenants/management.ts';
 import { makeAuthority } from '../../src/tenants/pki.ts';

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { admissionOf } from '../../src/local/admission-flags.ts';
+import { admissionOf } from '../../src/local/flags/readers/admission.ts';
 import { parseOptions } from '../../src/local/options.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-admission-'));

@@ -2,10 +2,10 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { authenticationOf } from '../../src/local/authentication-flags.ts';
-import type { ClusterKeys } from '../../src/local/certificates.ts';
 import { workerConfig } from '../../src/local/cluster.ts';
+import { authenticationOf } from '../../src/local/flags/readers/authentication.ts';
 import { parseOptions } from '../../src/local/options.ts';
+import type { ClusterKeys } from '../../src/local/pki/certificates.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-flags-'));
 const read = (...args: string[]) => authenticationOf(parseOptions(args).authentication, 'https://own');

@@ -2,7 +2,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { authorizationOf } from '../../src/local/authorization-flags.ts';
+import { authorizationOf } from '../../src/local/flags/readers/authorization.ts';
 import { parseOptions } from '../../src/local/options.ts';
 import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
 

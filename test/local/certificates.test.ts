@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { clusterKeys, serverNames } from '../../src/local/certificates.ts';
+import { clusterKeys, serverNames } from '../../src/local/pki/certificates.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'pki-'));
 const names = serverNames('10.0.0.1', ['192.0.2.7']);

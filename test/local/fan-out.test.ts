@@ -1,8 +1,8 @@
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { FanOut as Front } from '../../src/local/front/fan-out.ts';
-import type { ResponseHead, ResponseSink } from '../../src/local/front/upstream-types.ts';
+import { FanOut as Front } from '../../src/local/tls-proxy/fan-out.ts';
+import type { ResponseHead, ResponseSink } from '../../src/local/tls-proxy/upstream-types.ts';
 import { FanOut, type SharedAnswer } from '../../src/local/worker/fan-out.ts';
 
 const HEAD: ResponseHead = { status: 200, fields: [] };

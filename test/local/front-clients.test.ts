@@ -10,8 +10,8 @@ import { text as readText } from 'node:stream/consumers';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterKeys, serverNames } from '../../src/local/certificates.ts';
-import { type Front, type FrontOptions, startFront } from '../../src/local/front/front.ts';
+import { clusterKeys, serverNames } from '../../src/local/pki/certificates.ts';
+import { type Front, type FrontOptions, startFront } from '../../src/local/tls-proxy/front.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'front-clients-'));
 /** Longer than any client here waits. */

@@ -5,7 +5,7 @@ import { changeLocalRootKey } from '../../src/local/change-root-key.ts';
 import { noteMembers, openDataFolder } from '../../src/local/data-folder.ts';
 import { OPERATOR_KUBECONFIG, operatorKubeconfig } from '../../src/local/kubeconfig.ts';
 import { parseOptions } from '../../src/local/options.ts';
-import { localRootKey, localRootKeyFile } from '../../src/local/root-key.ts';
+import { localRootKey, localRootKeyFile } from '../../src/local/pki/root-key.ts';
 import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 

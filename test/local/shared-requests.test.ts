@@ -8,8 +8,8 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type WebSocket as ServerSocket, WebSocketServer } from 'ws';
-import { SharedRequests } from '../../src/local/front/shared-requests.ts';
-import type { ResponseHead, ResponseSink } from '../../src/local/front/upstream-types.ts';
+import { SharedRequests } from '../../src/local/tls-proxy/shared-requests.ts';
+import type { ResponseHead, ResponseSink } from '../../src/local/tls-proxy/upstream-types.ts';
 import { serveSharedRequests } from '../../src/local/worker/shared-requests.ts';
 import type { ClientRequest } from '../../src/request/client-request.ts';
 import { WholeResponse } from '../../src/request/whole-response.ts';

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { decodeProtectedHeader } from 'jose';
 import { beforeEach, expect, test } from 'vitest';
-import { cfBlob } from '../../src/local/front/request-head.ts';
+import { cfBlob } from '../../src/local/tls-proxy/request-head.ts';
 import { kubeletIdentityOf } from '../../src/tenants/kubelet-identity.ts';
 import { makeLeaf, makeServiceAccountKey } from '../../src/tenants/pki.ts';
 import type { Tenant } from '../../src/tenants/tenant.ts';

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { resultOf } from '../../durable-objects/control-loops/outcome.ts';
 import { QueueMeter } from '../../durable-objects/control-loops/queue-meter.ts';
+import { resultOf } from '../../src/controllers/outcome.ts';
 import { FlowControl } from '../../src/flowcontrol/index.ts';
 import { ProcessMeter, parsePs } from '../../src/local/process-stats.ts';
 import { Metrics } from '../../src/metrics/metrics.ts';

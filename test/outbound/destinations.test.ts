@@ -1,6 +1,6 @@
 /** Opens no socket: the resolver and `fetch` are replaced. `test/egress` has the tests that connect. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { guardedConnection } from '../../src/local/egress-guard.ts';
+import { guardedConnection } from '../../src/egress/guard.ts';
 import { allowsAddress, allowsName, isDestinationRule } from '../../src/outbound/destinations.ts';
 import { outboundOf } from '../../src/outbound/index.ts';
 

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Egress, openEgress } from '../../src/local/egress.ts';
+import { type Egress, openEgress } from '../../src/egress/index.ts';
 import { egressOutbound } from '../../src/outbound/egress.ts';
 import { KEY_HEADER } from '../../src/outbound/egress-protocol.ts';
 import { type Outbound, type OutboundRequest, outboundOf } from '../../src/outbound/index.ts';

@@ -1,6 +1,6 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { readKeyPair, readPrivateKey, readPublicKeys } from '../../src/local/pem.ts';
+import { readKeyPair, readPrivateKey, readPublicKeys } from '../../src/local/pki/pem.ts';
 import { UsageError } from '../../src/local/usage.ts';
 import { foreignAuthority, KINDS, newKey, pemOf, withFiles } from './support.ts';
 

@@ -10,9 +10,9 @@ import { buffer, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { openEgress } from '../../src/local/egress.ts';
-import { splice } from '../../src/local/streams/relay.ts';
-import { wrapUpgrade } from '../../src/local/streams/wrap.ts';
+import { openEgress } from '../../src/egress/index.ts';
+import { splice } from '../../src/egress/streams/relay.ts';
+import { wrapUpgrade } from '../../src/egress/streams/wrap.ts';
 import {
   BRIDGED_HEADER,
   type Bridge,

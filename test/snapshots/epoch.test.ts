@@ -1,7 +1,7 @@
 /** Work that began before a restore has no effect after it. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { ApiClient } from '../../durable-objects/control-loops/connection.ts';
 import { fenced } from '../../durable-objects/control-loops/fenced.ts';
+import { ApiClient } from '../../src/controllers/connection.ts';
 import { loopConnection } from '../../src/deployment/objects.ts';
 import { ShardedKeyspace } from '../../src/keyspace/sharded.ts';
 import { unknownFloor } from '../../src/keyspace/side-shard.ts';

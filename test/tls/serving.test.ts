@@ -5,9 +5,9 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { openFront } from '../../src/local/cluster.ts';
 import { storedFlags } from '../../src/local/flags/commands.ts';
 import { noticesOf } from '../../src/local/flags/parse.ts';
-import { serverTls } from '../../src/local/host-certificates.ts';
 import { parseOptions } from '../../src/local/options.ts';
-import { LOOPBACK_NAME } from '../../src/local/serving-certificates.ts';
+import { serverTls } from '../../src/local/pki/host-certificates.ts';
+import { LOOPBACK_NAME } from '../../src/local/pki/serving-certificates.ts';
 import { settingsOf } from '../../src/local/settings.ts';
 import { checkInputs, prepareKeys, readSetup, type Setup } from '../../src/local/setup.ts';
 import { type KeyPair, makeServiceAccountKey } from '../../src/tenants/pki.ts';

@@ -1,8 +1,8 @@
 /** The numbers are those of upstream's unit tests, where it has the case. */
 import { expect, test } from 'vitest';
-import { normalize, type Timed } from '../../durable-objects/control-loops/workloads/autoscaling/behavior.ts';
-import { advanced, started } from '../../durable-objects/control-loops/workloads/autoscaling/history.ts';
-import { milli, type PodSummary } from '../../durable-objects/control-loops/workloads/autoscaling/pod-summary.ts';
+import { normalize, type Timed } from '../../src/controllers/workloads/autoscaling/behavior.ts';
+import { advanced, started } from '../../src/controllers/workloads/autoscaling/history.ts';
+import { milli, type PodSummary } from '../../src/controllers/workloads/autoscaling/pod-summary.ts';
 import {
   byPodAverage,
   byShare,
@@ -10,8 +10,8 @@ import {
   byValue,
   type Samples,
   type Workload,
-} from '../../durable-objects/control-loops/workloads/autoscaling/replicas.ts';
-import type { Rules, Spec } from '../../durable-objects/control-loops/workloads/autoscaling/types.ts';
+} from '../../src/controllers/workloads/autoscaling/replicas.ts';
+import type { Rules, Spec } from '../../src/controllers/workloads/autoscaling/types.ts';
 
 const now = 10_000_000;
 const STATES: Record<string, Partial<PodSummary>> = {

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { TIMEOUT_MS } from '../../durable-objects/control-loops/workloads/autoscaling/bounded-get.ts';
 import { MARKER, markerOperation, parseMarker } from '../../src/bootstrap/marker.ts';
+import { TIMEOUT_MS } from '../../src/controllers/workloads/autoscaling/bounded-get.ts';
 import { createService } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import {

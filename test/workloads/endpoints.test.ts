@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { hintByCapacity } from '../../durable-objects/control-loops/workloads/network/hints.ts';
-import type { Member } from '../../durable-objects/control-loops/workloads/network/members.ts';
-import { planMirroredSlices } from '../../durable-objects/control-loops/workloads/network/mirrored-slices.ts';
-import { planServiceSlices } from '../../durable-objects/control-loops/workloads/network/service-slices.ts';
-import { nextEndpoints } from '../../durable-objects/control-loops/workloads/network/subsets.ts';
 import { objects } from '../../src/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../src/api/object.ts';
+import { hintByCapacity } from '../../src/controllers/workloads/network/hints.ts';
+import type { Member } from '../../src/controllers/workloads/network/members.ts';
+import { planMirroredSlices } from '../../src/controllers/workloads/network/mirrored-slices.ts';
+import { planServiceSlices } from '../../src/controllers/workloads/network/service-slices.ts';
+import { nextEndpoints } from '../../src/controllers/workloads/network/subsets.ts';
 import { SIMULATED_LABEL } from '../../src/meta/simulation.ts';
 import { createPod, createService, NODES, NOW, NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';

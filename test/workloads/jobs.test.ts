@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { IndexSet } from '../../durable-objects/control-loops/workloads/batch/index-set.ts';
+import { IndexSet } from '../../src/controllers/workloads/batch/index-set.ts';
 import { createPod, NOW, NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { activePods, crashAtEveryWrite, exit, failOnLoopErrors, JOBS, jobSpec, TRACKING } from './batch-support.ts';

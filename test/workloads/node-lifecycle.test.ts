@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
-import { type Health, planTaints } from '../../durable-objects/control-loops/workloads/nodes/health.ts';
 import type { JsonObject } from '../../src/api/object.ts';
+import { type Health, planTaints } from '../../src/controllers/workloads/nodes/health.ts';
 import { parseFlags } from '../../src/local/flags/parse.ts';
 import { workloadFlags } from '../../src/local/flags/workloads.ts';
 import { createPod, NODES, PODS } from '../control-loops/objects.ts';

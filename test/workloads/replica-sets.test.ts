@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { ApiClient } from '../../durable-objects/control-loops/connection.ts';
-import { podFromTemplate } from '../../durable-objects/control-loops/workloads/pods.ts';
 import { controllerUser } from '../../src/authn/loopback.ts';
+import { ApiClient } from '../../src/controllers/connection.ts';
+import { podFromTemplate } from '../../src/controllers/workloads/pods.ts';
 import { createPod, NS, PODS } from '../control-loops/objects.ts';
 import { Cluster } from '../control-loops/support.ts';
 import { APPS, items, lookAgain, revisionOf, setReady, template, workloadCluster } from './support.ts';

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { plan } from '../../durable-objects/control-loops/workloads/scheduler/plan.ts';
-import { Snapshot } from '../../durable-objects/control-loops/workloads/scheduler/snapshot.ts';
+import type { JsonObject, KubeObject } from '../../src/api/object.ts';
+import { plan } from '../../src/controllers/workloads/scheduler/plan.ts';
+import { Snapshot } from '../../src/controllers/workloads/scheduler/snapshot.ts';
 import {
   PREFERRED,
   REQUIRED,
@@ -8,8 +9,7 @@ import {
   summarizePending,
   summarizePod,
   withShape,
-} from '../../durable-objects/control-loops/workloads/scheduler/summaries.ts';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
+} from '../../src/controllers/workloads/scheduler/summaries.ts';
 import { container, cpu, HOST, ZONE } from './scheduler-support.ts';
 
 const node = (name: string, zone: string, taints: JsonObject[] = []): KubeObject => ({

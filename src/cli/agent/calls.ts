@@ -6,9 +6,9 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Duplex, Readable } from 'node:stream';
-import { type Egress, openEgress } from '../../local/egress.ts';
-import { fieldsOf } from '../../local/front/request-head.ts';
-import { handshakeHeaders } from '../../local/streams/websocket.ts';
+import { type Egress, openEgress } from '../../egress/index.ts';
+import { handshakeHeaders } from '../../egress/streams/websocket.ts';
+import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
 import { destinationOf } from '../../outbound/destinations.ts';
 import {
   type EgressTarget,

@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import type { Endpoint } from '../../config/agents.ts';
 import { hostPort } from '../../config/fields/network.ts';
-import { MAX_HEADER_BYTES } from '../../local/front/request-head.ts';
+import { MAX_HEADER_BYTES } from '../../local/tls-proxy/request-head.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { KeyPair } from '../../tenants/pki.ts';
 import { forwardRequest, forwardUpgrade } from './forward.ts';

@@ -5,10 +5,10 @@
 import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import { type Duplex, pipeline } from 'node:stream';
-import { localAnswer } from '../../local/front/local-answer.ts';
-import { type Field, fieldsOf, headerLines, type Refusal } from '../../local/front/request-head.ts';
-import { splice } from '../../local/streams/relay.ts';
-import { needsWrapping, wrapUpgrade } from '../../local/streams/wrap.ts';
+import { splice } from '../../egress/streams/relay.ts';
+import { needsWrapping, wrapUpgrade } from '../../egress/streams/wrap.ts';
+import { localAnswer } from '../../local/tls-proxy/local-answer.ts';
+import { type Field, fieldsOf, headerLines, type Refusal } from '../../local/tls-proxy/request-head.ts';
 import type { Upstream } from './upstream.ts';
 
 const PER_HOP =

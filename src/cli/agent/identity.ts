@@ -1,6 +1,6 @@
 /** Keeps a node's credential and certificates current. */
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
-import { isIssuedBy, parseBundle } from '../../local/x509.ts';
+import { isIssuedBy, parseBundle } from '../../local/pki/x509.ts';
 import { AGENT_PATH, type AgentIdentity } from '../../protocol/tunnel.ts';
 import type { AgentSettings, NodeCredential } from '../../tenants/nodes.ts';
 import { CA_LIFETIME_MS, type KeyPair, makeLeaf } from '../../tenants/pki.ts';

@@ -1,8 +1,8 @@
 /** From the flags and the state folder to a node with a credential. */
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
+import { parseBundle } from '../../local/pki/x509.ts';
 import { UsageError } from '../../local/usage.ts';
-import { parseBundle } from '../../local/x509.ts';
 import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { AGENT_PATH } from '../../protocol/tunnel.ts';
 import type { NodeCredential } from '../../tenants/nodes.ts';

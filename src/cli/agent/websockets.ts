@@ -1,9 +1,9 @@
 /** Opens WebSockets as byte streams, and joins two of them. The agent is the client of both. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { frameReader } from '../../local/streams/frames.ts';
-import { type Outlet, type Sink, splice } from '../../local/streams/relay.ts';
-import { WEBSOCKET } from '../../local/streams/websocket.ts';
+import { frameReader } from '../../egress/streams/frames.ts';
+import { type Outlet, type Sink, splice } from '../../egress/streams/relay.ts';
+import { WEBSOCKET } from '../../egress/streams/websocket.ts';
 
 /** Keeps proxies from closing a quiet stream. */
 const PING_MS = 30_000;

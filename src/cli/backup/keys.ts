@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { readGiven } from '../../local/files.ts';
-import { checkedRootKey, ROOT_KEY_FILE } from '../../local/root-key.ts';
+import { checkedRootKey, ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
 import { fingerprintOf, rootKeysOf } from '../../tenants/root-key.ts';
 import type { TargetFlags } from '../target.ts';
 

@@ -7,7 +7,7 @@ import { writePrivately } from '../../local/files.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
 import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
 import { parseOptions } from '../../local/options.ts';
-import { localRootKey, localRootKeyFile } from '../../local/root-key.ts';
+import { localRootKey, localRootKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import { portableConfig } from '../../local/wrangler.ts';
 import { fingerprintOf, operatorToken } from '../../tenants/root-key.ts';

@@ -4,7 +4,7 @@
  */
 import { existsSync, renameSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { checkedRootKey, createKeyFile, readKeyFile } from '../../local/root-key.ts';
+import { checkedRootKey, createKeyFile, readKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { RewrapPage } from '../../management/encryption/rewrap.ts';
 import { fingerprintOf, generateRootKey, rootKeysOf } from '../../tenants/root-key.ts';

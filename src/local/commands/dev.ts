@@ -1,16 +1,16 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { openEgress } from '../../egress/index.ts';
 import { openFront } from '../cluster.ts';
 import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
-import { openEgress } from '../egress.ts';
 import { writePrivately } from '../files.ts';
 import { processFlags } from '../flags/process.ts';
 import { lockFolder } from '../folder-lock.ts';
-import { serverTls } from '../host-certificates.ts';
 import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions, UsageError } from '../options.ts';
+import { serverTls } from '../pki/host-certificates.ts';
 import { projectFolder } from '../project.ts';
 import { checkInputs } from '../setup.ts';
 import { isCheckout, portableConfig, wranglerScript } from '../wrangler.ts';

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { openEgress } from '../../egress/index.ts';
 import type { KeyPair } from '../../tenants/pki.ts';
-import { openEgress } from '../egress.ts';
 import { readGiven } from '../files.ts';
-import { pairOf } from '../identity-flags.ts';
+import { pairOf } from '../flags/readers/identity.ts';
 import { UsageError } from '../options.ts';
 
 const DEFAULT_PORT = '8790';

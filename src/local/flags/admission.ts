@@ -1,7 +1,7 @@
 import { choiceFault, order, type PluginChoice } from '../../config/admission/order.ts';
-import { admissionOf } from '../admission-flags.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle, type Values } from './group.ts';
+import { admissionOf } from './readers/admission.ts';
 import { file, integer, list, oneOf, strings } from './values.ts';
 
 const PLUGINS = order.map(({ name }) => name);

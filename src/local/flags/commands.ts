@@ -1,8 +1,9 @@
 /** Which flags each command can honour. */
-import { auditFileFlags } from '../audit-flags.ts';
+
 import { UsageError } from '../usage.ts';
 import type { ParsedFlags } from './group.ts';
 import { noticesOf, printNotices } from './parse.ts';
+import { auditFileFlags } from './readers/audit.ts';
 import { canonicalName, flagTable, isSetting } from './table.ts';
 
 const needsAuditFile = ([name, text]: [string, string]): boolean =>

@@ -1,6 +1,7 @@
 /** Values that the first release accepted, and that kube-apiserver would refuse or read as admitting more. They keep their meaning. */
-import { readModes } from '../authorization-flags.ts';
+
 import { names } from '../usage.ts';
+import { readModes } from './readers/authorization.ts';
 import { strings } from './values.ts';
 
 export type Occurrence = [name: string, text: string];

@@ -1,8 +1,5 @@
 /** Every flag of `start`. Drives parsing, `--help`, `/flagz` and docs/flags.md. */
 
-import { auditFlags } from '../audit-flags.ts';
-import { authenticationGroups } from '../authentication-flags.ts';
-import { authorizationGroup } from '../authorization-flags.ts';
 import { admissionFlags } from './admission.ts';
 import { gateFlags } from './gates.ts';
 import type { Flag, FlagGroup } from './group.ts';
@@ -11,6 +8,9 @@ import { lifecycleFlags } from './lifecycle.ts';
 import { metricFlags } from './metrics.ts';
 import { networkFlags } from './network.ts';
 import { processFlags } from './process.ts';
+import { auditFlags } from './readers/audit.ts';
+import { authenticationGroups } from './readers/authentication.ts';
+import { authorizationGroup } from './readers/authorization.ts';
 import { requestFlags } from './requests.ts';
 import { storageFlags } from './storage.ts';
 import { tlsFlags } from './tls.ts';

@@ -3,7 +3,7 @@ import 'reflect-metadata';
 import { X509Certificate } from 'node:crypto';
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { expect, vi } from 'vitest';
-import { cfBlob } from '../../../src/local/front/request-head.ts';
+import { cfBlob } from '../../../src/local/tls-proxy/request-head.ts';
 import { CORE, named, RBAC } from '../api-support.ts';
 import type { FetchOptions } from '../platform/index.ts';
 import type { Rig } from '../rig.ts';

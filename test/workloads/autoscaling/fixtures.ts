@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { clusterKeys } from '../../../src/local/certificates.ts';
+import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { type Api, MERGE, type Tree, until } from '../../e2e/api.ts';
 
 export const HPAS = '/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers';

@@ -1,0 +1,177 @@
+import type { AggregatedVersion } from '../api/api-service.ts';
+import type { JsonObject, KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
+import { CONTROLLER_HEADER } from '../authn/loopback.ts';
+import { parseTree, stringifyJson } from '../codec/json.ts';
+import type { Config } from '../config/index.ts';
+import type { LoopMetrics } from '../metrics/loop-metrics.ts';
+import type { Outbound } from '../outbound/index.ts';
+import type { Keyspace, Revision } from '../protocol/keyspace.ts';
+import { DELETE_CURSOR } from '../registry/delete-cursor.ts';
+import type { LoopHealth } from '../tenants/conditions.ts';
+import type { Deployment } from '../tenants/tenant.ts';
+import type { Run } from './run.ts';
+
+export interface SizeReports {
+  /** Sets the size in the tenant's Cluster object. False if there is none. */
+  send(bytes: number): Promise<boolean>;
+  /** Nothing is sent before `SizeReporter.enable`. */
+  onRequest: boolean;
+}
+
+/** What the control loops need of the process that they live in. */
+export interface LoopConnection {
+  config: Config;
+  /** Brings `config` and `api` up to the stored settings; called before each pass. Returns the cluster's epoch. */
+  refresh?: () => Promise<Revision>;
+  /** The bare keyspace: the outbox, index terms and linearizable reads of owners. */
+  keyspace: Keyspace;
+  /** The highest revision that `keyspace` or `api` has read or written, if that is known. */
+  latestRevision?: () => Revision | undefined;
+  /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */
+  api: (request: Request) => Promise<Response>;
+  /** The rows of custom resources in force, besides the built-in ones. */
+  customResources: () => Promise<Resource[]>;
+  /** The group versions that other API servers serve. */
+  aggregated: () => Promise<AggregatedVersion[]>;
+  now: () => Date;
+  /** Only for the handler of an item. */
+  run?: Run;
+  /** Sends to peers outside of the cluster. */
+  outbound: Outbound;
+  /** Only for `system`, whose loops include the Cluster controller. */
+  deployment?: Deployment;
+  sizeReports?: SizeReports;
+  /** `default` or `system`. */
+  isBuiltIn?: boolean;
+  /** Call it after `keyspace.work`. */
+  isServing?: () => Promise<boolean>;
+  /** Sets the conditions of the tenant's Cluster object. False if there is none. */
+  reportHealth?: (health: LoopHealth) => Promise<boolean>;
+  metrics?: LoopMetrics;
+  /** Sends this isolate's counters to the Telemetry object. */
+  reportMetrics?: () => Promise<void>;
+}
+
+/** A refusal by the API: the code and Status reason. */
+export class ApiError extends Error {
+  readonly code: number;
+  readonly reason: string;
+  constructor(code: number, reason: string, message: string) {
+    super(message);
+    this.code = code;
+    this.reason = reason;
+  }
+}
+
+const USER_AGENT = 'kube-controller-manager/v1.36.3';
+
+export interface Caller {
+  /** The component, by which managed fields name it. */
+  agent?: string;
+  /** Whose permissions apply; by default the server's own. */
+  user?: string;
+}
+
+/** The caller of the loops that kube-apiserver runs itself. */
+export const SERVER: Caller = { agent: 'kube-apiserver/v1.36.3' };
+
+/** The path of an object, or of a collection without a name, with an optional subresource. */
+export function pathOf(
+  resource: Pick<Resource, 'group' | 'version' | 'groupVersion' | 'resource' | 'namespaced'>,
+  namespace: string,
+  name = '',
+  subresource = '',
+): string {
+  const root = resource.group === '' ? `/api/${resource.version}` : `/apis/${resource.groupVersion}`;
+  const scope = resource.namespaced ? `/namespaces/${encodeURIComponent(namespace)}` : '';
+  const object = name === '' ? '' : `/${encodeURIComponent(name)}`;
+  return `${root}${scope}/${resource.resource}${object}${subresource === '' ? '' : `/${subresource}`}`;
+}
+
+/** A client of the API in this process; throws {@link ApiError} for every answer but 2xx. */
+export class ApiClient {
+  readonly #connection: LoopConnection;
+  readonly #identity: Record<string, string>;
+
+  constructor(connection: LoopConnection, { agent = USER_AGENT, user }: Caller = {}) {
+    this.#connection = connection;
+    this.#identity = { 'User-Agent': agent, ...(user !== undefined && { [CONTROLLER_HEADER]: user }) };
+  }
+
+  async #send(method: string, path: string, body?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
+    const bytes = body && new TextEncoder().encode(stringifyJson(body));
+    const type = bytes && { 'Content-Type': 'application/json', 'Content-Length': String(bytes.length) };
+    const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
+    const request = new Request(`https://loopback${path}`, {
+      method,
+      headers,
+      ...(bytes && { body: bytes }),
+    });
+    const response = await this.#connection.api(request);
+    if (response.ok) return response;
+    const status = readStatus(await response.text());
+    throw new ApiError(response.status, status.reason, status.message);
+  }
+
+  get(path: string): Promise<KubeObject> {
+    return this.#send('GET', path).then(parseBody);
+  }
+  /** Asks for metadata only, which not every server offers. */
+  listMetadata(path: string): Promise<KubeObject> {
+    const accept = 'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json';
+    return this.#send('GET', path, undefined, { Accept: accept }).then(parseBody);
+  }
+  create(path: string, object: JsonObject): Promise<KubeObject> {
+    return this.#send('POST', path, object).then(parseBody);
+  }
+  update(path: string, object: JsonObject): Promise<KubeObject> {
+    return this.#send('PUT', path, object).then(parseBody);
+  }
+  mergePatch(path: string, patch: JsonObject): Promise<void> {
+    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(discardBody);
+  }
+  /** As {@link mergePatch}, and returns the result. */
+  patched(path: string, patch: JsonObject): Promise<KubeObject> {
+    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(parseBody);
+  }
+  apply(path: string, object: JsonObject): Promise<void> {
+    return this.#send('PATCH', path, object, { 'Content-Type': 'application/apply-patch+yaml' }).then(discardBody);
+  }
+  delete(path: string, options: JsonObject): Promise<void> {
+    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }).then(discardBody);
+  }
+
+  /** Deletes the page that follows a key, of a collection or of a definition's objects. Returns the next such key. */
+  async deletePage(path: string, options: JsonObject, after: string): Promise<string | undefined> {
+    const cursor = { [DELETE_CURSOR]: encodeURIComponent(after) };
+    const { headers } = await this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }, cursor);
+    const next = headers.get(DELETE_CURSOR);
+    return next === null ? undefined : decodeURIComponent(next);
+  }
+}
+
+const DELETE_OPTIONS = { kind: 'DeleteOptions', apiVersion: 'v1' };
+
+const parseBody = async (response: Response): Promise<KubeObject> => parseTree(await response.text()) as KubeObject;
+const discardBody = async (response: Response): Promise<void> => response.body?.cancel();
+
+function readStatus(text: string): { reason: string; message: string } {
+  try {
+    const { reason, message } = JSON.parse(text) as { reason?: string; message?: string };
+    return { reason: reason ?? '', message: message ?? '' };
+  } catch {
+    return { reason: '', message: text.slice(0, 200) };
+  }
+}
+
+/** The value, or undefined where the API says 404. */
+export async function unlessMissing<T>(value: Promise<T>): Promise<T | undefined> {
+  return value.catch((error: unknown) => {
+    if (error instanceof ApiError && error.code === 404) return undefined;
+    throw error;
+  });
+}
+
+/** Whether an error is a lost race, to be decided anew. */
+export const isConflict = (error: unknown): boolean => error instanceof ApiError && error.code === 409;

@@ -1,0 +1,40 @@
+import { deepEqual, type KubeObject } from '../api/object.ts';
+import { type ContentLoop, namespaceContent } from '../bootstrap/namespace-content.ts';
+import { ApiClient, ApiError, type LoopConnection, unlessMissing } from './connection.ts';
+import type { Outcome } from './outcome.ts';
+import { isNamespaceTerminating } from './workloads/rejection.ts';
+
+/** Undefined if the ConfigMap is right, or cannot be changed. */
+function republished(current: KubeObject, wanted: KubeObject): KubeObject | undefined {
+  const isDescribed = Object.keys(wanted.metadata.annotations ?? {}).every(
+    (key) => current.metadata.annotations?.[key],
+  );
+  if (current.immutable === true || (isDescribed && deepEqual(current.data, wanted.data))) return undefined;
+  const annotations = { ...current.metadata.annotations, ...wanted.metadata.annotations };
+  return { ...current, metadata: { ...current.metadata, annotations }, data: wanted.data };
+}
+
+/** Puts the object of one loop (`serviceaccount`, `root-ca-cert-publisher`) into an active namespace. */
+export async function fillNamespace(
+  loop: ContentLoop,
+  namespace: string,
+  connection: LoopConnection,
+): Promise<Outcome> {
+  const { resource, object } = namespaceContent(loop, namespace, connection.config);
+  const api = new ApiClient(connection);
+  const found = await unlessMissing(api.get(`/api/v1/namespaces/${namespace}`));
+  if (found === undefined || found.metadata.deletionTimestamp !== undefined) return 'done';
+  const collection = `/api/v1/namespaces/${namespace}/${resource}`;
+  const path = `${collection}/${object.metadata.name}`;
+  const current = await unlessMissing(api.get(path));
+  if (current !== undefined) {
+    const revised = loop === 'root-ca-cert-publisher' ? republished(current, object) : undefined;
+    if (revised !== undefined) await unlessMissing(api.update(path, revised));
+    return 'done';
+  }
+  await api.create(collection, object).catch((error: unknown) => {
+    if (!(error instanceof ApiError) || !([404, 409].includes(error.code) || isNamespaceTerminating(error)))
+      throw error;
+  });
+  return 'done';
+}

@@ -1,0 +1,214 @@
+import { isObject, type KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
+import { decodeStored } from '../codec/stored.ts';
+import { isEmpty, visitPage } from '../keyspace/single-page.ts';
+import type { StoredRecord } from '../protocol/keyspace.ts';
+import { collectionPrefix } from '../resources/keys.ts';
+import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import { Resources } from './locate.ts';
+import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
+import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
+import { againIn, type Outcome } from './outcome.ts';
+import { type Pause, pageByPage } from './task.ts';
+import { writeEach } from './write-each.ts';
+
+const FINALIZER = 'kubernetes';
+/** Collections probed at a time. */
+const PARALLEL = 16;
+/** As upstream. It lets `kubectl delete -f` delete the objects that follow a Namespace in a file. */
+const GRACE_MS = 5_000;
+/** For an object of unknown size, which bounds how many are deleted at a time. */
+const ASSUMED_BYTES = 32 << 10;
+/** Per resource and run, so that a policy that protects a whole collection does not use up the write limit. */
+const MAX_REJECTIONS = 256;
+const BACKGROUND = { propagationPolicy: 'Background' };
+
+interface Fault {
+  /** Of the first rejection. */
+  message: string;
+  count: number;
+}
+
+const path = (name: string, subresource = '') =>
+  `/api/v1/namespaces/${name}${subresource === '' ? '' : `/${subresource}`}`;
+
+const isPods = (row: Resource) => row.group === '' && row.resource === 'pods';
+const isTerminating = (namespace: KubeObject) => namespace.metadata.deletionTimestamp !== undefined;
+const prefixOf = (row: Resource, { metadata }: KubeObject): string => collectionPrefix(row, metadata.name ?? '', []);
+
+function finalizersOf(namespace: KubeObject): string[] {
+  const finalizers = isObject(namespace.spec) ? namespace.spec.finalizers : undefined;
+  return Array.isArray(finalizers) ? finalizers.filter((f): f is string => typeof f === 'string') : [];
+}
+
+/**
+ * Namespace termination: deletes everything in a namespace that is being deleted, pods first, tells in its conditions
+ * what is left, and takes the finalizer `kubernetes` off when nothing is.
+ */
+export class NamespaceTermination {
+  readonly #connection: LoopConnection;
+  readonly #api: ApiClient;
+  readonly #pause: Pause;
+
+  constructor(connection: LoopConnection, pause: Pause) {
+    this.#pause = pause;
+    this.#connection = connection;
+    this.#api = new ApiClient(connection);
+  }
+
+  /** Handles one namespace; `later` while content remains. */
+  async handle(name: string): Promise<Outcome> {
+    const namespace = await unlessMissing(this.#api.get(path(name)));
+    const isDue = namespace !== undefined && isTerminating(namespace) && finalizersOf(namespace).includes(FINALIZER);
+    const outcome = isDue ? await this.#terminate(namespace) : 'done';
+    if (outcome === 'done') await this.#connection.run!.notes.set(`namespace/${name}`, undefined);
+    return outcome;
+  }
+
+  /** Counted from the first sight of the deletion, whose timestamp is in whole seconds and from another clock. */
+  async #graceLeft({ metadata: { name, uid } }: KubeObject): Promise<number> {
+    const { notes } = this.#connection.run!;
+    const now = this.#connection.now().getTime();
+    const known = await notes.get<{ uid: string; until: number }>(`namespace/${name}`);
+    if (known !== undefined && known.uid === uid) return known.until - now;
+    await notes.set(`namespace/${name}`, { uid, until: now + GRACE_MS });
+    return GRACE_MS;
+  }
+
+  async #terminate(namespace: KubeObject): Promise<Outcome> {
+    const grace = await this.#graceLeft(namespace);
+    if (grace > 0) return againIn(grace);
+    const report = await this.#empty(namespace);
+    await this.#updateConditions(namespace, report);
+    if (report.faults.length + report.undiscovered.length > 0) this.#connection.run!.failed = true;
+    if (report.remaining.size > 0 || report.faults.length + report.undiscovered.length > 0) return 'later';
+    return this.#finalize(namespace);
+  }
+
+  async #empty(namespace: KubeObject): Promise<ContentReport> {
+    const report: ContentReport = { remaining: new Map(), finalizers: new Map(), faults: [], undiscovered: [] };
+    const aggregated = await discoverAggregated(this.#api, await this.#connection.aggregated(), report);
+    const resources = await Resources.load(this.#connection);
+    const rows = resources.all().filter((row) => row.namespaced && row.verbs.has('deletecollection'));
+    await this.#emptyAll(rows.filter(isPods), namespace, report);
+    // As upstream, the rest waits for terminating pods, but not for a pod whose deletion is rejected.
+    if (report.remaining.size > 0 && report.faults.length === 0) return report;
+    await this.#emptyAll(
+      rows.filter((row) => !isPods(row)),
+      namespace,
+      report,
+    );
+    const stored = report.remaining.size;
+    for (const resource of aggregated)
+      if (await this.#current(namespace))
+        await emptyAggregated(this.#api, this.#pause, resource, namespace.metadata.name!, report);
+    // No write here tells when another server's objects are gone.
+    if (report.remaining.size > stored) this.#connection.run!.failed = true;
+    return report;
+  }
+
+  /** The first pages are deleted side by side, so that a slow webhook for one resource delays no other. */
+  async #emptyAll(rows: readonly Resource[], namespace: KubeObject, report: ContentReport): Promise<void> {
+    const { keyspace } = this.#connection;
+    const filled: Resource[] = [];
+    for (let at = 0; at < rows.length; at += PARALLEL) {
+      const some = rows.slice(at, at + PARALLEL);
+      const empty = await Promise.all(some.map((row) => isEmpty(keyspace, { prefix: prefixOf(row, namespace) })));
+      filled.push(...some.filter((_, i) => !empty[i]));
+    }
+    const faults = new Map<Resource, Fault>();
+    const cursors = new Map<Resource, string | undefined>();
+    await writeEach(filled, async (row) => cursors.set(row, await this.#deletePage(row, namespace, '', faults)));
+    for (const row of filled) {
+      for (
+        let after = cursors.get(row);
+        after !== undefined;
+        after = await this.#deletePage(row, namespace, after, faults)
+      )
+        await this.#pause();
+      await this.#countRemaining(row, namespace, report);
+    }
+    for (const { message } of faults.values()) report.faults.push(message);
+  }
+
+  /** Returns the key after which the next page starts. */
+  async #deletePage(
+    row: Resource,
+    namespace: KubeObject,
+    after: string,
+    faults: Map<Resource, Fault>,
+  ): Promise<string | undefined> {
+    const name = namespace.metadata.name ?? '';
+    const note = (error: unknown): undefined => {
+      if (!(error instanceof ApiError) || error.code === 429) throw error;
+      if (isConflict(error)) this.#connection.run!.failed = true;
+      else if (faults.has(row)) faults.get(row)!.count++;
+      else faults.set(row, { message: error.message, count: 1 });
+    };
+    const goesOn = async (): Promise<boolean> =>
+      (faults.get(row)?.count ?? 0) < MAX_REJECTIONS && (await this.#current(namespace)) !== undefined;
+    if (!(await goesOn())) return undefined;
+    try {
+      return await unlessMissing(this.#api.deletePage(pathOf(row, name), BACKGROUND, after));
+    } catch (error) {
+      note(error);
+    }
+    // The deletion of a collection stops at a rejection, so the objects of this page are deleted singly.
+    const prefix = prefixOf(row, namespace);
+    let keys: string[] = [];
+    const next = await visitPage(this.#connection.keyspace, { prefix, after, keysOnly: true }, (records) => {
+      keys = records.map(({ key }) => key);
+    });
+    await writeEach(
+      keys,
+      async (key) => {
+        if (await goesOn())
+          await unlessMissing(this.#api.delete(pathOf(row, name, key.slice(prefix.length)), BACKGROUND)).catch(note);
+      },
+      () => ASSUMED_BYTES,
+    );
+    return next;
+  }
+
+  #countRemaining(row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
+    const count = (records: readonly StoredRecord[]): void => {
+      for (const record of records) countRemaining(report, row, decodeStored(record).metadata.finalizers ?? []);
+    };
+    const prefix = prefixOf(row, namespace);
+    return pageByPage(this.#pause, (after) => visitPage(this.#connection.keyspace, { prefix, after }, count));
+  }
+
+  /** Undefined once the namespace is gone. During a long deletion someone may finalize it and reuse its name. */
+  async #current({ metadata }: KubeObject): Promise<KubeObject | undefined> {
+    const current = await unlessMissing(this.#api.get(path(metadata.name ?? '')));
+    return current?.metadata.uid === metadata.uid ? current : undefined;
+  }
+
+  async #updateConditions(namespace: KubeObject, report: ContentReport): Promise<void> {
+    const status = isObject(namespace.status) ? namespace.status : {};
+    const conditions = nextConditions(status.conditions, report, this.#connection.now());
+    if (conditions === undefined) return;
+    const changed = { ...namespace, status: { ...status, phase: 'Terminating', conditions } };
+    await unlessMissing(this.#api.update(path(namespace.metadata.name ?? '', 'status'), changed)).catch(
+      (error: unknown) => {
+        // The conditions only inform, so their rejection does not hold the namespace.
+        if (!(error instanceof ApiError)) throw error;
+      },
+    );
+  }
+
+  async #finalize(emptied: KubeObject): Promise<Outcome> {
+    const namespace = await this.#current(emptied);
+    if (namespace === undefined) return 'done';
+    const { name = '' } = namespace.metadata;
+    const spec = isObject(namespace.spec) ? namespace.spec : {};
+    const finalizers = finalizersOf(namespace).filter((f) => f !== FINALIZER);
+    try {
+      await unlessMissing(this.#api.update(path(name, 'finalize'), { ...namespace, spec: { ...spec, finalizers } }));
+      return 'done';
+    } catch (error) {
+      if (isConflict(error)) return 'later';
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,31 @@
+import type { Revision } from '../protocol/keyspace.ts';
+
+type Storage = Pick<DurableObjectStorage, 'get' | 'put' | 'delete'>;
+
+/**
+ * What a controller has observed and no object records, such as when it first saw a taint. Upstream keeps this in memory.
+ * Notes survive hibernation and restarts, but not a restore or the loss of this object's disk: without its note a controller
+ * must take the cautious course. Whoever sets a note also removes it.
+ */
+export class Notes {
+  readonly #storage: Storage;
+  readonly #epoch: Revision;
+  readonly #mayWrite: () => boolean;
+
+  constructor(storage: Storage, epoch: Revision, mayWrite: () => boolean) {
+    [this.#storage, this.#epoch, this.#mayWrite] = [storage, epoch, mayWrite];
+  }
+
+  async get<T>(key: string): Promise<T | undefined> {
+    const text = await this.#storage.get<string>(`note ${key}`);
+    const [epoch, value] = JSON.parse(text ?? '[]') as [Revision?, T?];
+    return epoch === this.#epoch ? value : undefined;
+  }
+
+  /** Takes JSON, or undefined to remove the note. Writes a row only if it changes. */
+  async set(key: string, value: unknown): Promise<void> {
+    const text = value === undefined ? undefined : JSON.stringify([this.#epoch, value]);
+    if (text === (await this.#storage.get<string>(`note ${key}`)) || !this.#mayWrite()) return;
+    await (text === undefined ? this.#storage.delete(`note ${key}`) : this.#storage.put(`note ${key}`, text));
+  }
+}

@@ -1,0 +1,73 @@
+/** Removes pods that no kubelet will finish. */
+import { at, objects } from '../api/fields.ts';
+import type { JsonObject, KubeObject } from '../api/object.ts';
+import { formatTime } from '../api/time.ts';
+import { controllerWork } from '../protocol/controller-work.ts';
+import { isDeleting, isOutOfService, isTerminal, nodeNameOf } from '../resources/controlled.ts';
+import { type Cluster, core } from './cluster.ts';
+import { againIn, type Outcome } from './outcome.ts';
+import { writeEach } from './write-each.ts';
+
+const pods = core('pods');
+const NODE_GONE = {
+  type: 'DisruptionTarget',
+  status: 'True',
+  reason: 'DeletionByPodGC',
+  message: 'PodGC: node no longer exists',
+};
+
+/** How long a node may be missing before its pods are collected. */
+const QUARANTINE_MS = 40_000;
+
+/** The end of a deleted node's quarantine. */
+const noteOf = (node: string): string => `podgc/${node}`;
+
+/** Items are `deleted/NODE`, `orphaned/NODE` (after its quarantine), `terminating/NODE` or `unscheduled/NAMESPACE/POD`. */
+export async function collectPods(cluster: Cluster, item: string): Promise<Outcome> {
+  const [cause, name = '', podName = ''] = item.split('/');
+  if (cause === 'unscheduled') {
+    const pod = await cluster.get(pods, name, podName);
+    if (pod !== undefined && isDeleting(pod) && nodeNameOf(pod) === '') await collect(cluster, pod);
+  } else if (cause === 'deleted') {
+    const until = cluster.now + QUARANTINE_MS;
+    await cluster.notes.set(noteOf(name), until);
+    await cluster.enqueue([controllerWork('podgc', `orphaned/${name}`, until)]);
+  } else if (cause === 'orphaned') {
+    const wait = ((await cluster.notes.get<number>(noteOf(name))) ?? 0) - cluster.now;
+    if (wait > 0) return againIn(wait);
+    await cluster.notes.set(noteOf(name), undefined);
+    await collectFrom(cluster, name, true);
+  } else await collectFrom(cluster, name, false);
+  return 'done';
+}
+
+/** The node is read again for each pod, since it may register while earlier writes are slow. */
+async function collectFrom(cluster: Cluster, name: string, isOrphaned: boolean): Promise<void> {
+  const readCause = async (): Promise<'gone' | 'out-of-service' | undefined> => {
+    const node = await cluster.get(core('nodes'), '', name);
+    if (node !== undefined) return !isOrphaned && isOutOfService(node) ? 'out-of-service' : undefined;
+    return (await cluster.notes.get(noteOf(name))) === undefined ? 'gone' : undefined;
+  };
+  if ((await readCause()) === undefined) return;
+  const found: { namespace: string; name: string }[] = [];
+  await cluster.each(pods, { term: `node:${name}` }, (pod) => {
+    const { namespace = '', name: podName = '' } = pod.metadata;
+    if (isOrphaned || isDeleting(pod)) found.push(structuredClone({ namespace, name: podName }));
+  });
+  await writeEach(found, async ({ namespace, name: podName }) => {
+    const [cause, pod] = await Promise.all([readCause(), cluster.get(pods, namespace, podName)]);
+    if (cause === undefined || pod === undefined || nodeNameOf(pod) !== name) return;
+    if (isOrphaned || isDeleting(pod)) await collect(cluster, pod, cause === 'gone' ? NODE_GONE : undefined);
+  });
+}
+
+async function collect(cluster: Cluster, pod: KubeObject, condition?: JsonObject): Promise<void> {
+  if (!isTerminal(pod)) {
+    const observedGeneration = pod.metadata.generation;
+    const others = objects(at(pod, 'status', 'conditions')).filter(({ type }) => type !== condition?.type);
+    const lastTransitionTime = formatTime(cluster.connection.now());
+    const conditions = condition && [...others, { ...condition, observedGeneration, lastTransitionTime }];
+    await cluster.patch(pods, pod, { status: { phase: 'Failed', observedGeneration, conditions } }, 'status');
+  }
+  await cluster.delete(pods, pod, { gracePeriodSeconds: 0 });
+}

@@ -1,0 +1,65 @@
+/** Counts what a quota bounds, through views. */
+import { overdueAfter } from '../admission/quota/pods.ts';
+import { countable, entriesFor, needsValues, usageOf } from '../admission/quota/recount.ts';
+import { mapOf } from '../api/fields.ts';
+import type { KubeObject } from '../api/object.ts';
+import type { Resource } from '../api/resource.ts';
+import { add, addInto, listOf, type ResourceList } from '../api/resource-lists.ts';
+import { stringifyJson } from '../codec/json.ts';
+import type { Cluster } from './cluster.ts';
+import { readKeys, readView } from './views.ts';
+
+export interface Usage {
+  used: ResourceList;
+  /** When it changes without a write, because a terminating pod becomes overdue. Infinity if never. */
+  changesAt: number;
+}
+
+/** What one object counts for. The lists are JSON, so that equal ones are summed together. */
+interface Share {
+  used: string;
+  later?: { from: number; used: string };
+}
+
+function shareOf(quota: KubeObject, row: Resource, object: KubeObject): Share {
+  const usedAt = (time: number): string => JSON.stringify(usageOf(quota, row, object, new Date(time)));
+  const used = usedAt(0);
+  const from = (overdueAfter(object) ?? Infinity) + 1;
+  return from < Infinity && usedAt(from) !== used ? { used, later: { from, used: usedAt(from) } } : { used };
+}
+
+/** Adds by doubling. */
+function addTimes(total: ResourceList, list: ResourceList, times: number): void {
+  for (let [part, rest] = [list, times]; rest > 0; [part, rest] = [add(part, part), rest >> 1])
+    if (rest % 2 === 1) addInto(total, part);
+}
+
+export async function countUsage(cluster: Cluster, rows: readonly Resource[], quota: KubeObject): Promise<Usage> {
+  const { namespace = '', name } = quota.metadata;
+  const names = Object.keys(listOf(mapOf(quota.spec).hard));
+  const usage: Usage = { used: {}, changesAt: Infinity };
+  for (const resource of rows.filter((row) => countable(row, names))) {
+    addInto(usage.used, Object.fromEntries(entriesFor(quota, resource).map((entry) => [entry, '0'])));
+    if (!needsValues(resource)) {
+      const { size } = await readKeys(cluster, resource, { namespace });
+      addTimes(usage.used, usageOf(quota, resource, { metadata: {} }, cluster.connection.now()), size);
+      continue;
+    }
+    const shares = await readView(cluster, {
+      name: `quota ${name}`,
+      version: stringifyJson(mapOf(quota.spec)),
+      resource,
+      filter: { namespace },
+      summarize: (object) => shareOf(quota, resource, object),
+    });
+    const { now } = cluster;
+    const counts = new Map<string, number>();
+    for (const { used, later } of shares.values()) {
+      const current = later !== undefined && later.from <= now ? later.used : used;
+      counts.set(current, (counts.get(current) ?? 0) + 1);
+      if (later !== undefined && later.from > now) usage.changesAt = Math.min(usage.changesAt, later.from);
+    }
+    for (const [used, count] of counts) addTimes(usage.used, JSON.parse(used), count);
+  }
+  return usage;
+}

@@ -1,0 +1,88 @@
+/**
+ * What follows a start or a change of settings. Loops learn of objects only from writes, so a loop that was off, or whose
+ * settings changed, gets the work of every existing object as if that were new.
+ */
+import { isSynced, MARKER, markerOperation, parseMarker, type Synced, syncedFor } from '../bootstrap/marker.ts';
+import type { LoopName } from '../config/control-loops.ts';
+import { controllerWork, parseControllerWork } from '../protocol/controller-work.ts';
+import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../resources/controlled.ts';
+import { keyOf } from '../resources/keys.ts';
+import { workOfPut } from '../resources/meta.ts';
+import type { Cluster } from './cluster.ts';
+import { Resources } from './locate.ts';
+import type { Outcome } from './outcome.ts';
+import { repairServerObjects } from './server-objects.ts';
+import type { Row } from './work-queue.ts';
+import { catchUpWorkloads } from './workloads/standby.ts';
+
+/** Each loop's queue, and the resources whose objects make work for it. */
+const inputs: Record<LoopName, [queue: Row['loop'], ...resources: string[]]> = {
+  namespace: ['namespace', 'namespaces'],
+  serviceaccount: ['namespace', 'namespaces'],
+  'root-ca-cert-publisher': ['namespace', 'namespaces'],
+  'garbage-collector': ['garbage-collector', '*'],
+  'clusterrole-aggregation': ['clusterrole-aggregation', 'clusterroles'],
+  resourcequota: ['resourcequota', 'resourcequotas'],
+  'validatingadmissionpolicy-status': ['validatingadmissionpolicy-status', 'validatingadmissionpolicies'],
+  csr: ['certificatesigningrequest', 'certificatesigningrequests'],
+  tokencleaner: ['bootstraptoken', 'secrets'],
+  bootstrapsigner: ['bootstrapsigner', 'secrets'],
+  'serviceaccount-token': ['serviceaccount-token', 'secrets'],
+  'legacy-service-account-token-cleaner': ['serviceaccount-token', 'secrets'],
+  'pvc-protection': ['pvc-protection', 'persistentvolumeclaims'],
+  'pv-protection': ['persistentvolume', 'persistentvolumes'],
+  'persistentvolume-phase': ['persistentvolume', 'persistentvolumes'],
+  'volumeattributesclass-protection': ['volumeattributesclass-protection', 'volumeattributesclasses'],
+  'ephemeral-volume': ['ephemeral-volume', 'pods'],
+  'resource-claim': ['resource-claim', 'pods', 'resourceclaims'],
+  'service-cidr': ['service-cidr', 'servicecidrs'],
+  podgc: ['podgc', 'pods', 'nodes'],
+  ttl: ['ttl', 'nodes'],
+};
+
+/** The first release did not record its loops. These are assumed to have run, which spares reading every object. */
+const RELEASED_LOOPS: readonly LoopName[] = ['garbage-collector', 'clusterrole-aggregation', 'resourcequota', 'csr'];
+const PUBLISH_CA: readonly LoopName[] = ['root-ca-cert-publisher', 'serviceaccount-token'];
+/** Other Secrets make no work, and can be large. */
+const SECRETS = {
+  labels: [],
+  fields: [{ op: 'in' as const, key: 'type', values: [TOKEN_SECRET, BOOTSTRAP_TOKEN_SECRET] }],
+};
+
+function loopsBehind(before: Synced | undefined, now: Synced): LoopName[] {
+  if (before === undefined) return now.loops.filter((loop) => !RELEASED_LOOPS.includes(loop));
+  if (before.apis !== now.apis) return now.loops;
+  const isNewCA = before.serverCA !== now.serverCA;
+  return now.loops.filter((loop) => !before.loops.includes(loop) || (isNewCA && PUBLISH_CA.includes(loop)));
+}
+
+async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<void> {
+  const behind = loops.map((loop) => inputs[loop]);
+  for (const resource of behind.length > 0 ? (await Resources.load(cluster.connection)).all() : []) {
+    const name = resource.custom === undefined ? resource.resource : '*';
+    const readers = behind.filter(([, ...resources]) => resources.includes(name) || resources.includes('*'));
+    const queues = new Set<string>(readers.map(([queue]) => queue));
+    if (queues.size === 0) continue;
+    const filter = name === 'secrets' && !queues.has('garbage-collector') ? { selector: SECRETS } : {};
+    await cluster.enqueueFor(resource, filter, (object) =>
+      workOfPut(keyOf(resource, object.metadata.namespace ?? '', object.metadata.name!), object, undefined).filter(
+        (work) => queues.has(parseControllerWork(work)?.controller ?? work.loop),
+      ),
+    );
+  }
+}
+
+export async function resync(cluster: Cluster): Promise<Outcome> {
+  const { config, keyspace } = cluster.connection;
+  const before = parseMarker((await keyspace.get([MARKER], { type: 'linearizable' })).records[0])?.synced;
+  const now = syncedFor(config);
+  const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');
+  // A restore replaces the nodes without a change of settings.
+  if (now.workloads !== undefined) await cluster.enqueue([controllerWork('simulated-nodes')]);
+  if (outcome !== 'done' || isSynced(before, config)) return outcome;
+  await catchUp(cluster, loopsBehind(before, now));
+  if (now.workloads !== undefined && (before?.workloads !== now.workloads || before.apis !== now.apis))
+    await catchUpWorkloads(cluster);
+  await keyspace.propose({ conditions: [], operations: [markerOperation(now)] });
+  return 'done';
+}

@@ -1,0 +1,34 @@
+import { isServed } from '../../../config/served-apis.ts';
+import { inNamespace } from '../../../resources/change.ts';
+import { AUTOSCALER_ACCOUNT, autoscalerWork } from '../../../resources/workload-triggers/autoscaling.ts';
+import type { Cluster } from '../../cluster.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import { type Controllers, managed } from '../controller.ts';
+import { AutoscalerRun, type Note, noteKey } from './autoscaler.ts';
+import { autoscalers, selectorKey, wakeRivals } from './overlap.ts';
+import { SYNC_PERIOD_MS } from './types.ts';
+
+async function syncAutoscaler(cluster: Cluster, subject: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = subject.split('/');
+  const autoscaler = await cluster.get(autoscalers, namespace, name);
+  const note = await cluster.notes.get<Note>(noteKey(subject));
+  if (autoscaler === undefined || (note !== undefined && note.uid !== autoscaler.metadata.uid)) {
+    await wakeRivals(cluster, namespace, []);
+    for (const key of [noteKey(subject), selectorKey(subject)]) await cluster.notes.set(key, undefined);
+  }
+  if (autoscaler === undefined) return 'done';
+  const { uid } = autoscaler.metadata;
+  const own = note !== undefined && note.uid === uid ? note : { uid };
+  // Writes must not make it scale faster than upstream, nor fight another controller at full speed.
+  const wait = (own.scaledAt ?? 0) + SYNC_PERIOD_MS - cluster.now;
+  return wait > 0 ? againIn(Math.min(wait, SYNC_PERIOD_MS)) : new AutoscalerRun(cluster, autoscaler, own).run();
+}
+
+async function handle(cluster: Cluster, item: string): Promise<Outcome> {
+  if (!isServed(cluster.connection.config, 'autoscaling/v2', 'horizontalpodautoscalers')) return 'done';
+  if (!item.startsWith(':')) return syncAutoscaler(cluster, item);
+  await cluster.enqueueFor(autoscalers, { term: item.slice(1) }, (one) => [autoscalerWork(inNamespace(one))]);
+  return 'done';
+}
+
+export const autoscalingControllers: Controllers = { horizontalpodautoscaler: managed(AUTOSCALER_ACCOUNT, handle) };

@@ -1,0 +1,85 @@
+/** Autoscalers whose targets share pods. */
+import { builtinRow } from '../../../admission/lookup.ts';
+import { at, condition, text } from '../../../api/fields.ts';
+import type { JsonValue, KubeObject } from '../../../api/object.ts';
+import type { Resource } from '../../../api/resource.ts';
+import type { Requirement } from '../../../protocol/keyspace.ts';
+import { holds } from '../../../protocol/selector-match.ts';
+import { parseLabelSelector } from '../../../request/selectors.ts';
+import { inNamespace } from '../../../resources/change.ts';
+import { autoscalerWork } from '../../../resources/workload-triggers/autoscaling.ts';
+import { ownValue } from '../../../util/own.ts';
+import { type Cluster, core } from '../../cluster.ts';
+import { readView } from '../../views.ts';
+
+export const autoscalers: Resource = builtinRow('autoscaling/v2', 'horizontalpodautoscalers');
+
+interface Peer {
+  subject: string;
+  uid: string | undefined;
+  isAmbiguous: boolean;
+}
+
+interface SelectorNote {
+  uid: string | undefined;
+  selector: string;
+}
+
+export const selectorKey = (subject: string): string => `autoscaler-selector ${subject}`;
+
+/** The message of a status that reports an overlap, or else nothing. */
+export function ambiguityOf(status: JsonValue | undefined): string {
+  const active = condition(at(status, 'conditions'), 'ScalingActive');
+  return active?.reason === 'AmbiguousSelector' ? text(active.message) : '';
+}
+
+async function peersIn(cluster: Cluster, namespace: string): Promise<Peer[]> {
+  const summarize = (one: KubeObject): Peer => ({
+    subject: inNamespace(one),
+    uid: one.metadata.uid,
+    isAmbiguous: ambiguityOf(one.status) !== '',
+  });
+  const view = { name: 'autoscalers', resource: autoscalers, filter: { namespace }, summarize };
+  return [...(await readView(cluster, view)).values()];
+}
+
+/** Spares reading the pods in the usual case, where both require different values of one label. */
+function excludes(own: ReadonlyMap<string, ReadonlySet<string>>, other: Requirement[]): boolean {
+  return other.some((one) => one.op === 'in' && own.has(one.key) && !one.values.some((v) => own.get(one.key)!.has(v)));
+}
+
+/** Records the selector of an autoscaler, and returns the others that select any of its pods. */
+export async function rivalsOf(cluster: Cluster, autoscaler: KubeObject, selector: string): Promise<string[]> {
+  const { namespace = '', uid } = autoscaler.metadata;
+  await cluster.notes.set(selectorKey(inNamespace(autoscaler)), { uid, selector } satisfies SelectorNote);
+  const labels = parseLabelSelector(selector);
+  const required = new Map(labels.flatMap((one) => (one.op === 'in' ? [[one.key, new Set(one.values)] as const] : [])));
+  const rivals: string[] = [];
+  let pods: Record<string, string>[] | undefined;
+  for (const peer of await peersIn(cluster, namespace)) {
+    const note = peer.uid === uid ? undefined : await cluster.notes.get<SelectorNote>(selectorKey(peer.subject));
+    const other = note && note.uid === peer.uid ? parseLabelSelector(note.selector) : undefined;
+    if (other === undefined || excludes(required, other)) continue;
+    pods ??= await labelsOfPods(cluster, namespace, labels);
+    if (pods.some((pod) => other.every((one) => holds(one, ownValue(pod, one.key))))) rivals.push(peer.subject);
+  }
+  return rivals;
+}
+
+async function labelsOfPods(
+  cluster: Cluster,
+  namespace: string,
+  labels: Requirement[],
+): Promise<Record<string, string>[]> {
+  const filter = { namespace, selector: { labels, fields: [] } };
+  const summarize = ({ metadata }: KubeObject): Record<string, string> => metadata.labels ?? {};
+  return [
+    ...(await readView(cluster, { name: 'autoscaled-labels', resource: core('pods'), filter, summarize })).values(),
+  ];
+}
+
+/** For the start or end of an overlap, which autoscalers that do not poll would not notice. */
+export async function wakeRivals(cluster: Cluster, namespace: string, rivals: readonly string[]): Promise<void> {
+  const ambiguous = (await peersIn(cluster, namespace)).filter(({ isAmbiguous }) => isAmbiguous);
+  await cluster.enqueue([...new Set([...rivals, ...ambiguous.map(({ subject }) => subject)])].map(autoscalerWork));
+}

@@ -1,0 +1,119 @@
+/** What the metrics of an autoscaler recommend together. */
+
+import { isEnabled } from '../../../api/features.ts';
+import type { JsonObject, KubeObject } from '../../../api/object.ts';
+import { unitsOf } from '../../../api/quantity.ts';
+import type { Requirement } from '../../../protocol/keyspace.ts';
+import { parseLabelSelector } from '../../../request/selectors.ts';
+import { inNamespace } from '../../../resources/change.ts';
+import { StatusError } from '../../../status/status.ts';
+import { type Cluster, core } from '../../cluster.ts';
+import { readView } from '../../views.ts';
+import { limitedBy } from './behavior.ts';
+import { evaluate, type Failure, type Reading } from './metrics.ts';
+import { MetricsClient } from './metrics-client.ts';
+import { rivalsOf } from './overlap.ts';
+import { summarizePod } from './pod-summary.ts';
+import type { Workload } from './replicas.ts';
+import type { Report } from './report.ts';
+import type { Scale } from './scale.ts';
+import { conditionOf, type Rules, type Spec } from './types.ts';
+
+const DEFAULT_TOLERANCE = 0.1;
+/** A selector is kept in a note, and sent in URLs. */
+const MAX_SELECTOR_LENGTH = 16 << 10;
+/** Of one run. An autoscaler may list any number of metrics. */
+const MAX_WARNINGS = 10;
+const SIMULATED = 'simulated nodes have no metrics, so the HPA only keeps the replica count within its bounds';
+
+export interface Recommendation {
+  /** The metric that asks for the most replicas. Undefined if the size must stay as it is. */
+  best?: Reading | undefined;
+  polls: boolean;
+  rivals?: string[];
+}
+
+function inactive(report: Report, reason: string, message: string, error = message): void {
+  report.set(conditionOf('ScalingActive', false, reason, message));
+  report.warn('FailedComputeMetricsReplicas', error);
+}
+
+function parseSelector(selector: string, report: Report): Requirement[] | undefined {
+  if (selector === '') {
+    report.warn('SelectorRequired', 'selector is required');
+    inactive(report, 'InvalidSelector', "the HPA target's scale is missing a selector", 'selector is required');
+    return undefined;
+  }
+  let fault = `it is longer than ${MAX_SELECTOR_LENGTH} characters`;
+  try {
+    if (selector.length <= MAX_SELECTOR_LENGTH) return parseLabelSelector(selector);
+  } catch (error) {
+    if (!(error instanceof StatusError)) throw error;
+    fault = error.message;
+  }
+  const message = `couldn't convert selector into a corresponding internal selector object: ${fault}`;
+  report.warn('InvalidSelector', message);
+  inactive(report, 'InvalidSelector', message);
+  return undefined;
+}
+
+function toleranceOf(cluster: Cluster, { behavior }: Spec): Workload['tolerance'] {
+  const isOn = isEnabled(cluster.connection.config.featureGates, 'HPAConfigurableTolerance');
+  const of = (rules: Rules | undefined): number =>
+    isOn && rules?.tolerance !== undefined ? Number(unitsOf(String(rules.tolerance), -9)) / 1e9 : DEFAULT_TOLERANCE;
+  return { up: of(behavior?.scaleUp), down: of(behavior?.scaleDown) };
+}
+
+/** A metric that failed might have asked for more, so the others may only add replicas. */
+function choose(results: (Reading | Failure)[], current: number, report: Report): Reading | undefined {
+  const failures = results.filter((result) => 'reason' in result);
+  const [best] = results.filter((result) => 'replicas' in result).sort((a, b) => b.replicas - a.replicas);
+  report.status.currentMetrics = results.map(
+    (result): JsonObject => ('status' in result ? result.status : { type: '' }),
+  );
+  for (const { reason, message } of failures.slice(0, MAX_WARNINGS)) report.warn(reason, message);
+  const [first] = failures;
+  if (first !== undefined && (best === undefined || best.replicas < current)) {
+    const error = `invalid metrics (${failures.length} invalid out of ${results.length}), first error is: ${first.summary}`;
+    inactive(report, first.reason, `the HPA was unable to compute the replica count: ${first.message}`, error);
+    return undefined;
+  }
+  const message = `the HPA was able to successfully calculate a replica count from ${best?.name}`;
+  if (best !== undefined) report.set(conditionOf('ScalingActive', true, 'ValidMetricFound', message));
+  return best;
+}
+
+export async function recommend(
+  cluster: Cluster,
+  autoscaler: KubeObject,
+  spec: Spec,
+  { selector, replicas, existing }: Scale,
+  report: Report,
+): Promise<Recommendation> {
+  const { namespace = '' } = autoscaler.metadata;
+  const labels = parseSelector(selector, report);
+  if (labels === undefined) return { polls: false };
+  const client = await MetricsClient.open(cluster, namespace, spec.metrics ?? []);
+  const polls = client.isAvailable;
+  const rivals = await rivalsOf(cluster, autoscaler, selector);
+  if (rivals.length > 0) {
+    const all = [...rivals, inNamespace(autoscaler)].sort().join(' ');
+    const message = `pods by selector ${selector} are controlled by multiple HPAs: [${all}]`;
+    report.warn('AmbiguousSelector', message);
+    inactive(report, 'AmbiguousSelector', message);
+    return { polls, rivals };
+  }
+  if (client.isSimulated) {
+    // Argo CD calls an autoscaler Degraded for upstream's reasons, and its older versions wait for ScalingLimited.
+    report.set(conditionOf('ScalingActive', false, 'SimulatedNodes', SIMULATED), limitedBy('DesiredWithinRange'));
+    return { polls };
+  }
+  const filter = { namespace, selector: { labels, fields: [] } };
+  const view = { name: 'autoscaled-pods', resource: core('pods'), filter, summarize: summarizePod };
+  const pods = polls ? [...(await readView(cluster, view)).values()] : [];
+  const workload = { replicas, existing, pods, tolerance: toleranceOf(cluster, spec), now: cluster.now };
+  const results: (Reading | Failure)[] = [];
+  for (const metric of spec.metrics ?? [])
+    results.push(await evaluate(metric, { client, workload, namespace, selector }));
+  return { best: choose(results, replicas, report), polls };
+}

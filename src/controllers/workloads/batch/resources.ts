@@ -1,0 +1,5 @@
+import { builtinRow } from '../../../admission/lookup.ts';
+import type { Resource } from '../../../api/resource.ts';
+
+export const jobs: Resource = builtinRow('batch/v1', 'jobs');
+export const cronJobs: Resource = builtinRow('batch/v1', 'cronjobs');

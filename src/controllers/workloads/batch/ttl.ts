@@ -1,0 +1,36 @@
+/** Deletes a Job `ttlSecondsAfterFinished` after it finished. */
+import type { KubeObject } from '../../../api/object.ts';
+import { isServed } from '../../../config/served-apis.ts';
+import { expiryOf, TTL_ACCOUNT } from '../../../resources/workload-triggers/batch.ts';
+import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+import type { Cluster } from '../../cluster.ts';
+import type { EventText } from '../../events.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import { unlessRejected } from '../rejection.ts';
+import { runOf, unrecordedIn } from './cron-history.ts';
+import { cronJobs, jobs } from './resources.ts';
+
+/** A CronJob would start a deleted Job again if its status does not show that run. */
+async function awaitsCronJob(cluster: Cluster, job: KubeObject): Promise<boolean> {
+  const owner = controllerOf(job);
+  if (owner?.kind !== cronJobs.kind || !isServed(cluster.connection.config, 'batch/v1', 'cronjobs')) return false;
+  const cronJob = await cluster.get(cronJobs, job.metadata.namespace!, owner.name);
+  return cronJob !== undefined && unrecordedIn(cronJob, cluster.now)(runOf(cronJob, job));
+}
+
+export async function expireJob(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = item.split('/');
+  const job = await cluster.get(jobs, namespace, name);
+  if (job === undefined) return 'done';
+  const remaining = expiryOf(job) - cluster.now;
+  if (remaining > 0) return againIn(remaining);
+  if (await awaitsCronJob(cluster, job)) return 'later';
+  const { uid, resourceVersion } = job.metadata;
+  const options = { propagationPolicy: 'Foreground', preconditions: { uid, resourceVersion } };
+  const describe = (cause: string): EventText => ({
+    component: TTL_ACCOUNT,
+    reason: 'FailedDelete',
+    message: `Error deleting: ${cause}`,
+  });
+  return unlessRejected(cluster, job, describe, () => cluster.delete(jobs, job, options));
+}

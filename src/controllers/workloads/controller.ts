@@ -1,0 +1,27 @@
+import { controllerUser } from '../../authn/loopback.ts';
+import type { WorkloadQueue } from '../../protocol/controller-work.ts';
+import type { LeaderLease } from '../../resources/workload-triggers/leases.ts';
+import type { Handler } from '../cluster.ts';
+import type { Caller } from '../connection.ts';
+
+export interface WorkloadController extends Caller {
+  /** It stands down while a real process holds this lease. */
+  lease?: LeaderLease;
+  /** It runs on unconfirmed reads, up to a destructive decision; see `RunReads.optimistically`. */
+  isOptimistic?: true;
+  run: Handler;
+}
+
+export type Controllers = Readonly<Partial<Record<WorkloadQueue, WorkloadController>>>;
+
+export const optimistic = (controller: WorkloadController): WorkloadController => ({
+  ...controller,
+  isOptimistic: true,
+});
+
+/** A controller of kube-controller-manager, which writes as this service account of kube-system. */
+export const managed = (account: string, run: Handler): WorkloadController => ({
+  user: controllerUser(account),
+  lease: 'kube-controller-manager',
+  run,
+});

@@ -1,0 +1,59 @@
+/** How many replicas the owners of a budget's pods want. */
+import { at, groupOf, int, objects, text } from '../../../api/fields.ts';
+import type { KubeObject, OwnerReference } from '../../../api/object.ts';
+import type { Resource } from '../../../api/resource.ts';
+import { groupKindOf } from '../../../resources/change.ts';
+import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+import { type Cluster, core } from '../../cluster.ts';
+import { ApiError, pathOf, unlessMissing } from '../../connection.ts';
+import { apps } from '../adoption.ts';
+import type { Tally } from './budget-status.ts';
+
+const BUILT_IN: ReadonlyMap<string, Resource> = new Map([
+  ['/ReplicationController', core('replicationcontrollers')],
+  ['apps/StatefulSet', apps('statefulsets')],
+  ['apps/ReplicaSet', apps('replicasets')],
+  ['extensions/ReplicaSet', apps('replicasets')],
+  ['apps/Deployment', apps('deployments')],
+  ['extensions/Deployment', apps('deployments')],
+]);
+
+const unknown = (message: string): ApiError => new ApiError(404, 'NotFound', message);
+
+/** Goes through discovery, which knows custom resources and those of other API servers alike. */
+async function readScale(cluster: Cluster, namespace: string, owner: OwnerReference): Promise<KubeObject | undefined> {
+  const { apiVersion: groupVersion, kind, name } = owner;
+  const group = groupOf(groupVersion);
+  const list = /^([a-z0-9][a-z0-9.-]*\/)?[a-z0-9-]+$/.test(groupVersion)
+    ? await unlessMissing(cluster.api.get(`/${group === '' ? 'api' : 'apis'}/${groupVersion}`))
+    : undefined;
+  const served = objects(list?.resources);
+  const row = served.find((one) => one.kind === kind && !text(one.name).includes('/'));
+  if (row === undefined) throw unknown(`no matches for kind "${kind}" in version "${groupVersion}"`);
+  const resource = text(row.name);
+  if (!served.some((one) => one.name === `${resource}/scale`))
+    throw unknown(`${resource}${group && `.${group}`} does not implement the scale subresource`);
+  const where = { group, version: groupVersion, groupVersion, resource, namespaced: row.namespaced === true };
+  return unlessMissing(cluster.api.get(pathOf(where, namespace, name, 'scale')));
+}
+
+/** The owner or its Scale. A ReplicaSet counts as its Deployment. */
+async function find(cluster: Cluster, namespace: string, owner: OwnerReference): Promise<KubeObject | undefined> {
+  const resource = BUILT_IN.get(groupKindOf(owner));
+  const found = await (resource ? cluster.get(resource, namespace, owner.name) : readScale(cluster, namespace, owner));
+  if (found?.metadata.uid !== owner.uid) return undefined;
+  const parent = found.kind === 'ReplicaSet' ? controllerOf(found) : undefined;
+  const isDeployed = parent !== undefined && BUILT_IN.get(groupKindOf(parent))?.kind === 'Deployment';
+  return (isDeployed && (await find(cluster, namespace, parent))) || found;
+}
+
+/** Throws an {@link ApiError} if an owner is missing or has no scale. */
+export async function expectedScale(cluster: Cluster, namespace: string, { owners }: Tally): Promise<number> {
+  const scales = new Map<string | undefined, number>();
+  for (const { owner, pod } of owners.values()) {
+    const found = await find(cluster, namespace, owner);
+    if (found === undefined) throw unknown(`found no controllers for pod "${pod}"`);
+    scales.set(found.metadata.uid, int(at(found, 'spec', 'replicas')));
+  }
+  return [...scales.values()].reduce((total, replicas) => total + replicas, 0);
+}

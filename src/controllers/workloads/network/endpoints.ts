@@ -1,0 +1,129 @@
+/** Writes Endpoints and EndpointSlices. */
+import { matchesLabelSelector } from '../../../api/label-selector.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { inNamespace } from '../../../resources/change.ts';
+import {
+  canBeEndpoint,
+  ENDPOINTS_ACCOUNT,
+  hasSelector,
+  isMirrorable,
+  MIRRORING_ACCOUNT,
+  podsWork,
+  SLICE_ACCOUNT,
+  selectsPods,
+} from '../../../resources/workload-triggers/network.ts';
+import { parseLabelSubject } from '../../../resources/workload-triggers/types.ts';
+import { type Cluster, core, type Handler, pathTo } from '../../cluster.ts';
+import { pathOf } from '../../connection.ts';
+import { type EventText, inform, warn } from '../../events.ts';
+import type { Outcome } from '../../outcome.ts';
+import { unlessRejected } from '../rejection.ts';
+import { bySubject } from '../subjects.ts';
+import { hasAutoTopology } from './hints.ts';
+import { planMirroredSlices } from './mirrored-slices.ts';
+import { endpointSlices, readCapacity, readMembers, readSelecting, readSlices, readZones } from './observe.ts';
+import type { SlicePlan } from './packing.ts';
+import { planServiceSlices, sliceFailure } from './service-slices.ts';
+import { nextEndpoints } from './subsets.ts';
+
+const [services, endpoints, pods] = [core('services'), core('endpoints'), core('pods')];
+const PARALLEL_WRITES = 8;
+
+/** Attempts every write, and returns the errors. A slow one holds only its own place. */
+async function writeEach<T>(all: readonly T[], write: (one: T) => Promise<unknown>): Promise<unknown[]> {
+  const errors: unknown[] = [];
+  const queue = all.values();
+  const work = async (): Promise<void> => {
+    for (const one of queue) await write(one).catch((error: unknown) => errors.push(error));
+  };
+  await Promise.all(Array.from({ length: PARALLEL_WRITES }, work));
+  return errors;
+}
+
+/** A slice that was edited since it was read may no longer be this controller's. */
+function deleteSlice(cluster: Cluster, slice: KubeObject): Promise<void> {
+  const { uid, resourceVersion } = slice.metadata;
+  return cluster.delete(endpointSlices, slice, { preconditions: { uid, resourceVersion } });
+}
+
+/** Deletes last, so that an endpoint that moves is not missing in between. */
+async function applyPlan(cluster: Cluster, owner: KubeObject, component: string, plan: SlicePlan): Promise<Outcome> {
+  const put = (slice: KubeObject): Promise<unknown> =>
+    slice.metadata.name
+      ? cluster.api.update(pathTo(endpointSlices, slice), slice)
+      : cluster.api.create(pathOf(endpointSlices, owner.metadata.namespace!), slice);
+  const errors = await writeEach(plan.put, put);
+  errors.push(...(await writeEach(plan.remove, (slice) => deleteSlice(cluster, slice))));
+  const describe = (cause: string): EventText => ({ component, ...sliceFailure(owner, cause) });
+  return unlessRejected(cluster, owner, describe, async () => {
+    if (errors.length > 0) throw errors[0];
+    for (const { type, ...event } of plan.notices)
+      await (type === 'Warning' ? warn : inform)(cluster, owner, { component, ...event, once: true });
+  });
+}
+
+export async function syncEndpoints(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = item.split('/');
+  // In this order, the Endpoints of a Service that is created in between are not taken for leftovers.
+  const current = await cluster.get(endpoints, namespace, name);
+  const service = await cluster.get(services, namespace, name);
+  if (service === undefined && current !== undefined) await cluster.delete(endpoints, current);
+  if (service === undefined || !selectsPods(service)) return 'done';
+  const next = nextEndpoints(service, await readMembers(cluster, service), current);
+  if (next === undefined) return 'done';
+  const describe = (cause: string): EventText => ({
+    component: ENDPOINTS_ACCOUNT,
+    reason: current ? 'FailedToUpdateEndpoint' : 'FailedToCreateEndpoint',
+    message: `Failed to ${current ? 'update endpoint' : 'create endpoint for service'} ${item}: ${cause}`,
+  });
+  return unlessRejected(cluster, next, describe, () =>
+    current
+      ? cluster.api.update(pathTo(endpoints, next), next)
+      : cluster.api.create(pathOf(endpoints, namespace), next),
+  );
+}
+
+/** The garbage collector deletes the slices of a deleted Service. */
+async function syncServiceSlices(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = item.split('/');
+  const service = await cluster.get(services, namespace, name);
+  if (service === undefined || !selectsPods(service)) return 'done';
+  const members = await readMembers(cluster, service);
+  const zones = await readZones(cluster, members);
+  const capacity = hasAutoTopology(service) ? await readCapacity(cluster) : new Map();
+  const slices = await readSlices(cluster, namespace, name, SLICE_ACCOUNT);
+  const plan = planServiceSlices({ service, members, slices, zones, capacity });
+  return applyPlan(cluster, service, 'endpoint-slice-controller', plan);
+}
+
+export async function mirrorEndpoints(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = item.split('/');
+  const [service, source] = await Promise.all([services, endpoints].map((row) => cluster.get(row, namespace, name)));
+  const slices = await readSlices(cluster, namespace, name, MIRRORING_ACCOUNT);
+  if (service !== undefined && !hasSelector(service) && source !== undefined && isMirrorable(source))
+    return applyPlan(cluster, source, 'endpoint-slice-mirroring-controller', planMirroredSlices(source, slices));
+  const errors = await writeEach(slices, (slice) => deleteSlice(cluster, slice));
+  if (errors.length > 0) throw errors[0];
+  return 'done';
+}
+
+const sliceWork = (subject: string): WorkItem => controllerWork('endpointslice', `service:${subject}`);
+
+async function wakeSelectors(cluster: Cluster, item: string): Promise<void> {
+  const subjects = item.split('\n').map(parseLabelSubject);
+  const selecting = (await readSelecting(cluster, subjects[0]!.namespace)).filter(({ matchLabels }) =>
+    subjects.some(({ labels }) => matchesLabelSelector({ matchLabels }, labels)),
+  );
+  await cluster.enqueue(selecting.flatMap(({ subject }) => [controllerWork('endpoints', subject), sliceWork(subject)]));
+}
+
+export const syncEndpointSlices: Handler = bySubject({
+  service: syncServiceSlices,
+  pods: wakeSelectors,
+  node: (cluster, name) =>
+    cluster.enqueueFor(pods, { term: `node:${name}` }, (pod) => (canBeEndpoint(pod) ? [podsWork([pod])] : [])),
+  zones: (cluster) =>
+    cluster.enqueueFor(services, {}, (service) => (hasAutoTopology(service) ? [sliceWork(inNamespace(service))] : [])),
+});

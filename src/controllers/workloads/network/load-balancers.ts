@@ -1,0 +1,82 @@
+/**
+ * Gives LoadBalancer Services and Ingresses an address under `--simulated-nodes`. Items are `service/NAMESPACE/NAME`,
+ * `ingress/NAMESPACE/NAME`, or empty for all.
+ */
+import { builtinRow } from '../../../admission/lookup.ts';
+import { at, mapOf, objects, text } from '../../../api/fields.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import type { Resource } from '../../../api/resource.ts';
+import { isServed } from '../../../config/served-apis.ts';
+import { hasRealNode } from '../../../outbound/service.ts';
+import { addressWork, awaitsAddress } from '../../../resources/workload-triggers/load-balancers.ts';
+import { Cluster, core } from '../../cluster.ts';
+import { type EventText, inform } from '../../events.ts';
+import type { Outcome } from '../../outcome.ts';
+import { readView } from '../../views.ts';
+import { withFreeAddress } from '../nodes/simulated-addresses.ts';
+import { unlessRejected } from '../rejection.ts';
+
+const services = core('services');
+const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
+const ingressClasses = builtinRow('networking.k8s.io/v1', 'ingressclasses');
+const INGRESS_CONTROLLER = 'simulated-ingress-controller';
+/** All Ingresses share the last address, as they would that of their controller. */
+const INGRESS_HOST = 0xfffe;
+
+const addressOf = (host: number): string => `198.18.${host >> 8}.${host & 0xff}`;
+
+function* hostsExcept(used: ReadonlySet<string>): Generator<number, void> {
+  for (let host = 1; host < INGRESS_HOST; host++) if (!used.has(addressOf(host))) yield host;
+}
+
+async function freeHosts(cluster: Cluster): Promise<Iterable<number>> {
+  const summarize = (service: KubeObject): string[] | undefined => {
+    const addresses = objects(at(service, 'status', 'loadBalancer', 'ingress')).map(({ ip }) => text(ip));
+    return addresses.length > 0 ? addresses : undefined;
+  };
+  const view = await readView(cluster, { name: 'load-balancers', resource: services, filter: {}, summarize });
+  return hostsExcept(new Set([...view.values()].flat()));
+}
+
+function publish(cluster: Cluster, resource: Resource, object: KubeObject, host: number): Promise<Outcome> {
+  const component = resource === services ? 'service-controller' : INGRESS_CONTROLLER;
+  const describe = (cause: string): EventText => ({
+    component,
+    reason: 'SyncLoadBalancerFailed',
+    message: `Error syncing load balancer: ${cause}`,
+  });
+  return unlessRejected(cluster, object, describe, async () => {
+    const loadBalancer = { ingress: [{ ip: addressOf(host) }] };
+    await cluster.updateStatus(resource, object, { ...mapOf(object.status), loadBalancer });
+    await inform(cluster, object, { component, reason: 'EnsuredLoadBalancer', message: 'Ensured load balancer' });
+  });
+}
+
+/** A chart installs its class on simulated nodes too, where its controller does not run. */
+async function hasRealController(cluster: Cluster, ingress: KubeObject): Promise<boolean> {
+  const name = at(ingress, 'spec', 'ingressClassName') ?? ingress.metadata.annotations?.['kubernetes.io/ingress.class'];
+  return (await cluster.get(ingressClasses, '', text(name))) !== undefined && hasRealNode(cluster.connection.keyspace);
+}
+
+export async function assignLoadBalancers(cluster: Cluster, item: string): Promise<Outcome> {
+  const { config } = cluster.connection;
+  if (config.simulatedNodes === 0) return 'done';
+  if (item === '') {
+    for (const resource of [services, ingresses])
+      if (isServed(config, resource.groupVersion, resource.resource))
+        await cluster.enqueueFor(resource, {}, (object) => (awaitsAddress(object) ? [addressWork(object)] : []));
+    return 'done';
+  }
+  const [kind, namespace = '', name = ''] = item.split('/');
+  const object = await cluster.get(kind === 'service' ? services : ingresses, namespace, name);
+  if (object === undefined || !awaitsAddress(object)) return 'done';
+  if (kind !== 'service') {
+    if (await hasRealController(cluster, object)) return 'done';
+    // The role of the Service controller does not cover Ingresses.
+    const asServer = new Cluster(cluster.connection, cluster.pause, { agent: INGRESS_CONTROLLER });
+    return publish(asServer, ingresses, object, INGRESS_HOST);
+  }
+  return withFreeAddress(cluster, { pool: 'load-balancers', free: () => freeHosts(cluster) }, async (host) =>
+    host === undefined ? 'later' : publish(cluster, services, object, host),
+  );
+}

@@ -1,0 +1,44 @@
+/** Decides the EndpointSlices that mirror the Endpoints of a Service without a selector. */
+import { objects, text } from '../../../api/fields.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import { normalizeAddress } from '../../../config/fields/network.ts';
+import { familyOf } from '../../../registry/services/ranges.ts';
+import { MIRRORING_ACCOUNT } from '../../../resources/workload-triggers/network.ts';
+import { withTriggerTime } from './members.ts';
+import { type Group, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
+import { repack, type Subset } from './subsets.ts';
+
+const MAX_PER_SUBSET = 1_000;
+const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
+
+function groupsOf({ addresses, notReadyAddresses, ports }: Subset): Group[] {
+  const all = [...addresses, ...notReadyAddresses]
+    .slice(0, MAX_PER_SUBSET)
+    .map(({ ip, hostname, nodeName, targetRef }, index) => ({
+      addresses: [normalizeAddress(text(ip))],
+      conditions: { ready: index < addresses.length },
+      hostname: text(hostname) || undefined,
+      nodeName,
+      targetRef,
+    }));
+  const byFamily = Map.groupBy(all, (endpoint) => familyOf(endpoint.addresses[0]!));
+  return [...byFamily].map(([addressType, endpoints]) => ({ addressType, ports, endpoints }));
+}
+
+export function planMirroredSlices(endpoints: KubeObject, slices: readonly KubeObject[]): SlicePlan {
+  const subsets = repack(objects(endpoints.subsets));
+  const { [LAST_APPLIED]: _, ...annotations } = withTriggerTime(endpoints, undefined);
+  const writes = planSlices(slices, {
+    owner: endpoints,
+    groups: subsets.flatMap(groupsOf),
+    maxPerSlice: MAX_PER_SUBSET,
+    labels: { ...endpoints.metadata.labels, ...sliceLabels(endpoints.metadata.name!, MIRRORING_ACCOUNT) },
+    annotations: () => annotations,
+    enforcesAnnotations: true,
+  });
+  const skipped = subsets
+    .map(({ addresses, notReadyAddresses }) => addresses.length + notReadyAddresses.length)
+    .reduce((sum, count) => sum + Math.max(0, count - MAX_PER_SUBSET), 0);
+  const message = `A max of ${MAX_PER_SUBSET} addresses can be mirrored to EndpointSlices per Endpoints subset. ${skipped} addresses were skipped`;
+  return { ...writes, notices: skipped > 0 ? [{ type: 'Warning', reason: 'TooManyAddressesToMirror', message }] : [] };
+}

@@ -1,0 +1,105 @@
+/** What the network controllers read of Services, pods, nodes and slices. */
+import { builtinRow } from '../../../admission/lookup.ts';
+import { at, mapOf } from '../../../api/fields.ts';
+import { requirementsOf } from '../../../api/label-selector.ts';
+import type { JsonObject, KubeObject } from '../../../api/object.ts';
+import { unitsOf } from '../../../api/quantity.ts';
+import type { Resource } from '../../../api/resource.ts';
+import { stringifyJson } from '../../../codec/json.ts';
+import { inNamespace } from '../../../resources/change.ts';
+import { canBeEndpoint, selectsPods, zoneCapacityOf, zoneOf } from '../../../resources/workload-triggers/network.ts';
+import { type Cluster, core, type Filter } from '../../cluster.ts';
+import { readView } from '../../views.ts';
+import type { ZoneCapacity } from './hints.ts';
+import { type Member, memberOf } from './members.ts';
+import { sliceLabels } from './packing.ts';
+
+export const endpointSlices: Resource = builtinRow('discovery.k8s.io/v1', 'endpointslices');
+const [services, pods, nodes] = [core('services'), core('pods'), core('nodes')];
+/** Up to this many nodes are read by name. After hibernation, the view of all nodes is a full read. */
+const NODES_BY_NAME = 16;
+
+interface Place {
+  name: string;
+  zone: string;
+  /** Millicores. Undefined for a node that does not count for its zone. */
+  cpu: number | undefined;
+}
+
+export interface Selecting {
+  subject: string;
+  matchLabels: JsonObject;
+}
+
+const labelled = (namespace: string, matchLabels: JsonObject): Filter => ({
+  namespace,
+  selector: { labels: requirementsOf({ matchLabels })!, fields: [] },
+});
+
+const selectorOf = (service: KubeObject): JsonObject => mapOf(at(service, 'spec', 'selector'));
+
+export async function readSelecting(cluster: Cluster, namespace: string): Promise<Selecting[]> {
+  const summarize = (service: KubeObject): Selecting | undefined =>
+    selectsPods(service) ? { subject: inNamespace(service), matchLabels: selectorOf(service) } : undefined;
+  const view = await readView(cluster, { name: 'selectors', resource: services, filter: { namespace }, summarize });
+  return [...view.values()];
+}
+
+export async function readMembers(cluster: Cluster, service: KubeObject): Promise<Member[]> {
+  const view = await readView(cluster, {
+    name: `members of ${service.metadata.name}`,
+    version: stringifyJson(at(service, 'spec', 'ports') ?? []),
+    resource: pods,
+    filter: labelled(service.metadata.namespace!, selectorOf(service)),
+    summarize: (pod) => (canBeEndpoint(pod) ? memberOf(service, pod) : undefined),
+  });
+  return [...view.values()];
+}
+
+/** An update without managed fields keeps the stored ones. */
+function withoutManagedFields(slice: KubeObject): KubeObject {
+  const { managedFields: _, ...metadata } = slice.metadata;
+  return { ...slice, metadata };
+}
+
+export async function readSlices(
+  cluster: Cluster,
+  namespace: string,
+  service: string,
+  account: string,
+): Promise<KubeObject[]> {
+  const filter = labelled(namespace, sliceLabels(service, account));
+  const view = { name: 'slices', resource: endpointSlices, filter, summarize: withoutManagedFields };
+  return [...(await readView(cluster, view)).values()];
+}
+
+function placeOf(node: KubeObject): Place {
+  const own = zoneCapacityOf(node);
+  return { name: node.metadata.name!, zone: zoneOf(node), cpu: own && Number(unitsOf(own.cpu, -3)) };
+}
+
+async function readPlaces(cluster: Cluster): Promise<Place[]> {
+  return [...(await readView(cluster, { name: 'zones', resource: nodes, filter: {}, summarize: placeOf })).values()];
+}
+
+export async function readZones(cluster: Cluster, members: readonly Member[]): Promise<Map<string, string>> {
+  const names = new Set<string>();
+  for (const { nodeName } of members) if (nodeName !== undefined && names.size <= NODES_BY_NAME) names.add(nodeName);
+  const readPlace = async (name: string): Promise<Place[]> => {
+    const node = await cluster.get(nodes, '', name);
+    return node ? [structuredClone(placeOf(node))] : [];
+  };
+  const places =
+    names.size > NODES_BY_NAME ? await readPlaces(cluster) : (await Promise.all([...names].map(readPlace))).flat();
+  return new Map(places.map(({ name, zone }) => [name, zone]));
+}
+
+export async function readCapacity(cluster: Cluster): Promise<ZoneCapacity> {
+  const capacity = new Map<string, number>();
+  for (const { zone: own, cpu } of await readPlaces(cluster)) {
+    if (cpu === undefined) continue;
+    const zone = cpu > 0 ? own : '';
+    capacity.set(zone, (capacity.get(zone) ?? 0) + cpu);
+  }
+  return capacity;
+}

@@ -1,0 +1,133 @@
+/** Distributes endpoints over EndpointSlices, so that a change rewrites as few of them as possible. */
+import { list, mapOf, objects, text } from '../../../api/fields.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../../api/object.ts';
+import { isDeleting } from '../../../resources/controlled.ts';
+import { SERVICE_NAME, SLICE_MANAGED_BY, sliceManager } from '../../../resources/workload-triggers/network.ts';
+import { controllerReference } from '../adoption.ts';
+import { isSameList } from './equality.ts';
+import { type Port, portKey, portOf } from './members.ts';
+
+/** Endpoints that can share a slice. A group without any gets one empty slice. */
+export interface Group {
+  addressType: string;
+  ports: Port[];
+  endpoints: JsonObject[];
+}
+
+export interface Wanted {
+  owner: KubeObject;
+  groups: Group[];
+  maxPerSlice: number;
+  labels: Record<string, string>;
+  /** The annotations for a slice that is written. */
+  annotations: (slice: KubeObject | undefined) => Record<string, string>;
+  /** Whether other annotations are a reason to write. */
+  enforcesAnnotations: boolean;
+}
+
+export interface SliceWrites {
+  /** Those without a name are new. */
+  put: KubeObject[];
+  remove: KubeObject[];
+}
+
+export interface Notice {
+  type: 'Normal' | 'Warning';
+  reason: string;
+  message: string;
+}
+
+export interface SlicePlan extends SliceWrites {
+  /** Events about the owner. */
+  notices: Notice[];
+}
+
+/** The labels by which a controller finds its slices. */
+export const sliceLabels = (service: string, account: string): Record<string, string> => ({
+  [SERVICE_NAME]: service,
+  [SLICE_MANAGED_BY]: sliceManager(account),
+});
+
+interface Draft extends Group {
+  slice: KubeObject | undefined;
+  changed: boolean;
+}
+
+const groupKey = ({ addressType, ports }: Omit<Group, 'endpoints'>): string =>
+  `${addressType} ${ports.map(portKey).sort().join()}`;
+
+const groupKeyOf = (slice: KubeObject): string =>
+  groupKey({ addressType: text(slice.addressType), ports: objects(slice.ports).map(portOf) });
+
+const identityOf = ({ addresses, targetRef }: JsonObject): string =>
+  `${list(addresses)[0]} ${text(mapOf(targetRef).name)}`;
+
+const fullestFirst = (a: Draft, b: Draft): number => b.endpoints.length - a.endpoints.length;
+
+/** Endpoints stay where they are. New ones go to slices that change anyway, then to one that has room for all. */
+function pack(group: Group, slices: readonly KubeObject[], wanted: Wanted): Draft[] {
+  const { maxPerSlice, labels, annotations, enforcesAnnotations } = wanted;
+  const unplaced = new Map<string, JsonObject>();
+  for (const endpoint of group.endpoints) unplaced.set(identityOf(endpoint), endpoint);
+  const take = (endpoint: JsonObject): JsonObject | undefined => {
+    const identity = identityOf(endpoint);
+    const next = unplaced.get(identity);
+    unplaced.delete(identity);
+    return next;
+  };
+  const drafts = slices.map((slice): Draft => {
+    const endpoints = objects(slice.endpoints)
+      .map(take)
+      .filter((endpoint) => endpoint !== undefined);
+    const isSame =
+      isSameList(endpoints, objects(slice.endpoints)) &&
+      deepEqual(slice.metadata.labels, labels) &&
+      (!enforcesAnnotations || deepEqual(slice.metadata.annotations ?? {}, annotations(slice)));
+    return { ...group, slice, endpoints, changed: !isSame };
+  });
+  if (group.endpoints.length === 0) return [drafts[0] ?? { ...group, slice: undefined, changed: true }];
+  const rest = [...unplaced.values()];
+  const fill = (draft: Draft): void => {
+    draft.endpoints.push(...rest.splice(0, Math.max(0, maxPerSlice - draft.endpoints.length)));
+    draft.changed = true;
+  };
+  for (const draft of drafts.sort(fullestFirst)) if (draft.changed) fill(draft);
+  while (rest.length > 0) {
+    const roomy = drafts.find(({ endpoints }) => endpoints.length + rest.length <= maxPerSlice);
+    const draft = roomy ?? { ...group, slice: undefined, endpoints: [], changed: true };
+    if (roomy === undefined) drafts.push(draft);
+    fill(draft);
+  }
+  return drafts.filter(({ endpoints }) => endpoints.length > 0);
+}
+
+function sliceOf({ slice, addressType, ports, endpoints }: Draft, { owner, labels, annotations }: Wanted): KubeObject {
+  const { namespace = '', name } = owner.metadata;
+  const base = slice?.metadata ?? {
+    namespace,
+    generateName: `${name}-`,
+    ownerReferences: [controllerReference(owner)],
+  };
+  const metadata = { ...base, labels, annotations: annotations(slice) };
+  return { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, addressType, endpoints, ports };
+}
+
+/** A slice that is no longer needed is reused for a new one. Those of an earlier owner of this name are removed. */
+export function planSlices(existing: readonly KubeObject[], wanted: Wanted): SliceWrites {
+  const { owner, groups } = wanted;
+  const live = existing.filter((slice) => !isDeleting(slice));
+  const owned = live.filter(({ metadata }) => metadata.ownerReferences?.some(({ uid }) => uid === owner.metadata.uid));
+  const byGroup = Map.groupBy(owned, groupKeyOf);
+  const drafts = groups.flatMap((group) => pack(group, byGroup.get(groupKey(group)) ?? [], wanted));
+  const used = new Set(drafts.map(({ slice }) => slice));
+  for (const draft of drafts) {
+    draft.slice ??= owned.find((slice) => !used.has(slice) && slice.addressType === draft.addressType);
+    used.add(draft.slice);
+  }
+  // The garbage collector is deleting or orphaning the slices of an owner that is being deleted.
+  const isEnding = isDeleting(owner);
+  return {
+    put: drafts.filter(({ changed, slice }) => changed && (slice || !isEnding)).map((draft) => sliceOf(draft, wanted)),
+    remove: (isEnding ? owned : live).filter((slice) => !used.has(slice)),
+  };
+}

@@ -1,0 +1,50 @@
+/** A node's signs of life: the renewal of its Lease, and the heartbeat of its Ready condition. */
+import { builtinRow } from '../../../admission/lookup.ts';
+import { at, condition, text } from '../../../api/fields.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import { nameOf } from '../../../resources/change.ts';
+import { keyOf } from '../../../resources/keys.ts';
+import type { Cluster } from '../../cluster.ts';
+import { readView } from '../../views.ts';
+import { fingerprint } from '../uptime.ts';
+import { type Health, healthOf } from './health.ts';
+import { conditionsOf, nodes } from './objects.ts';
+
+const leases = builtinRow('coordination.k8s.io/v1', 'leases');
+const NAMESPACE = 'kube-node-lease';
+
+export const gracePeriod = (cluster: Cluster): number => cluster.connection.config.nodeMonitorGracePeriodSeconds * 1000;
+
+const renewalOf = (lease: KubeObject): string => text(at(lease, 'spec', 'renewTime'));
+const reportOf = (node: KubeObject): string =>
+  `${node.metadata.uid} ${text(condition(conditionsOf(node), 'Ready')?.lastHeartbeatTime)}`;
+
+/** A value that changes with each sign of life. */
+export async function heartbeatOf(cluster: Cluster, node: KubeObject): Promise<string> {
+  const lease = await cluster.get(leases, NAMESPACE, nameOf(node));
+  return fingerprint(reportOf(node), lease && renewalOf(lease));
+}
+
+export interface NodeState extends Health {
+  version: string;
+  heartbeat: string;
+}
+
+export async function readNodes(cluster: Cluster): Promise<NodeState[]> {
+  const all = await readView(cluster, {
+    name: 'node-health',
+    resource: nodes,
+    filter: {},
+    summarize: (node) => ({ health: healthOf(node), version: node.metadata.resourceVersion!, report: reportOf(node) }),
+  });
+  const renewals = await readView(cluster, {
+    name: 'node-renewals',
+    resource: leases,
+    filter: { namespace: NAMESPACE },
+    summarize: renewalOf,
+  });
+  return [...all.values()].map(({ health, version, report }) => {
+    const heartbeat = fingerprint(report, renewals.get(keyOf(leases, NAMESPACE, health.name)));
+    return { ...health, version, heartbeat };
+  });
+}

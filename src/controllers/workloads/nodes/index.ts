@@ -1,0 +1,23 @@
+import { controllerUser } from '../../../authn/loopback.ts';
+import { type Controllers, managed, optimistic } from '../controller.ts';
+import { allocatePodRanges } from './ipam.ts';
+import { syncNodeLifecycle } from './lifecycle.ts';
+import { KUBELET } from './objects.ts';
+import { evictPod } from './pod-eviction.ts';
+import { markPodNotReady } from './pod-readiness.ts';
+import { syncSimulatedNodes } from './simulated-nodes.ts';
+import { syncSimulatedPods } from './simulated-pods.ts';
+import { syncEvictionTimers } from './taint-eviction.ts';
+
+/** For the handlers that read the leader lease themselves, as part of a check that may fail, and drop their notes. */
+const user = controllerUser('node-controller');
+
+export const nodeControllers: Controllers = {
+  'node-lifecycle': { user, run: syncNodeLifecycle },
+  'pod-readiness': managed('node-controller', markPodNotReady),
+  'taint-eviction': { user, run: syncEvictionTimers },
+  'pod-eviction': managed('node-controller', evictPod),
+  'node-ipam': managed('node-controller', allocatePodRanges),
+  'simulated-nodes': { agent: KUBELET, run: syncSimulatedNodes },
+  'simulated-pod': optimistic({ agent: KUBELET, run: syncSimulatedPods }),
+};

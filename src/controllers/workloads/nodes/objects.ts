@@ -1,0 +1,80 @@
+/** What the controllers of nodes share. */
+import { at, condition, objects, text } from '../../../api/fields.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../api/object.ts';
+import { formatTime } from '../../../api/time.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { type Cluster, core } from '../../cluster.ts';
+import { ApiError, isConflict } from '../../connection.ts';
+import { backOff } from '../../events.ts';
+
+export const nodes = core('nodes');
+
+export const NODE_CONTROLLER = 'node-controller';
+export const KUBELET = 'simulated-kubelet';
+
+export const conditionsOf = (object: KubeObject): JsonObject[] => objects(at(object, 'status', 'conditions'));
+
+/** 0 for an absent time. */
+export const timeOf = (value: JsonValue | undefined): number => Date.parse(text(value)) || 0;
+export const stamp = (time: number): string => formatTime(new Date(time));
+
+/** Replaces or appends a condition. Its transition time moves only with its status. */
+export function withCondition(conditions: JsonObject[], next: JsonObject, now: number): JsonObject[] {
+  const known = condition(conditions, text(next.type));
+  const lastTransitionTime = (known?.status === next.status && known?.lastTransitionTime) || stamp(now);
+  const updated = { ...next, lastTransitionTime };
+  return known === undefined ? [...conditions, updated] : conditions.map((one) => (one === known ? updated : one));
+}
+
+async function hasChanged(cluster: Cluster, { kind, metadata }: KubeObject): Promise<boolean> {
+  const current = await cluster.get(kind === 'Pod' ? core('pods') : nodes, metadata.namespace ?? '', metadata.name!);
+  return current?.metadata.resourceVersion !== metadata.resourceVersion;
+}
+
+/**
+ * Does the writes for a node or pod, so that their rejection stops no others. Returns when to look again: at once
+ * after a conflict. A rejection becomes an event, and the item is retried with backoff.
+ */
+export async function attempt(
+  cluster: Cluster,
+  subject: KubeObject,
+  component: string,
+  write: () => Promise<unknown>,
+): Promise<number> {
+  try {
+    await write();
+    return Infinity;
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code === 429) throw error;
+    // Admission may deny with any code, and would do so again.
+    if (isConflict(error) && (await hasChanged(cluster, subject))) return cluster.now;
+    await backOff(cluster, subject, { component, reason: 'FailedSync', message: error.message });
+    return Infinity;
+  }
+}
+
+/**
+ * Queues the work whose id was not in the previous call for this key. Queueing it again would cost a row and cut its backoff
+ * short. A call without work removes the note.
+ */
+export async function enqueueNew(cluster: Cluster, key: string, work: ReadonlyMap<string, WorkItem>): Promise<void> {
+  const known = new Set(await cluster.notes.get<string[]>(`queued ${key}`));
+  const added = [...work].flatMap(([id, item]) => (known.has(id) ? [] : [item]));
+  await cluster.enqueue(added);
+  await cluster.notes.set(`queued ${key}`, work.size > 0 ? [...work.keys()] : undefined);
+}
+
+const PARALLEL = 16;
+
+/** Returns the earliest of the due times. */
+export async function inBatches<T>(items: readonly T[], run: (item: T) => Promise<number>): Promise<number> {
+  let due = Infinity;
+  for (let start = 0; start < items.length; start += PARALLEL) {
+    // A run must not end while one of its writes is under way.
+    for (const result of await Promise.allSettled(items.slice(start, start + PARALLEL).map(run))) {
+      if (result.status === 'rejected') throw result.reason;
+      due = Math.min(due, result.value);
+    }
+  }
+  return due;
+}

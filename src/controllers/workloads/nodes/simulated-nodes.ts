@@ -1,0 +1,58 @@
+/** Keeps exactly the nodes that `--simulated-nodes` asks for. */
+import { condition } from '../../../api/fields.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import { familiesOf } from '../../../config/fields/pod-ranges.ts';
+import { isSimulated, simulatedIndex } from '../../../meta/simulation.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import { nameOf } from '../../../resources/change.ts';
+import { isDeleting } from '../../../resources/controlled.ts';
+import type { Cluster } from '../../cluster.ts';
+import { pathOf } from '../../connection.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import { collectPods } from '../../pod-collector.ts';
+import { isRenewed } from '../standby.ts';
+import { healthyConditions, simulatedNode } from './node-template.ts';
+import { attempt, conditionsOf, inBatches, KUBELET, nodes, stamp, timeOf } from './objects.ts';
+
+/** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
+const HEARTBEAT_MS = 15_000;
+
+async function reportStatus(cluster: Cluster, node: KubeObject, isMonitored: boolean): Promise<void> {
+  const before = conditionsOf(node);
+  const ready = condition(before, 'Ready');
+  const { now } = cluster;
+  // A status that a user has set stays, so that failures can be simulated.
+  if (ready?.reason === 'NodeStatusUnknown')
+    await cluster.patch(nodes, node, { status: { conditions: healthyConditions(before, now) } }, 'status');
+  else if (isMonitored && now - timeOf(ready?.lastHeartbeatTime) >= HEARTBEAT_MS) {
+    const conditions = before.map((one) => ({ ...one, lastHeartbeatTime: stamp(now) }));
+    await cluster.patch(nodes, node, { status: { conditions } }, 'status');
+  }
+}
+
+export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
+  const { config } = cluster.connection;
+  const isMonitored = config.simulatedNodes > 0 && (await isRenewed(cluster, 'kube-controller-manager'));
+  const missing = new Set(Array(config.simulatedNodes).keys());
+  const removed: string[] = [];
+  let due = isMonitored ? cluster.now + HEARTBEAT_MS : Infinity;
+  await cluster.each(nodes, {}, async (node) => {
+    const index = simulatedIndex(nameOf(node));
+    if (index === undefined) return;
+    const isWanted = missing.delete(index);
+    if (!isSimulated(node) || isDeleting(node)) return;
+    if (!isWanted) removed.push(nameOf(node));
+    const write = (): Promise<void> =>
+      isWanted ? reportStatus(cluster, node, isMonitored) : cluster.delete(nodes, node);
+    due = Math.min(due, await attempt(cluster, node, KUBELET, write));
+  });
+  // These nodes will not come back, so their pods need not wait for the pod collector.
+  for (const name of removed) await collectPods(cluster, `orphaned/${name}`);
+  const retry = await inBatches([...missing], (index) => {
+    const node = simulatedNode(index, familiesOf(config), cluster.now);
+    return attempt(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
+  });
+  if (missing.size > 0 || !isMonitored)
+    await cluster.enqueue([controllerWork('simulated-volume'), controllerWork('simulated-load-balancer')]);
+  return againIn(Math.min(due, retry) - cluster.now);
+}

@@ -1,0 +1,183 @@
+/** Pods as the controllers of workloads see, create and delete them. */
+import { at, condition, int, mapOf, objects, text } from '../../api/fields.ts';
+import type { JsonObject, KubeObject } from '../../api/object.ts';
+import { stringifyJson } from '../../codec/json.ts';
+import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../resources/controlled.ts';
+import { ownValue } from '../../util/own.ts';
+import { type Cluster, core } from '../cluster.ts';
+import { pathOf } from '../connection.ts';
+import { type EventText, inform } from '../events.ts';
+import { controllerReference } from './adoption.ts';
+import { isNamespaceTerminating } from './rejection.ts';
+import { attemptAll, firstRejection, type Rejected, slowStart, specGuard } from './writes.ts';
+
+export const pods = core('pods');
+/** Pods created or deleted in one run. Their writes wake the controller for the rest. */
+export const BURST = 500;
+/** Of the pods that one run prepares and sends. */
+const BURST_BYTES = 8 << 20;
+/** A run holds a summary of each of its workload's pods, in memory that other clusters share. */
+const MAX_PODS = 10_000;
+/** Like client-go's event filter: a large scale-up does not double its writes. */
+export const EVENTS_PER_RUN = 10;
+const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost';
+const PHASE_ORDER: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 };
+
+/** How many pods one run creates: fewer than {@link BURST} from a large template. */
+export const burstOf = ({ spec }: KubeObject): number =>
+  Math.min(BURST, Math.ceil(BURST_BYTES / stringifyJson(spec ?? {}).length));
+
+/** A pod without its bulk. The functions here and in `controlled.ts` take it like a whole pod. */
+export function slimPod(pod: KubeObject): KubeObject {
+  const { managedFields: _, annotations, ...metadata } = pod.metadata;
+  const cost = annotations?.[DELETION_COST];
+  const restartCount = Math.max(
+    0,
+    ...objects(at(pod, 'status', 'containerStatuses')).map((one) => int(one.restartCount)),
+  );
+  const ready = readyCondition(pod);
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { ...metadata, ...(cost !== undefined && { annotations: { [DELETION_COST]: cost } }) },
+    spec: { nodeName: nodeNameOf(pod) },
+    status: { phase: phaseOf(pod), conditions: ready ? [ready] : [], containerStatuses: [{ restartCount }] },
+  };
+}
+
+const readyCondition = (pod: KubeObject): JsonObject | undefined => condition(at(pod, 'status', 'conditions'), 'Ready');
+
+export const isActive = (pod: KubeObject): boolean => !isTerminal(pod) && !isDeleting(pod);
+export const isTerminating = (pod: KubeObject): boolean => !isTerminal(pod) && isDeleting(pod);
+
+const readySince = (pod: KubeObject): number => Date.parse(text(readyCondition(pod)?.lastTransitionTime));
+
+/** When a pod counts as available: Infinity while it is not ready. */
+export function availableAt(pod: KubeObject, minReadySeconds: number): number {
+  if (!isReady(pod)) return Infinity;
+  return minReadySeconds === 0 ? 0 : readySince(pod) + minReadySeconds * 1000 || Infinity;
+}
+
+/** The time until the next ready pod becomes available; Infinity if none will. */
+export const untilAvailable = (all: readonly KubeObject[], minReadySeconds: number, now: number): number =>
+  all
+    .map((pod) => availableAt(pod, minReadySeconds) - now)
+    .reduce((least, ms) => (ms > 0 ? Math.min(least, ms) : least), Infinity);
+
+function compareKeys(a: readonly number[], b: readonly number[]): number {
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
+  return 0;
+}
+
+/**
+ * Sorts the pods that a scale-down removes first to the front: unscheduled, unready, cheap, crowded, young. A node is as
+ * crowded as it has `related` pods.
+ */
+export function inDeletionOrder(
+  all: readonly KubeObject[],
+  now: number,
+  related: readonly KubeObject[] = [],
+): KubeObject[] {
+  const perNode = Map.groupBy(related, nodeNameOf);
+  // Ages of the same order of magnitude count as equal.
+  const magnitude = (since: number): number => Math.floor(Math.log2(Math.max(1, now - since || 0) * 1e6));
+  const keyOf = (pod: KubeObject): number[] => [
+    Number(nodeNameOf(pod) !== ''),
+    ownValue(PHASE_ORDER, phaseOf(pod)) ?? 0,
+    Number(isReady(pod)),
+    Number(pod.metadata.annotations?.[DELETION_COST]) || 0,
+    -(perNode.get(nodeNameOf(pod))?.length ?? 0),
+    isReady(pod) ? magnitude(readySince(pod)) : 0,
+    -int(objects(at(pod, 'status', 'containerStatuses'))[0]?.restartCount),
+    magnitude(Date.parse(pod.metadata.creationTimestamp ?? '')),
+  ];
+  return all
+    .map((pod) => ({ pod, key: keyOf(pod) }))
+    .sort((a, b) => compareKeys(a.key, b.key))
+    .map(({ pod }) => pod);
+}
+
+/** A pod from the owner's template, controlled by it. It shares the template's spec. */
+export function podFromTemplate(owner: KubeObject, template = mapOf(at(owner, 'spec', 'template'))): KubeObject {
+  const { labels = {}, annotations, finalizers } = mapOf(template.metadata) as KubeObject['metadata'];
+  const metadata = {
+    generateName: `${owner.metadata.name}-`,
+    labels: { ...labels },
+    ...(annotations && { annotations: { ...annotations } }),
+    ...(finalizers && { finalizers: [...finalizers] }),
+    ownerReferences: [controllerReference(owner)],
+  };
+  return { apiVersion: 'v1', kind: 'Pod', metadata, spec: template.spec };
+}
+
+/** A rejected write. Pass it to `backOff`, after updating the status. */
+export interface Failure extends EventText {
+  /** The API's own message. */
+  cause: string;
+  /** Those whose write failed. */
+  pods?: KubeObject[];
+}
+
+/** Refuses further pods to a workload that has so many, unless the cluster's controllers have no limit. */
+export function tooManyPods({ connection }: Cluster, component: string, existing: number): Failure | undefined {
+  if (existing < MAX_PODS || (connection.config.limits?.controllerWritesPerHour ?? Infinity) === Infinity)
+    return undefined;
+  const cause = `the built-in controllers create no more pods for a workload that has ${MAX_PODS}`;
+  return { component, reason: 'FailedCreate', message: `Error creating: ${cause}`, cause };
+}
+
+function failureOf(
+  rejected: readonly Rejected<KubeObject>[],
+  component: string,
+  reason: string,
+  prefix: string,
+): Failure | undefined {
+  const cause = firstRejection(rejected)?.error.message;
+  if (cause === undefined) return undefined;
+  return { component, reason, message: `${prefix}: ${cause}`, cause, pods: rejected.map(({ item }) => item) };
+}
+
+/**
+ * Creates up to {@link BURST} pods, in a {@link slowStart}. A terminating namespace is no failure. Throws a
+ * conflict if a slow run finds the owner's spec changed.
+ */
+export async function createPods(
+  cluster: Cluster,
+  owner: KubeObject,
+  component: string,
+  wanted: readonly KubeObject[],
+  tolerated = 0,
+): Promise<Failure | undefined> {
+  const guard = specGuard(cluster, owner);
+  const create = async (pod: KubeObject, i: number): Promise<void> => {
+    await guard();
+    const { metadata } = await cluster.api.create(pathOf(pods, owner.metadata.namespace!), pod);
+    if (i < EVENTS_PER_RUN)
+      await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
+  };
+  const rejected = await slowStart(wanted.slice(0, BURST), create, tolerated);
+  if (rejected.some(({ error }) => isNamespaceTerminating(error))) return undefined;
+  return failureOf(rejected, component, 'FailedCreate', 'Error creating');
+}
+
+/**
+ * Deletes up to {@link BURST} pods gracefully, each whatever becomes of the others. Returns the first rejection. Throws a
+ * conflict if a slow run finds the owner's spec changed.
+ */
+export async function deletePods(
+  cluster: Cluster,
+  owner: KubeObject,
+  component: string,
+  surplus: readonly KubeObject[],
+): Promise<Failure | undefined> {
+  if (surplus.length === 0) return undefined;
+  const guard = specGuard(cluster, owner);
+  const remove = async (pod: KubeObject, i: number): Promise<void> => {
+    await guard();
+    await cluster.delete(pods, pod);
+    const message = `Deleted pod: ${pod.metadata.name}`;
+    if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
+  };
+  const rejected = await attemptAll(surplus.slice(0, BURST), remove, burstOf(owner));
+  return failureOf(rejected, component, 'FailedDelete', 'Error deleting');
+}

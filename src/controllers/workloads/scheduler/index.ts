@@ -1,0 +1,78 @@
+/** The scheduler: plans the pending pods in memory, and writes the decisions in batches. */
+import { SCHEDULER_USER } from '../../../authn/loopback.ts';
+import { schedulerWork } from '../../../resources/workload-triggers/scheduler.ts';
+import { Cluster } from '../../cluster.ts';
+import type { Caller } from '../../connection.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import type { Controllers } from '../controller.ts';
+import { observe } from './observe.ts';
+import { plan } from './plan.ts';
+import { Progress } from './progress.ts';
+import { WriteBatch } from './write-batch.ts';
+import { needsWrite } from './writes.ts';
+
+const CALLER: Caller = { user: SCHEDULER_USER, agent: 'kube-scheduler/v1.36.3' };
+/** Decisions that are written in parallel. */
+const BATCH = 64;
+/** Other controllers run after this many batches. */
+const BATCHES_PER_STEP = 8;
+/** After this many batches the cluster is read again, to see cordoned nodes and more urgent pods. */
+const BATCHES_PER_RUN = 16;
+/** Keeps the item in the outbox while writes outlast its run, in case they are lost in a restart. */
+const BACKSTOP_MS = 10_000;
+
+/** Victims are deleted in the background, where a run can no longer be stopped. */
+async function confirmBefore(cluster: Cluster, batch: WriteBatch): Promise<void> {
+  if (cluster.connection.run?.reads.isOptimistic) await batch.flush();
+  cluster.requireConfirmedReads();
+}
+
+/** Returns whether the pods have to be planned again at once. */
+async function placePods(cluster: Cluster, progress: Progress): Promise<boolean> {
+  const holds = progress.holds(cluster.now);
+  const { snapshot, pending } = await observe(cluster, holds, progress.shapes);
+  progress.review(pending);
+  const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
+  const batch = new WriteBatch(new Cluster(cluster.connection, async () => undefined, CALLER), progress);
+  let batches = 0;
+  for (const decision of plan(snapshot, active)) {
+    if (holds.has(decision.pod.uid) && (decision.type === 'wait' || decision.type === 'preempt')) continue;
+    if (!needsWrite(decision)) {
+      progress.record(decision, 'written', cluster.now);
+      continue;
+    }
+    // The room that it lacks may be free after all, if a placement is refused.
+    if (decision.type === 'preempt' && batch.hasPlacements) await batch.flush();
+    if (batch.isOutdated) break;
+    if (decision.type === 'preempt') await confirmBefore(cluster, batch);
+    batch.add(decision);
+    if (batch.size < BATCH) continue;
+    await batch.flush();
+    if (++batches >= BATCHES_PER_RUN) return true;
+    if (batches % BATCHES_PER_STEP === 0) await cluster.pause();
+  }
+  await batch.flush();
+  return batch.isOutdated;
+}
+
+async function schedule(cluster: Cluster): Promise<Outcome> {
+  const progress = await Progress.of(cluster);
+  progress.isWoken = false;
+  const startedAt = cluster.now;
+  if (await placePods(cluster, progress)) await cluster.enqueue([schedulerWork()]);
+  await progress.save(cluster);
+  if (progress.hasFailures) cluster.fail();
+  const retry = Math.max(0, progress.nextRetry(startedAt) - cluster.now);
+  return againIn(Math.min(retry, progress.isWriting ? BACKSTOP_MS : Infinity));
+}
+
+/** A delayed item only adds the one that places pods. */
+async function run(cluster: Cluster, item: string): Promise<Outcome> {
+  if (item === '') return schedule(cluster);
+  await cluster.enqueue([schedulerWork()]);
+  return 'done';
+}
+
+export const schedulerControllers: Controllers = {
+  scheduler: { ...CALLER, lease: 'kube-scheduler', isOptimistic: true, run },
+};

@@ -1,0 +1,107 @@
+/** The cluster as one run sees it, with the placements that the run has made so far. */
+import type { JsonObject, KubeObject } from '../../../api/object.ts';
+import type { AffinityTerm, Amounts, Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
+
+/** Nodes without any are absent. */
+export type PodCounts = Map<Node, number>;
+
+export interface Rejection {
+  reasons: string[];
+  /** Whether removing pods from the node could help. */
+  resolvable: boolean;
+}
+
+/** Valid until the snapshot changes. */
+export type Filter = (node: Node) => Rejection | undefined;
+
+export const resolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: true });
+export const unresolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: false });
+
+export function increase<K>(counts: Map<K, number>, key: K, by: number): void {
+  const sum = (counts.get(key) ?? 0) + by;
+  if (sum === 0) counts.delete(key);
+  else counts.set(key, sum);
+}
+
+function addAmounts(total: Amounts, amounts: Amounts, sign: number): void {
+  for (const [name, amount] of amounts) increase(total, name, sign * amount);
+}
+
+export interface Storage {
+  /** By `NAMESPACE/NAME`. */
+  claims: Map<string, KubeObject>;
+  volumes: Map<string, KubeObject>;
+  classes: Map<string, KubeObject>;
+  /** By class, where its driver publishes capacities. */
+  capacities: Map<string, JsonObject[]>;
+  /** By node: how many volumes each driver can attach, and the names of the attached ones. */
+  limits: Map<string, { counts: Map<string, number>; attached: string[] }>;
+}
+
+/** Bounds the memory of cached counts, and the cost of each placement. */
+const MAX_COUNTERS = 64;
+
+export class Snapshot {
+  readonly nodes = new Map<string, Node>();
+  readonly namespaceLabels = new Map<string, Labels>();
+  readonly budgets: KubeObject[] = [];
+  readonly storage: Storage = {
+    claims: new Map(),
+    volumes: new Map(),
+    classes: new Map(),
+    capacities: new Map(),
+    limits: new Map(),
+  };
+  /** For pods without spread constraints: the selector of their Services and controller. */
+  readonly siblings = new Map<Shape, JsonObject>();
+  /** The affinity terms of placed pods, and where those pods are. */
+  readonly placedTerms = new Map<string, { term: AffinityTerm; counts: PodCounts }>();
+  readonly #counters = new Map<string, { test: (pod: Pod) => boolean; counts: PodCounts }>();
+
+  add(pod: Pod, node: Node): void {
+    node.pods.add(pod);
+    this.#account(pod, node, 1);
+  }
+
+  remove(pod: Pod, node: Node): void {
+    node.pods.delete(pod);
+    this.#account(pod, node, -1);
+  }
+
+  /** An empty name clears the nomination. */
+  nominate(pod: PendingPod, name: string): void {
+    this.nodes.get(pod.nominated)?.nominees.delete(pod);
+    pod.nominated = name;
+    this.nodes.get(name)?.nominees.add(pod);
+  }
+
+  /**
+   * The pods that pass a test, by node. Kept up to date under `key`, so that replicas do not each scan every pod. The test
+   * may depend only on a pod's shape and on whether it is terminating.
+   */
+  count(key: string, test: (pod: Pod) => boolean): PodCounts {
+    const known = this.#counters.get(key);
+    if (known !== undefined) return known.counts;
+    const counts: PodCounts = new Map();
+    const results = new Map<Shape, boolean>();
+    const passes = (pod: Pod): boolean => {
+      if (pod.terminating) return test(pod);
+      if (!results.has(pod.shape)) results.set(pod.shape, test(pod));
+      return results.get(pod.shape)!;
+    };
+    for (const node of this.nodes.values()) for (const pod of node.pods) if (passes(pod)) increase(counts, node, 1);
+    if (this.#counters.size >= MAX_COUNTERS) this.#counters.clear();
+    this.#counters.set(key, { test, counts });
+    return counts;
+  }
+
+  #account(pod: Pod, node: Node, sign: number): void {
+    addAmounts(node.requested, pod.shape.requests, sign);
+    addAmounts(node.scoredRequested, pod.shape.scoredRequests, sign);
+    for (const { test, counts } of this.#counters.values()) if (test(pod)) increase(counts, node, sign);
+    for (const term of pod.shape.terms) {
+      if (!this.placedTerms.has(term.key)) this.placedTerms.set(term.key, { term, counts: new Map() });
+      increase(this.placedTerms.get(term.key)!.counts, node, sign);
+    }
+  }
+}

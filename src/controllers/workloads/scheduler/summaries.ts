@@ -1,0 +1,246 @@
+/** What the scheduler keeps of pods and nodes. */
+import { at, condition, int, mapOf, objects, quantity, text, texts } from '../../../api/fields.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../api/object.ts';
+import { podResources } from '../../../api/pod-resources.ts';
+import { unitsOf } from '../../../api/quantity.ts';
+import { parseTree, stringifyJson } from '../../../codec/json.ts';
+import { isDeleting, nodeNameOf } from '../../../resources/controlled.ts';
+import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+export type Labels = Readonly<Record<string, string>>;
+/** CPU in millicores, the rest in whole units. */
+export type Amounts = Map<string, number>;
+
+export const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
+export const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution';
+export const PREEMPTION_REASON = 'PreemptionByScheduler';
+/** What a container without requests counts for in scores. */
+const ASSUMED_REQUESTS = { cpu: '100m', memory: '200Mi' };
+const DISK_SOURCES = ['gcePersistentDisk', 'awsElasticBlockStore', 'iscsi', 'rbd'];
+
+export interface AffinityTerm {
+  /** Equal for equal terms. */
+  key: string;
+  anti: boolean;
+  /** 0 for a required term. */
+  weight: number;
+  topologyKey: string;
+  selector: JsonValue | undefined;
+  namespaces: string[];
+  namespaceSelector: JsonValue | undefined;
+}
+
+/** Everything about a pod that placement depends on. Replicas share one. */
+export interface Shape {
+  namespace: string;
+  labels: Labels;
+  priority: number;
+  requests: Amounts;
+  scoredRequests: Amounts;
+  hostPorts: JsonObject[];
+  terms: AffinityTerm[];
+  claims: { name: string; ephemeral: boolean }[];
+  disks: JsonObject[];
+  /** The constraints of the pod's spec; empty once it is bound. */
+  spec: JsonObject;
+  /** Features that the node must declare. */
+  features: string[];
+  owner: { apiVersion: string; kind: string; name: string } | undefined;
+}
+
+export interface Pod {
+  name: string;
+  uid: string;
+  shape: Shape;
+  startedAt: number;
+  terminating: boolean;
+  /** Terminating because it was preempted. */
+  preempted: boolean;
+}
+
+export interface PendingPod extends Pod {
+  /** Its identity and conditions, enough for writes and events. */
+  object: KubeObject;
+  /** The nominated node, which planning changes. */
+  nominated: string;
+  /** When its last write failed, or 0. */
+  failedAt: number;
+}
+
+/** A pod as a view holds it. Its shape is JSON, which is small and equal for replicas. */
+export type Stored<T extends Pod> = Omit<T, 'shape'> & { shape: string };
+
+export interface Node {
+  name: string;
+  labels: Labels;
+  /** Its name, labels and taints. */
+  object: KubeObject;
+  unschedulable: boolean;
+  features: string[];
+  allocatable: Amounts;
+  requested: Amounts;
+  scoredRequested: Amounts;
+  pods: Set<Pod>;
+  nominees: Set<PendingPod>;
+}
+
+const amountsOf = (list: JsonObject): Amounts =>
+  new Map(
+    Object.entries(list).map(([name, value]) => [name, Number(unitsOf(quantity(value), name === 'cpu' ? -3 : 0))]),
+  );
+
+/** The fields that {@link summarizeNode} reads. */
+export const slimNode = ({ metadata, spec, status }: KubeObject): KubeObject => ({
+  metadata: pick(metadata, 'name', 'labels'),
+  spec: pick(mapOf(spec), 'taints', 'unschedulable'),
+  status: pick(mapOf(status), 'declaredFeatures', 'allocatable'),
+});
+
+export function summarizeNode(node: KubeObject): Node {
+  const { name = '', labels = {} } = node.metadata;
+  return {
+    name,
+    labels,
+    object: { metadata: { name, labels }, spec: { taints: objects(at(node, 'spec', 'taints')) } },
+    unschedulable: at(node, 'spec', 'unschedulable') === true,
+    features: texts(at(node, 'status', 'declaredFeatures')),
+    allocatable: amountsOf(mapOf(at(node, 'status', 'allocatable'))),
+    requested: new Map(),
+    scoredRequested: new Map(),
+    pods: new Set(),
+    nominees: new Set(),
+  };
+}
+
+const pick = (object: JsonObject, ...keys: string[]): JsonObject =>
+  Object.fromEntries(keys.filter((key) => object[key] !== undefined).map((key) => [key, object[key]]));
+
+function termsOf(affinity: JsonValue | undefined, namespace: string): AffinityTerm[] {
+  return [false, true].flatMap((anti) => {
+    const rules = mapOf(at(affinity, anti ? 'podAntiAffinity' : 'podAffinity'));
+    const termOf = (term: JsonObject, weight: number): AffinityTerm => {
+      const { labelSelector: selector, namespaceSelector } = term;
+      const listed = texts(term.namespaces);
+      const namespaces = listed.length === 0 && namespaceSelector === undefined ? [namespace] : listed;
+      const rest = { anti, weight, topologyKey: text(term.topologyKey), selector, namespaces, namespaceSelector };
+      return { key: JSON.stringify(rest), ...rest };
+    };
+    return [
+      ...objects(rules[REQUIRED]).map((term) => termOf(term, 0)),
+      ...objects(rules[PREFERRED]).map(({ podAffinityTerm, weight }) => termOf(mapOf(podAffinityTerm), int(weight))),
+    ];
+  });
+}
+
+function featuresOf(spec: JsonObject): string[] {
+  const restartsAll = [...objects(spec.containers), ...objects(spec.initContainers)].some(({ restartPolicyRules }) =>
+    objects(restartPolicyRules).some(({ action }) => action === 'RestartAllContainers'),
+  );
+  return [
+    ...(restartsAll ? ['RestartAllContainersOnContainerExits'] : []),
+    ...(spec.hostNetwork === true && spec.hostUsers === false ? ['UserNamespacesHostNetworkSupport'] : []),
+  ];
+}
+
+function withAssumedRequests(spec: JsonObject): JsonObject {
+  const assume = (container: JsonObject): JsonObject => ({
+    ...container,
+    resources: { requests: { ...ASSUMED_REQUESTS, ...mapOf(at(container, 'resources', 'requests')) } },
+  });
+  return {
+    ...spec,
+    containers: objects(spec.containers).map(assume),
+    initContainers: objects(spec.initContainers).map(assume),
+  };
+}
+
+/** The fields that a pod's requests follow from. */
+function resourceFields(pod: KubeObject): { spec: JsonObject; status: JsonObject } {
+  const [spec, status] = [mapOf(pod.spec), mapOf(pod.status)];
+  const slim = (containers: JsonValue | undefined): JsonObject[] =>
+    objects(containers).map((one) => pick(one, 'name', 'resources', 'allocatedResources', 'restartPolicy'));
+  const resize = condition(status.conditions, 'PodResizePending');
+  return {
+    spec: {
+      ...pick(spec, 'resources', 'overhead'),
+      containers: slim(spec.containers),
+      initContainers: slim(spec.initContainers),
+    },
+    status: {
+      containerStatuses: slim(status.containerStatuses),
+      initContainerStatuses: slim(status.initContainerStatuses),
+      conditions: resize ? [pick(resize, 'type', 'reason')] : [],
+    },
+  };
+}
+
+const CONSTRAINTS = [
+  'nodeSelector',
+  'affinity',
+  'tolerations',
+  'topologySpreadConstraints',
+  'preemptionPolicy',
+  'resourceClaims',
+  'schedulingGroup',
+];
+
+function encodeShape(pod: KubeObject): string {
+  const spec = mapOf(pod.spec);
+  const { namespace = '', name, labels = {} } = pod.metadata;
+  const volumes = objects(spec.volumes);
+  const sidecars = objects(spec.initContainers).filter(({ restartPolicy }) => restartPolicy === 'Always');
+  const owner = controllerOf(pod);
+  const plain = {
+    namespace,
+    labels,
+    priority: int(spec.priority),
+    hostPorts: [...objects(spec.containers), ...sidecars]
+      .flatMap(({ ports }) => objects(ports))
+      .filter(({ hostPort }) => int(hostPort) > 0),
+    terms: termsOf(spec.affinity, namespace),
+    claims: volumes.flatMap((volume): Shape['claims'] => {
+      if (volume.ephemeral !== undefined) return [{ name: `${name}-${text(volume.name)}`, ephemeral: true }];
+      const claim = text(at(volume, 'persistentVolumeClaim', 'claimName'));
+      return claim === '' ? [] : [{ name: claim, ephemeral: false }];
+    }),
+    disks: volumes.filter((volume) => DISK_SOURCES.some((source) => volume[source] !== undefined)),
+    spec: nodeNameOf(pod) === '' ? pick(spec, ...CONSTRAINTS) : {},
+    features: featuresOf(spec),
+    owner: owner && { apiVersion: owner.apiVersion, kind: owner.kind, name: owner.name },
+  };
+  return stringifyJson([plain, resourceFields(pod)] as unknown as JsonValue);
+}
+
+function decodeShape(json: string): Shape {
+  const [plain, { spec, status }] = parseTree(json) as unknown as [Shape, { spec: JsonObject; status: JsonObject }];
+  const requestsOf = (of: JsonObject): Amounts => amountsOf(podResources(of, { whole: true, status }).requests);
+  return { ...plain, requests: requestsOf(spec), scoredRequests: requestsOf(withAssumedRequests(spec)) };
+}
+
+/** `known` holds the shapes so far. */
+export function withShape<T extends { shape: string }>(
+  pod: T,
+  known: Map<string, Shape>,
+): Omit<T, 'shape'> & { shape: Shape } {
+  if (!known.has(pod.shape)) known.set(pod.shape, decodeShape(pod.shape));
+  return { ...pod, shape: known.get(pod.shape)! };
+}
+
+export function summarizePod(pod: KubeObject): Stored<Pod> {
+  const disruption = condition(at(pod, 'status', 'conditions'), 'DisruptionTarget');
+  return {
+    name: pod.metadata.name ?? '',
+    uid: pod.metadata.uid ?? '',
+    shape: encodeShape(pod),
+    startedAt: Date.parse(text(at(pod, 'status', 'startTime'))) || Number.MAX_SAFE_INTEGER,
+    terminating: isDeleting(pod),
+    preempted: isDeleting(pod) && disruption?.status === 'True' && disruption.reason === PREEMPTION_REASON,
+  };
+}
+
+export function summarizePending(pod: KubeObject): Stored<PendingPod> {
+  const metadata = pick(pod.metadata, 'name', 'namespace', 'uid', 'resourceVersion', 'generation', 'creationTimestamp');
+  const status = pick(mapOf(pod.status), 'conditions', 'nominatedNodeName');
+  const object = { apiVersion: 'v1', kind: 'Pod', metadata, status } as KubeObject;
+  return { ...summarizePod(pod), object, nominated: text(status.nominatedNodeName), failedAt: 0 };
+}

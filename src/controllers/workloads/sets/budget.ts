@@ -1,0 +1,6 @@
+import { int } from '../../../api/fields.ts';
+import type { JsonValue } from '../../../api/object.ts';
+
+/** A count, or a percentage of the total. Not rounded. */
+export const scaledValue = (value: JsonValue | undefined, total: number): number =>
+  typeof value === 'string' ? (Number.parseInt(value, 10) * total) / 100 : int(value);

@@ -1,0 +1,33 @@
+/** Finds the disks that a write concerns. */
+import type { KubeObject } from '../../../api/object.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { nameOf } from '../../../resources/change.ts';
+import { attachWork, claimWorkOf, diskOf } from '../../../resources/workload-triggers/attachments.ts';
+import { claimKeyOf, volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
+import type { Cluster } from '../../cluster.ts';
+import { pods } from '../pods.ts';
+import { allVolumes } from './candidates.ts';
+import { claims, volumes } from './store.ts';
+
+function diskWork(volume: KubeObject | undefined): WorkItem[] {
+  const disk = volume && diskOf(volume);
+  return disk === undefined ? [] : [attachWork('disk', disk)];
+}
+
+export const wakeDiskOfVolume = async (cluster: Cluster, name: string): Promise<void> =>
+  cluster.enqueue(diskWork(await cluster.get(volumes, '', name)));
+
+export async function wakeDiskOfClaim(cluster: Cluster, item: string): Promise<void> {
+  const [namespace = '', name = ''] = item.split('/');
+  const claim = await cluster.get(claims, namespace, name);
+  if (claim !== undefined) await wakeDiskOfVolume(cluster, volumeNameOf(claim));
+  else
+    for (const volume of await allVolumes(cluster))
+      if (claimKeyOf(volume) === item) await wakeDiskOfVolume(cluster, nameOf(volume));
+}
+
+export const wakeDisksOfNode = (cluster: Cluster, node: string): Promise<void> =>
+  cluster.enqueueFor(pods, { term: `node:${node}` }, claimWorkOf);
+
+export const wakeDisksOfDriver = (cluster: Cluster, driver: string): Promise<void> =>
+  cluster.enqueueFor(volumes, {}, (volume) => (diskOf(volume)?.startsWith(`${driver}^`) ? diskWork(volume) : []));

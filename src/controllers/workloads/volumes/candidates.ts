@@ -1,0 +1,46 @@
+/** Cached summaries of volumes and claims, so that binding one does not read all the others. */
+import { storageClassOf } from '../../../admission/default-classes.ts';
+import { mapOf } from '../../../api/fields.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import type { Resource } from '../../../api/resource.ts';
+import { phaseOf } from '../../../resources/controlled.ts';
+import { volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
+import type { Cluster } from '../../cluster.ts';
+import { readView } from '../../views.ts';
+import { claims, volumes } from './store.ts';
+
+const MATCHED: readonly string[] = [
+  'accessModes',
+  'capacity',
+  'claimRef',
+  'resources',
+  'selector',
+  'volumeAttributesClassName',
+  'volumeMode',
+  'volumeName',
+];
+
+/** What `matching.ts` reads of a volume or claim. */
+function slim(object: KubeObject): KubeObject {
+  const { name, namespace, uid, labels, deletionTimestamp } = object.metadata;
+  const spec = Object.fromEntries(Object.entries(mapOf(object.spec)).filter(([field]) => MATCHED.includes(field)));
+  return {
+    metadata: { name, namespace, uid, labels, deletionTimestamp } as KubeObject['metadata'],
+    spec: { ...spec, storageClassName: storageClassOf(object) },
+    status: { phase: phaseOf(object) },
+  };
+}
+
+async function read(
+  cluster: Cluster,
+  resource: Resource,
+  keeps: (object: KubeObject) => boolean,
+): Promise<KubeObject[]> {
+  const summarize = (object: KubeObject): KubeObject | undefined => (keeps(object) ? slim(object) : undefined);
+  return [...(await readView(cluster, { name: 'binder', resource, filter: {}, summarize })).values()];
+}
+
+export const allVolumes = (cluster: Cluster): Promise<KubeObject[]> => read(cluster, volumes, () => true);
+
+export const waitingClaims = (cluster: Cluster): Promise<KubeObject[]> =>
+  read(cluster, claims, (claim) => volumeNameOf(claim) === '' || phaseOf(claim) !== 'Bound');

@@ -1,0 +1,52 @@
+/** Expands simulated volumes. A real one is left to its driver's resizer, and an event says so. */
+import { at } from '../../../api/fields.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import { compareQuantities } from '../../../api/quantity.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import { claimUidOf } from '../../../resources/controlled.ts';
+import {
+  awaitsExpansion,
+  SIMULATED_DRIVER,
+  SIMULATED_PROVISIONER,
+  volumeNameOf,
+} from '../../../resources/workload-triggers/volumes.ts';
+import type { Cluster } from '../../cluster.ts';
+import { type EventText, inform } from '../../events.ts';
+import type { Outcome } from '../../outcome.ts';
+import { unlessRejected } from '../rejection.ts';
+import { capacityOf, requestOf } from './matching.ts';
+import { claims, volumes } from './store.ts';
+
+const isSimulatedVolume = (volume: KubeObject): boolean => at(volume, 'spec', 'csi', 'driver') === SIMULATED_DRIVER;
+
+async function growing(cluster: Cluster, item: string): Promise<{ claim: KubeObject; volume: KubeObject } | undefined> {
+  const [namespace = '', name = ''] = item.split('/');
+  const claim = await cluster.get(claims, namespace, name);
+  if (claim === undefined || !awaitsExpansion(claim)) return undefined;
+  const volume = await cluster.get(volumes, '', volumeNameOf(claim));
+  return volume !== undefined && claimUidOf(volume) === claim.metadata.uid ? { claim, volume } : undefined;
+}
+
+export async function announceExpansion(cluster: Cluster, item: string): Promise<void> {
+  const found = await growing(cluster, item);
+  if (found === undefined) return;
+  const message = 'waiting for an external controller to expand this PVC';
+  await inform(cluster, found.claim, { component: 'volume_expand', reason: 'ExternalExpanding', message });
+  if (isSimulatedVolume(found.volume)) await cluster.enqueue([controllerWork('simulated-volume', `expand:${item}`)]);
+}
+
+export async function expandSimulatedVolume(cluster: Cluster, item: string): Promise<Outcome> {
+  const found = await growing(cluster, item);
+  if (found === undefined || !isSimulatedVolume(found.volume)) return 'done';
+  const { claim, volume } = found;
+  const event = (reason: string, message: string): EventText => ({ component: SIMULATED_PROVISIONER, reason, message });
+  const isTooSmall = compareQuantities(capacityOf(volume), requestOf(claim)) < 0;
+  const storage = isTooSmall ? requestOf(claim) : capacityOf(volume);
+  const describe = (cause: string): EventText => event('VolumeResizeFailed', cause);
+  return unlessRejected(cluster, claim, describe, async () => {
+    if (isTooSmall) await cluster.patch(volumes, volume, { spec: { capacity: { storage } } });
+    const status = { capacity: { storage }, allocatedResources: { storage: requestOf(claim) } };
+    await cluster.patch(claims, claim, { status }, 'status');
+    await inform(cluster, claim, event('VolumeResizeSuccessful', 'Resize volume succeeded'));
+  });
+}

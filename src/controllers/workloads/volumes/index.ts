@@ -1,0 +1,62 @@
+import { isServed } from '../../../config/served-apis.ts';
+import { ATTACHER_ACCOUNT } from '../../../resources/workload-triggers/attachments.ts';
+import { BINDER_ACCOUNT } from '../../../resources/workload-triggers/volumes.ts';
+import type { Handler } from '../../cluster.ts';
+import { isConflict } from '../../connection.ts';
+import { type Controllers, managed } from '../controller.ts';
+import { bySubject } from '../subjects.ts';
+import { syncDisk } from './attach.ts';
+import { wakeDiskOfClaim, wakeDiskOfVolume, wakeDisksOfDriver, wakeDisksOfNode } from './attach-wakes.ts';
+import { syncClaim, wakeClaimsOfClass } from './claims.ts';
+import { attachments } from './disk-state.ts';
+import { announceExpansion, expandSimulatedVolume } from './expand.ts';
+import { deleteSpentVolume, provisionVolume, syncDefaultClass, wakeUnprovisioned } from './simulated.ts';
+import { syncVolume, wakeReservedVolumes } from './volumes.ts';
+
+/** More than the items that run at once. */
+const ATTEMPTS = 10;
+
+/** Claims that run side by side pick the same volume. Those that lose pick again without a delay. */
+const retrying =
+  (handler: Handler): Handler =>
+  async (cluster, item) => {
+    for (let attempt = 1; ; attempt++)
+      try {
+        return (await handler(cluster, item)) ?? 'done';
+      } catch (error) {
+        if (!isConflict(error) || attempt === ATTEMPTS) throw error;
+      }
+  };
+
+const binder = bySubject({
+  claim: syncClaim,
+  volume: syncVolume,
+  reserved: wakeReservedVolumes,
+  class: wakeClaimsOfClass,
+});
+
+const attacher = bySubject({
+  disk: (cluster, disk) =>
+    isServed(cluster.connection.config, attachments.groupVersion, attachments.resource)
+      ? syncDisk(cluster, disk)
+      : Promise.resolve(),
+  volume: wakeDiskOfVolume,
+  claim: wakeDiskOfClaim,
+  node: wakeDisksOfNode,
+  driver: wakeDisksOfDriver,
+});
+
+const simulator = bySubject({
+  '': syncDefaultClass,
+  claim: provisionVolume,
+  claims: wakeUnprovisioned,
+  expand: expandSimulatedVolume,
+  volume: deleteSpentVolume,
+});
+
+export const volumeControllers: Controllers = {
+  'persistentvolume-binder': managed(BINDER_ACCOUNT, retrying(binder)),
+  'persistentvolume-expander': managed('expand-controller', announceExpansion),
+  'attach-detach': managed(ATTACHER_ACCOUNT, attacher),
+  'simulated-volume': { run: retrying(simulator) },
+};

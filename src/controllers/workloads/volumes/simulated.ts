@@ -1,0 +1,121 @@
+/** The provisioner of `--simulated-nodes`: a default StorageClass, and volumes without storage behind them. */
+import { DEFAULT_STORAGE_CLASS, defaultStorageClassOf, storageClassOf } from '../../../admission/default-classes.ts';
+import { mapOf } from '../../../api/fields.ts';
+import type { KubeObject } from '../../../api/object.ts';
+import { isServed } from '../../../config/served-apis.ts';
+import { isSimulated, SIMULATED_LABEL } from '../../../meta/simulation.ts';
+import { nameOf } from '../../../resources/change.ts';
+import {
+  annotation,
+  awaitsProvisioner,
+  isSpentSimulatedVolume,
+  PROVISIONED_BY,
+  provisionWork,
+  SELECTED_NODE,
+  SIMULATED_DRIVER,
+  SIMULATED_PROVISIONER,
+  STORAGE_PROVISIONER,
+} from '../../../resources/workload-triggers/volumes.ts';
+import { type Cluster, core } from '../../cluster.ts';
+import { pathOf } from '../../connection.ts';
+import { type EventText, inform } from '../../events.ts';
+import type { Outcome } from '../../outcome.ts';
+import { readView } from '../../views.ts';
+import { unlessRejected } from '../rejection.ts';
+import { claimReference } from './binding.ts';
+import { delaysBinding, requestOf } from './matching.ts';
+import { claims, csiDrivers, deleteVolume, readClasses, storageClasses, volumes } from './store.ts';
+
+const CLASS_NAME = 'standard';
+const LABELS = { [SIMULATED_LABEL]: 'true' };
+
+const event = (reason: string, message: string): EventText => ({ component: SIMULATED_PROVISIONER, reason, message });
+
+/** Creates the class unless the cluster has a default, and deletes it when nothing provisions for it any more. */
+export async function syncDefaultClass(cluster: Cluster): Promise<void> {
+  const { config } = cluster.connection;
+  if (!isServed(config, storageClasses.groupVersion, storageClasses.resource)) return;
+  const current = await cluster.get(storageClasses, '', CLASS_NAME);
+  if (config.simulatedNodes === 0) {
+    if (current?.provisioner === SIMULATED_PROVISIONER) await cluster.delete(storageClasses, current);
+  } else if (current === undefined && defaultStorageClassOf(await readClasses(cluster)) === undefined)
+    await cluster.api.create(pathOf(storageClasses, ''), {
+      apiVersion: storageClasses.groupVersion,
+      kind: storageClasses.kind,
+      metadata: { name: CLASS_NAME, labels: LABELS, annotations: { [DEFAULT_STORAGE_CLASS]: 'true' } },
+      provisioner: SIMULATED_PROVISIONER,
+      volumeBindingMode: 'WaitForFirstConsumer',
+      allowVolumeExpansion: true,
+    });
+  // Earlier releases created it without that field.
+  else if (current?.provisioner === SIMULATED_PROVISIONER && current.allowVolumeExpansion === undefined)
+    await cluster.patch(storageClasses, current, { allowVolumeExpansion: true });
+}
+
+/** Its name follows from the claim's uid, so a claim never gets two. Any node can use it. */
+function volumeFor(claim: KubeObject, storageClass: KubeObject): KubeObject {
+  const name = `pvc-${claim.metadata.uid}`;
+  const { accessModes, volumeMode, volumeAttributesClassName } = mapOf(claim.spec);
+  return {
+    apiVersion: 'v1',
+    kind: volumes.kind,
+    metadata: { name, labels: LABELS, annotations: { [PROVISIONED_BY]: SIMULATED_PROVISIONER } },
+    spec: {
+      accessModes,
+      volumeMode,
+      volumeAttributesClassName: volumeAttributesClassName || undefined,
+      capacity: { storage: requestOf(claim) },
+      claimRef: claimReference(claim),
+      csi: { driver: SIMULATED_DRIVER, volumeHandle: name },
+      storageClassName: nameOf(storageClass),
+      persistentVolumeReclaimPolicy: storageClass.reclaimPolicy,
+      mountOptions: storageClass.mountOptions,
+    },
+  };
+}
+
+/** Why a claim must wait for its own provisioner: it would never get a real volume after a simulated one. */
+async function signOfRealStorage(
+  cluster: Cluster,
+  claim: KubeObject,
+  storageClass: KubeObject,
+): Promise<string | undefined> {
+  if (storageClass.provisioner === SIMULATED_PROVISIONER || isSimulated(storageClass)) return undefined;
+  const driver = await cluster.get(csiDrivers, '', annotation(claim, STORAGE_PROVISIONER)!);
+  if (driver !== undefined && !isSimulated(driver)) return `the CSIDriver ${nameOf(driver)} is installed`;
+  const summarize = (node: KubeObject): true | undefined => !isSimulated(node) || undefined;
+  const real = await readView(cluster, { name: 'real nodes', resource: core('nodes'), filter: {}, summarize });
+  return real.size > 0 ? 'the cluster has real nodes' : undefined;
+}
+
+export const wakeUnprovisioned = (cluster: Cluster): Promise<void> =>
+  cluster.enqueueFor(claims, {}, (claim) => (awaitsProvisioner(claim) ? [provisionWork(claim)] : []));
+
+export async function provisionVolume(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name = ''] = item.split('/');
+  const claim = await cluster.get(claims, namespace, name);
+  if (cluster.connection.config.simulatedNodes === 0 || claim === undefined || !awaitsProvisioner(claim)) return 'done';
+  const storageClass = await cluster.get(storageClasses, '', storageClassOf(claim) ?? '');
+  if (storageClass === undefined || (delaysBinding(storageClass) && !annotation(claim, SELECTED_NODE))) return 'done';
+  const volume = volumeFor(claim, storageClass);
+  if ((await cluster.get(volumes, '', nameOf(volume))) !== undefined) return 'done';
+  const sign = await signOfRealStorage(cluster, claim, storageClass);
+  if (sign !== undefined) {
+    const message = `No volume is simulated, because ${sign}. For one that stores nothing, label the StorageClass ${SIMULATED_LABEL}=true`;
+    await inform(cluster, claim, { ...event('NotSimulated', message), once: true });
+    return 'done';
+  }
+  const describe = (cause: string): EventText =>
+    event('ProvisioningFailed', `failed to provision volume with StorageClass "${nameOf(storageClass)}": ${cause}`);
+  return unlessRejected(cluster, claim, describe, async () => {
+    await cluster.api.create(pathOf(volumes, ''), volume);
+    await inform(cluster, claim, event('ProvisioningSucceeded', `Successfully provisioned volume ${nameOf(volume)}`));
+  });
+}
+
+export async function deleteSpentVolume(cluster: Cluster, name: string): Promise<Outcome> {
+  const volume = await cluster.get(volumes, '', name);
+  if (volume === undefined || !isSpentSimulatedVolume(volume)) return 'done';
+  const describe = (cause: string): EventText => event('VolumeFailedDelete', cause);
+  return unlessRejected(cluster, volume, describe, () => deleteVolume(cluster, volume));
+}

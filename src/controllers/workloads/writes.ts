@@ -1,0 +1,124 @@
+/** Many writes of one run: side by side, and only while their cause holds. */
+import { builtinRow } from '../../admission/lookup.ts';
+import type { KubeObject } from '../../api/object.ts';
+import { isDeleting } from '../../resources/controlled.ts';
+import type { Cluster } from '../cluster.ts';
+import { ApiError } from '../connection.ts';
+import { STALL_MS } from '../step-pool.ts';
+import { isRejection } from './rejection.ts';
+
+const PARALLEL = 32;
+/** With the writes that wait for a slow webhook. */
+const MAX_PENDING = 500;
+
+export interface Rejected<T> {
+  item: T;
+  error: ApiError;
+}
+
+/**
+ * Attempts every write, a few at a time. A slow one gives up its place, until `maxPending` are in flight: lower that for
+ * large objects. Returns the API's errors in the order of the items, and throws any other once all writes have ended.
+ */
+export async function attemptAll<T>(
+  items: readonly T[],
+  write: (item: T, index: number) => Promise<unknown>,
+  maxPending: number = MAX_PENDING,
+): Promise<Rejected<T>[]> {
+  const errors = new Map<number, unknown>();
+  const workers: Promise<void>[] = [];
+  let next = 0;
+  let startedAtLastTick = 0;
+  const work = async (): Promise<void> => {
+    while (next < items.length) {
+      const index = next++;
+      try {
+        await write(items[index]!, index);
+      } catch (error) {
+        errors.set(index, error);
+      }
+    }
+  };
+  const addWorkers = (): void => {
+    startedAtLastTick = next;
+    for (let i = 0; i < PARALLEL && next < items.length && workers.length < maxPending; i++) workers.push(work());
+  };
+  const tick = (): void => {
+    if (next - startedAtLastTick <= PARALLEL) addWorkers();
+    startedAtLastTick = next;
+  };
+  addWorkers();
+  const timer = next < items.length ? setInterval(tick, STALL_MS) : undefined;
+  for (const worker of workers) await worker;
+  if (timer !== undefined) clearInterval(timer);
+  return [...errors]
+    .sort(([a], [b]) => a - b)
+    .map(([index, error]) => {
+      if (error instanceof ApiError) return { item: items[index]!, error };
+      throw error;
+    });
+}
+
+/** Waits for all of a run's independent parts, and then throws the first error. The parts must not pause. */
+export async function together<T extends readonly unknown[]>(...parts: T): Promise<{ [K in keyof T]: Awaited<T[K]> }> {
+  await Promise.allSettled(parts);
+  return Promise.all(parts);
+}
+
+/**
+ * Writes in batches that double, so that a template that is always rejected costs one request. Stops after the batch
+ * that brings the rejections above `tolerated`.
+ */
+export async function slowStart<T>(
+  items: readonly T[],
+  write: (item: T, index: number) => Promise<unknown>,
+  tolerated = 0,
+): Promise<Rejected<T>[]> {
+  const rejected: Rejected<T>[] = [];
+  for (let done = 0, size = 1; done < items.length; done += size, size = Math.min(2 * size, PARALLEL)) {
+    rejected.push(...(await attemptAll(items.slice(done, done + size), (item, i) => write(item, done + i))));
+    if (rejected.length > tolerated) break;
+  }
+  return rejected;
+}
+
+/** The owner's spec changed during the run. That change has queued the next run. */
+export class Superseded extends ApiError {
+  constructor({ kind, metadata }: KubeObject) {
+    super(409, 'Conflict', `${kind} ${metadata.name} has changed`);
+  }
+}
+
+/** Throws {@link Superseded} unless the stored workload still has this spec. */
+export async function confirmSpec(cluster: Cluster, owner: KubeObject): Promise<void> {
+  const { namespace = '', name = '', uid, generation } = owner.metadata;
+  const current = await cluster.get(builtinRow(owner.apiVersion!, `${owner.kind!.toLowerCase()}s`), namespace, name);
+  const isSame = current !== undefined && current.metadata.uid === uid && current.metadata.generation === generation;
+  if (!isSame || isDeleting(current) !== isDeleting(owner)) throw new Superseded(owner);
+}
+
+/** A check to await before each write. It calls {@link confirmSpec} only in a run that has taken long. */
+export function specGuard(cluster: Cluster, owner: KubeObject): () => Promise<void> {
+  let checkedAt = cluster.startedAt;
+  let check = Promise.resolve();
+  return () => {
+    if (cluster.now - checkedAt >= STALL_MS) {
+      checkedAt = cluster.now;
+      check = check.then(() => confirmSpec(cluster, owner));
+    }
+    return check;
+  };
+}
+
+/** The first error that says something about the workload. Throws if the run was only superseded or throttled. */
+export function firstRejection<T>(rejected: readonly Rejected<T>[]): Rejected<T> | undefined {
+  const found = rejected.find(({ error }) => error.code !== 429 && !(error instanceof Superseded));
+  if (found === undefined && rejected.length > 0) throw rejected[0]!.error;
+  return found;
+}
+
+/** As {@link attemptAll}, and then throws the first error, preferring one that a retry would not cure. */
+export async function writeAll<T>(items: readonly T[], write: (item: T) => Promise<unknown>): Promise<void> {
+  const errors = (await attemptAll(items, write)).map(({ error }) => error);
+  if (errors.length > 0) throw errors.find(isRejection) ?? errors[0];
+}
