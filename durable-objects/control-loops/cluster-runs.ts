@@ -1,9 +1,9 @@
-import { retryLoops } from '../../src/management/lifecycle/loop-health.ts';
-import { initialRef, readCluster } from '../../src/management/lifecycle/objects.ts';
-import { type RunResult, reconcileCluster, reconcileHere } from '../../src/management/lifecycle/reconcile.ts';
-import { expiryOf, RECONCILED, unmet, updateStatus } from '../../src/management/lifecycle/status.ts';
-import { steps } from '../../src/management/steps.ts';
-import type { Deployment } from '../../src/tenants/tenant.ts';
+import { retryLoops } from '../../src/apiserver/management/lifecycle/loop-health.ts';
+import { initialRef, readCluster } from '../../src/apiserver/management/lifecycle/objects.ts';
+import { type RunResult, reconcileCluster, reconcileHere } from '../../src/apiserver/management/lifecycle/reconcile.ts';
+import { expiryOf, RECONCILED, unmet, updateStatus } from '../../src/apiserver/management/lifecycle/status.ts';
+import { steps } from '../../src/apiserver/management/steps.ts';
+import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
 import { type Attempts, attemptKey } from './attempts.ts';
 import type { StoredState } from './stored-state.ts';
 

@@ -1,6 +1,6 @@
+import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
-import type { Deployment } from '../../src/tenants/tenant.ts';
 import type { ControlLoopsObject } from './index.ts';
 import { isolateTrials } from './trial-queue.ts';
 

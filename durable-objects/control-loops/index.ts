@@ -1,3 +1,4 @@
+import { ClusterScheduler } from '../../src/apiserver/management/lifecycle/scheduler.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { handleRow, queueNames, rowOf } from '../../src/controllers/dispatch.ts';
 import { EventFilter } from '../../src/controllers/event-filter.ts';
@@ -9,7 +10,6 @@ import { type Job, STALL_MS, StepPool } from '../../src/controllers/step-pool.ts
 import { Task } from '../../src/controllers/task.ts';
 import { ViewCache } from '../../src/controllers/view-cache.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/work-queue.ts';
-import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
 import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';

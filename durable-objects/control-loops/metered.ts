@@ -1,4 +1,4 @@
-/** Charges what the loops do to their budget, in writes or in what costs as much (`src/metrics/cost.ts`). */
+/** Charges what the loops do to their budget, in writes or in what costs as much (`src/apiserver/metrics/cost.ts`). */
 
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Batch, Keyspace, ListPage, StoredRecord } from '../../src/protocol/keyspace.ts';

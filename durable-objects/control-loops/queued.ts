@@ -1,5 +1,5 @@
+import { ConnectionQueue, withQueue } from '../../src/apiserver/outbound/connection-queue.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
-import { ConnectionQueue, withQueue } from '../../src/outbound/connection-queue.ts';
 
 /** So that the items that wait for one hanging webhook leave connections for other peers, and for the replicas. */
 const RESERVED_CONNECTIONS = 2;

@@ -1,4 +1,4 @@
-import { builtinRow } from '../../src/admission/lookup.ts';
+import { builtinRow } from '../../src/apiserver/admission/lookup.ts';
 import type { Cluster } from '../../src/controllers/cluster.ts';
 import type { Row } from '../../src/controllers/work-queue.ts';
 import { CONTROLLERS, controllerWork } from '../../src/protocol/controller-work.ts';

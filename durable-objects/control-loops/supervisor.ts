@@ -1,9 +1,9 @@
+import type { LoopHealth } from '../../src/apiserver/tenants/conditions.ts';
+import { IsolateLimitError } from '../../src/apiserver/tenants/isolate-errors.ts';
 import { Cluster } from '../../src/controllers/cluster.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Row } from '../../src/controllers/work-queue.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
-import type { LoopHealth } from '../../src/tenants/conditions.ts';
-import { IsolateLimitError } from '../../src/tenants/isolate-errors.ts';
 import { Attempts, attemptKey } from './attempts.ts';
 import { ClusterRuns } from './cluster-runs.ts';
 import { metered, RUN_COST } from './metered.ts';

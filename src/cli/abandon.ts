@@ -1,6 +1,7 @@
 /** `gunwale replicas abandon`: declares a replica lost, so that moves and deletions stop waiting for it. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { type ClusterObject, LOST_REPLICAS_ANNOTATION, lostReplicas } from '../apiserver/tenants/cluster-resource.ts';
 import { readRecord } from '../local/data-folder.ts';
 import { planProcesses } from '../local/layout.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../local/object-files.ts';
@@ -8,7 +9,6 @@ import { UsageError } from '../local/usage.ts';
 import { replicaName } from '../protocol/address.ts';
 import type { Members } from '../protocol/members.ts';
 import { firstMembers, type Placement, tenantUidOf } from '../protocol/placement.ts';
-import { type ClusterObject, LOST_REPLICAS_ANNOTATION, lostReplicas } from '../tenants/cluster-resource.ts';
 import { type Client, hasStatus } from './client.ts';
 import { clusterPath } from './management.ts';
 

@@ -5,8 +5,8 @@ import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
 import * as v from 'valibot';
+import type { Connection } from '../apiserver/outbound/connection.ts';
 import { UsageError } from '../local/usage.ts';
-import type { Connection } from '../outbound/connection.ts';
 import { oneLine } from './terminal.ts';
 
 const REQUEST_MS = 30_000;

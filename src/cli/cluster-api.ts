@@ -1,6 +1,7 @@
 /** Gunwale's own routes: the settings of cluster `default`, and the members of its shards. */
+
+import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../apiserver/tenants/management.ts';
 import type { Layout } from '../protocol/layout.ts';
-import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../tenants/management.ts';
 import { ApiError, type Client } from './client.ts';
 
 export interface Members {

@@ -1,8 +1,6 @@
 /** `gunwale console`: prints a sign-in link, and opens it for a user at a terminal. */
 import { spawn } from 'node:child_process';
 import { type Command, InvalidArgumentError } from 'commander';
-import { duration } from '../local/options.ts';
-import { UsageError } from '../local/usage.ts';
 import {
   CONSOLE_PATH,
   LINKS_PATH,
@@ -10,7 +8,9 @@ import {
   MAX_SIGN_IN_SECONDS,
   type SignInLink,
   signInUrl,
-} from '../tenants/sign-in.ts';
+} from '../apiserver/tenants/sign-in.ts';
+import { duration } from '../local/options.ts';
+import { UsageError } from '../local/usage.ts';
 import { Client, hasStatus, isLoopback } from './client.ts';
 import { clusterName, clusterPath, managementCommand, systemClient } from './management.ts';
 import { say, withoutFraction } from './output.ts';

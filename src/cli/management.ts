@@ -1,7 +1,7 @@
 /** What the clients of the management API share. */
 import type { Command } from 'commander';
+import { CLUSTER_NAME, CLUSTERS_PATH } from '../apiserver/tenants/cluster-resource.ts';
 import { UsageError } from '../local/usage.ts';
-import { CLUSTER_NAME, CLUSTERS_PATH } from '../tenants/cluster-resource.ts';
 import { Client } from './client.ts';
 import { ignoreClosedPipe } from './output.ts';
 import { clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';

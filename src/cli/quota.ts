@@ -1,9 +1,9 @@
 /** `gunwale quota`: the OwnerQuota objects in `system`. */
 import { createHash } from 'node:crypto';
 import { type Command, InvalidArgumentError } from 'commander';
+import { TENANCY_VERSION } from '../apiserver/tenants/cluster-resource.ts';
+import { DEFAULT_QUOTA, type OwnerQuota, type OwnerQuotaSpec, QUOTAS_PATH } from '../apiserver/tenants/owner-quota.ts';
 import { UsageError } from '../local/usage.ts';
-import { TENANCY_VERSION } from '../tenants/cluster-resource.ts';
-import { DEFAULT_QUOTA, type OwnerQuota, type OwnerQuotaSpec, QUOTAS_PATH } from '../tenants/owner-quota.ts';
 import type { Client } from './client.ts';
 import { managementCommand, ownerName, systemClient } from './management.ts';
 import { outputOption, printJson, printTable, say } from './output.ts';

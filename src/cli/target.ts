@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
+import type { Connection } from '../apiserver/outbound/connection.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
 import { UsageError } from '../local/usage.ts';
 import { connectionOf } from '../local/webhook-kubeconfig.ts';
-import type { Connection } from '../outbound/connection.ts';
 
 export interface TargetFlags {
   kubeconfig?: string;

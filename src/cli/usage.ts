@@ -1,6 +1,6 @@
 /** `gunwale usage`: a month's usage by cluster and by owner. */
 import type { Command } from 'commander';
-import { type ClusterUsage, USAGE_PATH, type UsageFigures, type UsageList } from '../tenants/usage.ts';
+import { type ClusterUsage, USAGE_PATH, type UsageFigures, type UsageList } from '../apiserver/tenants/usage.ts';
 import type { Client } from './client.ts';
 import { managementCommand, ownerName, systemClient } from './management.ts';
 import { outputOption, printJson, printTable, say, withoutFraction } from './output.ts';

@@ -1,7 +1,7 @@
 /** The clients of a session. */
-import { CLUSTERS_PATH } from '../tenants/cluster-resource.ts';
-import type { CredentialRequest, NewCredential } from '../tenants/credentials.ts';
-import { SESSION_PATH } from '../tenants/sign-in.ts';
+import { CLUSTERS_PATH } from '../apiserver/tenants/cluster-resource.ts';
+import type { CredentialRequest, NewCredential } from '../apiserver/tenants/credentials.ts';
+import { SESSION_PATH } from '../apiserver/tenants/sign-in.ts';
 import { Api, hasStatus, pathOf } from './api/client.ts';
 import { now } from './environment.ts';
 import { apiOf, forget, type Issued, type Session, session, shareIssued } from './session.ts';

@@ -1,7 +1,7 @@
 /** One cluster: its heading, its tabs and the page that is chosen. */
 import type { VNode } from 'preact';
-import { CLUSTERS_PATH, type ClusterObject, isReady } from '../tenants/cluster-resource.ts';
-import { failureOf, isSettled, progressOf } from '../tenants/conditions.ts';
+import { CLUSTERS_PATH, type ClusterObject, isReady } from '../apiserver/tenants/cluster-resource.ts';
+import { failureOf, isSettled, progressOf } from '../apiserver/tenants/conditions.ts';
 import type { Access } from './access.ts';
 import type { Api } from './api/client.ts';
 import { liveObject } from './api/live.ts';

@@ -1,10 +1,10 @@
 /**
  * Who is signed in. The token stays in the tab's session storage and is shared with the console's other tabs. Tenants' pages
- * on this host can reach neither, because the server gives each an origin of its own (src/proxy/headers.ts).
+ * on this host can reach neither, because the server gives each an origin of its own (src/apiserver/proxy/headers.ts).
  */
 import { effect, type Signal, signal } from '@preact/signals';
-import type { NewCredential } from '../tenants/credentials.ts';
-import { SESSION_PATH } from '../tenants/sign-in.ts';
+import type { NewCredential } from '../apiserver/tenants/credentials.ts';
+import { SESSION_PATH } from '../apiserver/tenants/sign-in.ts';
 import { Api } from './api/client.ts';
 import { now, stored } from './environment.ts';
 import { route } from './route.ts';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { CLUSTER_NAME } from '../tenants/cluster-resource.ts';
+import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
 import { type ApiError, asApiError, hasStatus, NAME_RULE } from './api/client.ts';
 import { Command, commandLine, flag } from './components/command.tsx';
 import { Field, Form } from './components/form.tsx';

@@ -1,9 +1,10 @@
 /** Keeps the allocator's IPAddresses equal to the addresses of Services, after a client wrote or deleted one. */
-import { at, mapOf, text, texts } from '../api/fields.ts';
-import type { KubeObject } from '../api/object.ts';
-import { normalizeAddress } from '../config/fields/network.ts';
-import { familyOf } from '../registry/services/ranges.ts';
-import { ALLOCATOR_LABEL, isAllocatorAddress } from '../resources/controlled.ts';
+
+import { normalizeAddress } from '../apiserver/config/fields/network.ts';
+import { familyOf } from '../apiserver/registry/services/ranges.ts';
+import { ALLOCATOR_LABEL, isAllocatorAddress } from '../apiserver/resources/controlled.ts';
+import { at, mapOf, text, texts } from '../machinery/api/fields.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
 import { type Cluster, core } from './cluster.ts';
 import { pathOf } from './connection.ts';
 import { warn } from './events.ts';

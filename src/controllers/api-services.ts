@@ -1,17 +1,6 @@
-import { AGGREGATOR, identityHeaders, peerOf } from '../aggregation/peer.ts';
-import {
-  type AggregatedVersion,
-  AUTOMANAGED_LABEL,
-  aggregatedVersion,
-  isAutomanaged,
-  SIMULATED_ENDPOINTS,
-} from '../api/api-service.ts';
-import type { KubeObject } from '../api/object.ts';
-import { builtins, type Resource } from '../api/resource.ts';
-import { decodeStored } from '../codec/stored.ts';
-import { recordsOf } from '../keyspace/pages.ts';
-import { OutboundError } from '../outbound/index.ts';
-import { endpointSlicesOf, ServiceError, SimulatedServiceError } from '../outbound/service.ts';
+import { AGGREGATOR, identityHeaders, peerOf } from '../apiserver/aggregation/peer.ts';
+import { OutboundError } from '../apiserver/outbound/index.ts';
+import { endpointSlicesOf, ServiceError, SimulatedServiceError } from '../apiserver/outbound/service.ts';
 import {
   type Finding,
   failedDiscovery,
@@ -19,7 +8,18 @@ import {
   PASSED,
   serviceFault,
   withAvailability,
-} from '../resources/api-service-availability.ts';
+} from '../apiserver/resources/api-service-availability.ts';
+import { recordsOf } from '../keyspace/pages.ts';
+import {
+  type AggregatedVersion,
+  AUTOMANAGED_LABEL,
+  aggregatedVersion,
+  isAutomanaged,
+  SIMULATED_ENDPOINTS,
+} from '../machinery/api/api-service.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
+import { builtins, type Resource } from '../machinery/api/resource.ts';
+import { decodeStored } from '../machinery/codec/stored.ts';
 import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, SERVER, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

@@ -1,7 +1,7 @@
 import { CompactSign } from 'jose';
-import { mapOf, text } from '../api/fields.ts';
-import { deepEqual, type KubeObject } from '../api/object.ts';
-import { BOOTSTRAP_TOKEN_SECRET } from '../resources/controlled.ts';
+import { BOOTSTRAP_TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
+import { mapOf, text } from '../machinery/api/fields.ts';
+import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import { type Cluster, core, fieldIs, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
 

@@ -1,4 +1,4 @@
-import { mapOf, text } from '../api/fields.ts';
+import { mapOf, text } from '../machinery/api/fields.ts';
 import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

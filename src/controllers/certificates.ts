@@ -1,9 +1,9 @@
-import { condition, int, mapOf, objects, text, texts } from '../api/fields.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
-import { formatTime } from '../api/time.ts';
-import { removalOf } from '../certificates/deadlines.ts';
-import { commonName, KUBELET_CLIENT_SIGNER, parseRequest, signers } from '../certificates/requests.ts';
-import { SigningError, signRequest } from '../certificates/sign.ts';
+import { condition, int, mapOf, objects, text, texts } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import { formatTime } from '../machinery/api/time.ts';
+import { removalOf } from '../machinery/certificates/deadlines.ts';
+import { commonName, KUBELET_CLIENT_SIGNER, parseRequest, signers } from '../machinery/certificates/requests.ts';
+import { SigningError, signRequest } from '../machinery/certificates/sign.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';

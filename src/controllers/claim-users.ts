@@ -1,9 +1,9 @@
 /** The pods that use each claim. */
 
-import type { KubeObject } from '../api/object.ts';
-import { nameOf } from '../resources/change.ts';
-import { isShutDown, nodeNameOf, owningPod } from '../resources/controlled.ts';
-import { ephemeralClaimsOf, hasStopped, namedClaimsOf } from '../resources/workload-triggers/attachments.ts';
+import { nameOf } from '../apiserver/resources/change.ts';
+import { isShutDown, nodeNameOf, owningPod } from '../apiserver/resources/controlled.ts';
+import { ephemeralClaimsOf, hasStopped, namedClaimsOf } from '../apiserver/resources/workload-triggers/attachments.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
 import { type Cluster, core } from './cluster.ts';
 import { readView } from './views.ts';
 

@@ -1,9 +1,9 @@
-import { objects } from '../api/fields.ts';
-import { requirementsOf } from '../api/label-selector.ts';
-import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import { AGGREGATION_MANAGER } from '../bootstrap/aggregated-roles.ts';
-import { decodeStored } from '../codec/stored.ts';
+import { AGGREGATION_MANAGER } from '../apiserver/bootstrap/aggregated-roles.ts';
 import { recordsOf } from '../keyspace/pages.ts';
+import { objects } from '../machinery/api/fields.ts';
+import { requirementsOf } from '../machinery/api/label-selector.ts';
+import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../machinery/api/object.ts';
+import { decodeStored } from '../machinery/codec/stored.ts';
 import type { ListRequest, Requirement } from '../protocol/keyspace.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';

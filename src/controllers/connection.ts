@@ -1,15 +1,15 @@
-import type { AggregatedVersion } from '../api/api-service.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
-import type { Resource } from '../api/resource.ts';
-import { CONTROLLER_HEADER } from '../authn/loopback.ts';
-import { parseTree, stringifyJson } from '../codec/json.ts';
-import type { Config } from '../config/index.ts';
-import type { LoopMetrics } from '../metrics/loop-metrics.ts';
-import type { Outbound } from '../outbound/index.ts';
+import { CONTROLLER_HEADER } from '../apiserver/authn/loopback.ts';
+import type { Config } from '../apiserver/config/index.ts';
+import type { LoopMetrics } from '../apiserver/metrics/loop-metrics.ts';
+import type { Outbound } from '../apiserver/outbound/index.ts';
+import { DELETE_CURSOR } from '../apiserver/registry/delete-cursor.ts';
+import type { LoopHealth } from '../apiserver/tenants/conditions.ts';
+import type { Deployment } from '../apiserver/tenants/tenant.ts';
+import type { AggregatedVersion } from '../machinery/api/api-service.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import type { Resource } from '../machinery/api/resource.ts';
+import { parseTree, stringifyJson } from '../machinery/codec/json.ts';
 import type { Keyspace, Revision } from '../protocol/keyspace.ts';
-import { DELETE_CURSOR } from '../registry/delete-cursor.ts';
-import type { LoopHealth } from '../tenants/conditions.ts';
-import type { Deployment } from '../tenants/tenant.ts';
 import type { Run } from './run.ts';
 
 export interface SizeReports {

@@ -1,4 +1,4 @@
-import { CLEANUP_FINALIZER, namesDecided } from '../extensions/establish.ts';
+import { CLEANUP_FINALIZER, namesDecided } from '../machinery/extensions/establish.ts';
 import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 import { type Pause, pageByPage } from './task.ts';

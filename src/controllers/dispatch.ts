@@ -1,7 +1,7 @@
 /** Which loops handle each kind of outbox row. */
-import { isLoopOn, type LoopName } from '../config/control-loops.ts';
-import { runsWorkloads } from '../config/fields/workloads.ts';
-import type { Config } from '../config/index.ts';
+import { isLoopOn, type LoopName } from '../apiserver/config/control-loops.ts';
+import { runsWorkloads } from '../apiserver/config/fields/workloads.ts';
+import type { Config } from '../apiserver/config/index.ts';
 import { parseControllerWork, WORKLOAD_QUEUES, type WorkloadQueue } from '../protocol/controller-work.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
 import { logLimited } from '../protocol/platform-errors.ts';

@@ -1,6 +1,6 @@
-import { at, mapOf, text } from '../api/fields.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
-import { ephemeralVolumesOf, isDeleting, owningPod } from '../resources/controlled.ts';
+import { ephemeralVolumesOf, isDeleting, owningPod } from '../apiserver/resources/controlled.ts';
+import { at, mapOf, text } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { type Cluster, core } from './cluster.ts';
 import { ApiError, pathOf } from './connection.ts';
 import { backOff } from './events.ts';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { int } from '../api/fields.ts';
-import type { KubeObject } from '../api/object.ts';
-import { formatTime } from '../api/time.ts';
+import { int } from '../machinery/api/fields.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
+import { formatTime } from '../machinery/api/time.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { trimRight } from '../util/go-strings.ts';
 import { type Cluster, core } from './cluster.ts';

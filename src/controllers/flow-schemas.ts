@@ -1,7 +1,7 @@
-import { mapOf, objects, text } from '../api/fields.ts';
-import type { JsonObject } from '../api/object.ts';
-import { formatTime } from '../api/time.ts';
-import { danglingCondition } from '../flowcontrol/dangling.ts';
+import { danglingCondition } from '../apiserver/flowcontrol/dangling.ts';
+import { mapOf, objects, text } from '../machinery/api/fields.ts';
+import type { JsonObject } from '../machinery/api/object.ts';
+import { formatTime } from '../machinery/api/time.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

@@ -1,4 +1,4 @@
-import { deepEqual, type JsonObject, type OwnerReference } from '../api/object.ts';
+import { deepEqual, type JsonObject, type OwnerReference } from '../machinery/api/object.ts';
 import { Cluster } from './cluster.ts';
 import { type ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';

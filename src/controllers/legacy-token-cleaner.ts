@@ -1,9 +1,10 @@
 /** Invalidates a token Secret that its account lists after a year without use, and deletes it a year later. */
-import { at, text } from '../api/fields.ts';
-import type { KubeObject } from '../api/object.ts';
-import { INVALID_SINCE_LABEL as INVALID_SINCE, LAST_USED_LABEL as LAST_USED } from '../authn/legacy-token.ts';
-import { secretNames } from '../authz/node-relations.ts';
-import { isDeleting, TOKEN_SECRET } from '../resources/controlled.ts';
+
+import { INVALID_SINCE_LABEL as INVALID_SINCE, LAST_USED_LABEL as LAST_USED } from '../apiserver/authn/legacy-token.ts';
+import { secretNames } from '../apiserver/authz/node-relations.ts';
+import { isDeleting, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
+import { at, text } from '../machinery/api/fields.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
 import { type Cluster, core } from './cluster.ts';
 import { againIn, type Outcome } from './outcome.ts';
 import { accountOf, refersTo, secretsOf } from './service-account-tokens.ts';

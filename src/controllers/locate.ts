@@ -1,6 +1,6 @@
-import type { Resource } from '../api/resource.ts';
-import { compareVersions } from '../api/version.ts';
-import { servedApis } from '../config/served-apis.ts';
+import { servedApis } from '../apiserver/config/served-apis.ts';
+import type { Resource } from '../machinery/api/resource.ts';
+import { compareVersions } from '../machinery/api/version.ts';
 import type { LoopConnection } from './connection.ts';
 
 /** Where a record belongs in the API. */

@@ -1,7 +1,7 @@
 /** The part of namespace deletion that other API servers hold. */
-import type { AggregatedVersion } from '../api/api-service.ts';
-import { mapOf, objects, text, texts } from '../api/fields.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
+import type { AggregatedVersion } from '../machinery/api/api-service.ts';
+import { mapOf, objects, text, texts } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { type ApiClient, ApiError, pathOf, unlessMissing } from './connection.ts';
 import { type ContentReport, countRemaining } from './namespace-conditions.ts';
 import { type Pause, pageByPage } from './task.ts';

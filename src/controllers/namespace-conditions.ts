@@ -1,4 +1,4 @@
-import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { isObject, type JsonObject, type JsonValue } from '../machinery/api/object.ts';
 
 /** What emptying a namespace has met. */
 export interface ContentReport {

@@ -1,5 +1,5 @@
-import { deepEqual, type KubeObject } from '../api/object.ts';
-import { type ContentLoop, namespaceContent } from '../bootstrap/namespace-content.ts';
+import { type ContentLoop, namespaceContent } from '../apiserver/bootstrap/namespace-content.ts';
+import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import { ApiClient, ApiError, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 import { isNamespaceTerminating } from './workloads/rejection.ts';

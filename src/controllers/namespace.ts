@@ -1,9 +1,9 @@
-import { isObject, type KubeObject } from '../api/object.ts';
-import type { Resource } from '../api/resource.ts';
-import { decodeStored } from '../codec/stored.ts';
+import { collectionPrefix } from '../apiserver/resources/keys.ts';
 import { isEmpty, visitPage } from '../keyspace/single-page.ts';
+import { isObject, type KubeObject } from '../machinery/api/object.ts';
+import type { Resource } from '../machinery/api/resource.ts';
+import { decodeStored } from '../machinery/codec/stored.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
-import { collectionPrefix } from '../resources/keys.ts';
 import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';

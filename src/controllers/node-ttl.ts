@@ -1,8 +1,9 @@
 /** Tells kubelets how long they may cache Secrets and ConfigMaps, which grows with the number of nodes. */
-import type { KubeObject } from '../api/object.ts';
-import { decodeStored } from '../codec/stored.ts';
-import { NODE_TTL } from '../resources/controlled.ts';
-import { collectionPrefix } from '../resources/keys.ts';
+
+import { NODE_TTL } from '../apiserver/resources/controlled.ts';
+import { collectionPrefix } from '../apiserver/resources/keys.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
+import { decodeStored } from '../machinery/codec/stored.ts';
 import { type Cluster, core, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
 

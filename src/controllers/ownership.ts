@@ -1,9 +1,10 @@
 /** The garbage collector's reads: owners and dependents, reduced to the metadata that it decides by. */
-import type { OwnerReference } from '../api/object.ts';
-import { decodeStored } from '../codec/stored.ts';
+
+import { keyOf } from '../apiserver/resources/keys.ts';
 import { isEmpty, type Query, visitPage } from '../keyspace/single-page.ts';
+import type { OwnerReference } from '../machinery/api/object.ts';
+import { decodeStored } from '../machinery/codec/stored.ts';
 import type { Keyspace, Selector, StoredRecord } from '../protocol/keyspace.ts';
-import { keyOf } from '../resources/keys.ts';
 import type { Location, Resources } from './locate.ts';
 import { type Pause, pageByPage } from './task.ts';
 

@@ -1,9 +1,10 @@
 /** Removes pods that no kubelet will finish. */
-import { at, objects } from '../api/fields.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
-import { formatTime } from '../api/time.ts';
+
+import { isDeleting, isOutOfService, isTerminal, nodeNameOf } from '../apiserver/resources/controlled.ts';
+import { at, objects } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import { formatTime } from '../machinery/api/time.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
-import { isDeleting, isOutOfService, isTerminal, nodeNameOf } from '../resources/controlled.ts';
 import { type Cluster, core } from './cluster.ts';
 import { againIn, type Outcome } from './outcome.ts';
 import { writeEach } from './write-each.ts';

@@ -1,7 +1,7 @@
-import { type Served, typeWarnings } from '../admission/policies/type-checking.ts';
-import { at, int } from '../api/fields.ts';
-import { builtins, type Resource } from '../api/resource.ts';
-import { resolvedSchema } from '../discovery/openapi/resolved.ts';
+import { type Served, typeWarnings } from '../apiserver/admission/policies/type-checking.ts';
+import { resolvedSchema } from '../apiserver/discovery/openapi/resolved.ts';
+import { at, int } from '../machinery/api/fields.ts';
+import { builtins, type Resource } from '../machinery/api/resource.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 

@@ -1,11 +1,11 @@
 /** Counts what a quota bounds, through views. */
-import { overdueAfter } from '../admission/quota/pods.ts';
-import { countable, entriesFor, needsValues, usageOf } from '../admission/quota/recount.ts';
-import { mapOf } from '../api/fields.ts';
-import type { KubeObject } from '../api/object.ts';
-import type { Resource } from '../api/resource.ts';
-import { add, addInto, listOf, type ResourceList } from '../api/resource-lists.ts';
-import { stringifyJson } from '../codec/json.ts';
+import { overdueAfter } from '../apiserver/admission/quota/pods.ts';
+import { countable, entriesFor, needsValues, usageOf } from '../apiserver/admission/quota/recount.ts';
+import { mapOf } from '../machinery/api/fields.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
+import type { Resource } from '../machinery/api/resource.ts';
+import { add, addInto, listOf, type ResourceList } from '../machinery/api/resource-lists.ts';
+import { stringifyJson } from '../machinery/codec/json.ts';
 import type { Cluster } from './cluster.ts';
 import { readKeys, readView } from './views.ts';
 

@@ -1,9 +1,6 @@
 /** Creates the ResourceClaims of pods from templates, and releases claims whose pods are done. */
-import { builtinRow } from '../admission/lookup.ts';
-import { at, mapOf, objects, text } from '../api/fields.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
-import { resourceClaimNames } from '../authz/node-relations.ts';
-import { controllerWork } from '../protocol/controller-work.ts';
+import { builtinRow } from '../apiserver/admission/lookup.ts';
+import { resourceClaimNames } from '../apiserver/authz/node-relations.ts';
 import {
   hasFinalizer,
   isDeleting,
@@ -11,7 +8,10 @@ import {
   nodeNameOf,
   owningPod,
   RESOURCE_CLAIM_PROTECTION,
-} from '../resources/controlled.ts';
+} from '../apiserver/resources/controlled.ts';
+import { at, mapOf, objects, text } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import { controllerWork } from '../protocol/controller-work.ts';
 import { type Cluster, core, pathTo } from './cluster.ts';
 import { ApiError, pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';

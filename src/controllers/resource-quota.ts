@@ -1,7 +1,7 @@
-import { at, mapOf } from '../api/fields.ts';
-import type { KubeObject } from '../api/object.ts';
-import type { Resource } from '../api/resource.ts';
-import { listOf, only, type ResourceList, sameList } from '../api/resource-lists.ts';
+import { at, mapOf } from '../machinery/api/fields.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
+import type { Resource } from '../machinery/api/resource.ts';
+import { listOf, only, type ResourceList, sameList } from '../machinery/api/resource-lists.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { Cluster, core, pathTo } from './cluster.ts';
 import { isConflict, type LoopConnection, unlessMissing } from './connection.ts';

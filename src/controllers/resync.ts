@@ -2,12 +2,19 @@
  * What follows a start or a change of settings. Loops learn of objects only from writes, so a loop that was off, or whose
  * settings changed, gets the work of every existing object as if that were new.
  */
-import { isSynced, MARKER, markerOperation, parseMarker, type Synced, syncedFor } from '../bootstrap/marker.ts';
-import type { LoopName } from '../config/control-loops.ts';
+import {
+  isSynced,
+  MARKER,
+  markerOperation,
+  parseMarker,
+  type Synced,
+  syncedFor,
+} from '../apiserver/bootstrap/marker.ts';
+import type { LoopName } from '../apiserver/config/control-loops.ts';
+import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
+import { keyOf } from '../apiserver/resources/keys.ts';
+import { workOfPut } from '../apiserver/resources/meta.ts';
 import { controllerWork, parseControllerWork } from '../protocol/controller-work.ts';
-import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../resources/controlled.ts';
-import { keyOf } from '../resources/keys.ts';
-import { workOfPut } from '../resources/meta.ts';
 import type { Cluster } from './cluster.ts';
 import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';

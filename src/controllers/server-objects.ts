@@ -1,14 +1,14 @@
 /** Restores what kube-apiserver owns, after a deletion, an edit or a start. */
-import { builtinRow } from '../admission/lookup.ts';
-import { AUTOMANAGED } from '../api/api-service.ts';
-import { at, mapOf, texts } from '../api/fields.ts';
-import { deepEqual, type KubeObject } from '../api/object.ts';
-import { kubernetesService } from '../bootstrap/objects.ts';
-import { reconcileObjects } from '../bootstrap/reconcile.ts';
-import type { Cause } from '../bootstrap/revise.ts';
-import { bootstrapTable } from '../config/bootstrap-table.ts';
-import { serviceRanges } from '../config/fields/network.ts';
-import { isDeleting } from '../resources/controlled.ts';
+import { builtinRow } from '../apiserver/admission/lookup.ts';
+import { kubernetesService } from '../apiserver/bootstrap/objects.ts';
+import { reconcileObjects } from '../apiserver/bootstrap/reconcile.ts';
+import type { Cause } from '../apiserver/bootstrap/revise.ts';
+import { bootstrapTable } from '../apiserver/config/bootstrap-table.ts';
+import { serviceRanges } from '../apiserver/config/fields/network.ts';
+import { isDeleting } from '../apiserver/resources/controlled.ts';
+import { AUTOMANAGED } from '../machinery/api/api-service.ts';
+import { at, mapOf, texts } from '../machinery/api/fields.ts';
+import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import { type Cluster, core, pathTo } from './cluster.ts';
 import { ApiError, pathOf } from './connection.ts';
 import { warn } from './events.ts';

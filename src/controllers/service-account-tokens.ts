@@ -1,10 +1,10 @@
 /** Fills the token Secrets of service accounts, and deletes those whose account is gone. */
 
-import { mapOf, objects, text } from '../api/fields.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
-import { signLegacyToken } from '../authn/legacy-token.ts';
-import { rootCA } from '../config/agents.ts';
-import { ACCOUNT_NAME, TOKEN_SECRET } from '../resources/controlled.ts';
+import { signLegacyToken } from '../apiserver/authn/legacy-token.ts';
+import { rootCA } from '../apiserver/config/agents.ts';
+import { ACCOUNT_NAME, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
+import { mapOf, objects, text } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { toBase64 } from '../util/base64.ts';
 import { type Cluster, core, fieldIs } from './cluster.ts';
 

@@ -1,10 +1,15 @@
 /** Keeps a ServiceCIDR until every address allocated from it is released or lies in another. */
-import { builtinRow } from '../admission/lookup.ts';
-import { at, condition } from '../api/fields.ts';
-import type { JsonObject, KubeObject } from '../api/object.ts';
-import { formatTime } from '../api/time.ts';
-import { isUsable, type Range, rangesOf } from '../registry/services/ranges.ts';
-import { ALLOCATOR_LABEL, hasFinalizer, isDeleting, SERVICE_CIDR_PROTECTION } from '../resources/controlled.ts';
+import { builtinRow } from '../apiserver/admission/lookup.ts';
+import { isUsable, type Range, rangesOf } from '../apiserver/registry/services/ranges.ts';
+import {
+  ALLOCATOR_LABEL,
+  hasFinalizer,
+  isDeleting,
+  SERVICE_CIDR_PROTECTION,
+} from '../apiserver/resources/controlled.ts';
+import { at, condition } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import { formatTime } from '../machinery/api/time.ts';
 import { type Cluster, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
 import { againIn, type Outcome } from './outcome.ts';

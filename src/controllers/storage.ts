@@ -1,8 +1,6 @@
 /** Keeps claims, volumes and attributes classes while they are in use, and lets them go afterwards. */
-import { builtinRow } from '../admission/lookup.ts';
-import { at, mapOf, text } from '../api/fields.ts';
-import type { KubeObject } from '../api/object.ts';
-import { runsWorkloads } from '../config/fields/workloads.ts';
+import { builtinRow } from '../apiserver/admission/lookup.ts';
+import { runsWorkloads } from '../apiserver/config/fields/workloads.ts';
 import {
   attributesClassesOf,
   claimUidOf,
@@ -10,7 +8,9 @@ import {
   PVC_PROTECTION,
   phaseOf,
   VAC_PROTECTION,
-} from '../resources/controlled.ts';
+} from '../apiserver/resources/controlled.ts';
+import { at, mapOf, text } from '../machinery/api/fields.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
 import { type ClaimUser, usersOf } from './claim-users.ts';
 import { type Cluster, core } from './cluster.ts';
 

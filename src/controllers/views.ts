@@ -1,10 +1,11 @@
 /** Summaries of the objects that pass a filter, brought up to date by reading only what has changed. */
-import type { KubeObject } from '../api/object.ts';
-import type { Resource } from '../api/resource.ts';
-import { decodeStored } from '../codec/stored.ts';
+
+import { collectionPrefix } from '../apiserver/resources/keys.ts';
 import { type Query, visitPage } from '../keyspace/single-page.ts';
+import type { KubeObject } from '../machinery/api/object.ts';
+import type { Resource } from '../machinery/api/resource.ts';
+import { decodeStored } from '../machinery/codec/stored.ts';
 import type { Revision, StoredRecord } from '../protocol/keyspace.ts';
-import { collectionPrefix } from '../resources/keys.ts';
 import type { Cluster, Filter } from './cluster.ts';
 import { pageByPage } from './task.ts';
 import { type Entry, entryOf, type Snapshot, snapshotOf } from './view-cache.ts';

@@ -1,9 +1,9 @@
 /** The settings and keys of `default` come from the binding `GUNWALE_CONFIG`. The other clusters store theirs. */
-import { type Config, parseConfig } from '../config/index.ts';
-import { serviceUnavailable } from '../status/status.ts';
-import { generateSettings } from '../tenants/settings.ts';
-import type { SettingsSource, TenantSource } from '../tenants/settings-source.ts';
-import { deploymentSettingsOf, storedTenantSource } from '../tenants/stored-source.ts';
+import { type Config, parseConfig } from '../apiserver/config/index.ts';
+import { generateSettings } from '../apiserver/tenants/settings.ts';
+import type { SettingsSource, TenantSource } from '../apiserver/tenants/settings-source.ts';
+import { deploymentSettingsOf, storedTenantSource } from '../apiserver/tenants/stored-source.ts';
+import { serviceUnavailable } from '../machinery/status/status.ts';
 
 /** Anyone can read the error, and parsers quote their input, so it names only the field. */
 function readConfig(text: string): Config {

@@ -1,6 +1,6 @@
-import type { ClientRequest } from '../request/client-request.ts';
-import { requestUrl, writtenPath } from '../request/url.ts';
-import { CONSOLE_PATH } from '../tenants/sign-in.ts';
+import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { requestUrl, writtenPath } from '../apiserver/request/url.ts';
+import { CONSOLE_PATH } from '../apiserver/tenants/sign-in.ts';
 
 const ENTRY = /^(\/|\/console|\/clusters\/[a-z0-9-]{1,63}(\/console)?\/?)$/;
 

@@ -1,5 +1,5 @@
 /** The ways into a cluster's API server. */
-import type { ReplayableRequest } from '../request/replayable.ts';
+import type { ReplayableRequest } from '../apiserver/request/replayable.ts';
 
 /** A request from the network, which the router has classified. */
 export interface ClientCall {

@@ -1,17 +1,18 @@
 /** Reads the deployment's settings from the Worker's bindings. */
-import type { TenantUid } from '../api/identity.ts';
-import type { FanOut } from '../context/fan-out.ts';
+
+import type { FanOut } from '../apiserver/context/fan-out.ts';
+import { isRootKeyRing } from '../apiserver/tenants/root-key.ts';
+import { SYSTEM_TENANT } from '../apiserver/tenants/settings.ts';
+import type { SettingsSource } from '../apiserver/tenants/settings-source.ts';
+import { storedSource } from '../apiserver/tenants/stored-source.ts';
+import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import type { ShardedTenant } from '../keyspace/client.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
+import type { TenantUid } from '../machinery/api/identity.ts';
+import { serviceUnavailable } from '../machinery/status/status.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import type { CreationRecord } from '../protocol/creation.ts';
 import { firstMembers, type Placement, parsePlacement } from '../protocol/placement.ts';
-import { serviceUnavailable } from '../status/status.ts';
-import { isRootKeyRing } from '../tenants/root-key.ts';
-import { SYSTEM_TENANT } from '../tenants/settings.ts';
-import type { SettingsSource } from '../tenants/settings-source.ts';
-import { storedSource } from '../tenants/stored-source.ts';
-import type { TenantRef } from '../tenants/tenant.ts';
 import type { ShutdownMessage } from '../util/shutdown.ts';
 import { bindingSource } from './binding-source.ts';
 import type { Call } from './call.ts';

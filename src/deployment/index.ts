@@ -1,18 +1,18 @@
 /** From the Worker's bindings to the cluster that serves a request. */
 import { exports, waitUntil } from 'cloudflare:workers';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
-import type { TenantUid } from '../api/identity.ts';
-import type { FanOut } from '../context/fan-out.ts';
+import type { FanOut } from '../apiserver/context/fan-out.ts';
+import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../controllers/connection.ts';
 import { keyspaceClient } from '../keyspace/client.ts';
 import { purgeShard } from '../keyspace/purge.ts';
+import type { TenantUid } from '../machinery/api/identity.ts';
+import { serviceUnavailable } from '../machinery/status/status.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { tenantObject } from '../protocol/placement.ts';
 import { telemetryClient } from '../protocol/telemetry.ts';
 import { usageNamespace } from '../protocol/usage.ts';
-import type { ClientRequest } from '../request/client-request.ts';
-import { serviceUnavailable } from '../status/status.ts';
-import type { Deployment, TenantRef } from '../tenants/tenant.ts';
 import { type ShutdownMessage, shutdown } from '../util/shutdown.ts';
 import { IsolateDeployment } from './deployment.ts';
 import { type Isolates, settingsSourceOf } from './environment.ts';

@@ -1,6 +1,6 @@
-import { notFound, type StatusError, serviceUnavailable, unauthorized } from '../status/status.ts';
-import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
-import type { StoredSettings } from '../tenants/settings.ts';
+import { TENANCY_GROUP } from '../apiserver/tenants/cluster-resource.ts';
+import type { StoredSettings } from '../apiserver/tenants/settings.ts';
+import { notFound, type StatusError, serviceUnavailable, unauthorized } from '../machinery/status/status.ts';
 
 export const noSuchCluster = (name: string): StatusError => notFound({ group: TENANCY_GROUP, name: 'clusters' }, name);
 

@@ -1,19 +1,19 @@
 /** Connects a tenant's ControlLoops and Telemetry objects, which know only the uid in their name, to that tenant. */
 
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
-import type { TenantUid } from '../api/identity.ts';
-import { webhookBackend } from '../audit/webhook.ts';
-import type { Config } from '../config/index.ts';
+import { webhookBackend } from '../apiserver/audit/webhook.ts';
+import type { Config } from '../apiserver/config/index.ts';
+import { clusterOutbound } from '../apiserver/nodes/outbound.ts';
+import { outboundOf } from '../apiserver/outbound/index.ts';
+import { currentPolicy, type PolicyBundle, passivePolicy, policyAsOf, policyFor } from '../apiserver/policy/bundle.ts';
+import type { LoopHealth } from '../apiserver/tenants/conditions.ts';
+import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../controllers/connection.ts';
 import { readFrom } from '../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
-import { clusterOutbound } from '../nodes/outbound.ts';
-import { outboundOf } from '../outbound/index.ts';
-import { currentPolicy, type PolicyBundle, passivePolicy, policyAsOf, policyFor } from '../policy/bundle.ts';
+import type { TenantUid } from '../machinery/api/identity.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import type { Keyspace, Revision } from '../protocol/keyspace.ts';
-import type { LoopHealth } from '../tenants/conditions.ts';
-import type { TenantRef } from '../tenants/tenant.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -53,13 +53,17 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
   async function reportSize(bytes: number): Promise<boolean> {
     const found = ref ?? (await findRef(deployment, uid));
     if (found === undefined) return false;
-    return (await import('../management/lifecycle/status.ts')).reportSize(deployment, found, bytes);
+    return (await import('../apiserver/management/lifecycle/status.ts')).reportSize(deployment, found, bytes);
   }
 
   async function reportHealth(health: LoopHealth): Promise<boolean> {
     const found = ref ?? (await findRef(deployment, uid));
     if (found === undefined) return false;
-    return (await import('../management/lifecycle/loop-health.ts')).reportLoopHealth(deployment, found, health);
+    return (await import('../apiserver/management/lifecycle/loop-health.ts')).reportLoopHealth(
+      deployment,
+      found,
+      health,
+    );
   }
 
   return {

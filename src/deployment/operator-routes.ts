@@ -1,5 +1,5 @@
 /** Routes for emergencies. They take the operator token, and reach a cluster without a quorum in it or in `system`. */
-import type { ClientRequest } from '../request/client-request.ts';
+import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 

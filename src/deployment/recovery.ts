@@ -1,12 +1,12 @@
 /** The operator's route for a Raft group without a quorum. Authentication and routing must not need one either. */
 import * as v from 'valibot';
+import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { receiveBody } from '../apiserver/request/upload.ts';
 import { MembershipError } from '../keyspace/members.ts';
 import { ShardRecovery } from '../keyspace/recovery.ts';
 import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
-import type { ClientRequest } from '../request/client-request.ts';
-import { receiveBody } from '../request/upload.ts';
-import { badRequest, methodNotAllowed, notFound } from '../status/status.ts';
+import { badRequest, methodNotAllowed, notFound } from '../machinery/status/status.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 

@@ -1,12 +1,12 @@
 /** Passes on what the router learns of a cluster's replicas: that their storage is lost, or that they have changed. */
 
+import { ifAbsent } from '../apiserver/tenants/settings.ts';
+import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import type { CreationRecord } from '../protocol/creation.ts';
 import type { Members } from '../protocol/members.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
-import { ifAbsent } from '../tenants/settings.ts';
-import type { Deployment, TenantRef } from '../tenants/tenant.ts';
 import type { TenantRuntime } from './runtime.ts';
 
 /** The least time between two checks of a cluster, which any client can cause. */
@@ -27,7 +27,7 @@ export class Repairs {
   /** After a request that found no quorum. */
   checkStorage(runtime: TenantRuntime): void {
     if (runtime.deleted || !this.#isDue(runtime)) return;
-    const check = import('../management/lifecycle/storage-loss.ts').then(({ checkStorage }) =>
+    const check = import('../apiserver/management/lifecycle/storage-loss.ts').then(({ checkStorage }) =>
       checkStorage(this.#deployment, runtime.ref),
     );
     this.#inBackground("checking a cluster's storage", check);
@@ -50,7 +50,7 @@ export class Repairs {
   resumeRestore({ ref }: TenantRuntime): void {
     if (ref.name === 'system') return;
     const deployment = this.#deployment;
-    const resume = import('../management/snapshots/resume.ts').then(({ resumeRestore }) =>
+    const resume = import('../apiserver/management/snapshots/resume.ts').then(({ resumeRestore }) =>
       resumeRestore({ deployment, tenant: deployment.open(ref) }),
     );
     this.#inBackground('resuming a restore', resume);
@@ -73,7 +73,7 @@ export class Repairs {
     const entry = members && { ref, members };
     if (entry !== undefined) this.#unreported.set(ref.uid, entry);
     const report = async (): Promise<void> => {
-      const { reportMembers } = await import('../management/placement/members.ts');
+      const { reportMembers } = await import('../apiserver/management/placement/members.ts');
       await reportMembers(this.#deployment, ref, members).catch(ifAbsent);
       if (this.#unreported.get(ref.uid) === entry) this.#unreported.delete(ref.uid);
     };

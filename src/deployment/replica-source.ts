@@ -1,4 +1,10 @@
 /** A cluster as its surviving replicas have it, for when no quorum can be had. Nothing here writes. */
+
+import type { ObjectSource } from '../apiserver/management/snapshots/reader.ts';
+import { Directory } from '../apiserver/tenants/directory.ts';
+import { DataKeys } from '../apiserver/tenants/encryption/data-keys.ts';
+import { encryptingKeyspace } from '../apiserver/tenants/encryption/keyspace.ts';
+import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MembershipError } from '../keyspace/members.ts';
 import { type RecoveryPlan, ShardRecovery } from '../keyspace/recovery.ts';
 import { ReplicaReader } from '../keyspace/replica-reader.ts';
@@ -6,14 +12,9 @@ import type { Route } from '../keyspace/route.ts';
 import { MAIN, Placement } from '../keyspace/shards.ts';
 import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
-import type { ObjectSource } from '../management/snapshots/reader.ts';
+import { badRequest } from '../machinery/status/status.ts';
 import { type Keyspace, SETTINGS_KEY } from '../protocol/keyspace.ts';
 import type { ReplicaView } from '../protocol/replica-view.ts';
-import { badRequest } from '../status/status.ts';
-import { Directory } from '../tenants/directory.ts';
-import { DataKeys } from '../tenants/encryption/data-keys.ts';
-import { encryptingKeyspace } from '../tenants/encryption/keyspace.ts';
-import type { TenantRef } from '../tenants/tenant.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 

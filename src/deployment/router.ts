@@ -1,26 +1,26 @@
 /** Routes a request to its cluster. */
-import { isSameSecret } from '../authn/static-token.ts';
-import { bootstrap, isBootstrapped } from '../bootstrap/index.ts';
+import { isSameSecret } from '../apiserver/authn/static-token.ts';
+import { bootstrap, isBootstrapped } from '../apiserver/bootstrap/index.ts';
+import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { answerError } from '../apiserver/request/error-response.ts';
+import { releaseMemory } from '../apiserver/request/memory.ts';
+import { ReplayableRequest } from '../apiserver/request/replayable.ts';
+import { requestUrl, writtenPath } from '../apiserver/request/url.ts';
+import { serveCluster } from '../apiserver/routes/cluster.ts';
+import { serveCodeVersion, withCodeVersion } from '../apiserver/routes/code-version.ts';
+import { newEncryption } from '../apiserver/tenants/encryption/settings.ts';
+import { CLUSTER_PATH, CLUSTERS } from '../apiserver/tenants/management.ts';
+import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
+import { operatorTokens } from '../apiserver/tenants/root-key.ts';
+import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
 import { passiveOf } from '../keyspace/view.ts';
+import { conflict, noSuchResource, tooManyRequests, unauthorized } from '../machinery/status/status.ts';
 import { CODE_VERSION_PATH } from '../protocol/code-version.ts';
 import { CreationRecordError } from '../protocol/creation.ts';
 import { StorageLostError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
-import type { ClientRequest } from '../request/client-request.ts';
-import { answerError } from '../request/error-response.ts';
-import { releaseMemory } from '../request/memory.ts';
-import { ReplayableRequest } from '../request/replayable.ts';
-import { requestUrl, writtenPath } from '../request/url.ts';
-import { serveCluster } from '../routes/cluster.ts';
-import { serveCodeVersion, withCodeVersion } from '../routes/code-version.ts';
-import { conflict, noSuchResource, tooManyRequests, unauthorized } from '../status/status.ts';
-import { newEncryption } from '../tenants/encryption/settings.ts';
-import { CLUSTER_PATH, CLUSTERS } from '../tenants/management.ts';
-import { clusterNameOf } from '../tenants/resolve.ts';
-import { operatorTokens } from '../tenants/root-key.ts';
-import type { TenantRef } from '../tenants/tenant.ts';
 import { consoleRedirect } from './browser.ts';
 import type { ClientCall } from './call.ts';
 import type { IsolateDeployment } from './deployment.ts';
@@ -202,7 +202,7 @@ export class Router {
     await bootstrap(await systemRuntime.configOf(stored), system.ref.uid, system.keyspace(), new Date(), {
       withLoopResults: true,
     });
-    await (await import('../management/lifecycle/install.ts')).installManagement(this.deployment);
+    await (await import('../apiserver/management/lifecycle/install.ts')).installManagement(this.deployment);
     this.#systemCreated = true;
   }
 

@@ -2,12 +2,13 @@
  * For `gunwale start` only: tells the launcher whose code is running. A process that hangs can no longer say so, so each change of cluster is written
  * to the output beforehand: when a request begins, and when its body or a storage call returns.
  */
+
+import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { ReplayableRequest } from '../apiserver/request/replayable.ts';
+import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
+import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
 import type { Keyspace, WatchStream } from '../protocol/keyspace.ts';
 import { FIRST_RUNNING } from '../protocol/launcher.ts';
-import type { ClientRequest } from '../request/client-request.ts';
-import { ReplayableRequest } from '../request/replayable.ts';
-import { CLUSTER_NAME } from '../tenants/cluster-resource.ts';
-import { clusterNameOf } from '../tenants/resolve.ts';
 import { observer } from './observer.ts';
 
 type Note = () => void;

@@ -1,4 +1,4 @@
-import { currentPolicy } from '../policy/bundle.ts';
+import { currentPolicy } from '../apiserver/policy/bundle.ts';
 import type { Call } from './call.ts';
 import type { TenantRuntime } from './runtime.ts';
 

@@ -1,7 +1,8 @@
 /** Finds out whether a tenant is suspended without compiling its policy, which may be the reason for the suspension. */
-import type { TenantUid } from '../api/identity.ts';
+
+import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
-import { notePolicyRevision } from '../policy/bundle.ts';
+import type { TenantUid } from '../machinery/api/identity.ts';
 import { type Keyspace, SETTINGS_KEY, type StoredRecord } from '../protocol/keyspace.ts';
 
 export type SettingsReader = (

@@ -1,21 +1,21 @@
-import type { Config } from '../config/index.ts';
-import { SharedRound } from '../keyspace/shared-round.ts';
-import type { KeyspaceView } from '../keyspace/view.ts';
-import { notePolicyRevision } from '../policy/bundle.ts';
-import { traitsOfName } from '../protocol/cluster-traits.ts';
-import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
-import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
-import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
-import { badRequest, tooManyRequests } from '../status/status.ts';
+import type { Config } from '../apiserver/config/index.ts';
+import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
 import {
   capacityError,
   encryptSettings,
   ifAbsent,
   type StoredSettings,
   tenantSettingsError,
-} from '../tenants/settings.ts';
-import type { TenantSource } from '../tenants/settings-source.ts';
-import type { FirstBatch, SettingsChange, Tenant, TenantRef } from '../tenants/tenant.ts';
+} from '../apiserver/tenants/settings.ts';
+import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
+import type { FirstBatch, SettingsChange, Tenant, TenantRef } from '../apiserver/tenants/tenant.ts';
+import { SharedRound } from '../keyspace/shared-round.ts';
+import type { KeyspaceView } from '../keyspace/view.ts';
+import { badRequest, tooManyRequests } from '../machinery/status/status.ts';
+import { traitsOfName } from '../protocol/cluster-traits.ts';
+import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
+import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
+import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { noSuchCluster } from './not-serving.ts';
 import type { TenantRuntime } from './runtime.ts';
 

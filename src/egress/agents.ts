@@ -3,7 +3,7 @@ import { Agent as HttpsAgent } from 'node:https';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { LRUCache } from 'lru-cache';
-import type { EgressTarget } from '../outbound/egress-protocol.ts';
+import type { EgressTarget } from '../apiserver/outbound/egress-protocol.ts';
 
 /** Kinds of peers whose connections are kept; the one not used for longest goes first. */
 const MAX_AGENTS = 256;

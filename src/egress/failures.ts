@@ -1,4 +1,4 @@
-import type { EgressTarget } from '../outbound/egress-protocol.ts';
+import type { EgressTarget } from '../apiserver/outbound/egress-protocol.ts';
 import { NameMismatchError } from './agents.ts';
 
 const UNKNOWN_AUTHORITY: ReadonlySet<string> = new Set([

@@ -2,7 +2,13 @@
 import { lookup } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { allowsAddress, allowsName, type Destination, denialOf, type EgressPolicy } from '../outbound/destinations.ts';
+import {
+  allowsAddress,
+  allowsName,
+  type Destination,
+  denialOf,
+  type EgressPolicy,
+} from '../apiserver/outbound/destinations.ts';
 
 /** This machine and its subnets are the operator's, even where their addresses are public. */
 const ownNetworks = (): string[] =>

@@ -10,8 +10,8 @@ import {
   REFUSED_HEADER,
   TARGET_HEADER,
   WRONG_KEY,
-} from '../outbound/egress-protocol.ts';
-import type { KeyPair } from '../tenants/pki.ts';
+} from '../apiserver/outbound/egress-protocol.ts';
+import type { KeyPair } from '../apiserver/tenants/pki.ts';
 import { EgressAgents } from './agents.ts';
 import { OpenCalls } from './calls.ts';
 import { failureOf } from './failures.ts';

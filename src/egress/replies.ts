@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline, type Readable, Transform } from 'node:stream';
 import { constants, createBrotliDecompress, createGunzip } from 'node:zlib';
-import { encodeFrame, FRAME, type PeerHead } from '../outbound/egress-frames.ts';
+import { encodeFrame, FRAME, type PeerHead } from '../apiserver/outbound/egress-frames.ts';
 import {
   CALL_HEADER,
   type EgressTarget,
@@ -10,7 +10,7 @@ import {
   FAILURE_STATUS,
   STATUS_HEADER,
   VERSION_HEADER,
-} from '../outbound/egress-protocol.ts';
+} from '../apiserver/outbound/egress-protocol.ts';
 import { headersOf } from './requests.ts';
 
 /** Well below the 60 s of common proxies and Cloudflare's 100 s. */

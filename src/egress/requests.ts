@@ -1,8 +1,13 @@
 /** Requests of the egress service to a peer. */
 import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import { destinationOf } from '../outbound/destinations.ts';
-import { type EgressTarget, GUARDED_KEY_HEADER, KEY_HEADER, TARGET_HEADER } from '../outbound/egress-protocol.ts';
+import { destinationOf } from '../apiserver/outbound/destinations.ts';
+import {
+  type EgressTarget,
+  GUARDED_KEY_HEADER,
+  KEY_HEADER,
+  TARGET_HEADER,
+} from '../apiserver/outbound/egress-protocol.ts';
 import type { EgressAgents } from './agents.ts';
 import { guardedConnection } from './guard.ts';
 

@@ -9,7 +9,7 @@ import {
   type EgressTarget,
   FAILURE_STATUS,
   TUNNEL_PREFIX,
-} from '../outbound/egress-protocol.ts';
+} from '../apiserver/outbound/egress-protocol.ts';
 import type { EgressAgents } from './agents.ts';
 import { failureOf } from './failures.ts';
 import { failureHeaders, headFor } from './replies.ts';

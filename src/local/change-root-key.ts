@@ -1,7 +1,7 @@
 /** Gives a local deployment another root key ring, as `wrangler secret put` does on Cloudflare. */
 import { existsSync, readFileSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { operatorToken } from '../tenants/root-key.ts';
+import { operatorToken } from '../apiserver/tenants/root-key.ts';
 import { writePrivately } from './files.ts';
 import { OPERATOR_KUBECONFIG } from './kubeconfig.ts';
 import { localRootKey, localRootKeyFile } from './pki/root-key.ts';

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { parseAuditPolicy, passedOver } from '../config/audit/policy.ts';
+import { parseAuditPolicy, passedOver } from '../apiserver/config/audit/policy.ts';
+import { operatorToken } from '../apiserver/tenants/root-key.ts';
 import { openEgress } from '../egress/index.ts';
-import { operatorToken } from '../tenants/root-key.ts';
 import { openAuditLog } from './audit-log.ts';
 import { createdShards, openCreations } from './creations.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
@@ -237,7 +237,7 @@ function prepareFolders(runFolder: string, disks: string[]): string {
   return Buffer.byteLength(longest) <= MAX_SOCKET_PATH ? runFolder : mkdtempSync(join(tmpdir(), 'gunwale-'));
 }
 
-/** JSON text of the Worker's configuration, see src/config/index.ts. */
+/** JSON text of the Worker's configuration, see src/apiserver/config/index.ts. */
 export function workerConfig(options: Options, tenant: object, keys: ClusterKeys): string {
   return configText(options, tenant, withKeys(options, settingsWithDefaults(options), keys));
 }

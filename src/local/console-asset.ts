@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { allowsGzip } from '../request/compression.ts';
-import { CONSOLE_PATH } from '../tenants/sign-in.ts';
+import { allowsGzip } from '../apiserver/request/compression.ts';
+import { CONSOLE_PATH } from '../apiserver/tenants/sign-in.ts';
 import { buildFolder } from './project.ts';
 
 export interface Asset {

@@ -11,7 +11,7 @@ const CLIENT = 'node_modules/@kubernetes/client-node/dist/gen/models';
 const PARAMETERS = 'node_modules/@kubernetes/client-node/dist/gen/types/ObjectParamAPI.d.ts';
 /** Types of an older release, with all descriptions and their line breaks. */
 const TYPES = 'node_modules/kubernetes-types';
-const DEFINITIONS = 'src/api/tables/types.json';
+const DEFINITIONS = 'src/machinery/api/tables/types.json';
 const INPUTS = ['package-lock.json', 'src/local/descriptions.mjs', DEFINITIONS];
 
 const DECLARED = /^\s*(?:'([^']+)'|"([^"]+)"|(\$?\w+)\??:|export (?:declare class|interface|type) (\w+))/;

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
-import { parseTokenFile, tokenFileWarnings } from '../config/authn/token-file.ts';
+import { parseTokenFile, tokenFileWarnings } from '../apiserver/config/authn/token-file.ts';
 import { pemBlocks } from '../util/pem.ts';
 import { versionOf } from './file-versions.ts';
 import { UsageError } from './usage.ts';

@@ -1,9 +1,9 @@
 import { createPrivateKey } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { join, resolve } from 'node:path';
-import { normalizeAddress } from '../config/fields/network.ts';
-import type { KeyPair } from '../tenants/pki.ts';
-import { operatorToken } from '../tenants/root-key.ts';
+import { normalizeAddress } from '../apiserver/config/fields/network.ts';
+import type { KeyPair } from '../apiserver/tenants/pki.ts';
+import { operatorToken } from '../apiserver/tenants/root-key.ts';
 import { shellWord } from '../util/shell.ts';
 import { writePrivately } from './files.ts';
 

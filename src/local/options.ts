@@ -1,4 +1,4 @@
-import type { PluginChoice } from '../config/admission/order.ts';
+import type { PluginChoice } from '../apiserver/config/admission/order.ts';
 import { pluginChoiceOf, pluginFlags } from './flags/admission.ts';
 import { givenValues, type ParsedFlags } from './flags/group.ts';
 import { parseFlags } from './flags/parse.ts';

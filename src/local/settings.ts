@@ -1,7 +1,7 @@
-/** Turns flags into fields of the Worker's configuration (src/config/index.ts). */
-import { expressionLimitError } from '../config/expression-limits.ts';
-import { parseConfig } from '../config/index.ts';
-import { capacityError } from '../tenants/settings.ts';
+/** Turns flags into fields of the Worker's configuration (src/apiserver/config/index.ts). */
+import { expressionLimitError } from '../apiserver/config/expression-limits.ts';
+import { parseConfig } from '../apiserver/config/index.ts';
+import { capacityError } from '../apiserver/tenants/settings.ts';
 import type { FlagGroup, ParsedFlags, Settings } from './flags/group.ts';
 import { groupOf, groups } from './flags/table.ts';
 import { UsageError } from './usage.ts';

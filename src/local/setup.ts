@@ -1,6 +1,6 @@
 /** What a local server makes of its flags, the files that they name, and the keys in its data folder. */
 import { join } from 'node:path';
-import { normalizeAddress } from '../config/fields/network.ts';
+import { normalizeAddress } from '../apiserver/config/fields/network.ts';
 import { PKI } from './data-folder.ts';
 import { warn } from './files.ts';
 import { serverAddresses } from './flags/network.ts';

@@ -1,7 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
 import { parse } from 'yaml';
-import type { Connection, Credentials } from '../outbound/connection.ts';
+import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
 import { readGiven } from './files.ts';
 import { UsageError } from './usage.ts';
 

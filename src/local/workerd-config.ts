@@ -1,4 +1,4 @@
-import { KEY_HEADER } from '../outbound/egress-protocol.ts';
+import { KEY_HEADER } from '../apiserver/outbound/egress-protocol.ts';
 import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../protocol/compatibility.ts';
 import type { ProcessPlan } from './layout.ts';
 import { LOOPS_NAMESPACE_KEY, REPLICA_NAMESPACE_KEY } from './object-files.ts';

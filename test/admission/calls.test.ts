@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import type { Outbound } from '../../src/outbound/index.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 
 // What is posted or opened without being stored is admitted, too. Expected: what kube-apiserver 1.36.3 sends.

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { OutboundRequest } from '../../src/outbound/index.ts';
+import type { OutboundRequest } from '../../src/apiserver/outbound/index.ts';
 import { testApp } from '../support/app.ts';
 
 const PODS = '/api/v1/namespaces/default/pods';

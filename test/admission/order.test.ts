@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { idle } from '../../src/admission/idle.ts';
-import { enabledPlugins, pluginsWith } from '../../src/admission/plugins.ts';
-import { settingsOf } from '../../src/admission/settings.ts';
-import { absent, choiceFault, chosen, order } from '../../src/config/admission/order.ts';
-import { parseConfig } from '../../src/config/index.ts';
+import { idle } from '../../src/apiserver/admission/idle.ts';
+import { enabledPlugins, pluginsWith } from '../../src/apiserver/admission/plugins.ts';
+import { settingsOf } from '../../src/apiserver/admission/settings.ts';
+import { absent, choiceFault, chosen, order } from '../../src/apiserver/config/admission/order.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
 import { parseOptions } from '../../src/local/options.ts';
 
 const plugins = pluginsWith(settingsOf(undefined));

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import type { OutboundRequest } from '../../src/outbound/index.ts';
+import type { OutboundRequest } from '../../src/apiserver/outbound/index.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 
 // Values of the wrong type that a webhook's patch leaves; the answers are kube-apiserver's.

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { OutboundRequest } from '../../src/outbound/index.ts';
+import type { OutboundRequest } from '../../src/apiserver/outbound/index.ts';
 import { testApp } from '../support/app.ts';
 
 const GROUP = '/apis/admissionregistration.k8s.io/v1';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { type Outbound, OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
+import { type Outbound, OutboundError, type OutboundRequest } from '../../src/apiserver/outbound/index.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { testApp } from '../support/app.ts';
 import { endlessResponse } from '../support/endless.ts';
 

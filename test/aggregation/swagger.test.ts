@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { mergeSwagger } from '../../src/aggregation/swagger.ts';
-import type { AggregatedVersion } from '../../src/api/api-service.ts';
+import { mergeSwagger } from '../../src/apiserver/aggregation/swagger.ts';
+import type { AggregatedVersion } from '../../src/machinery/api/api-service.ts';
 
 const version = { groupVersion: 'g/v1' } as AggregatedVersion;
 const refersTo = (name: string) => ({ $ref: `#/definitions/${name}` });

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { establish } from '../../src/extensions/establish.ts';
-import { bundleFault } from '../../src/meta/ca-bundle.ts';
+import { establish } from '../../src/machinery/extensions/establish.ts';
+import { bundleFault } from '../../src/machinery/meta/ca-bundle.ts';
 import { authority } from '../support/authority.ts';
 
 const base64 = (text: string) => Buffer.from(text).toString('base64');

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject, JsonValue, KubeObject } from '../../src/api/object.ts';
-import { arrange } from '../../src/codec/arrange.ts';
-import { plainValue } from '../../src/codec/json.ts';
-import { decodeTyped } from '../../src/codec/typed.ts';
-import { applyDefaults } from '../../src/resources/defaults.ts';
+import { applyDefaults } from '../../src/apiserver/resources/defaults.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../src/machinery/api/object.ts';
+import { arrange } from '../../src/machinery/codec/arrange.ts';
+import { plainValue } from '../../src/machinery/codec/json.ts';
+import { decodeTyped } from '../../src/machinery/codec/typed.ts';
 import observed from './testdata/observed.json';
 
 function defaulted(groupVersion: string, kind: string, sent: JsonValue): KubeObject {

@@ -8,7 +8,7 @@ import {
   parseQuantity,
   QuantityError,
   subtractQuantities,
-} from '../../src/api/quantity.ts';
+} from '../../src/machinery/api/quantity.ts';
 
 describe('canonical form', () => {
   test.each([

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import { rbacValidators } from '../../src/validation/rbac.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { rbacValidators } from '../../src/machinery/validation/rbac.ts';
 
 const group = 'rbac.authorization.k8s.io';
 const validators = new Map(rbacValidators);

@@ -1,5 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { canonicalMicroTime, canonicalTime, formatMicroTime, formatTime, TimeError } from '../../src/api/time.ts';
+import {
+  canonicalMicroTime,
+  canonicalTime,
+  formatMicroTime,
+  formatTime,
+  TimeError,
+} from '../../src/machinery/api/time.ts';
 
 describe('metav1.Time', () => {
   test.each([

@@ -1,9 +1,9 @@
 /** Text such as `constructor`, which every JavaScript object inherits as a property, must behave like any other text. */
 import { describe, expect, test } from 'vitest';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../src/api/object.ts';
-import { builtins, type Resource } from '../../src/api/resource.ts';
-import { definitionFor, resolve, type Schema } from '../../src/api/schema.ts';
-import { toTable } from '../../src/printers/table.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins, type Resource } from '../../src/machinery/api/resource.ts';
+import { definitionFor, resolve, type Schema } from '../../src/machinery/api/schema.ts';
+import { toTable } from '../../src/machinery/printers/table.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 import { samples } from './fuzz-samples.ts';
 

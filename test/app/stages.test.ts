@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { createApp, stages } from '../../src/app.ts';
-import { CONTROLLER_HEADER } from '../../src/authn/loopback.ts';
-import { parseConfig } from '../../src/config/index.ts';
-import { FlowControl } from '../../src/flowcontrol/index.ts';
-import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
-import { Metrics } from '../../src/metrics/metrics.ts';
+import { createApp, stages } from '../../src/apiserver/app.ts';
+import { CONTROLLER_HEADER } from '../../src/apiserver/authn/loopback.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import { FlowControl } from '../../src/apiserver/flowcontrol/index.ts';
+import { FlowMetrics } from '../../src/apiserver/metrics/flow-metrics.ts';
+import { Metrics } from '../../src/apiserver/metrics/metrics.ts';
 import { ADMIN, testApp } from '../support/app.ts';
 
 it('runs its stages in this order', () => {

@@ -1,11 +1,11 @@
-import type { JsonObject, JsonValue, KubeObject } from '../../src/api/object.ts';
-import { deepCopy } from '../../src/api/object.ts';
-import type { KindType } from '../../src/apply/kind-type.ts';
-import type { FieldManagerOptions } from '../../src/apply/managed-fields.ts';
-import { updateManagedFields } from '../../src/apply/managed-fields.ts';
-import { mergePatch } from '../../src/apply/merge-patch.ts';
-import { serverSideApply } from '../../src/apply/server-side-apply.ts';
-import { StatusError } from '../../src/status/status.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../src/machinery/api/object.ts';
+import { deepCopy } from '../../src/machinery/api/object.ts';
+import type { KindType } from '../../src/machinery/apply/kind-type.ts';
+import type { FieldManagerOptions } from '../../src/machinery/apply/managed-fields.ts';
+import { updateManagedFields } from '../../src/machinery/apply/managed-fields.ts';
+import { mergePatch } from '../../src/machinery/apply/merge-patch.ts';
+import { serverSideApply } from '../../src/machinery/apply/server-side-apply.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 
 /** One stored object and the writes that managers make to it, without defaults, admission and validation. */
 export class OneObject {

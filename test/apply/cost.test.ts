@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject, JsonValue, KubeObject } from '../../src/api/object.ts';
-import { EMPTY_SET, type FieldSet, setOf, union, unionOfAll } from '../../src/apply/field-set.ts';
-import { jsonPatch } from '../../src/apply/json-patch.ts';
-import { builtinKind, customKind } from '../../src/apply/kind-type.ts';
-import { managedFieldsProblem, updateManagedFields } from '../../src/apply/managed-fields.ts';
-import { type ApplyOptions, serverSideApply } from '../../src/apply/server-side-apply.ts';
-import { strategicMergePatch } from '../../src/apply/strategic-merge-patch.ts';
-import { typeErrors } from '../../src/apply/type-errors.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../src/machinery/api/object.ts';
+import { EMPTY_SET, type FieldSet, setOf, union, unionOfAll } from '../../src/machinery/apply/field-set.ts';
+import { jsonPatch } from '../../src/machinery/apply/json-patch.ts';
+import { builtinKind, customKind } from '../../src/machinery/apply/kind-type.ts';
+import { managedFieldsProblem, updateManagedFields } from '../../src/machinery/apply/managed-fields.ts';
+import { type ApplyOptions, serverSideApply } from '../../src/machinery/apply/server-side-apply.ts';
+import { strategicMergePatch } from '../../src/machinery/apply/strategic-merge-patch.ts';
+import { typeErrors } from '../../src/machinery/apply/type-errors.ts';
 import { countedReads } from '../support/counted-reads.ts';
 
 const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i));

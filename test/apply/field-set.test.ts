@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { JsonValue } from '../../src/api/object.ts';
-import type { FieldSet } from '../../src/apply/field-set.ts';
+import type { JsonValue } from '../../src/machinery/api/object.ts';
+import type { FieldSet } from '../../src/machinery/apply/field-set.ts';
 import {
   canonical,
   compareElements,
@@ -16,7 +16,7 @@ import {
   recursiveDifference,
   setOf,
   union,
-} from '../../src/apply/field-set.ts';
+} from '../../src/machinery/apply/field-set.ts';
 
 const elements = ['f:a', 'f:b', 'k:{"n":1}', 'k:{"n":"x"}', 'v:"s"', 'i:0'];
 const paths = fc.array(fc.array(fc.constantFrom(...elements), { minLength: 1, maxLength: 3 }), { maxLength: 8 });

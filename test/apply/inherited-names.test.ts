@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { managedFieldsOfScale } from '../../src/apply/scale.ts';
+import { managedFieldsOfScale } from '../../src/machinery/apply/scale.ts';
 import { testApp } from '../support/app.ts';
 
 const MAPS = '/api/v1/namespaces/default/configmaps';

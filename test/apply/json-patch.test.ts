@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonValue } from '../../src/api/object.ts';
-import { jsonPatch, jsonPatchUnknownFields } from '../../src/apply/json-patch.ts';
-import { StatusError } from '../../src/status/status.ts';
+import type { JsonValue } from '../../src/machinery/api/object.ts';
+import { jsonPatch, jsonPatchUnknownFields } from '../../src/machinery/apply/json-patch.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 
 const document = { data: { k: 'v', gone: '1' }, list: ['a', 'b', 'c'], 'x.y/z': { '~': 1 } };
 

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import { builtinKind, customKind } from '../../src/apply/kind-type.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { builtinKind, customKind } from '../../src/machinery/apply/kind-type.ts';
 import {
   keepTimesOfNoop,
   managedFieldsProblem,
   managerOf,
   updateManagedFields,
-} from '../../src/apply/managed-fields.ts';
+} from '../../src/machinery/apply/managed-fields.ts';
 import { OneObject } from './cluster.ts';
 
 const configMap = () => new OneObject('v1', 'ConfigMap', builtinKind('v1', 'ConfigMap')!);

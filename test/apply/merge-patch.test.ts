@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { JsonValue } from '../../src/api/object.ts';
-import { mergePatch } from '../../src/apply/merge-patch.ts';
+import type { JsonValue } from '../../src/machinery/api/object.ts';
+import { mergePatch } from '../../src/machinery/apply/merge-patch.ts';
 
 // The examples of RFC 7386, appendix A, whose patch is an object.
 test.each<[JsonValue, JsonValue, JsonValue]>([

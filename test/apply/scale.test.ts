@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { JsonObject, ManagedFieldsEntry } from '../../src/api/object.ts';
-import { managedFieldsFromScale, managedFieldsOfScale } from '../../src/apply/scale.ts';
+import type { JsonObject, ManagedFieldsEntry } from '../../src/machinery/api/object.ts';
+import { managedFieldsFromScale, managedFieldsOfScale } from '../../src/machinery/apply/scale.ts';
 
 const entry = (
   manager: string,

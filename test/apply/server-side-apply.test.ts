@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
-import { builtinKind, customKind } from '../../src/apply/kind-type.ts';
-import { mergeValues } from '../../src/apply/merge-values.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
+import { builtinKind, customKind } from '../../src/machinery/apply/kind-type.ts';
+import { mergeValues } from '../../src/machinery/apply/merge-values.ts';
 import { failureOf, OneObject } from './cluster.ts';
 
 const configMap = () => new OneObject('v1', 'ConfigMap', builtinKind('v1', 'ConfigMap')!);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject, JsonValue } from '../../src/api/object.ts';
-import { builtinKind } from '../../src/apply/kind-type.ts';
-import { strategicMergePatch } from '../../src/apply/strategic-merge-patch.ts';
-import { StatusError } from '../../src/status/status.ts';
+import type { JsonObject, JsonValue } from '../../src/machinery/api/object.ts';
+import { builtinKind } from '../../src/machinery/apply/kind-type.ts';
+import { strategicMergePatch } from '../../src/machinery/apply/strategic-merge-patch.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 
 const deployment = builtinKind('apps/v1', 'Deployment')!;
 const configMap = builtinKind('v1', 'ConfigMap')!;

@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { RequestInfo, UserInfo } from '../../src/api/identity.ts';
-import { AuditRecord } from '../../src/audit/event.ts';
-import { goDuration } from '../../src/audit/latency.ts';
-import { consoleSink } from '../../src/audit/log.ts';
-import { AuditSink, LOG_BATCHING } from '../../src/audit/sink.ts';
-import { webhookBackend } from '../../src/audit/webhook.ts';
-import { auditConfig, parseAuditPolicy, passedOver } from '../../src/config/audit/policy.ts';
-import type { OutboundRequest } from '../../src/outbound/index.ts';
+import { AuditRecord } from '../../src/apiserver/audit/event.ts';
+import { goDuration } from '../../src/apiserver/audit/latency.ts';
+import { consoleSink } from '../../src/apiserver/audit/log.ts';
+import { AuditSink, LOG_BATCHING } from '../../src/apiserver/audit/sink.ts';
+import { webhookBackend } from '../../src/apiserver/audit/webhook.ts';
+import { auditConfig, parseAuditPolicy, passedOver } from '../../src/apiserver/config/audit/policy.ts';
+import type { OutboundRequest } from '../../src/apiserver/outbound/index.ts';
+import type { RequestInfo, UserInfo } from '../../src/machinery/api/identity.ts';
 
 const user = (name: string, ...groups: string[]): UserInfo => ({ name, groups, extra: {} });
 const resource = (

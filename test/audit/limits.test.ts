@@ -1,12 +1,12 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import type { AuditEvent } from '../../src/audit/event.ts';
-import type { SinkRuntime } from '../../src/audit/sink.ts';
-import { auditSinks } from '../../src/audit/sinks.ts';
-import { parseConfig } from '../../src/config/index.ts';
-import type { Outbound } from '../../src/outbound/index.ts';
+import type { AuditEvent } from '../../src/apiserver/audit/event.ts';
+import type { SinkRuntime } from '../../src/apiserver/audit/sink.ts';
+import { auditSinks } from '../../src/apiserver/audit/sinks.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import type { ClusterLimits } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { restrict } from '../../src/apiserver/tenants/limits.ts';
 import { logLimited } from '../../src/protocol/platform-errors.ts';
-import type { ClusterLimits } from '../../src/tenants/cluster-resource.ts';
-import { restrict } from '../../src/tenants/limits.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 

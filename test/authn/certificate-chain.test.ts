@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { chainTo } from '../../src/authn/certificate-chain.ts';
+import { chainTo } from '../../src/apiserver/authn/certificate-chain.ts';
 import { algorithms, day } from './certificates.ts';
 import { now } from './support.ts';
 

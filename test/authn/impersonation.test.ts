@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { impersonate } from '../../src/authn/impersonation.ts';
+import { impersonate } from '../../src/apiserver/authn/impersonation.ts';
 import { binding, byKey, role } from '../authz/support.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 import { makeContext, statusOf, store, userOf } from './support.ts';

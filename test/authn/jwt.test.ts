@@ -1,9 +1,9 @@
 import { exportJWK, generateKeyPair, type JWK, SignJWT } from 'jose';
 import { beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { authenticate } from '../../src/authn/index.ts';
-import { type Config, parseConfig } from '../../src/config/index.ts';
-import type { Outbound } from '../../src/outbound/index.ts';
-import { tokenReview } from '../../src/registry/auth/token-reviews.ts';
+import { authenticate } from '../../src/apiserver/authn/index.ts';
+import { type Config, parseConfig } from '../../src/apiserver/config/index.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import { tokenReview } from '../../src/apiserver/registry/auth/token-reviews.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 import { makeContext, makeDeps, now, statusOf, userOf } from './support.ts';
 

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { authenticate } from '../../src/authn/index.ts';
-import type { Config } from '../../src/config/index.ts';
+import { authenticate } from '../../src/apiserver/authn/index.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 import { type Authority, authority, issue, requestWith } from './certificates.ts';
 import { makeConfig, makeDeps, now, statusOf } from './support.ts';

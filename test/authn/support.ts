@@ -1,13 +1,13 @@
 import { exportJWK, generateKeyPair } from 'jose';
-import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
-import type { AuthenticationDeps } from '../../src/authn/types.ts';
-import { usualChain } from '../../src/authz/chain.ts';
-import { type Config, parseConfig } from '../../src/config/index.ts';
-import type { RequestContext } from '../../src/context/context.ts';
-import { unreachable } from '../../src/outbound/index.ts';
-import { RequestPolicy } from '../../src/policy/guard.ts';
+import type { AuthenticationDeps } from '../../src/apiserver/authn/types.ts';
+import { usualChain } from '../../src/apiserver/authz/chain.ts';
+import { type Config, parseConfig } from '../../src/apiserver/config/index.ts';
+import type { RequestContext } from '../../src/apiserver/context/context.ts';
+import { unreachable } from '../../src/apiserver/outbound/index.ts';
+import { RequestPolicy } from '../../src/apiserver/policy/guard.ts';
+import type { RequestInfo, TenantUid, UserInfo } from '../../src/machinery/api/identity.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 import type { RecordMeta } from '../../src/protocol/keyspace.ts';
-import { StatusError } from '../../src/status/status.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 
 export const tenant = 'tenant-1' as TenantUid;

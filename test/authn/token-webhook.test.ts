@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { authenticate } from '../../src/authn/index.ts';
-import type { OutboundRequest } from '../../src/outbound/index.ts';
-import { tokenReview } from '../../src/registry/auth/token-reviews.ts';
+import { authenticate } from '../../src/apiserver/authn/index.ts';
+import type { OutboundRequest } from '../../src/apiserver/outbound/index.ts';
+import { tokenReview } from '../../src/apiserver/registry/auth/token-reviews.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 import { makeConfig, makeContext, makeDeps, now, statusOf, userOf } from './support.ts';
 

@@ -1,13 +1,13 @@
 import { decodeJwt, SignJWT } from 'jose';
 import { beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { authenticate } from '../../src/authn/index.ts';
-import { serveConfiguration, serveKeys } from '../../src/authn/issuer.ts';
-import { serviceAccountKeys } from '../../src/authn/service-account-keys.ts';
-import { TokenTable } from '../../src/authn/token-table.ts';
-import { parseTokenFile } from '../../src/config/authn/token-file.ts';
-import type { Config } from '../../src/config/index.ts';
-import { issueServiceAccountToken } from '../../src/registry/auth/token-request.ts';
-import { tokenReview } from '../../src/registry/auth/token-reviews.ts';
+import { authenticate } from '../../src/apiserver/authn/index.ts';
+import { serveConfiguration, serveKeys } from '../../src/apiserver/authn/issuer.ts';
+import { serviceAccountKeys } from '../../src/apiserver/authn/service-account-keys.ts';
+import { TokenTable } from '../../src/apiserver/authn/token-table.ts';
+import { parseTokenFile } from '../../src/apiserver/config/authn/token-file.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
+import { issueServiceAccountToken } from '../../src/apiserver/registry/auth/token-request.ts';
+import { tokenReview } from '../../src/apiserver/registry/auth/token-reviews.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 import { makeConfig, makeContext, makeDeps, now, statusOf, store, userOf } from './support.ts';
 

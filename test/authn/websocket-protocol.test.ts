@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import { authenticate } from '../../src/authn/index.ts';
-import { offeredProtocols } from '../../src/authn/websocket-protocol.ts';
-import type { Config } from '../../src/config/index.ts';
+import { authenticate } from '../../src/apiserver/authn/index.ts';
+import { offeredProtocols } from '../../src/apiserver/authn/websocket-protocol.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
 import { makeConfig, makeDeps, statusOf } from './support.ts';
 
 const carry = (token: string | Uint8Array) =>

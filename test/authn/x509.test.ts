@@ -1,8 +1,8 @@
 import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { authenticate } from '../../src/authn/index.ts';
-import type { Config } from '../../src/config/index.ts';
+import { authenticate } from '../../src/apiserver/authn/index.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
 import { type Authority, algorithms, authority, day, issue, requestWith } from './certificates.ts';
 import { makeConfig, makeDeps, now, statusOf } from './support.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { authorizeByAbac } from '../../src/authz/abac.ts';
-import { parseAbacPolicy } from '../../src/config/authz/abac.ts';
-import type { Attributes } from '../../src/policy/authorizer.ts';
+import { authorizeByAbac } from '../../src/apiserver/authz/abac.ts';
+import { parseAbacPolicy } from '../../src/apiserver/config/authz/abac.ts';
+import type { Attributes } from '../../src/apiserver/policy/authorizer.ts';
 import { attributes, userOf } from './support.ts';
 
 const line = (spec: object) =>

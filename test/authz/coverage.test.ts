@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { PolicyRule } from '../../src/policy/rbac-index.ts';
-import { coverage, MAX_UNCOVERED } from '../../src/registry/auth/coverage.ts';
+import type { PolicyRule } from '../../src/apiserver/policy/rbac-index.ts';
+import { coverage, MAX_UNCOVERED } from '../../src/apiserver/registry/auth/coverage.ts';
 import { testApp } from '../support/app.ts';
 
 const rule = (fields: Partial<PolicyRule>): PolicyRule => ({

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { UserInfo } from '../../src/api/identity.ts';
-import { builtins } from '../../src/api/resource.ts';
-import { checkEscalation } from '../../src/registry/auth/escalation.ts';
+import { checkEscalation } from '../../src/apiserver/registry/auth/escalation.ts';
+import type { UserInfo } from '../../src/machinery/api/identity.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 import { binding, byKey, makeContext, role, statusOf, store, userOf } from './support.ts';
 

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { authorizeByNode } from '../../src/authz/node.ts';
-import type { Attributes } from '../../src/policy/authorizer.ts';
+import { authorizeByNode } from '../../src/apiserver/authz/node.ts';
+import type { Attributes } from '../../src/apiserver/policy/authorizer.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 import { attributes, store, userOf } from './support.ts';
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { authorizeByRbac } from '../../src/authz/rbac.ts';
-import type { Attributes } from '../../src/policy/authorizer.ts';
-import { type RbacEntry, RbacIndex, rbacEntry } from '../../src/policy/rbac-index.ts';
+import { authorizeByRbac } from '../../src/apiserver/authz/rbac.ts';
+import type { Attributes } from '../../src/apiserver/policy/authorizer.ts';
+import { type RbacEntry, RbacIndex, rbacEntry } from '../../src/apiserver/policy/rbac-index.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 
 /** The seed of a run that failed, to run it again. */
 const seed = process.env.FAST_CHECK_SEED === undefined ? {} : { seed: Number(process.env.FAST_CHECK_SEED) };

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { forbiddenError } from '../../src/authz/attributes.ts';
-import { authorizeByRbac, ruleAllows } from '../../src/authz/rbac.ts';
-import { type PolicyRule, type RbacEntry, RbacIndex, rbacEntry } from '../../src/policy/rbac-index.ts';
+import { forbiddenError } from '../../src/apiserver/authz/attributes.ts';
+import { authorizeByRbac, ruleAllows } from '../../src/apiserver/authz/rbac.ts';
+import { type PolicyRule, type RbacEntry, RbacIndex, rbacEntry } from '../../src/apiserver/policy/rbac-index.ts';
 import { attributes, binding, role, userOf } from './support.ts';
 
 const rule = (more: Partial<PolicyRule>): PolicyRule => ({

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { UserInfo } from '../../src/api/identity.ts';
-import type { Config } from '../../src/config/index.ts';
-import { inNamespaceOf, serveReview } from '../../src/registry/auth/access-reviews.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
+import { inNamespaceOf, serveReview } from '../../src/apiserver/registry/auth/access-reviews.ts';
+import type { UserInfo } from '../../src/machinery/api/identity.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 import { binding, byKey, makeContext, role, statusOf, store, userOf } from './support.ts';
 

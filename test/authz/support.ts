@@ -1,4 +1,4 @@
-import type { Attributes } from '../../src/policy/authorizer.ts';
+import type { Attributes } from '../../src/apiserver/policy/authorizer.ts';
 import { userOf } from '../authn/support.ts';
 
 export { makeContext, statusOf, store, userOf } from '../authn/support.ts';

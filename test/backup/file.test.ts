@@ -1,13 +1,13 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
+import { BACKUP_PATH } from '../../src/apiserver/management/backup/protocol.ts';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { BackupFile } from '../../src/cli/backup/file.ts';
 import { CONFIG_FILE, prepareFolder } from '../../src/cli/backup/folder.ts';
 import { findRootKeys, rootKeysByFingerprint } from '../../src/cli/backup/keys.ts';
 import { verifyBackup } from '../../src/cli/backup/verify.ts';
 import { readRecord, readRootKey } from '../../src/cli/deploy/state.ts';
-import { BACKUP_PATH } from '../../src/management/backup/protocol.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { newPath, Site } from './support.ts';
 
 let site: Site;

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { withNewKey } from '../../src/apiserver/tenants/encryption/settings.ts';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import type { BackupFile } from '../../src/cli/backup/file.ts';
 import { rootKeysByFingerprint } from '../../src/cli/backup/keys.ts';
 import { type Outcome, restoreCluster, restoreSection } from '../../src/cli/backup/restore.ts';
 import { verifySection } from '../../src/cli/backup/verify.ts';
-import { serviceUnavailable } from '../../src/status/status.ts';
-import { withNewKey } from '../../src/tenants/encryption/settings.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
+import { serviceUnavailable } from '../../src/machinery/status/status.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';
 import { CORE, Site } from './support.ts';
 

@@ -1,11 +1,11 @@
 import { beforeAll, describe, expect, it } from 'vitest';
+import { phaseOf } from '../../src/apiserver/tenants/conditions.ts';
+import type { StoredSettings } from '../../src/apiserver/tenants/settings.ts';
 import type { BackupFile } from '../../src/cli/backup/file.ts';
 import { restoreDeployment } from '../../src/cli/backup/restore.ts';
 import { snapshotIn } from '../../src/cli/backup/section.ts';
 import { type VerifiedSection, verifyBackup } from '../../src/cli/backup/verify.ts';
-import { serviceUnavailable } from '../../src/status/status.ts';
-import { phaseOf } from '../../src/tenants/conditions.ts';
-import type { StoredSettings } from '../../src/tenants/settings.ts';
+import { serviceUnavailable } from '../../src/machinery/status/status.ts';
 import { CLUSTERS, manifest } from '../lifecycle/support.ts';
 import { CORE, Site } from './support.ts';
 

@@ -1,6 +1,6 @@
 // What Cloudflare would bill for a cluster's background traffic, counted on the edge rig.
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { type Bill, billOf, OBJECT_GIGABYTES, SECONDS_PER_MONTH } from '../../src/metrics/cost.ts';
+import { type Bill, billOf, OBJECT_GIGABYTES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
 import { buildBundle } from '../edge/bundle.ts';
 import { IDLE_CLUSTER, measureCost, type PerMinute, type Workload } from '../edge/steady-load.ts';
 import { simulatedRowsPerWrite } from './cost-simulated.ts';

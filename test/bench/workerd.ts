@@ -2,11 +2,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
+import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { writePrivately } from '../../src/local/files.ts';
 import { kubeconfig, OPERATOR_KUBECONFIG, operatorKubeconfig } from '../../src/local/kubeconfig.ts';
 import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import type { Placement } from '../../src/protocol/placement.ts';
-import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
 import { Api } from '../e2e/api.ts';
 import { type Bundle, buildBundle } from '../edge/bundle.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';

@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, test } from 'vitest';
-import type { TenantUid } from '../../src/api/identity.ts';
-import type { KubeObject } from '../../src/api/object.ts';
-import { bootstrap } from '../../src/bootstrap/index.ts';
-import { decodeStored } from '../../src/codec/stored.ts';
-import { type Config, parseConfig } from '../../src/config/index.ts';
+import { bootstrap } from '../../src/apiserver/bootstrap/index.ts';
+import { type Config, parseConfig } from '../../src/apiserver/config/index.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { decodeStored } from '../../src/machinery/codec/stored.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const tenant = 't-1' as TenantUid;

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { check } from '../../src/cel/check.ts';
-import { CostExceeded } from '../../src/cel/evaluation.ts';
-import type { Overload } from '../../src/cel/functions.ts';
-import { type Outcome, planProgram } from '../../src/cel/interpreter.ts';
-import { kubernetesEnvironment } from '../../src/cel/kubernetes.ts';
-import { parseDuration } from '../../src/cel/library/time.ts';
+import { check } from '../../src/machinery/cel/check.ts';
+import { CostExceeded } from '../../src/machinery/cel/evaluation.ts';
+import type { Overload } from '../../src/machinery/cel/functions.ts';
+import { type Outcome, planProgram } from '../../src/machinery/cel/interpreter.ts';
+import { kubernetesEnvironment } from '../../src/machinery/cel/kubernetes.ts';
+import { parseDuration } from '../../src/machinery/cel/library/time.ts';
 
 /** Evaluates with a function replaced by one that only counts its calls. */
 function withCounted(name: string, source: string): { outcome: Outcome; calls: number } {

@@ -1,5 +1,13 @@
 import type { Value as ProtoValue } from '@bufbuild/cel-spec/cel/expr/value_pb.js';
-import { ArrayList, Duration, EntryMap, Timestamp, TypeValue, Uint, type Value } from '../../src/cel/values.ts';
+import {
+  ArrayList,
+  Duration,
+  EntryMap,
+  Timestamp,
+  TypeValue,
+  Uint,
+  type Value,
+} from '../../src/machinery/cel/values.ts';
 
 /** Values of the conformance data as ours; `undefined` where they need protocol buffer messages. */
 export function fromProto(value: ProtoValue | undefined): Value | undefined {

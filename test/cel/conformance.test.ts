@@ -7,13 +7,13 @@ import {
   type IncrementalTestSuite,
 } from '@bufbuild/cel-spec/testdata/tests.js';
 import { describe, expect, test } from 'vitest';
-import { check } from '../../src/cel/check.ts';
-import { CompileError, withVariables } from '../../src/cel/environment.ts';
-import { ProgramError, planProgram } from '../../src/cel/interpreter.ts';
-import { kubernetesEnvironment } from '../../src/cel/kubernetes.ts';
-import { parse } from '../../src/cel/parser.ts';
-import * as types from '../../src/cel/types.ts';
-import { equal, type Value } from '../../src/cel/values.ts';
+import { check } from '../../src/machinery/cel/check.ts';
+import { CompileError, withVariables } from '../../src/machinery/cel/environment.ts';
+import { ProgramError, planProgram } from '../../src/machinery/cel/interpreter.ts';
+import { kubernetesEnvironment } from '../../src/machinery/cel/kubernetes.ts';
+import { parse } from '../../src/machinery/cel/parser.ts';
+import * as types from '../../src/machinery/cel/types.ts';
+import { equal, type Value } from '../../src/machinery/cel/values.ts';
 import { fromProto } from './conformance-values.ts';
 
 /** Files of the conformance data that need what kube-apiserver does not have: messages, enums, other extensions. */

@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { check } from '../../src/cel/check.ts';
-import { CompileError, withVariables } from '../../src/cel/environment.ts';
-import { withDecisions } from '../../src/cel/expressions.ts';
-import { LIBRARY_TYPES } from '../../src/cel/functions.ts';
-import { type Outcome, type Program, ProgramError, planProgram } from '../../src/cel/interpreter.ts';
-import { kubernetesEnvironment } from '../../src/cel/kubernetes.ts';
-import { type AccessDecision, authorizerValue, type Decisions } from '../../src/cel/library/authorizer.ts';
-import { formatTimestamp } from '../../src/cel/library/time.ts';
-import { estimateCost } from '../../src/cel/static-cost.ts';
-import type { CelType } from '../../src/cel/types.ts';
+import { check } from '../../src/machinery/cel/check.ts';
+import { CompileError, withVariables } from '../../src/machinery/cel/environment.ts';
+import { withDecisions } from '../../src/machinery/cel/expressions.ts';
+import { LIBRARY_TYPES } from '../../src/machinery/cel/functions.ts';
+import { type Outcome, type Program, ProgramError, planProgram } from '../../src/machinery/cel/interpreter.ts';
+import { kubernetesEnvironment } from '../../src/machinery/cel/kubernetes.ts';
+import { type AccessDecision, authorizerValue, type Decisions } from '../../src/machinery/cel/library/authorizer.ts';
+import { formatTimestamp } from '../../src/machinery/cel/library/time.ts';
+import { estimateCost } from '../../src/machinery/cel/static-cost.ts';
+import type { CelType } from '../../src/machinery/cel/types.ts';
 import {
   CelList,
   CelMap,
@@ -22,7 +22,7 @@ import {
   typeName,
   Uint,
   type Value,
-} from '../../src/cel/values.ts';
+} from '../../src/machinery/cel/values.ts';
 
 /**
  * What kube-apiserver's environment says of expressions: recorded/main.go wrote down the answers; the faults of syntax are

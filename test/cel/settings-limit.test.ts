@@ -1,8 +1,8 @@
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
-import { ClaimsMapper } from '../../src/authn/jwt/user.ts';
-import { jwtAndAnonymous } from '../../src/config/authn/jwt.ts';
-import { compileMatchCondition, matchesReview } from '../../src/config/authz/webhook-match.ts';
+import { ClaimsMapper } from '../../src/apiserver/authn/jwt/user.ts';
+import { jwtAndAnonymous } from '../../src/apiserver/config/authn/jwt.ts';
+import { compileMatchCondition, matchesReview } from '../../src/apiserver/config/authz/webhook-match.ts';
 
 const text = 'a'.repeat(1_000_000);
 /** Takes less than half of the work limit. */

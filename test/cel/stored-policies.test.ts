@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { compile } from '../../src/policy/bundle.ts';
+import { compile } from '../../src/apiserver/policy/bundle.ts';
 import { testApp } from '../support/app.ts';
 
 const GROUP = 'admissionregistration.k8s.io';

@@ -1,8 +1,8 @@
 import { beforeAll, expect, test, vi } from 'vitest';
-import { ClaimsMapper } from '../../src/authn/jwt/user.ts';
-import { compileMatchCondition, matchesReview } from '../../src/config/authz/webhook-match.ts';
-import { expressionLimitError } from '../../src/config/expression-limits.ts';
-import { parseConfig } from '../../src/config/index.ts';
+import { ClaimsMapper } from '../../src/apiserver/authn/jwt/user.ts';
+import { compileMatchCondition, matchesReview } from '../../src/apiserver/config/authz/webhook-match.ts';
+import { expressionLimitError } from '../../src/apiserver/config/expression-limits.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
 import { Management } from '../lifecycle/support.ts';
 
 const tooLarge = (value: string): string => `${value}.matches("${'a{1000}'.repeat(60)}")`;

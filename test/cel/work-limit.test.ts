@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { describe, expect, test } from 'vitest';
-import { Evaluator, ExpressionCompiler, POLICY_BUDGET, type Result } from '../../src/cel/expressions.ts';
-import { dynValue, schemaValue } from '../../src/cel/json-values.ts';
-import { equal } from '../../src/cel/values.ts';
+import { Evaluator, ExpressionCompiler, POLICY_BUDGET, type Result } from '../../src/machinery/cel/expressions.ts';
+import { dynValue, schemaValue } from '../../src/machinery/cel/json-values.ts';
+import { equal } from '../../src/machinery/cel/values.ts';
 import { compiledByObject } from '../../src/util/compiled-cache.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { regexSize } from '../../src/util/regex-size.ts';

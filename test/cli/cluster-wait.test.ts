@@ -2,11 +2,11 @@
 import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import { expect, onTestFinished, test } from 'vitest';
+import type { ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { makeAuthority } from '../../src/apiserver/tenants/pki.ts';
 import { Client } from '../../src/cli/client.ts';
 import { untilGone, untilSettled } from '../../src/cli/cluster/wait.ts';
 import { makeServer } from '../../src/local/pki/certificates.ts';
-import type { ClusterObject } from '../../src/tenants/cluster-resource.ts';
-import { makeAuthority } from '../../src/tenants/pki.ts';
 import { listen } from './run.ts';
 
 type Step = (response: ServerResponse) => unknown;

@@ -1,12 +1,12 @@
 import { PassThrough, Readable, Writable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
+import { encodeTarget, TARGET_HEADER } from '../../src/apiserver/outbound/egress-protocol.ts';
 import { flood } from '../../src/cli/doctor/full/backpressure.ts';
 import { distancesOf, judgeRoundTrips, type Samples } from '../../src/cli/doctor/full/round-trips.ts';
 import { isForStandIn } from '../../src/cli/doctor/full/stand-in-node.ts';
 import { Redactor } from '../../src/cli/doctor/redact.ts';
 import { addCheckNames, FULL_CHECKS, QUICK_CHECKS, selectChecks } from '../../src/cli/doctor/selection.ts';
 import { describeVersions } from '../../src/cli/doctor/versions.ts';
-import { encodeTarget, TARGET_HEADER } from '../../src/outbound/egress-protocol.ts';
 
 const members = { leader: 1, voters: [1, 2, 3], learners: [] };
 

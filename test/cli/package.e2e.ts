@@ -13,7 +13,7 @@ import { INSTALL_STEP, jobOf, runJob } from './workflows.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const checkout = join(folder, 'checkout');
-const DATA_PARENTS = ['.', 'src', 'src/api/tables', 'build', 'docs', 'migrations', 'durable-objects'];
+const DATA_PARENTS = ['.', 'src', 'src/machinery/api/tables', 'build', 'docs', 'migrations', 'durable-objects'];
 let packed: { filename: string; files: { path: string }[] };
 
 function npm(cwd: string, ...args: string[]): Promise<string> {

@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { Client } from '../../src/cli/client.ts';
 import { retry } from '../../src/cli/retry.ts';
 import { readRecord } from '../../src/local/data-folder.ts';
@@ -22,7 +23,6 @@ import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
 import { WorkerClient } from '../../src/local/worker-client.ts';
 import { replicaName } from '../../src/protocol/address.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
 import type { RunFile } from '../support/local-cluster.ts';
 import { freePort, gunwale, launch, outputOf, type Running } from './run.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { decodeBody, decodeObject, type Expected } from '../../src/codec/body.ts';
-import { encodeProtobuf } from '../../src/codec/protobuf.ts';
-import { StatusError } from '../../src/status/status.ts';
+import { decodeBody, decodeObject, type Expected } from '../../src/machinery/codec/body.ts';
+import { encodeProtobuf } from '../../src/machinery/codec/protobuf.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 import bodies from './testdata/bodies.json';
 
 const CONFIG_MAP: Expected = { group: '', version: 'v1', kind: 'ConfigMap', custom: false };

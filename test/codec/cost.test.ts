@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonValue } from '../../src/api/object.ts';
-import { decodeObject } from '../../src/codec/body.ts';
-import { parseJson, parseRawJson, parseTree, stringifyJson } from '../../src/codec/json.ts';
-import { decodeProtobuf, encodeProtobuf } from '../../src/codec/protobuf.ts';
-import { decodeTyped } from '../../src/codec/typed.ts';
-import { parseYaml, stringifyYaml } from '../../src/codec/yaml.ts';
+import type { JsonValue } from '../../src/machinery/api/object.ts';
+import { decodeObject } from '../../src/machinery/codec/body.ts';
+import { parseJson, parseRawJson, parseTree, stringifyJson } from '../../src/machinery/codec/json.ts';
+import { decodeProtobuf, encodeProtobuf } from '../../src/machinery/codec/protobuf.ts';
+import { decodeTyped } from '../../src/machinery/codec/typed.ts';
+import { parseYaml, stringifyYaml } from '../../src/machinery/codec/yaml.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { testApp } from '../support/app.ts';
 

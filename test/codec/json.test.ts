@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { JsonValue } from '../../src/api/object.ts';
-import { escapeHtml, JsonSyntaxError, parseJson, parseTree, stringifyJson } from '../../src/codec/json.ts';
+import type { JsonValue } from '../../src/machinery/api/object.ts';
+import { escapeHtml, JsonSyntaxError, parseJson, parseTree, stringifyJson } from '../../src/machinery/codec/json.ts';
 
 describe('numbers', () => {
   test('whole numbers beyond 2^53 are exact up to 64 bits', () => {

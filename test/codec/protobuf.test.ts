@@ -1,18 +1,18 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import { builtins } from '../../src/api/resource.ts';
-import { arrange } from '../../src/codec/arrange.ts';
-import { parseJson, plainValue, stringifyJson } from '../../src/codec/json.ts';
-import { message, messageName } from '../../src/codec/plan.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
+import { arrange } from '../../src/machinery/codec/arrange.ts';
+import { parseJson, plainValue, stringifyJson } from '../../src/machinery/codec/json.ts';
+import { message, messageName } from '../../src/machinery/codec/plan.ts';
 import {
   decodeProtobuf,
   encodeProtobuf,
   encodeWatchFrame,
   hasProtobuf,
   ProtobufError,
-} from '../../src/codec/protobuf.ts';
-import { decodeTyped } from '../../src/codec/typed.ts';
+} from '../../src/machinery/codec/protobuf.ts';
+import { decodeTyped } from '../../src/machinery/codec/typed.ts';
 import recorded from './testdata/protobuf.json';
 import { treeOf } from './trees.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import { parseJson } from '../../src/codec/json.ts';
-import { decodeStored, encodeStored, listJson, objectJson, watchEventJson } from '../../src/codec/stored.ts';
-import { decodeTyped } from '../../src/codec/typed.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { parseJson } from '../../src/machinery/codec/json.ts';
+import { decodeStored, encodeStored, listJson, objectJson, watchEventJson } from '../../src/machinery/codec/stored.ts';
+import { decodeTyped } from '../../src/machinery/codec/typed.ts';
 import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { JsonValue, KubeObject } from '../../src/api/object.ts';
-import { builtins, type Resource } from '../../src/api/resource.ts';
+import type { JsonValue, KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins, type Resource } from '../../src/machinery/api/resource.ts';
 import {
   checkTransform,
   parseIncludeObject,
@@ -8,7 +8,7 @@ import {
   toPartialObjectMetadata,
   toPartialObjectMetadataList,
   toTable,
-} from '../../src/printers/index.ts';
+} from '../../src/machinery/printers/index.ts';
 import recorded from './testdata/tables.json';
 
 const now = new Date('2026-11-29T20:00:00Z');

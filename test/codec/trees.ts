@@ -1,7 +1,7 @@
 /** Random trees of the API's messages. */
 import fc from 'fast-check';
-import type { JsonObject, JsonValue } from '../../src/api/object.ts';
-import { type Field, type Message, message } from '../../src/codec/plan.ts';
+import type { JsonObject, JsonValue } from '../../src/machinery/api/object.ts';
+import { type Field, type Message, message } from '../../src/machinery/codec/plan.ts';
 
 const text = fc.string({ unit: fc.constantFrom('a', 'b', 'é', '\u{1f600}', '_'), maxLength: 60 });
 const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '_'), maxLength: 4 });

@@ -6,12 +6,12 @@ import {
   type JsonValue,
   type KubeObject,
   omitEmpty,
-} from '../../src/api/object.ts';
-import { arrange } from '../../src/codec/arrange.ts';
-import { parseJson, plainValue, stringifyJson } from '../../src/codec/json.ts';
-import { decodeProtobuf, encodeProtobuf } from '../../src/codec/protobuf.ts';
-import { DecodeError, decodeTyped, decodeUntyped, restoreTyped, strictError } from '../../src/codec/typed.ts';
-import { stringifyYaml } from '../../src/codec/yaml.ts';
+} from '../../src/machinery/api/object.ts';
+import { arrange } from '../../src/machinery/codec/arrange.ts';
+import { parseJson, plainValue, stringifyJson } from '../../src/machinery/codec/json.ts';
+import { decodeProtobuf, encodeProtobuf } from '../../src/machinery/codec/protobuf.ts';
+import { DecodeError, decodeTyped, decodeUntyped, restoreTyped, strictError } from '../../src/machinery/codec/typed.ts';
+import { stringifyYaml } from '../../src/machinery/codec/yaml.ts';
 
 const decode = (groupVersion: string, kind: string, text: string) => decodeTyped(parseJson(text), groupVersion, kind);
 const configMap = (text: string) => decode('v1', 'ConfigMap', text);

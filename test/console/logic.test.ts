@@ -4,7 +4,7 @@ import { redacted } from '../../src/console/contents/redact.ts';
 import { rolloutOf } from '../../src/console/contents/rollout.ts';
 import { bytes, goDuration, span } from '../../src/console/format.ts';
 import { quantile, windowOf } from '../../src/console/overview/series.ts';
-import { selectorString } from '../../src/printers/format.ts';
+import { selectorString } from '../../src/machinery/printers/format.ts';
 import { emptyInterval } from '../../src/protocol/activity.ts';
 
 const done = { observedGeneration: 2, replicas: 3, updatedReplicas: 3, availableReplicas: 3 };

@@ -1,10 +1,10 @@
 /** A server that was started as a user starts it, and its `gunwale` command. */
 import { join } from 'node:path';
 import { afterAll } from 'vitest';
+import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
+import type { CredentialRequest, NewCredential } from '../../src/apiserver/tenants/credentials.ts';
 import { Client } from '../../src/cli/client.ts';
 import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
-import { CLUSTERS_PATH, type ClusterObject } from '../../src/tenants/cluster-resource.ts';
-import type { CredentialRequest, NewCredential } from '../../src/tenants/credentials.ts';
 import { gunwale } from '../support/agents.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 

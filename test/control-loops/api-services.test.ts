@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { objects } from '../../src/api/fields.ts';
-import { isObject, type JsonObject } from '../../src/api/object.ts';
-import { type Outbound, OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
+import { type Outbound, OutboundError, type OutboundRequest } from '../../src/apiserver/outbound/index.ts';
+import { objects } from '../../src/machinery/api/fields.ts';
+import { isObject, type JsonObject } from '../../src/machinery/api/object.ts';
 import { Cluster } from './support.ts';
 
 const PATH = '/apis/apiregistration.k8s.io/v1/apiservices';

@@ -9,9 +9,9 @@ import {
   X509CertificateGenerator,
 } from '@peculiar/x509';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { mapOf, objects, text } from '../../src/api/fields.ts';
-import type { KubeObject } from '../../src/api/object.ts';
-import type { Config } from '../../src/config/index.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
+import { mapOf, objects, text } from '../../src/machinery/api/fields.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { Cluster } from './support.ts';
 
 const PATH = '/apis/certificates.k8s.io/v1/certificatesigningrequests';

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { isObject, type JsonObject, type KubeObject } from '../../src/api/object.ts';
-import { decodeStored, encodeStored } from '../../src/codec/stored.ts';
 import { unlessMissing } from '../../src/controllers/connection.ts';
-import { CLEANUP_FINALIZER } from '../../src/extensions/establish.ts';
+import { isObject, type JsonObject, type KubeObject } from '../../src/machinery/api/object.ts';
+import { decodeStored, encodeStored } from '../../src/machinery/codec/stored.ts';
+import { CLEANUP_FINALIZER } from '../../src/machinery/extensions/establish.ts';
 import { Cluster } from './support.ts';
 
 const CRDS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';

@@ -1,10 +1,10 @@
 import { vi } from 'vitest';
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
-import type { TenantUid } from '../../src/api/identity.ts';
+import type { ClusterCondition } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { isolateError } from '../../src/apiserver/tenants/isolate-errors.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from '../../src/controllers/connection.ts';
 import { loopConnection } from '../../src/deployment/objects.ts';
-import type { ClusterCondition } from '../../src/tenants/cluster-resource.ts';
-import { isolateError } from '../../src/tenants/isolate-errors.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import { CLUSTERS, Management, manifest } from '../lifecycle/support.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
-import { builtins } from '../../src/api/resource.ts';
 import { unlessMissing } from '../../src/controllers/connection.ts';
-import { forbidden } from '../../src/status/status.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
+import { forbidden } from '../../src/machinery/status/status.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { beforeWriteOf, useTinyPages } from '../support/tiny-pages.ts';
 import { Cluster } from './support.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { LoopsGateway } from '../../durable-objects/control-loops/entry.ts';
-import type { KubeObject } from '../../src/api/object.ts';
 import { unlessMissing } from '../../src/controllers/connection.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { Cluster } from './support.ts';
 
 const NS = '/api/v1/namespaces';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import type { Outbound } from '../../src/outbound/index.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { NS } from './objects.ts';
 import { Cluster } from './support.ts';
 

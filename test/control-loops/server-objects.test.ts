@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { markerOperation } from '../../src/bootstrap/marker.ts';
+import { markerOperation } from '../../src/apiserver/bootstrap/marker.ts';
 import { createPod, createService, NS, PODS } from './objects.ts';
 import { Cluster } from './support.ts';
 

@@ -1,18 +1,18 @@
 import { expect } from 'vitest';
 import { ControlLoopsObject } from '../../durable-objects/control-loops/index.ts';
-import { documentCache } from '../../src/aggregation/documents.ts';
-import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
-import { createLoopbackApp } from '../../src/app.ts';
-import { bootstrap } from '../../src/bootstrap/index.ts';
-import { type Config, parseConfig } from '../../src/config/index.ts';
+import { documentCache } from '../../src/apiserver/aggregation/documents.ts';
+import { createLoopbackApp } from '../../src/apiserver/app.ts';
+import { bootstrap } from '../../src/apiserver/bootstrap/index.ts';
+import { type Config, parseConfig } from '../../src/apiserver/config/index.ts';
+import { FlowControl } from '../../src/apiserver/flowcontrol/index.ts';
+import { FlowMetrics } from '../../src/apiserver/metrics/flow-metrics.ts';
+import { Metrics } from '../../src/apiserver/metrics/metrics.ts';
+import { type Outbound, unreachable } from '../../src/apiserver/outbound/index.ts';
+import { currentPolicy } from '../../src/apiserver/policy/bundle.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { ApiClient, unlessMissing } from '../../src/controllers/connection.ts';
 import { STALL_MS } from '../../src/controllers/step-pool.ts';
-import { FlowControl } from '../../src/flowcontrol/index.ts';
-import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
-import { Metrics } from '../../src/metrics/metrics.ts';
-import { type Outbound, unreachable } from '../../src/outbound/index.ts';
-import { currentPolicy } from '../../src/policy/bundle.ts';
+import type { TenantUid, UserInfo } from '../../src/machinery/api/identity.ts';
 import { resyncOperation } from '../../src/protocol/controller-work.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../support/memory-keyspace.ts';
 

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { makeServiceAccountKey } from '../../src/tenants/pki.ts';
+import { makeServiceAccountKey } from '../../src/apiserver/tenants/pki.ts';
 import { createPod, NOW, NS, PODS } from './objects.ts';
 import { Cluster } from './support.ts';
 

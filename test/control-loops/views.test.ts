@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import { encodeStored } from '../../src/codec/stored.ts';
+import { keyOf } from '../../src/apiserver/resources/keys.ts';
 import { Cluster, core, type Filter } from '../../src/controllers/cluster.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { ViewCache } from '../../src/controllers/view-cache.ts';
 import { readKeys, readView, type View } from '../../src/controllers/views.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { encodeStored } from '../../src/machinery/codec/stored.ts';
 import type { ListRequest, Operation } from '../../src/protocol/keyspace.ts';
-import { keyOf } from '../../src/resources/keys.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
 import { Cluster } from '../../src/controllers/cluster.ts';
 import { burstOf, tooManyPods } from '../../src/controllers/workloads/pods.ts';
 import { planStatefulSet } from '../../src/controllers/workloads/sets/stateful-plan.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { APPS, template } from '../workloads/support.ts';
 import { Host, type HostedLoops } from './hosted.ts';
 import { PODS } from './objects.ts';

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { Command } from 'commander';
 import * as v from 'valibot';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { type Account, LookupError } from '../../src/cli/cloudflare-api.ts';
 import { declareSpecFlags } from '../../src/cli/cluster/spec-flags.ts';
 import { ciVariable } from '../../src/cli/deploy/ci.ts';
@@ -16,7 +17,6 @@ import { readRecord, readRootKey, saveRootKey } from '../../src/cli/deploy/state
 import type { Binding } from '../../src/cli/deploy/wrangler.ts';
 import { openDataFolder } from '../../src/local/data-folder.ts';
 import { parseOptions } from '../../src/local/options.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 
 const rootKey = generateRootKey();

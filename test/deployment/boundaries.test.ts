@@ -31,7 +31,7 @@ describe('only a few files know', () => {
     [
       'the kinds of source',
       /\b(bindingSource|storedSource|storedTenantSource)\b/,
-      ['src/deployment/environment.ts', 'src/deployment/binding-source.ts', 'src/tenants/stored-source.ts'],
+      ['src/deployment/environment.ts', 'src/deployment/binding-source.ts', 'src/apiserver/tenants/stored-source.ts'],
     ],
     [
       'the kinds of uid; ask `traitsOf` instead',

@@ -2,9 +2,9 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
-import type { TenantUid } from '../../src/api/identity.ts';
-import { policyFor } from '../../src/policy/bundle.ts';
-import type { TenantRef } from '../../src/tenants/tenant.ts';
+import { policyFor } from '../../src/apiserver/policy/bundle.ts';
+import type { TenantRef } from '../../src/apiserver/tenants/tenant.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import { type MemoryDeployment, memoryDeployment } from '../support/memory-deployment.ts';
 
 setFlagsFromString('--expose-gc');

@@ -1,12 +1,12 @@
 import { base64url } from 'jose';
 import { describe, expect, it } from 'vitest';
-import { parseConfig } from '../../src/config/index.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import { decodeTarget, encodeTarget, TARGET_HEADER } from '../../src/apiserver/outbound/egress-protocol.ts';
+import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { settingsSourceOf } from '../../src/deployment/environment.ts';
 import { cpuLimitOf } from '../../src/deployment/isolates/cpu-limit.ts';
 import { forwardEgress } from '../../src/deployment/isolates/egress.ts';
 import { grantOf, replaceOperatorToken } from '../../src/deployment/isolates/grant.ts';
-import { decodeTarget, encodeTarget, TARGET_HEADER } from '../../src/outbound/egress-protocol.ts';
-import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
 
 it.each([
   ['GET', '/clusters/a/api/v1/namespaces/b/pods/c', 10_000],

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { PacedReads } from '../../src/tenants/paced-reads.ts';
+import { PacedReads } from '../../src/apiserver/tenants/paced-reads.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

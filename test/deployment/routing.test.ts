@@ -1,10 +1,10 @@
 import { afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
+import { clusterNameOf } from '../../src/apiserver/tenants/resolve.ts';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
+import { decryptSettings, encryptSettings, type StoredSettings } from '../../src/apiserver/tenants/settings.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { loopConnection } from '../../src/deployment/objects.ts';
 import { PLAIN_META, SETTINGS_KEY, UnavailableError } from '../../src/protocol/keyspace.ts';
-import { clusterNameOf } from '../../src/tenants/resolve.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
-import { decryptSettings, encryptSettings, type StoredSettings } from '../../src/tenants/settings.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { MemoryDeployment, memoryDeployment } from '../support/memory-deployment.ts';
 
 const NAMESPACES = '/api/v1/namespaces';

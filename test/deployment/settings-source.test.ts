@@ -2,17 +2,17 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { LOG_BATCHING } from '../../src/audit/sink.ts';
+import { LOG_BATCHING } from '../../src/apiserver/audit/sink.ts';
+import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../../src/apiserver/config/fields/keys.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
+import { DEFAULT_TENANT, generateSettings, type StoredSettings } from '../../src/apiserver/tenants/settings.ts';
+import type { TenantRef } from '../../src/apiserver/tenants/tenant.ts';
 import { deploySettings } from '../../src/cli/deploy/settings.ts';
-import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../../src/config/fields/keys.ts';
-import type { Config } from '../../src/config/index.ts';
 import { settingsSourceOf } from '../../src/deployment/environment.ts';
 import { workerConfig } from '../../src/local/cluster.ts';
 import { parseOptions } from '../../src/local/options.ts';
 import { type ClusterKeys, clusterKeys } from '../../src/local/pki/certificates.ts';
 import { deployWarnings, settingsWithDefaults } from '../../src/local/settings.ts';
-import { DEFAULT_TENANT, generateSettings, type StoredSettings } from '../../src/tenants/settings.ts';
-import type { TenantRef } from '../../src/tenants/tenant.ts';
 import { MemoryDeployment } from '../support/memory-deployment.ts';
 
 describe('the same flags under start and deploy', () => {

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
+import { fingerprintOf, generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { readRecord } from '../../src/cli/deploy/state.ts';
 import { addressesOf, checkKey, describeClusters, isOwnUrl, reach } from '../../src/cli/destroy/access.ts';
 import { checkBackupFile } from '../../src/cli/destroy/backup.ts';
@@ -10,7 +11,6 @@ import { deletedRows, formatRows, leftRows } from '../../src/cli/destroy/listing
 import { askToDestroy } from '../../src/cli/destroy/prompt.ts';
 import { isGunwale, type Worker, type WorkerBinding } from '../../src/cli/destroy/worker.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
-import { fingerprintOf, generateRootKey } from '../../src/tenants/root-key.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 
 const DEV = 'https://prod.acme.workers.dev';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { AggregatedVersion } from '../../src/api/api-service.ts';
-import { catalogOf } from '../../src/discovery/catalog.ts';
+import { catalogOf } from '../../src/apiserver/discovery/catalog.ts';
+import type { AggregatedVersion } from '../../src/machinery/api/api-service.ts';
 
 it('a catalog has the group versions of its own bundle, also where the custom resources are those of another', () => {
   const custom = new Map();

@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { builtinDefinitions } from '../../src/discovery/openapi/builtin.ts';
-import { described, unpackDescriptions } from '../../src/discovery/openapi/descriptions.ts';
+import { builtinDefinitions } from '../../src/apiserver/discovery/openapi/builtin.ts';
+import { described, unpackDescriptions } from '../../src/apiserver/discovery/openapi/descriptions.ts';
 
 const root = join(import.meta.dirname, '../..');
 

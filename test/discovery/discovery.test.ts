@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { compareVersions } from '../../src/api/version.ts';
-import { catalogOf } from '../../src/discovery/catalog.ts';
-import { unknownPath } from '../../src/discovery/routes.ts';
-import { StatusError } from '../../src/status/status.ts';
+import { catalogOf } from '../../src/apiserver/discovery/catalog.ts';
+import { unknownPath } from '../../src/apiserver/discovery/routes.ts';
+import { compareVersions } from '../../src/machinery/api/version.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 import { ask, askJson, customRows, deps, now } from './support.ts';
 import recorded from './testdata/discovery.json';
 

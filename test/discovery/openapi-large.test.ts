@@ -1,9 +1,9 @@
 import { gunzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { documentResponse } from '../../src/discovery/openapi/body.ts';
-import { lazyObject } from '../../src/discovery/openapi/lazy.ts';
-import { encodeV2, encodeV3 } from '../../src/discovery/openapi/protobuf.ts';
-import { protobufPieces } from '../../src/discovery/openapi/protobuf-pieces.ts';
+import { documentResponse } from '../../src/apiserver/discovery/openapi/body.ts';
+import { lazyObject } from '../../src/apiserver/discovery/openapi/lazy.ts';
+import { encodeV2, encodeV3 } from '../../src/apiserver/discovery/openapi/protobuf.ts';
+import { protobufPieces } from '../../src/apiserver/discovery/openapi/protobuf-pieces.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { testApp } from '../support/app.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { ask, askJson, customRows, deps } from './support.ts';
 
 type Any = Record<string, never>;

@@ -1,10 +1,10 @@
-import type { JsonObject } from '../../src/api/object.ts';
-import type { Resource } from '../../src/api/resource.ts';
-import type { CustomRows } from '../../src/discovery/catalog.ts';
-import { answerDiscovery } from '../../src/discovery/routes.ts';
-import type { DiscoveryDeps } from '../../src/discovery/types.ts';
-import { Metrics } from '../../src/metrics/metrics.ts';
-import { customResources } from '../../src/policy/custom-resources.ts';
+import type { CustomRows } from '../../src/apiserver/discovery/catalog.ts';
+import { answerDiscovery } from '../../src/apiserver/discovery/routes.ts';
+import type { DiscoveryDeps } from '../../src/apiserver/discovery/types.ts';
+import { Metrics } from '../../src/apiserver/metrics/metrics.ts';
+import { customResources } from '../../src/apiserver/policy/custom-resources.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
+import type { Resource } from '../../src/machinery/api/resource.ts';
 
 const well = async () => {};
 export const now = new Date('2026-11-29T20:00:00Z');

@@ -6,10 +6,10 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
+import type { AgentSettings } from '../../src/apiserver/tenants/nodes.ts';
 import { Client } from '../../src/cli/client.ts';
 import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
 import { AGENT_PATH } from '../../src/protocol/tunnel.ts';
-import type { AgentSettings } from '../../src/tenants/nodes.ts';
 import { gunwale, mockServer, register, startAgent, throughAgent } from '../support/agents.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 

@@ -1,9 +1,9 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { phaseOf } from '../../src/apiserver/tenants/conditions.ts';
 import { clusterPath } from '../../src/cli/management.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../src/local/object-files.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
-import { phaseOf } from '../../src/tenants/conditions.ts';
 import {
   clusterObject,
   expectMembers,

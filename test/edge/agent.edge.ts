@@ -9,9 +9,15 @@ import type { TLSSocket } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
+import type {
+  AgentSettings,
+  JoinToken,
+  JoinTokenRequest,
+  NodeCredential,
+  NodeList,
+} from '../../src/apiserver/tenants/nodes.ts';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
-import type { AgentSettings, JoinToken, JoinTokenRequest, NodeCredential, NodeList } from '../../src/tenants/nodes.ts';
 import {
   buildCommand,
   gunwale,

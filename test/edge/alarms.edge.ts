@@ -1,7 +1,7 @@
 /** The controllers when alarms are late or lost, and what a cluster costs that cannot settle. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
-import { OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/metrics/cost.ts';
+import { OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
 import { type Rig, startRig } from './rig.ts';
 
 const NAMESPACES = '/api/v1/namespaces';

@@ -1,13 +1,13 @@
 /** Fills a rig's cluster without the cost of one API request per object. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KubeObject } from '../../src/api/object.ts';
-import { builtins } from '../../src/api/resource.ts';
-import { encodeStored } from '../../src/codec/stored.ts';
+import { keyOf } from '../../src/apiserver/resources/keys.ts';
+import { recordMeta } from '../../src/apiserver/resources/meta.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
+import { encodeStored } from '../../src/machinery/codec/stored.ts';
 import { encodeProposal, proposalId } from '../../src/protocol/commands.ts';
 import type { Operation } from '../../src/protocol/keyspace.ts';
 import { decodeAnswer, decodeProposeAnswer } from '../../src/protocol/messages.ts';
-import { keyOf } from '../../src/resources/keys.ts';
-import { recordMeta } from '../../src/resources/meta.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
 import type { Rig } from './rig.ts';
 

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { settingsKeys } from '../../src/tenants/root-key.ts';
+import { settingsKeys } from '../../src/apiserver/tenants/root-key.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import { CORE, named } from './api-support.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
@@ -70,8 +70,8 @@ beforeAll(async () => {
   ])
     cpSync(join(CHECKOUT, part), join(copy, part), { recursive: true, preserveTimestamps: true });
   symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
-  plant('src/app.ts', '/** Every stage', `${PLANTED_STAGE}/** Every stage`);
-  plant('src/app.ts', '  auditId,\n', '  planted,\n  auditId,\n');
+  plant('src/apiserver/app.ts', '/** Every stage', `${PLANTED_STAGE}/** Every stage`);
+  plant('src/apiserver/app.ts', '  auditId,\n', '  planted,\n  auditId,\n');
   const start = '    const tenant = runtimeOf(this.ctx.props);';
   plant('src/deployment/isolates/main.ts', start, PLANTED_TAKEOVER + start);
   bundles = { isolated: await buildBundle(copy, true), shared: await buildBundle(copy) };

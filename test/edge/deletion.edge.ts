@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { JsonObject, KubeObject, OwnerReference } from '../../src/api/object.ts';
+import type { JsonObject, KubeObject, OwnerReference } from '../../src/machinery/api/object.ts';
 import { podManifest } from '../bench/scale/cluster.ts';
 import { PROTOBUF } from '../bench/scale/lists.ts';
 import { TextSearch } from '../bench/scale/text-search.ts';

@@ -12,10 +12,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { edgeDefaults } from '../../src/cli/deploy/settings.ts';
 import { projectFile } from '../../src/local/project.ts';
 import { wranglerScript } from '../../src/local/wrangler.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { gunwale, launch, outputOf, type Running } from '../cli/run.ts';
 import { MockCloudflare } from '../deploy/cloudflare.ts';
 import { CUSTOM_HOST, openZone, WORKERS_HOST, type Zone } from '../deploy/zone.ts';

@@ -5,9 +5,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { fingerprintOf, generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
 import { projectFile } from '../../src/local/project.ts';
-import { fingerprintOf, generateRootKey } from '../../src/tenants/root-key.ts';
 import { shellWord } from '../../src/util/shell.ts';
 import { gunwale, OFFLINE, type Outcome } from '../cli/run.ts';
 import { failure, MockCloudflare } from '../deploy/cloudflare.ts';

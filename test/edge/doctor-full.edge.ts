@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Result } from '../../src/cli/doctor/result.ts';
 import { FULL_CHECKS, QUICK_CHECKS } from '../../src/cli/doctor/selection.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
-import { CLUSTERS_PATH, type ClusterObject } from '../../src/tenants/cluster-resource.ts';
 import { gunwale, type Running } from '../cli/run.ts';
 import { openZone, type Zone } from '../deploy/zone.ts';
 import { DEFAULT_RULES } from './model.ts';

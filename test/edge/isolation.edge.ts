@@ -1,7 +1,7 @@
 /** Nothing of one cluster has an effect in another. Each check also expects the effect in the cluster itself. */
 import { decodeJwt } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CLUSTERS_PATH, type ClusterSpec } from '../../src/tenants/cluster-resource.ts';
+import { CLUSTERS_PATH, type ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { valuesOf } from '../monitoring/series.ts';
 import { CORE, named } from './api-support.ts';
 import { AGGREGATED, type Backend, settingsFor, startBackend } from './isolation/backend.ts';

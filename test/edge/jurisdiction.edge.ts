@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { systemClient } from '../../src/cli/management.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
 import { startRig } from './rig.ts';
 import { awaitCluster, createCluster, deleteCluster, systemOf, updateCluster } from './tenant-support.ts';
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { ClusterLimits } from '../../src/tenants/cluster-resource.ts';
+import type { ClusterLimits } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { CORE, named, RBAC, statusOf } from './api-support.ts';
 import { defineWidgets, Subject } from './isolation/subject.ts';
 import { type Rig, startRig } from './rig.ts';

@@ -2,7 +2,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
-import { CLUSTER_PATH } from '../../src/tenants/management.ts';
+import { CLUSTER_PATH } from '../../src/apiserver/tenants/management.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { startRig } from './rig.ts';
 

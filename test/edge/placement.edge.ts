@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { CLUSTERS_PATH, type ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Members } from '../../src/protocol/members.ts';
-import { CLUSTERS_PATH, type ClusterSpec } from '../../src/tenants/cluster-resource.ts';
 import { type Rig, startRig } from './rig.ts';
 import {
   awaitCluster,

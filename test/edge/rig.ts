@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { openEgress } from '../../src/egress/index.ts';
 import { writePrivately } from '../../src/local/files.ts';
 import { lockFolder } from '../../src/local/folder-lock.ts';
@@ -12,7 +13,6 @@ import { type ClusterKeys, clusterKeys } from '../../src/local/pki/certificates.
 import { replicaName } from '../../src/protocol/address.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import type { Placement } from '../../src/protocol/placement.ts';
-import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
 import type { ReplicaStatus } from '../support/replica-status.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
 import { DEFAULT_REGIONS, type FetchOptions, Platform, type PlatformOptions } from './platform/index.ts';

@@ -1,7 +1,7 @@
 // A group that mixes the last release, whose replicas send no group tag and store no group, with the current code.
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
 import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';

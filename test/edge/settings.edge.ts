@@ -2,11 +2,11 @@ import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { CLUSTER_PATH, type ClusterInfo } from '../../src/apiserver/tenants/management.ts';
+import { makeAuthority } from '../../src/apiserver/tenants/pki.ts';
+import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { makeAdmin } from '../../src/local/pki/certificates.ts';
 import type { Placement } from '../../src/protocol/placement.ts';
-import { CLUSTER_PATH, type ClusterInfo } from '../../src/tenants/management.ts';
-import { makeAuthority } from '../../src/tenants/pki.ts';
-import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
 import { type Rig, startRig } from './rig.ts';
 
 const placement: Placement = { replicas: 3, locations: ['weur', 'eeur'], jurisdiction: 'eu' };

@@ -1,6 +1,6 @@
 // The one test of the deploy bundle in `npm test`. It dials nothing but the rig, so it needs no network namespace.
 import { expect, it, onTestFinished } from 'vitest';
-import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
+import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { startRig } from './rig.ts';
 import { WatchClient } from './watch-support.ts';
 

@@ -1,13 +1,13 @@
 /** Creates, reaches and deletes clusters on a rig through the management API. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { tenantUidOf } from '../../src/protocol/placement.ts';
 import {
   CLUSTERS_PATH,
   type ClusterObject,
   type ClusterSpec,
   TENANCY_VERSION,
-} from '../../src/tenants/cluster-resource.ts';
-import { isSettled } from '../../src/tenants/conditions.ts';
+} from '../../src/apiserver/tenants/cluster-resource.ts';
+import { isSettled } from '../../src/apiserver/tenants/conditions.ts';
+import { tenantUidOf } from '../../src/protocol/placement.ts';
 import type { FetchOptions } from './platform/index.ts';
 import type { Rig } from './rig.ts';
 

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { QUOTAS_PATH } from '../../src/apiserver/tenants/owner-quota.ts';
+import { type ClusterUsage, USAGE_PATH, type UsageList } from '../../src/apiserver/tenants/usage.ts';
 import { systemClient } from '../../src/cli/management.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
 import type { UsageSummary } from '../../src/cli/usage.ts';
-import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/tenants/cluster-resource.ts';
-import { QUOTAS_PATH } from '../../src/tenants/owner-quota.ts';
-import { type ClusterUsage, USAGE_PATH, type UsageList } from '../../src/tenants/usage.ts';
 import { gunwale, outputOf } from '../cli/run.ts';
 import { startRig } from './rig.ts';
 import { createCluster, deleteCluster, systemOf, updateCluster } from './tenant-support.ts';

@@ -4,9 +4,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { join } from 'node:path';
 import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { type OutboundRequest, outboundOf } from '../../src/apiserver/outbound/index.ts';
 import { type Egress, openEgress } from '../../src/egress/index.ts';
 import { PING_MS } from '../../src/egress/replies.ts';
-import { type OutboundRequest, outboundOf } from '../../src/outbound/index.ts';
 import { FIRST_RELEASE, LAST_RELEASE, releaseFolder } from '../support/release.ts';
 import { type Page, startProxy, type TunnelProxy } from './proxy.ts';
 

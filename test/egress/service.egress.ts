@@ -3,9 +3,14 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import {
+  encodeTarget,
+  FAILURE_HEADER,
+  GUARDED_KEY_HEADER,
+  TARGET_HEADER,
+} from '../../src/apiserver/outbound/egress-protocol.ts';
+import { type OutboundRequest, outboundOf } from '../../src/apiserver/outbound/index.ts';
 import { type Egress, openEgress } from '../../src/egress/index.ts';
-import { encodeTarget, FAILURE_HEADER, GUARDED_KEY_HEADER, TARGET_HEADER } from '../../src/outbound/egress-protocol.ts';
-import { type OutboundRequest, outboundOf } from '../../src/outbound/index.ts';
 import { releaseFolder } from '../support/release.ts';
 
 const [host, PEER, CURRENT, RELEASED] = ['127.0.0.1', 7000, 7001, 7002];

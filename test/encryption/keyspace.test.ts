@@ -1,13 +1,13 @@
 import { beforeEach, expect, it, vi } from 'vitest';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
 import { zeroStaleSecrets } from '../../durable-objects/replica/stale-secrets.ts';
+import { Cipher } from '../../src/apiserver/tenants/encryption/cipher.ts';
+import { DataKeys } from '../../src/apiserver/tenants/encryption/data-keys.ts';
+import { encryptingKeyspace } from '../../src/apiserver/tenants/encryption/keyspace.ts';
+import { newEncryption, withNewKey } from '../../src/apiserver/tenants/encryption/settings.ts';
 import { decodeCommand, encodeEntry, encodeProposal, KIND } from '../../src/protocol/commands.ts';
 import { ENCRYPTION_OVERHEAD } from '../../src/protocol/encrypted-value.ts';
 import { type Condition, type Keyspace, SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
-import { Cipher } from '../../src/tenants/encryption/cipher.ts';
-import { DataKeys } from '../../src/tenants/encryption/data-keys.ts';
-import { encryptingKeyspace } from '../../src/tenants/encryption/keyspace.ts';
-import { newEncryption, withNewKey } from '../../src/tenants/encryption/settings.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 import { keyIdsIn, LATEST, put, SECRETS, secretsIn, textOf } from './support.ts';
 

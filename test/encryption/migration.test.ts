@@ -1,11 +1,11 @@
 import { expect, it, vi } from 'vitest';
-import type { Eraser } from '../../src/management/encryption/erase.ts';
-import { advanceMigration } from '../../src/management/encryption/migration.ts';
-import { rewritePage } from '../../src/management/encryption/rewrite.ts';
-import { reconcileEncryption } from '../../src/management/encryption/step.ts';
+import type { Eraser } from '../../src/apiserver/management/encryption/erase.ts';
+import { advanceMigration } from '../../src/apiserver/management/encryption/migration.ts';
+import { rewritePage } from '../../src/apiserver/management/encryption/rewrite.ts';
+import { reconcileEncryption } from '../../src/apiserver/management/encryption/step.ts';
+import { CLUSTERS_PREFIX } from '../../src/apiserver/tenants/cluster-resource.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { CompactedError } from '../../src/protocol/keyspace.ts';
-import { CLUSTERS_PREFIX } from '../../src/tenants/cluster-resource.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { adminToken, CLUSTERS, Management } from '../lifecycle/support.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import { definitionValidators } from '../../src/validation/apiextensions.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { definitionValidators } from '../../src/machinery/validation/apiextensions.ts';
 
 const { create, update } = definitionValidators.get('apiextensions.k8s.io/customresourcedefinitions')!;
 const version = (more: object = {}) => ({

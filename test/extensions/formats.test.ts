@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { validateSchema } from '../../src/extensions/schema-validation.ts';
-import { hasFormat, unknownFormats } from '../../src/meta/formats.ts';
+import { validateSchema } from '../../src/machinery/extensions/schema-validation.ts';
+import { hasFormat, unknownFormats } from '../../src/machinery/meta/formats.ts';
 
 /** As kube-apiserver 1.36.3 answers. */
 const cases: Record<string, { yes: string[]; no: string[] }> = {

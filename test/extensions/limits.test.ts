@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { JsonValue } from '../../src/api/object.ts';
-import { listTypeFaults } from '../../src/extensions/list-types.ts';
-import { validateRules } from '../../src/extensions/rule-validation.ts';
-import { validateSchema } from '../../src/extensions/schema-validation.ts';
-import { type RawSchema, structuralFaults } from '../../src/extensions/structural-rules.ts';
-import { prune, type Structural } from '../../src/meta/structural.ts';
+import type { JsonValue } from '../../src/machinery/api/object.ts';
+import { listTypeFaults } from '../../src/machinery/extensions/list-types.ts';
+import { validateRules } from '../../src/machinery/extensions/rule-validation.ts';
+import { validateSchema } from '../../src/machinery/extensions/schema-validation.ts';
+import { type RawSchema, structuralFaults } from '../../src/machinery/extensions/structural-rules.ts';
+import { prune, type Structural } from '../../src/machinery/meta/structural.ts';
 import { metered, newMeter, WorkExceeded } from '../../src/util/work-meter.ts';
 import { type Answer, type TestApp, testApp } from '../support/app.ts';
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { DecodeError } from '../../src/codec/typed.ts';
-import { coerceEmbedded, embeddedFaults } from '../../src/extensions/embedded.ts';
-import { listTypeFaults } from '../../src/extensions/list-types.ts';
-import { compilePattern, patternError } from '../../src/extensions/patterns.ts';
-import { validateSchema } from '../../src/extensions/schema-validation.ts';
-import type { Structural } from '../../src/meta/structural.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
+import { DecodeError } from '../../src/machinery/codec/typed.ts';
+import { coerceEmbedded, embeddedFaults } from '../../src/machinery/extensions/embedded.ts';
+import { listTypeFaults } from '../../src/machinery/extensions/list-types.ts';
+import { compilePattern, patternError } from '../../src/machinery/extensions/patterns.ts';
+import { validateSchema } from '../../src/machinery/extensions/schema-validation.ts';
+import type { Structural } from '../../src/machinery/meta/structural.ts';
 
 const list = (type: string, keys?: string[]): Structural => ({
   type: 'object',

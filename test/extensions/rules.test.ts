@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { ruleFaults } from '../../src/extensions/rule-faults.ts';
-import { fieldPathOf } from '../../src/extensions/rule-paths.ts';
-import { validateRules } from '../../src/extensions/rule-validation.ts';
-import type { RawSchema } from '../../src/extensions/structural-rules.ts';
-import type { Structural, ValidationRule } from '../../src/meta/structural.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
+import { ruleFaults } from '../../src/machinery/extensions/rule-faults.ts';
+import { fieldPathOf } from '../../src/machinery/extensions/rule-paths.ts';
+import { validateRules } from '../../src/machinery/extensions/rule-validation.ts';
+import type { RawSchema } from '../../src/machinery/extensions/structural-rules.ts';
+import type { Structural, ValidationRule } from '../../src/machinery/meta/structural.ts';
 
 const RULES = 'x-kubernetes-validations';
 const withSpec = (spec: Structural): Structural => ({ type: 'object', properties: { spec } });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { applySchemaDefaults, dropNulls, prune, type Structural } from '../../src/meta/structural.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
+import { applySchemaDefaults, dropNulls, prune, type Structural } from '../../src/machinery/meta/structural.ts';
 
 const object = (properties: Record<string, Structural>, more: Structural = {}): Structural => ({
   type: 'object',

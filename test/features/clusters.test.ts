@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { decodeProtobuf, encodeProtobuf } from '../../src/codec/protobuf.ts';
-import { bootstrapTable } from '../../src/config/bootstrap-table.ts';
+import { bootstrapTable } from '../../src/apiserver/config/bootstrap-table.ts';
+import { decodeProtobuf, encodeProtobuf } from '../../src/machinery/codec/protobuf.ts';
 import type { TestApp } from '../support/app.ts';
 import { CA, container, workload } from './enabled.ts';
 import { AGGREGATED } from './steps.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { gateSpecs } from '../../src/api/features.ts';
-import { parseConfig } from '../../src/config/index.ts';
-import { isServed } from '../../src/config/served-apis.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import { isServed } from '../../src/apiserver/config/served-apis.ts';
 import { noticesOf, parseFlags } from '../../src/local/flags/parse.ts';
+import { gateSpecs } from '../../src/machinery/api/features.ts';
 import { referencePage } from './reference-page.ts';
 import { settingsFor } from './support.ts';
 

@@ -1,8 +1,9 @@
 /** Generates docs/features.md. */
-import { type GateSpec, gateSpecs } from '../../src/api/features.ts';
-import { knownApis } from '../../src/api/resource.ts';
-import { REQUIRED, UNIMPLEMENTED } from '../../src/config/runtime-config.ts';
-import { defaultApis } from '../../src/config/served-apis.ts';
+
+import { REQUIRED, UNIMPLEMENTED } from '../../src/apiserver/config/runtime-config.ts';
+import { defaultApis } from '../../src/apiserver/config/served-apis.ts';
+import { type GateSpec, gateSpecs } from '../../src/machinery/api/features.ts';
+import { knownApis } from '../../src/machinery/api/resource.ts';
 
 const table = (head: string[], rows: string[][]): string =>
   [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
@@ -18,7 +19,7 @@ const optional = [...knownApis].filter(([groupVersion]) => !defaultApis.has(grou
 
 export const referencePage = (): string => `# APIs and feature gates
 
-<!-- Generated from src/api/tables/features.json and src/config/runtime-config.ts by: npx vitest run test/features/flags --update -->
+<!-- Generated from src/machinery/api/tables/features.json and src/apiserver/config/runtime-config.ts by: npx vitest run test/features/flags --update -->
 
 \`\`\`sh
 gunwale start --runtime-config=certificates.k8s.io/v1beta1=true,autoscaling/v1=false --feature-gates=ClusterTrustBundle=true

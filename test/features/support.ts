@@ -1,6 +1,6 @@
+import type { AppDeps } from '../../src/apiserver/routes/deps.ts';
 import { parseFlags } from '../../src/local/flags/parse.ts';
 import { type Settings, settingsOf } from '../../src/local/settings.ts';
-import type { AppDeps } from '../../src/routes/deps.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 
 export const settingsFor = (...flags: string[]): Settings => settingsOf(parseFlags(flags));

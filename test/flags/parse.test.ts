@@ -1,12 +1,12 @@
 import { Command } from 'commander';
 import { describe, expect, test } from 'vitest';
+import { chosen } from '../../src/apiserver/config/admission/order.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import { tenantSettingsError } from '../../src/apiserver/tenants/settings.ts';
 import { declareSettingFlags } from '../../src/cli/setting-flags.ts';
-import { chosen } from '../../src/config/admission/order.ts';
-import { parseConfig } from '../../src/config/index.ts';
 import { localNotices } from '../../src/local/flags/commands.ts';
 import { type Options, parseOptions, UsageError } from '../../src/local/options.ts';
 import { settingsOf, settingsWithDefaults } from '../../src/local/settings.ts';
-import { tenantSettingsError } from '../../src/tenants/settings.ts';
 
 const parse = (line: string): Options => parseOptions(line.split(' '));
 

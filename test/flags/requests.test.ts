@@ -1,7 +1,7 @@
 import { Hono } from 'hono';
 import { describe, expect, test } from 'vitest';
-import { browserHeaders } from '../../src/request/browser-headers.ts';
-import { deadlineOf } from '../../src/request/deadline.ts';
+import { browserHeaders } from '../../src/apiserver/request/browser-headers.ts';
+import { deadlineOf } from '../../src/apiserver/request/deadline.ts';
 import { flaggedApp } from './flagged-app.ts';
 
 const CORE = '/api/v1/namespaces/default';

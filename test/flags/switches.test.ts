@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Outbound } from '../../src/outbound/index.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
 import { flaggedApp } from './flagged-app.ts';
 
 const CORE = '/api/v1/namespaces/default';

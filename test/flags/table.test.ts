@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SETTING_NAMES } from '../../src/config/index.ts';
+import { SETTING_NAMES } from '../../src/apiserver/config/index.ts';
 import { flagzOf } from '../../src/local/flags/describe.ts';
 import { parseFlags } from '../../src/local/flags/parse.ts';
 import { flagTable, groups } from '../../src/local/flags/table.ts';

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SeatLedger, shareOf } from '../../durable-objects/replica/seat-ledger.ts';
-import type { RequestInfo, TenantUid, UserInfo } from '../../src/api/identity.ts';
-import { Estimates } from '../../src/flowcontrol/estimate.ts';
-import { FlowControl, type Pass } from '../../src/flowcontrol/index.ts';
-import { RetryAfter } from '../../src/flowcontrol/retry-after.ts';
-import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
-import { renderFamilies } from '../../src/metrics/prometheus.ts';
-import { FlowIndex, flowEntry } from '../../src/policy/flow-schemas.ts';
+import { Estimates } from '../../src/apiserver/flowcontrol/estimate.ts';
+import { FlowControl, type Pass } from '../../src/apiserver/flowcontrol/index.ts';
+import { RetryAfter } from '../../src/apiserver/flowcontrol/retry-after.ts';
+import { FlowMetrics } from '../../src/apiserver/metrics/flow-metrics.ts';
+import { renderFamilies } from '../../src/apiserver/metrics/prometheus.ts';
+import { FlowIndex, flowEntry } from '../../src/apiserver/policy/flow-schemas.ts';
+import type { RequestInfo, TenantUid, UserInfo } from '../../src/machinery/api/identity.ts';
 import type { SeatClaim } from '../../src/protocol/seats.ts';
 
 const schema = (name: string, precedence: number, level: string, user: string) =>

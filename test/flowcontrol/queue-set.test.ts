@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { deal, QueueSet, type Ticket } from '../../src/flowcontrol/queue-set.ts';
+import { deal, QueueSet, type Ticket } from '../../src/apiserver/flowcontrol/queue-set.ts';
 
 const ticket = (flow: string, seats = 1): Ticket => ({ flow, seats, arrived: 0, started: undefined, queue: -1 });
 

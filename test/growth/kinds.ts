@@ -1,5 +1,5 @@
 /** Everything that can be written through the API, with valid objects to start from. */
-import type { Schema } from '../../src/api/schema.ts';
+import type { Schema } from '../../src/machinery/api/schema.ts';
 import { isJson, type Json, type Sample } from './corpus.ts';
 import { definitions, type Places, table } from './places.ts';
 import { CLUSTER, type Facts, SYSTEM } from './protocol.ts';

@@ -1,7 +1,7 @@
 /** Finds the places in an object that can grow, from its schema and from samples. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Schema } from '../../src/api/schema.ts';
+import type { Schema } from '../../src/machinery/api/schema.ts';
 import { isJson, type Json } from './corpus.ts';
 import {
   asJson,
@@ -19,7 +19,7 @@ import {
 } from './fillers.ts';
 
 export const table = <T>(name: string): T =>
-  JSON.parse(readFileSync(join(import.meta.dirname, `../../src/api/tables/${name}.json`), 'utf8'));
+  JSON.parse(readFileSync(join(import.meta.dirname, `../../src/machinery/api/tables/${name}.json`), 'utf8'));
 
 export const { definitions } = table<{ definitions: Record<string, Schema> }>('types');
 

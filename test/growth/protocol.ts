@@ -1,5 +1,5 @@
 /** What the search and its child process tell each other. */
-import type { Schema } from '../../src/api/schema.ts';
+import type { Schema } from '../../src/machinery/api/schema.ts';
 
 /** In a body, stands for the resourceVersion of the object that the path names. */
 export const CURRENT_VERSION = '@version@';

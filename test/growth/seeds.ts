@@ -1,5 +1,5 @@
 /** Valid inputs of the kinds and forms that the transcripts lack. They name no fault: the search derives what to grow from them. */
-import type { Schema } from '../../src/api/schema.ts';
+import type { Schema } from '../../src/machinery/api/schema.ts';
 import type { Json } from './corpus.ts';
 import { TOKEN_FILE } from './protocol.ts';
 

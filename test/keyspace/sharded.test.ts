@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import type { TenantUid } from '../../src/api/identity.ts';
-import { builtins } from '../../src/api/resource.ts';
-import { usualChain } from '../../src/authz/chain.ts';
+import { usualChain } from '../../src/apiserver/authz/chain.ts';
+import { RequestPolicy } from '../../src/apiserver/policy/guard.ts';
 import { ShardedKeyspace } from '../../src/keyspace/sharded.ts';
 import { SHARDABLE, shardsFault } from '../../src/keyspace/shards.ts';
 import { unknownFloor } from '../../src/keyspace/side-shard.ts';
-import { RequestPolicy } from '../../src/policy/guard.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
+import { forbidden, StatusError } from '../../src/machinery/status/status.ts';
 import type { Batch, Operation, WorkItem } from '../../src/protocol/keyspace.ts';
-import { forbidden, StatusError } from '../../src/status/status.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 
 const SHARDS = [{ name: 'volatile', resources: ['events', 'leases'], replicas: [1] }];

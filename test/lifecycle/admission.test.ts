@@ -1,5 +1,5 @@
 import { beforeAll, expect, test } from 'vitest';
-import { CLUSTER_FINALIZER } from '../../src/tenants/cluster-resource.ts';
+import { CLUSTER_FINALIZER } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';
 
 const DEFINITIONS = '/clusters/system/apis/apiextensions.k8s.io/v1/customresourcedefinitions';

@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { TenantUid } from '../../src/api/identity.ts';
-import { bootstrap } from '../../src/bootstrap/index.ts';
-import { decodeStored } from '../../src/codec/stored.ts';
+import { bootstrap } from '../../src/apiserver/bootstrap/index.ts';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
+import { decodeStored } from '../../src/machinery/codec/stored.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { Cluster } from '../control-loops/support.ts';
 import { MemoryStorage, memoryDeployment } from '../support/memory-deployment.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';

@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import { reconcileOwnCluster } from '../../durable-objects/control-loops/cluster-runs.ts';
-import { cloneRefusal, scheduleRefusal } from '../../src/management/jurisdiction.ts';
-import { initialRef } from '../../src/management/lifecycle/objects.ts';
-import { reconcileCluster } from '../../src/management/lifecycle/reconcile.ts';
-import { scheduledSnapshots } from '../../src/management/snapshots/schedule.ts';
-import type { Deployment } from '../../src/tenants/tenant.ts';
+import { cloneRefusal, scheduleRefusal } from '../../src/apiserver/management/jurisdiction.ts';
+import { initialRef } from '../../src/apiserver/management/lifecycle/objects.ts';
+import { reconcileCluster } from '../../src/apiserver/management/lifecycle/reconcile.ts';
+import { scheduledSnapshots } from '../../src/apiserver/management/snapshots/schedule.ts';
+import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
 import { bucketOver } from '../snapshots/bucket.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';
 

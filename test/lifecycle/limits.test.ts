@@ -1,10 +1,14 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { clusterDefinition, DEFINITION_NAME } from '../../src/apiserver/management/lifecycle/definition.ts';
+import { callSystem } from '../../src/apiserver/management/lifecycle/objects.ts';
+import { currentPolicy } from '../../src/apiserver/policy/bundle.ts';
+import {
+  CLUSTERS_PATH,
+  OWNER_ANNOTATION,
+  SUSPENDED_BY_ANNOTATION,
+} from '../../src/apiserver/tenants/cluster-resource.ts';
 import { shardSize } from '../../src/keyspace/size.ts';
-import { clusterDefinition, DEFINITION_NAME } from '../../src/management/lifecycle/definition.ts';
-import { callSystem } from '../../src/management/lifecycle/objects.ts';
-import { currentPolicy } from '../../src/policy/bundle.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
-import { CLUSTERS_PATH, OWNER_ANNOTATION, SUSPENDED_BY_ANNOTATION } from '../../src/tenants/cluster-resource.ts';
 import { MemoryDeployment } from '../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';
 

@@ -1,10 +1,10 @@
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { forgetPolicy } from '../../src/policy/bundle.ts';
+import { forgetPolicy } from '../../src/apiserver/policy/bundle.ts';
+import { LOST_REPLICAS_ANNOTATION } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { phaseOf } from '../../src/apiserver/tenants/conditions.ts';
+import { Directory } from '../../src/apiserver/tenants/directory.ts';
+import { CLUSTER_PATH } from '../../src/apiserver/tenants/management.ts';
 import { StorageLostError } from '../../src/protocol/keyspace.ts';
-import { LOST_REPLICAS_ANNOTATION } from '../../src/tenants/cluster-resource.ts';
-import { phaseOf } from '../../src/tenants/conditions.ts';
-import { Directory } from '../../src/tenants/directory.ts';
-import { CLUSTER_PATH } from '../../src/tenants/management.ts';
 import { MemoryDeployment, MemoryStorage, memoryDeployment } from '../support/memory-deployment.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 import { adminToken, CLUSTERS, Management } from './support.ts';

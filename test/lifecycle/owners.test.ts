@@ -1,5 +1,5 @@
 import { beforeAll, expect, test, vi } from 'vitest';
-import { OWNER_ANNOTATION, OWNER_LABEL } from '../../src/tenants/cluster-resource.ts';
+import { OWNER_ANNOTATION, OWNER_LABEL } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { adminToken, CLUSTERS, Management, manifest } from './support.ts';
 
 let m: Management;

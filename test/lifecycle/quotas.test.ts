@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
+import { OWNER_ANNOTATION, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { type OwnerQuotaSpec, QUOTAS_PATH } from '../../src/apiserver/tenants/owner-quota.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
-import { OWNER_ANNOTATION, TENANCY_VERSION } from '../../src/tenants/cluster-resource.ts';
-import { type OwnerQuotaSpec, QUOTAS_PATH } from '../../src/tenants/owner-quota.ts';
 import type { Answer } from '../support/app.ts';
 import { MemoryDeployment } from '../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
-import { expressionLimitError } from '../../src/config/expression-limits.ts';
+import { expressionLimitError } from '../../src/apiserver/config/expression-limits.ts';
 import { adminToken, CLUSTERS, Management } from './support.ts';
 
-vi.mock('../../src/config/expression-limits.ts', { spy: true });
+vi.mock('../../src/apiserver/config/expression-limits.ts', { spy: true });
 
 const authentication = (repeats: number): object => ({
   jwt: [

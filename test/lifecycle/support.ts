@@ -1,12 +1,12 @@
-import { reconcileCluster } from '../../src/management/lifecycle/reconcile.ts';
-import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
-import type { ReconcileStep } from '../../src/management/operations.ts';
+import { reconcileCluster } from '../../src/apiserver/management/lifecycle/reconcile.ts';
+import { ClusterScheduler } from '../../src/apiserver/management/lifecycle/scheduler.ts';
+import type { ReconcileStep } from '../../src/apiserver/management/operations.ts';
 import {
   CLUSTERS_PATH,
   type ClusterCondition,
   TENANCY_GROUP,
   TENANCY_VERSION,
-} from '../../src/tenants/cluster-resource.ts';
+} from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Answer } from '../support/app.ts';
 import { type MemoryDeployment, memoryDeployment } from '../support/memory-deployment.ts';
 

@@ -1,14 +1,14 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { revisionAt } from '../../src/management/snapshots/reader.ts';
-import { steps } from '../../src/management/steps.ts';
-import * as definitions from '../../src/policy/custom-resources.ts';
+import { revisionAt } from '../../src/apiserver/management/snapshots/reader.ts';
+import { steps } from '../../src/apiserver/management/steps.ts';
+import * as definitions from '../../src/apiserver/policy/custom-resources.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { parseControllerWork } from '../../src/protocol/controller-work.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { MemoryDeployment } from '../support/memory-deployment.ts';
 import { adminToken, CLUSTERS, Management, manifest } from './support.ts';
 
-vi.mock('../../src/policy/custom-resources.ts', { spy: true });
+vi.mock('../../src/apiserver/policy/custom-resources.ts', { spy: true });
 
 const MAPS = '/clusters/a/api/v1/namespaces/default/configmaps';
 const SUSPENDED = { status: 503, body: { message: expect.stringContaining('cluster "a" is suspended') } };

@@ -10,9 +10,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import * as x509 from '@peculiar/x509';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { repeatedValues } from '../../src/apiserver/request/repeated.ts';
 import { type ClusterKeys, clusterKeys, serverNames } from '../../src/local/pki/certificates.ts';
 import { type Front, startFront } from '../../src/local/tls-proxy/front.ts';
-import { repeatedValues } from '../../src/request/repeated.ts';
 
 const CF_HEADER = 'cf-0123456789abcdef';
 const folder = mkdtempSync(join(tmpdir(), 'front-'));

@@ -8,11 +8,11 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type WebSocket as ServerSocket, WebSocketServer } from 'ws';
+import type { ClientRequest } from '../../src/apiserver/request/client-request.ts';
+import { WholeResponse } from '../../src/apiserver/request/whole-response.ts';
 import { SharedRequests } from '../../src/local/tls-proxy/shared-requests.ts';
 import type { ResponseHead, ResponseSink } from '../../src/local/tls-proxy/upstream-types.ts';
 import { serveSharedRequests } from '../../src/local/worker/shared-requests.ts';
-import type { ClientRequest } from '../../src/request/client-request.ts';
-import { WholeResponse } from '../../src/request/whole-response.ts';
 
 const CF_HEADER = 'cf-0123456789abcdef';
 const NAMED = '/api/v1/namespaces/default/configmaps/a';

@@ -1,5 +1,5 @@
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
-import type { CredentialRequest, KubeconfigResponse } from '../../src/tenants/credentials.ts';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
+import type { CredentialRequest, KubeconfigResponse } from '../../src/apiserver/tenants/credentials.ts';
 import type { Answer } from '../support/app.ts';
 import type { MemoryDeployment } from '../support/memory-deployment.ts';
 

@@ -1,13 +1,13 @@
 import { UnsecuredJWT } from 'jose';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { generateToken } from '../../src/authn/issued-token-format.ts';
-import { revocationOf } from '../../src/authn/revocation.ts';
-import { MAX_CREDENTIALS } from '../../src/management/credentials/store.ts';
-import { currentPolicy } from '../../src/policy/bundle.ts';
-import { CREDENTIALS_PREFIX, credentialKey, parseCredential } from '../../src/policy/issued-credentials.ts';
+import { generateToken } from '../../src/apiserver/authn/issued-token-format.ts';
+import { revocationOf } from '../../src/apiserver/authn/revocation.ts';
+import { MAX_CREDENTIALS } from '../../src/apiserver/management/credentials/store.ts';
+import { currentPolicy } from '../../src/apiserver/policy/bundle.ts';
+import { CREDENTIALS_PREFIX, credentialKey, parseCredential } from '../../src/apiserver/policy/issued-credentials.ts';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { type Keyspace, type Operation, SETTINGS_KEY, type WatchEvent } from '../../src/protocol/keyspace.ts';
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { Caller } from './credential-support.ts';
 

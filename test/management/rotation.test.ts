@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import { decodeProtectedHeader } from 'jose';
 import { beforeEach, expect, test } from 'vitest';
+import { kubeletIdentityOf } from '../../src/apiserver/tenants/kubelet-identity.ts';
+import { makeLeaf, makeServiceAccountKey } from '../../src/apiserver/tenants/pki.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { cfBlob } from '../../src/local/tls-proxy/request-head.ts';
-import { kubeletIdentityOf } from '../../src/tenants/kubelet-identity.ts';
-import { makeLeaf, makeServiceAccountKey } from '../../src/tenants/pki.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { Caller } from './credential-support.ts';
 

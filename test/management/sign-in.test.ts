@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { LINKS_PATH, SESSION_PATH } from '../../src/tenants/sign-in.ts';
+import { LINKS_PATH, SESSION_PATH } from '../../src/apiserver/tenants/sign-in.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { Caller } from './credential-support.ts';
 

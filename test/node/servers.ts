@@ -1,9 +1,9 @@
 /** The control planes that test nodes join. Each is at SERVER_URL. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { writePrivately } from '../../src/local/files.ts';
 import { clusterKeys, serverNames } from '../../src/local/pki/certificates.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { Processes } from '../bench/processes.ts';
 import { BINARIES, startReference } from '../bench/reference.ts';
 import { Api } from '../e2e/api.ts';

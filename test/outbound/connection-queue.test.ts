@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { ConnectionQueue, withQueue } from '../../src/outbound/connection-queue.ts';
-import { outboundOf } from '../../src/outbound/index.ts';
+import { ConnectionQueue, withQueue } from '../../src/apiserver/outbound/connection-queue.ts';
+import { outboundOf } from '../../src/apiserver/outbound/index.ts';
 
 const TIMEOUT = 1_000;
 const SIX = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => `hang-${name}`);

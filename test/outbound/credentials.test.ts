@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { ClientConfig } from '../../src/api/client-config.ts';
-import { credentialsFor } from '../../src/outbound/credentials.ts';
+import { credentialsFor } from '../../src/apiserver/outbound/credentials.ts';
+import type { ClientConfig } from '../../src/machinery/api/client-config.ts';
 
 const names = ['a.example.com:8443', 'b.example.com', '*.example.com', '*.org:444', 'hook.ns.svc', '*.svc:8443', '*'];
 const credentials = Object.fromEntries(names.map((name) => [name, { authorization: name }]));

@@ -1,8 +1,8 @@
 /** Opens no socket: the resolver and `fetch` are replaced. `test/egress` has the tests that connect. */
 import { afterEach, expect, it, vi } from 'vitest';
+import { allowsAddress, allowsName, isDestinationRule } from '../../src/apiserver/outbound/destinations.ts';
+import { outboundOf } from '../../src/apiserver/outbound/index.ts';
 import { guardedConnection } from '../../src/egress/guard.ts';
-import { allowsAddress, allowsName, isDestinationRule } from '../../src/outbound/destinations.ts';
-import { outboundOf } from '../../src/outbound/index.ts';
 
 const { lookup } = vi.hoisted(() => ({ lookup: vi.fn() }));
 vi.mock('node:dns', () => ({ lookup }));

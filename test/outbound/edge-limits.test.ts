@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { outboundOf } from '../../src/outbound/index.ts';
+import { outboundOf } from '../../src/apiserver/outbound/index.ts';
 
 const request = { url: 'https://hook.test/', method: 'GET', headers: {} };
 

@@ -5,10 +5,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { egressOutbound } from '../../src/apiserver/outbound/egress.ts';
+import { KEY_HEADER } from '../../src/apiserver/outbound/egress-protocol.ts';
+import { type Outbound, type OutboundRequest, outboundOf } from '../../src/apiserver/outbound/index.ts';
 import { type Egress, openEgress } from '../../src/egress/index.ts';
-import { egressOutbound } from '../../src/outbound/egress.ts';
-import { KEY_HEADER } from '../../src/outbound/egress-protocol.ts';
-import { type Outbound, type OutboundRequest, outboundOf } from '../../src/outbound/index.ts';
 import { type Authority, authority } from '../support/authority.ts';
 
 let folder: string;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { boundedText, textStart } from '../../src/outbound/response-text.ts';
+import { boundedText, textStart } from '../../src/apiserver/outbound/response-text.ts';
 import { isolateMemory, MemoryExhaustedError } from '../../src/util/memory-budget.ts';
 import { MemoryShare } from '../../src/util/memory-share.ts';
 import { endlessResponse } from '../support/endless.ts';

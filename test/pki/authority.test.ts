@@ -2,9 +2,9 @@ import 'reflect-metadata';
 import { X509Certificate as NodeCertificate } from 'node:crypto';
 import { Pkcs10CertificateRequestGenerator, X509Certificate } from '@peculiar/x509';
 import { expect, it } from 'vitest';
-import { chainTo } from '../../src/authn/certificate-chain.ts';
-import { signRequest } from '../../src/certificates/sign.ts';
-import { makeLeaf } from '../../src/tenants/pki.ts';
+import { chainTo } from '../../src/apiserver/authn/certificate-chain.ts';
+import { makeLeaf } from '../../src/apiserver/tenants/pki.ts';
+import { signRequest } from '../../src/machinery/certificates/sign.ts';
 import { algorithms } from '../authn/certificates.ts';
 import { foreignAuthority, KINDS } from './support.ts';
 

@@ -1,5 +1,5 @@
-import type { Config } from '../../src/config/index.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
+import type { Config } from '../../src/apiserver/config/index.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { settingsFor } from '../flags/flagged-app.ts';
 import { Caller } from '../management/credential-support.ts';
 import type { Answer } from '../support/app.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Outbound } from '../../src/outbound/index.ts';
-import { tenantSettingsError } from '../../src/tenants/settings.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import { tenantSettingsError } from '../../src/apiserver/tenants/settings.ts';
 import { settingsFor } from '../flags/flagged-app.ts';
 import { testApp } from '../support/app.ts';
 import { FlaggedCluster } from './cluster.ts';

@@ -1,7 +1,7 @@
 import { decodeJwt } from 'jose';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { INVALID_SINCE_LABEL, LAST_USED_LABEL, signLegacyToken } from '../../src/authn/legacy-token.ts';
-import { signToken } from '../../src/authn/service-account-keys.ts';
+import { INVALID_SINCE_LABEL, LAST_USED_LABEL, signLegacyToken } from '../../src/apiserver/authn/legacy-token.ts';
+import { signToken } from '../../src/apiserver/authn/service-account-keys.ts';
 import { ACCOUNTS, FlaggedCluster } from './cluster.ts';
 
 const SECRETS = '/api/v1/namespaces/default/secrets';

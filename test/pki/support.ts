@@ -3,7 +3,7 @@ import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:cryp
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
-import type { KeyPair } from '../../src/tenants/pki.ts';
+import type { KeyPair } from '../../src/apiserver/tenants/pki.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 
 export const KINDS = ['RSA', 'P-256', 'P-384', 'P-521'] as const;

@@ -1,9 +1,9 @@
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { createLocalJWKSet, decodeJwt, decodeProtectedHeader, jwtVerify } from 'jose';
 import { expect, test } from 'vitest';
+import { tenantSettingsError } from '../../src/apiserver/tenants/settings.ts';
 import { noticesOf, parseFlags } from '../../src/local/flags/parse.ts';
 import { validateSettings } from '../../src/local/settings.ts';
-import { tenantSettingsError } from '../../src/tenants/settings.ts';
 import { settingsFor } from '../flags/flagged-app.ts';
 import { ACCOUNTS, FlaggedCluster } from './cluster.ts';
 import { foreignAuthority, newKey, pemOf, withFiles } from './support.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { TenantUid } from '../../src/api/identity.ts';
-import { currentPolicy } from '../../src/policy/bundle.ts';
+import { currentPolicy } from '../../src/apiserver/policy/bundle.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import type { Operation } from '../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../support/memory-keyspace.ts';
 

@@ -1,8 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import type { TenantUid } from '../../src/api/identity.ts';
+import { currentPolicy, forgetPolicy } from '../../src/apiserver/policy/bundle.ts';
+import { TenantCache } from '../../src/apiserver/policy/tenant-cache.ts';
 import { RecentRecords } from '../../src/keyspace/recent-records.ts';
-import { currentPolicy, forgetPolicy } from '../../src/policy/bundle.ts';
-import { TenantCache } from '../../src/policy/tenant-cache.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import { PLAIN_META, type StoredRecord } from '../../src/protocol/keyspace.ts';
 import { ExpiringCache } from '../../src/util/cache.ts';
 import { heapSize } from '../../src/util/heap-size.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { compile } from '../../src/policy/bundle.ts';
+import { compile } from '../../src/apiserver/policy/bundle.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
 
 it.each([

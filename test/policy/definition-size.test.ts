@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { parseConfig } from '../../src/config/index.ts';
-import { encodeInPieces } from '../../src/discovery/openapi/json-pieces.ts';
-import { compile } from '../../src/policy/bundle.ts';
-import { SchemaPool } from '../../src/policy/schema-pool.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import { encodeInPieces } from '../../src/apiserver/discovery/openapi/json-pieces.ts';
+import { compile } from '../../src/apiserver/policy/bundle.ts';
+import { SchemaPool } from '../../src/apiserver/policy/schema-pool.ts';
+import { restrict } from '../../src/apiserver/tenants/limits.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
-import { restrict } from '../../src/tenants/limits.ts';
 import { testApp } from '../support/app.ts';
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { check } from '../../src/cel/check.ts';
-import { CompileError } from '../../src/cel/environment.ts';
-import { type Outcome, ProgramError, planProgram } from '../../src/cel/interpreter.ts';
-import { kubernetesEnvironment } from '../../src/cel/kubernetes.ts';
-import { estimateCost } from '../../src/cel/static-cost.ts';
+import { check } from '../../src/machinery/cel/check.ts';
+import { CompileError } from '../../src/machinery/cel/environment.ts';
+import { type Outcome, ProgramError, planProgram } from '../../src/machinery/cel/interpreter.ts';
+import { kubernetesEnvironment } from '../../src/machinery/cel/kubernetes.ts';
+import { estimateCost } from '../../src/machinery/cel/static-cost.ts';
 import { damagedText, nested, valueOrCleanError } from './support.ts';
 
 function evaluate(source: string): Outcome {

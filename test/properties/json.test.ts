@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { jsonPatch } from '../../src/apply/json-patch.ts';
-import { JsonSyntaxError, parseJson, parseRawJson, parseTree, stringifyJson } from '../../src/codec/json.ts';
-import { parseYaml } from '../../src/codec/yaml.ts';
+import { jsonPatch } from '../../src/machinery/apply/json-patch.ts';
+import { JsonSyntaxError, parseJson, parseRawJson, parseTree, stringifyJson } from '../../src/machinery/codec/json.ts';
+import { parseYaml } from '../../src/machinery/codec/yaml.ts';
 import { testApp } from '../support/app.ts';
 import { damagedBytes, damagedText, forAll, nested, valueOrCleanError } from './support.ts';
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { decodeProtobuf, encodeProtobuf, ProtobufError } from '../../src/codec/protobuf.ts';
-import { Writer } from '../../src/codec/wire.ts';
+import { decodeProtobuf, encodeProtobuf, ProtobufError } from '../../src/machinery/codec/protobuf.ts';
+import { Writer } from '../../src/machinery/codec/wire.ts';
 import { fromBase64 } from '../../src/util/base64.ts';
 import recorded from '../codec/testdata/protobuf.json';
 import { damagedBytes, nested, valueOrCleanError } from './support.ts';

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { builtins } from '../../src/api/resource.ts';
+import { parseFieldSelector, parseLabelSelector } from '../../src/apiserver/request/selectors.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 import { Reader, Writer } from '../../src/protocol/bytes.ts';
 import { readSelector, writeSelector } from '../../src/protocol/selectors.ts';
-import { parseFieldSelector, parseLabelSelector } from '../../src/request/selectors.ts';
-import { StatusError } from '../../src/status/status.ts';
 import { damagedText, forAll, nested, valueOrCleanError } from './support.ts';
 
 const pods = builtins.get('v1')!.get('pods')!;

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { encodeTarget, KEY_HEADER, TARGET_HEADER } from '../../src/apiserver/outbound/egress-protocol.ts';
 import { clearTextEgressWarning } from '../../src/cli/deploy/bindings.ts';
 import type { WranglerConfig } from '../../src/local/wrangler.ts';
-import { encodeTarget, KEY_HEADER, TARGET_HEADER } from '../../src/outbound/egress-protocol.ts';
 import { freePort, gunwale, listen, type Running } from '../cli/run.ts';
 import { authority } from '../support/authority.ts';
 

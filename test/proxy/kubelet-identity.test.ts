@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import { afterEach, expect, test, vi } from 'vitest';
-import { KUBELET_CLIENT } from '../../src/certificates/kubelet-client.ts';
-import { type Config, parseConfig } from '../../src/config/index.ts';
-import type { OutboundRequest } from '../../src/outbound/index.ts';
-import { kubeletIdentityOf } from '../../src/tenants/kubelet-identity.ts';
-import { DAY_MS, type KeyPair, makeAuthority } from '../../src/tenants/pki.ts';
+import { type Config, parseConfig } from '../../src/apiserver/config/index.ts';
+import type { OutboundRequest } from '../../src/apiserver/outbound/index.ts';
+import { kubeletIdentityOf } from '../../src/apiserver/tenants/kubelet-identity.ts';
+import { DAY_MS, type KeyPair, makeAuthority } from '../../src/apiserver/tenants/pki.ts';
+import { KUBELET_CLIENT } from '../../src/machinery/certificates/kubelet-client.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 
 const ca = await makeAuthority();

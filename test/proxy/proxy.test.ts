@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { BRIDGED_HEADER, type BridgedRequest } from '../../src/outbound/egress-protocol.ts';
-import { type Outbound, OutboundError, type OutboundRequest } from '../../src/outbound/index.ts';
-import { WRAPPED_METHOD_HEADER, WRAPPED_UPGRADE_HEADER } from '../../src/request/wrapped-upgrade.ts';
+import { BRIDGED_HEADER, type BridgedRequest } from '../../src/apiserver/outbound/egress-protocol.ts';
+import { type Outbound, OutboundError, type OutboundRequest } from '../../src/apiserver/outbound/index.ts';
+import { WRAPPED_METHOD_HEADER, WRAPPED_UPGRADE_HEADER } from '../../src/apiserver/request/wrapped-upgrade.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 import { endlessResponse } from '../support/endless.ts';
 

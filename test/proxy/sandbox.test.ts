@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { ANONYMOUS } from '../../src/api/identity.ts';
-import { answeredHeaders, answeredUpgradeLines } from '../../src/proxy/headers.ts';
+import { answeredHeaders, answeredUpgradeLines } from '../../src/apiserver/proxy/headers.ts';
+import { ANONYMOUS } from '../../src/machinery/api/identity.ts';
 
 const BACKEND = {
   'content-security-policy': "img-src 'none'",

@@ -10,17 +10,17 @@ import { buffer, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { openEgress } from '../../src/egress/index.ts';
-import { splice } from '../../src/egress/streams/relay.ts';
-import { wrapUpgrade } from '../../src/egress/streams/wrap.ts';
 import {
   BRIDGED_HEADER,
   type Bridge,
   encodeTarget,
   KEY_HEADER,
   TARGET_HEADER,
-} from '../../src/outbound/egress-protocol.ts';
-import { WRAPPED_RESPONSE_HEADER } from '../../src/request/wrapped-upgrade.ts';
+} from '../../src/apiserver/outbound/egress-protocol.ts';
+import { WRAPPED_RESPONSE_HEADER } from '../../src/apiserver/request/wrapped-upgrade.ts';
+import { openEgress } from '../../src/egress/index.ts';
+import { splice } from '../../src/egress/streams/relay.ts';
+import { wrapUpgrade } from '../../src/egress/streams/wrap.ts';
 import { listen } from '../cli/run.ts';
 import { acceptSpdy, mockKubelet, SPDY_PING, SpdyCommand } from './mock-kubelet.ts';
 import { CHUNK, digest, FILE, fill, MAX_IN_FLIGHT } from './transfers.ts';

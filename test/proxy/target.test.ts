@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { rewriteLink } from '../../src/proxy/links.ts';
-import { authorityOf, isGlobalUnicast, parseTarget } from '../../src/proxy/target.ts';
+import { rewriteLink } from '../../src/apiserver/proxy/links.ts';
+import { authorityOf, isGlobalUnicast, parseTarget } from '../../src/apiserver/proxy/target.ts';
 
 test.each([
   ['web', { scheme: '', name: 'web', port: '' }],

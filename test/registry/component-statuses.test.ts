@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { type Outbound, OutboundError } from '../../src/outbound/index.ts';
+import { type Outbound, OutboundError } from '../../src/apiserver/outbound/index.ts';
 import { testApp } from '../support/app.ts';
 
 const path = '/api/v1/componentstatuses';

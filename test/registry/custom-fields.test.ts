@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import type { Outbound } from '../../src/outbound/index.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
 import { decodeRecord, encodeBody, stampRecord } from '../../src/protocol/records.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 import { useTinyPages } from '../support/tiny-pages.ts';

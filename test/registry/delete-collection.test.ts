@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
+import { DELETE_CURSOR } from '../../src/apiserver/registry/delete-cursor.ts';
 import { writeInParallel } from '../../src/keyspace/parallel-writes.ts';
-import { DELETE_CURSOR } from '../../src/registry/delete-cursor.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 import type { MemoryKeyspace } from '../support/memory-keyspace.ts';

@@ -1,10 +1,10 @@
 /** Decisions that rest on a collection, with the deciding object beyond the first page. */
 import { beforeEach, expect, test } from 'vitest';
-import type { TenantUid } from '../../src/api/identity.ts';
-import type { JsonObject } from '../../src/api/object.ts';
-import { isRelated } from '../../src/authz/node-relations.ts';
-import { resolveService } from '../../src/outbound/service.ts';
-import { currentPolicy } from '../../src/policy/bundle.ts';
+import { isRelated } from '../../src/apiserver/authz/node-relations.ts';
+import { resolveService } from '../../src/apiserver/outbound/service.ts';
+import { currentPolicy } from '../../src/apiserver/policy/bundle.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { type Answer, type TestApp, testApp } from '../support/app.ts';
 import { type ReadLog, useTinyPages } from '../support/tiny-pages.ts';
 

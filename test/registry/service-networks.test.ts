@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { candidates, parseRange } from '../../src/apiserver/registry/services/ranges.ts';
+import { tenantSettingsError } from '../../src/apiserver/tenants/settings.ts';
 import { networkFlags, serverAddresses } from '../../src/local/flags/network.ts';
 import { noticesOf } from '../../src/local/flags/parse.ts';
-import { candidates, parseRange } from '../../src/registry/services/ranges.ts';
-import { tenantSettingsError } from '../../src/tenants/settings.ts';
 import { testApp } from '../support/app.ts';
 
 const SERVICES = '/api/v1/namespaces/default/services';

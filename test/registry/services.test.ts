@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { normalizeAddress } from '../../src/config/fields/network.ts';
-import { candidates, isUsable, parseRange } from '../../src/registry/services/ranges.ts';
+import { normalizeAddress } from '../../src/apiserver/config/fields/network.ts';
+import { candidates, isUsable, parseRange } from '../../src/apiserver/registry/services/ranges.ts';
 import { testApp } from '../support/app.ts';
 
 const path = '/api/v1/namespaces/default/services';

@@ -1,16 +1,16 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
-import type { KubeObject } from '../../src/api/object.ts';
-import type { AuditEvent } from '../../src/audit/event.ts';
-import { Auditor } from '../../src/audit/index.ts';
-import { encodeProtobuf } from '../../src/codec/protobuf.ts';
-import { parseAuditPolicy } from '../../src/config/audit/policy.ts';
-import { FlowControl } from '../../src/flowcontrol/index.ts';
-import { Metrics } from '../../src/metrics/metrics.ts';
-import type { Outbound } from '../../src/outbound/index.ts';
+import type { AuditEvent } from '../../src/apiserver/audit/event.ts';
+import { Auditor } from '../../src/apiserver/audit/index.ts';
+import { parseAuditPolicy } from '../../src/apiserver/config/audit/policy.ts';
+import { FlowControl } from '../../src/apiserver/flowcontrol/index.ts';
+import { Metrics } from '../../src/apiserver/metrics/metrics.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import { STALLED_BYTES } from '../../src/apiserver/request/streamed-response.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { encodeProtobuf } from '../../src/machinery/codec/protobuf.ts';
 import { CompactedError, type ListPage, type ListRequest } from '../../src/protocol/keyspace.ts';
-import { STALLED_BYTES } from '../../src/request/streamed-response.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../support/app.ts';
 

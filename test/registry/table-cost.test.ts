@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { JsonValue } from '../../src/api/object.ts';
-import { customTable } from '../../src/printers/custom.ts';
+import type { JsonValue } from '../../src/machinery/api/object.ts';
+import { customTable } from '../../src/machinery/printers/custom.ts';
 
 function cells(spec: JsonValue, paths: string[]): JsonValue[] {
   const { print } = customTable(paths.map((jsonPath) => ({ name: 'A', type: 'string', jsonPath })));

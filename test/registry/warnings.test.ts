@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
-import { builtins } from '../../src/api/resource.ts';
-import { warningsAbout } from '../../src/registry/warnings/index.ts';
+import { warningsAbout } from '../../src/apiserver/registry/warnings/index.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
 
 const row = (groupVersion: string, resource: string) => builtins.get(groupVersion)!.get(resource)!;
 const pod = row('v1', 'pods');

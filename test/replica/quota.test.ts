@@ -1,11 +1,11 @@
 import { expect, it, vi } from 'vitest';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
 import { HEADROOM_BYTES, StorageQuota } from '../../durable-objects/replica/quota.ts';
+import { Cipher } from '../../src/apiserver/tenants/encryption/cipher.ts';
+import { newEncryption } from '../../src/apiserver/tenants/encryption/settings.ts';
 import { encodeProposal } from '../../src/protocol/commands.ts';
 import { type Operation, PLAIN_META, SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
 import { encodeBody, stampRecord } from '../../src/protocol/records.ts';
-import { Cipher } from '../../src/tenants/encryption/cipher.ts';
-import { newEncryption } from '../../src/tenants/encryption/settings.ts';
 
 const SECRET = '/registry/secrets/default/a';
 const QUOTA = 2 ** 30;

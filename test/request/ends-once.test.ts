@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { endsOnce } from '../../src/request/ends-once.ts';
+import { endsOnce } from '../../src/apiserver/request/ends-once.ts';
 
 test('each callback of a request runs once, before, at or after its abort, and all share one listener', () => {
   const request = new AbortController();

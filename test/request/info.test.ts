@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { requestInfo, UnreadablePathError } from '../../src/request/info.ts';
+import { requestInfo, UnreadablePathError } from '../../src/apiserver/request/info.ts';
 
 const of = (method: string, url: string) => {
   const { pathname, searchParams } = new URL(url, 'http://x');

@@ -7,8 +7,8 @@ import {
   negotiateWatch,
   wantsPretty,
   withRouted,
-} from '../../src/request/negotiate.ts';
-import { StatusError } from '../../src/status/status.ts';
+} from '../../src/apiserver/request/negotiate.ts';
+import { StatusError } from '../../src/machinery/status/status.ts';
 
 const J = 'application/json';
 const Y = 'application/yaml';

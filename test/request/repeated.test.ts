@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { joinable, repeatedValues } from '../../src/request/repeated.ts';
+import { joinable, repeatedValues } from '../../src/apiserver/request/repeated.ts';
 
 it('tells the values of a repeated header apart after the runtime joined them', () => {
   // What a header can hold, without the space around it that parsers take off.

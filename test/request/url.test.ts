@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { integerFault, parseDuration } from '../../src/request/numbers.ts';
-import { decodedPath, hasDotSegments, requestUrl, writtenPath } from '../../src/request/url.ts';
+import { integerFault, parseDuration } from '../../src/apiserver/request/numbers.ts';
+import { decodedPath, hasDotSegments, requestUrl, writtenPath } from '../../src/apiserver/request/url.ts';
 import { testApp } from '../support/app.ts';
 
 describe('paths', () => {

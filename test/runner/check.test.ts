@@ -71,7 +71,7 @@ test.each<[string, Record<string, string>]>([
   ['cycle', { 'src/util/a.ts': "import './b.ts';", 'src/util/b.ts': "import './a.ts';" }],
   [
     'upward-from-util',
-    { 'src/util/a.ts': "import type { B } from '../api/b.ts';", 'src/api/b.ts': 'export type B = string;' },
+    { 'src/util/a.ts': "import type { B } from '../api/b.ts';", 'src/machinery/api/b.ts': 'export type B = string;' },
   ],
 ])('the layer check fails with %s', async (rule, files) => {
   const { failed, output } = await run(select(checks(checkout(files)), ['layers']));

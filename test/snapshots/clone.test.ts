@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { cloneInto } from '../../src/management/snapshots/clone.ts';
+import { cloneInto } from '../../src/apiserver/management/snapshots/clone.ts';
 import { enforceQuota } from '../lifecycle/operations/quota.ts';
 import { Management } from '../lifecycle/support.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';

@@ -1,11 +1,11 @@
 /** Work that began before a restore has no effect after it. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { fenced } from '../../durable-objects/control-loops/fenced.ts';
+import { currentPolicy } from '../../src/apiserver/policy/bundle.ts';
 import { ApiClient } from '../../src/controllers/connection.ts';
 import { loopConnection } from '../../src/deployment/objects.ts';
 import { ShardedKeyspace } from '../../src/keyspace/sharded.ts';
 import { unknownFloor } from '../../src/keyspace/side-shard.ts';
-import { currentPolicy } from '../../src/policy/bundle.ts';
 import { EpochEndedError } from '../../src/protocol/epoch.ts';
 import { type Keyspace, PLAIN_META } from '../../src/protocol/keyspace.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
@@ -14,7 +14,7 @@ import { adminToken } from '../lifecycle/support.ts';
 import { MemoryStorage, memoryDeployment } from '../support/memory-deployment.ts';
 import { CORE, hold, TestCluster } from './support.ts';
 
-vi.mock('../../src/policy/bundle.ts', { spy: true });
+vi.mock('../../src/apiserver/policy/bundle.ts', { spy: true });
 
 const NAMESPACE = '/api/v1/namespaces/team';
 const POD = { metadata: { name: 'a' }, spec: { containers: [{ name: 'a', image: 'a' }] } };
@@ -89,7 +89,7 @@ describe("a client's request", () => {
     const { cluster, file, storage } = await start();
     const { uid } = cluster.tenant.ref;
     const stale = await currentPolicy(uid, cluster.tenant.keyspace());
-    const bundle = await import('../../src/policy/bundle.ts');
+    const bundle = await import('../../src/apiserver/policy/bundle.ts');
     const note = vi.spyOn(bundle, 'notePolicyRevision').mockReturnValue();
     await cluster.restore(file);
     note.mockRestore();

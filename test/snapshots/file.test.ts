@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
+import { decrypted, encrypted } from '../../src/apiserver/management/snapshots/envelope.ts';
+import { initialReadState, SnapshotError, verifiedLines } from '../../src/apiserver/management/snapshots/format.ts';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { openSnapshot, type SnapshotSource } from '../../src/cli/snapshot/source.ts';
-import { decrypted, encrypted } from '../../src/management/snapshots/envelope.ts';
-import { initialReadState, SnapshotError, verifiedLines } from '../../src/management/snapshots/format.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
 import { fileOf } from './support.ts';
 
 const fixture = (name: string): Buffer => readFileSync(join(import.meta.dirname, 'testdata', name));

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { builtins } from '../../src/api/resource.ts';
+import { encodeEntry } from '../../src/apiserver/management/snapshots/entries.ts';
+import { initialReadState, ORIGINS_HEADER, verifiedLines } from '../../src/apiserver/management/snapshots/format.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { Client } from '../../src/cli/client.ts';
 import { describeOrigin, fromReplica } from '../../src/cli/snapshot/from-replica.ts';
 import type { ShardOrigin } from '../../src/deployment/replica-source.ts';
 import { ReplicaReader } from '../../src/keyspace/replica-reader.ts';
-import { encodeEntry } from '../../src/management/snapshots/entries.ts';
-import { initialReadState, ORIGINS_HEADER, verifiedLines } from '../../src/management/snapshots/format.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
 import { run, sleep } from '../replica/support/objects.ts';
 import { RepairedShard, useFakeWorld } from '../replica/support/repaired-shard.ts';
 import { ReplicatedDeployment } from './replicated-deployment.ts';

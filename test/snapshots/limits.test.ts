@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { snapshotName } from '../../src/management/snapshots/bucket.ts';
-import { scheduledSnapshots } from '../../src/management/snapshots/schedule.ts';
-import { type ClusterSpec, KEEP_SNAPSHOTS_ANNOTATION } from '../../src/tenants/cluster-resource.ts';
+import { snapshotName } from '../../src/apiserver/management/snapshots/bucket.ts';
+import { scheduledSnapshots } from '../../src/apiserver/management/snapshots/schedule.ts';
+import { type ClusterSpec, KEEP_SNAPSHOTS_ANNOTATION } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { CLUSTERS, Management } from '../lifecycle/support.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { bucketOver } from './bucket.ts';

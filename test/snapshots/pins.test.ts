@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { Retention } from '../../durable-objects/keyspace/retention.ts';
-import { parseConfig } from '../../src/config/index.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import { ObjectReader } from '../../src/apiserver/management/snapshots/reader.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { askMembers } from '../../src/keyspace/route.ts';
-import { ObjectReader } from '../../src/management/snapshots/reader.ts';
 import { type ListRequest, PLAIN_META, SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../../src/protocol/replica-settings.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { run, sleep } from '../replica/support/objects.ts';
 import { RepairedShard, useFakeWorld } from '../replica/support/repaired-shard.ts';
 

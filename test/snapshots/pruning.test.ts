@@ -1,9 +1,9 @@
 import { expect, it, vi } from 'vitest';
-import { builtins } from '../../src/api/resource.ts';
-import { encodeEntry } from '../../src/management/snapshots/entries.ts';
-import { scheduledSnapshots } from '../../src/management/snapshots/schedule.ts';
-import type { ClusterCondition, ClusterSpec } from '../../src/tenants/cluster-resource.ts';
-import { conditionOf } from '../../src/tenants/conditions.ts';
+import { encodeEntry } from '../../src/apiserver/management/snapshots/entries.ts';
+import { scheduledSnapshots } from '../../src/apiserver/management/snapshots/schedule.ts';
+import type { ClusterCondition, ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { conditionOf } from '../../src/apiserver/tenants/conditions.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { bucketOver } from './bucket.ts';
 import { CORE, TestCluster } from './support.ts';

@@ -1,10 +1,10 @@
 /** Random writes: valid objects from the transcripts with extreme values in them, by every verb, patch type and encoding. */
 import fc from 'fast-check';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../src/api/object.ts';
-import { builtins, type Resource } from '../../src/api/resource.ts';
-import { jsonText, parseTree } from '../../src/codec/json.ts';
-import { type Field, type Message, message, messageName } from '../../src/codec/plan.ts';
-import { encodeProtobuf } from '../../src/codec/protobuf.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins, type Resource } from '../../src/machinery/api/resource.ts';
+import { jsonText, parseTree } from '../../src/machinery/codec/json.ts';
+import { type Field, type Message, message, messageName } from '../../src/machinery/codec/plan.ts';
+import { encodeProtobuf } from '../../src/machinery/codec/protobuf.ts';
 import { readCorpus } from '../growth/corpus.ts';
 import { OBJECT_SEEDS, WIDGET } from '../growth/seeds.ts';
 

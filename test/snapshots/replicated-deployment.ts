@@ -1,12 +1,13 @@
 /** A deployment over real Replica objects, for tests with fake timers. No control loops run. */
-import type { TenantUid } from '../../src/api/identity.ts';
+
+import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { IsolateDeployment } from '../../src/deployment/deployment.ts';
 import { errorResponse, Router } from '../../src/deployment/router.ts';
 import { keyspaceClient } from '../../src/keyspace/client.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
-import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { Objects, run } from '../replica/support/objects.ts';
 
 const keep = (work: Promise<unknown>): void => void work.catch(() => undefined);

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { signLegacyToken } from '../../src/authn/legacy-token.ts';
-import { storeSuspension } from '../../src/management/lifecycle/suspension.ts';
-import { cloneInto } from '../../src/management/snapshots/clone.ts';
-import { partKey } from '../../src/management/snapshots/restore-record.ts';
-import { UPLOAD_IDLE_MS } from '../../src/management/snapshots/upload.ts';
+import { signLegacyToken } from '../../src/apiserver/authn/legacy-token.ts';
+import { storeSuspension } from '../../src/apiserver/management/lifecycle/suspension.ts';
+import { cloneInto } from '../../src/apiserver/management/snapshots/clone.ts';
+import { partKey } from '../../src/apiserver/management/snapshots/restore-record.ts';
+import { UPLOAD_IDLE_MS } from '../../src/apiserver/management/snapshots/upload.ts';
 import { isEncrypted } from '../../src/protocol/encrypted-value.ts';
 import { NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';

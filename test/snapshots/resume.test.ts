@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { forgetRestore } from '../../src/management/snapshots/marker.ts';
+import { forgetRestore } from '../../src/apiserver/management/snapshots/marker.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { TestCluster } from './support.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
-import { scheduledSnapshots } from '../../src/management/snapshots/schedule.ts';
-import { generateRootKey } from '../../src/tenants/root-key.ts';
+import { scheduledSnapshots } from '../../src/apiserver/management/snapshots/schedule.ts';
+import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 import { bucketOver } from './bucket.ts';
 import { CORE, runStep, TestCluster } from './support.ts';

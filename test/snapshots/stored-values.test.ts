@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { inspectBatch } from '../../durable-objects/replica/proposals.ts';
-import { decodeProtobuf } from '../../src/codec/protobuf.ts';
+import { checkObject } from '../../src/apiserver/management/snapshots/checks.ts';
 import { MAX_VALUE } from '../../src/keyspace/client.ts';
-import { checkObject } from '../../src/management/snapshots/checks.ts';
+import { decodeProtobuf } from '../../src/machinery/codec/protobuf.ts';
 import { encodeEntry, encodeProposal, FORMAT, KIND, proposalId } from '../../src/protocol/commands.ts';
 import { PLAIN_META } from '../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';

@@ -1,15 +1,21 @@
-import type { KubeObject } from '../../src/api/object.ts';
+import type { ManagedCluster, StepResult, SubresourceRequest } from '../../src/apiserver/management/operations.ts';
+import { snapshot } from '../../src/apiserver/management/snapshots/download.ts';
+import {
+  chunksOf,
+  joinLines,
+  jsonLine,
+  linesOf,
+  nextChecksum,
+} from '../../src/apiserver/management/snapshots/format.ts';
+import { finishRestore } from '../../src/apiserver/management/snapshots/restore.ts';
+import type { RestoreStatus } from '../../src/apiserver/management/snapshots/restore-record.ts';
+import { restore } from '../../src/apiserver/management/snapshots/upload.ts';
+import { releaseMemory } from '../../src/apiserver/request/memory.ts';
+import { type ClusterObject, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { recordsOf } from '../../src/keyspace/pages.ts';
-import type { ManagedCluster, StepResult, SubresourceRequest } from '../../src/management/operations.ts';
-import { snapshot } from '../../src/management/snapshots/download.ts';
-import { chunksOf, joinLines, jsonLine, linesOf, nextChecksum } from '../../src/management/snapshots/format.ts';
-import { finishRestore } from '../../src/management/snapshots/restore.ts';
-import type { RestoreStatus } from '../../src/management/snapshots/restore-record.ts';
-import { restore } from '../../src/management/snapshots/upload.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { REGISTRY_PREFIX } from '../../src/protocol/keyspace.ts';
-import { releaseMemory } from '../../src/request/memory.ts';
-import { type ClusterObject, TENANCY_VERSION } from '../../src/tenants/cluster-resource.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import type { MemoryDeployment, MemoryStorage } from '../support/memory-deployment.ts';
 
 export const CORE = '/api/v1/namespaces/default';

@@ -1,14 +1,14 @@
-import { documentCache } from '../../src/aggregation/documents.ts';
-import type { TenantUid, UserInfo } from '../../src/api/identity.ts';
-import { createApp, createLoopbackApp } from '../../src/app.ts';
-import { parseConfig } from '../../src/config/index.ts';
-import { FlowControl } from '../../src/flowcontrol/index.ts';
-import { FlowMetrics } from '../../src/metrics/flow-metrics.ts';
-import { Metrics } from '../../src/metrics/metrics.ts';
-import type { Outbound } from '../../src/outbound/index.ts';
-import { forgetPolicy } from '../../src/policy/bundle.ts';
+import { documentCache } from '../../src/apiserver/aggregation/documents.ts';
+import { createApp, createLoopbackApp } from '../../src/apiserver/app.ts';
+import { parseConfig } from '../../src/apiserver/config/index.ts';
+import { FlowControl } from '../../src/apiserver/flowcontrol/index.ts';
+import { FlowMetrics } from '../../src/apiserver/metrics/flow-metrics.ts';
+import { Metrics } from '../../src/apiserver/metrics/metrics.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import { forgetPolicy } from '../../src/apiserver/policy/bundle.ts';
+import type { AppDeps } from '../../src/apiserver/routes/deps.ts';
+import type { TenantUid, UserInfo } from '../../src/machinery/api/identity.ts';
 import type { Keyspace } from '../../src/protocol/keyspace.ts';
-import type { AppDeps } from '../../src/routes/deps.ts';
 import { memoryKeyspace } from './memory-keyspace.ts';
 
 /** Who a test acts as unless it says otherwise: an administrator. */

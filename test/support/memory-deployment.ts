@@ -1,15 +1,15 @@
-import type { TenantUid } from '../../src/api/identity.ts';
-import { bootstrap } from '../../src/bootstrap/index.ts';
+import { bootstrap } from '../../src/apiserver/bootstrap/index.ts';
+import { forgetPolicy } from '../../src/apiserver/policy/bundle.ts';
+import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { IsolateDeployment } from '../../src/deployment/deployment.ts';
 import { errorResponse, Router } from '../../src/deployment/router.ts';
 import { PurgeError } from '../../src/keyspace/purge.ts';
 import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
-import { forgetPolicy } from '../../src/policy/bundle.ts';
+import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import { type Keyspace, ShardAbsentError, StorageLostError } from '../../src/protocol/keyspace.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
-import { generateRootKey, operatorToken } from '../../src/tenants/root-key.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { type MemoryKeyspace, memoryKeyspace } from './memory-keyspace.ts';
 
 const METHODS = ['get', 'list', 'propose', 'watch', 'policyRevision', 'policyChanges', 'work'] as const;

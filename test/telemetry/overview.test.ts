@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { ActivityLog } from '../../src/apiserver/metrics/activity.ts';
+import { estimateCost } from '../../src/apiserver/metrics/cost.ts';
+import { groupOf } from '../../src/apiserver/routes/overview.ts';
+import type { Overview } from '../../src/apiserver/tenants/overview.ts';
 import type { ReplicaReport } from '../../src/keyspace/replica-stats.ts';
-import { ActivityLog } from '../../src/metrics/activity.ts';
-import { estimateCost } from '../../src/metrics/cost.ts';
 import { emptyInterval, mergeIntervals } from '../../src/protocol/activity.ts';
 import type { ReplicaStats } from '../../src/protocol/stats.ts';
-import { groupOf } from '../../src/routes/overview.ts';
-import type { Overview } from '../../src/tenants/overview.ts';
 import { Caller } from '../management/credential-support.ts';
 import { memoryDeployment } from '../support/memory-deployment.ts';
 

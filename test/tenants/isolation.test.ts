@@ -1,8 +1,8 @@
 /** The part of test/edge/isolation.edge.ts that needs no rig, fast enough to run once per mutation. */
 import { beforeAll, expect, it } from 'vitest';
+import { decryptSettings } from '../../src/apiserver/tenants/settings.ts';
+import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { SETTINGS_KEY } from '../../src/protocol/keyspace.ts';
-import { decryptSettings } from '../../src/tenants/settings.ts';
-import type { Tenant } from '../../src/tenants/tenant.ts';
 import { type MemoryDeployment, memoryDeployment } from '../support/memory-deployment.ts';
 
 const ROLES = '/apis/rbac.authorization.k8s.io/v1/clusterroles';

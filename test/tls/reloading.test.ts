@@ -1,10 +1,10 @@
 import { renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { makeServiceAccountKey } from '../../src/apiserver/tenants/pki.ts';
 import { parseOptions } from '../../src/local/options.ts';
 import { setupReloader } from '../../src/local/reloading.ts';
 import { checkInputs, prepareKeys, type Setup } from '../../src/local/setup.ts';
-import { makeServiceAccountKey } from '../../src/tenants/pki.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { issue, putPair } from './support.ts';
 

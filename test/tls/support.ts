@@ -5,8 +5,8 @@ import { isIP } from 'node:net';
 import { dirname, join } from 'node:path';
 import { type ConnectionOptions, connect } from 'node:tls';
 import * as x509 from '@peculiar/x509';
-import { issuedBy } from '../../src/certificates/authority.ts';
-import { DAY_MS, type KeyPair } from '../../src/tenants/pki.ts';
+import { DAY_MS, type KeyPair } from '../../src/apiserver/tenants/pki.ts';
+import { issuedBy } from '../../src/machinery/certificates/authority.ts';
 import { newKey, pemOf } from '../pki/support.ts';
 
 interface Request {

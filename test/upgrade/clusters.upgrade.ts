@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { type Api, type Tree, until } from '../e2e/api.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { LAST_RELEASE, releaseFolder } from '../support/release.ts';

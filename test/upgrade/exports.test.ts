@@ -1,8 +1,8 @@
 // Functions that the release exports and that the server now calls differently, or not at all.
 import { expect, test } from 'vitest';
-import { readerFault } from '../../src/codec/yaml-faults.ts';
-import { ratchet } from '../../src/extensions/schema-validation.ts';
-import { renderHealth } from '../../src/metrics/metrics.ts';
+import { renderHealth } from '../../src/apiserver/metrics/metrics.ts';
+import { readerFault } from '../../src/machinery/codec/yaml-faults.ts';
+import { ratchet } from '../../src/machinery/extensions/schema-validation.ts';
 
 test('ratchet keeps the errors of changed fields', () => {
   const faults = ['spec.kept', 'spec.list[0]', 'spec.changed'].map((field) => ({ field, reason: '', message: '' }));

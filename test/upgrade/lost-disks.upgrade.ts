@@ -1,7 +1,7 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { CLUSTERS_PATH } from '../../src/tenants/cluster-resource.ts';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { until } from '../e2e/api.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { LAST_RELEASE, releaseFolder } from '../support/release.ts';

@@ -1,7 +1,7 @@
 // YAML that f110e01 accepted and may have stored as a setting, although a request may not contain it.
 import { expect, test } from 'vitest';
-import { parseYaml } from '../../src/codec/yaml.ts';
-import { parseConfigFile } from '../../src/config/text.ts';
+import { parseConfigFile } from '../../src/apiserver/config/text.ts';
+import { parseYaml } from '../../src/machinery/codec/yaml.ts';
 
 test.each<[string, object]>([
   ['a: 1\nb\n  : [yes, "no"]\n', { a: 1, b: [true, 'no'] }],

@@ -1,8 +1,8 @@
 import { beforeAll, expect, test, vi } from 'vitest';
-import { recordUsage } from '../../src/management/usage/accounts.ts';
+import { recordUsage } from '../../src/apiserver/management/usage/accounts.ts';
+import { OWNER_ANNOTATION } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { type ClusterUsage, USAGE_PATH } from '../../src/apiserver/tenants/usage.ts';
 import { LEDGER_NAME } from '../../src/protocol/usage.ts';
-import { OWNER_ANNOTATION } from '../../src/tenants/cluster-resource.ts';
-import { type ClusterUsage, USAGE_PATH } from '../../src/tenants/usage.ts';
 import { CLUSTERS, Management } from '../lifecycle/support.ts';
 import type { Answer } from '../support/app.ts';
 import { MemoryTelemetry } from './support.ts';

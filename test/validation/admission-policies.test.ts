@@ -1,9 +1,9 @@
 import 'reflect-metadata';
 
 import { describe, expect, test } from 'vitest';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
-import { builtins } from '../../src/api/resource.ts';
-import { validateCreate, validateUpdate } from '../../src/validation/index.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
+import { validateCreate, validateUpdate } from '../../src/machinery/validation/index.ts';
 
 const GROUP = 'admissionregistration.k8s.io/v1';
 const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['CREATE'], resources: ['pods'], scope: '*' };

@@ -2,12 +2,12 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { covers, mergeTolerations } from '../../src/admission/tolerations.ts';
-import { deepEqual, type JsonObject } from '../../src/api/object.ts';
-import { unifiedDiff } from '../../src/meta/unified-diff.ts';
-import { podWarnings } from '../../src/registry/warnings/pods.ts';
-import { parseLabelSelector } from '../../src/request/selectors.ts';
-import { MAX_CAUSES } from '../../src/status/cause-limit.ts';
+import { covers, mergeTolerations } from '../../src/apiserver/admission/tolerations.ts';
+import { podWarnings } from '../../src/apiserver/registry/warnings/pods.ts';
+import { parseLabelSelector } from '../../src/apiserver/request/selectors.ts';
+import { deepEqual, type JsonObject } from '../../src/machinery/api/object.ts';
+import { unifiedDiff } from '../../src/machinery/meta/unified-diff.ts';
+import { MAX_CAUSES } from '../../src/machinery/status/cause-limit.ts';
 import { testApp } from '../support/app.ts';
 
 const CORE = '/api/v1/namespaces/default';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { canonicalCidrErrors, cidrErrors, isStrictSubset, parseCidr } from '../../src/meta/cidr.ts';
+import { canonicalCidrErrors, cidrErrors, isStrictSubset, parseCidr } from '../../src/machinery/meta/cidr.ts';
 import { testApp } from '../support/app.ts';
 
 const merge = { 'content-type': 'application/merge-patch+json' };

@@ -1,11 +1,11 @@
 /** Inputs that once took quadratic time or worse. At these sizes, a relapse ends in the test's timeout. */
 import { expect, test } from 'vitest';
-import { keyPairFault } from '../../src/certificates/key-pair.ts';
-import { parseTokenFile } from '../../src/config/authn/token-file.ts';
-import { volumeWarnings } from '../../src/registry/warnings/volumes.ts';
+import { parseTokenFile } from '../../src/apiserver/config/authn/token-file.ts';
+import { volumeWarnings } from '../../src/apiserver/registry/warnings/volumes.ts';
+import { keyPairFault } from '../../src/machinery/certificates/key-pair.ts';
+import { scheduleError } from '../../src/machinery/validation/cron.ts';
+import { iscsiFaults } from '../../src/machinery/validation/network-volumes.ts';
 import { pemBlocks } from '../../src/util/pem.ts';
-import { scheduleError } from '../../src/validation/cron.ts';
-import { iscsiFaults } from '../../src/validation/network-volumes.ts';
 
 test('PEM blocks without an end', () => {
   const open = '-----BEGIN A-----\n'.repeat(150_000);

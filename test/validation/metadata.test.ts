@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { ObjectMeta } from '../../src/api/object.ts';
-import { builtins } from '../../src/api/resource.ts';
-import { validateMetadata, validateMetadataUpdate } from '../../src/meta/metadata.ts';
+import type { ObjectMeta } from '../../src/machinery/api/object.ts';
+import { builtins } from '../../src/machinery/api/resource.ts';
+import { validateMetadata, validateMetadataUpdate } from '../../src/machinery/meta/metadata.ts';
 
 const configmaps = builtins.get('v1')!.get('configmaps')!;
 const of = (meta: ObjectMeta) => ({ metadata: { name: 'a', namespace: 'n', ...meta } });

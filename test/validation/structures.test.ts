@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { structure, structureDiff } from '../../src/meta/structures.ts';
-import { unifiedDiff } from '../../src/meta/unified-diff.ts';
+import { structure, structureDiff } from '../../src/machinery/meta/structures.ts';
+import { unifiedDiff } from '../../src/machinery/meta/unified-diff.ts';
 
 test('a structure has all fields of the internal type, by their names in Go', () => {
   const strategy = { type: 'RollingUpdate', rollingUpdate: { maxSurge: '25%' } };

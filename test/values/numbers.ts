@@ -1,5 +1,5 @@
 /** Numbers at the limits of float64 and int64, and unusual ways to write ordinary ones. */
-import { rawJSON as n } from '../../src/api/object.ts';
+import { rawJSON as n } from '../../src/machinery/api/object.ts';
 import { ANY, DEFINITIONS, DRY, definition, type Probe, type Suite, thing } from './probe.ts';
 
 const ODD = '9007199254740993';

@@ -1,6 +1,6 @@
 /** Sends requests byte for byte and notes the responses with their number literals intact. */
 import { setTimeout } from 'node:timers/promises';
-import { rawJSON } from '../../src/api/object.ts';
+import { rawJSON } from '../../src/machinery/api/object.ts';
 
 export type Send = (path: string, init: RequestInit) => Promise<Response>;
 export type Suite = (probe: Probe) => Promise<void>;

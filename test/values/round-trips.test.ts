@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { rawJSON } from '../../src/api/object.ts';
+import { rawJSON } from '../../src/machinery/api/object.ts';
 import { Cluster } from '../control-loops/support.ts';
 import { DEFINITIONS, definition, Probe } from './probe.ts';
 

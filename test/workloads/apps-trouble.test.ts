@@ -1,7 +1,7 @@
 /** ReplicaSets, Deployments, StatefulSets, DaemonSets and budgets, when writes are rejected or slow and specs change. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
 import { attemptAll } from '../../src/controllers/workloads/writes.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { createNode, NODES, NOW, NS, PODS } from '../control-loops/objects.ts';
 import type { Call, Cluster } from '../control-loops/support.ts';
 import { APPS, items, setReady, template, workloadCluster } from './support.ts';

@@ -1,7 +1,7 @@
 /** Attaching CSI volumes. Names, messages and timeouts are those of kube-controller-manager 1.36.3. */
 import { createHash } from 'node:crypto';
 import { beforeEach, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { createPod, NODES, NOW, NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { failOnLoopErrors } from './batch-support.ts';

@@ -1,5 +1,5 @@
-import type { JsonObject } from '../../src/api/object.ts';
-import type { Outbound } from '../../src/outbound/index.ts';
+import type { Outbound } from '../../src/apiserver/outbound/index.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { PODS } from '../control-loops/objects.ts';
 import { Cluster } from '../control-loops/support.ts';
 import { APPS, items, template } from './support.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { MARKER, markerOperation, parseMarker } from '../../src/bootstrap/marker.ts';
+import { MARKER, markerOperation, parseMarker } from '../../src/apiserver/bootstrap/marker.ts';
 import { TIMEOUT_MS } from '../../src/controllers/workloads/autoscaling/bounded-get.ts';
 import { createService } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, vi } from 'vitest';
-import { formatTime } from '../../src/api/time.ts';
-import { CONTROLLER_HEADER } from '../../src/authn/loopback.ts';
+import { CONTROLLER_HEADER } from '../../src/apiserver/authn/loopback.ts';
+import { formatTime } from '../../src/machinery/api/time.ts';
 import { resyncOperation } from '../../src/protocol/controller-work.ts';
 import { PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';

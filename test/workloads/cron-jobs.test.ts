@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { formatIn, timetableOf, zoneNamed } from '../../src/controllers/workloads/batch/cron-times.ts';
-import { parseSchedule } from '../../src/validation/cron.ts';
+import { parseSchedule } from '../../src/machinery/validation/cron.ts';
 import { NS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import {

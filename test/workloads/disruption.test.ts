@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
-import { budgetTerm } from '../../src/resources/controlled.ts';
-import { workloadWork } from '../../src/resources/workload-triggers/index.ts';
+import { budgetTerm } from '../../src/apiserver/resources/controlled.ts';
+import { workloadWork } from '../../src/apiserver/resources/workload-triggers/index.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { APPS, lookAgain, revisionOf, setReady, template, workloadCluster } from './support.ts';

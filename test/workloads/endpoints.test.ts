@@ -1,12 +1,12 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { objects } from '../../src/api/fields.ts';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import { hintByCapacity } from '../../src/controllers/workloads/network/hints.ts';
 import type { Member } from '../../src/controllers/workloads/network/members.ts';
 import { planMirroredSlices } from '../../src/controllers/workloads/network/mirrored-slices.ts';
 import { planServiceSlices } from '../../src/controllers/workloads/network/service-slices.ts';
 import { nextEndpoints } from '../../src/controllers/workloads/network/subsets.ts';
-import { SIMULATED_LABEL } from '../../src/meta/simulation.ts';
+import { objects } from '../../src/machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
+import { SIMULATED_LABEL } from '../../src/machinery/meta/simulation.ts';
 import { createPod, createService, NODES, NOW, NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { items, lookAgain, revisionOf, setReady, workloadCluster } from './support.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import type { StoredRecord } from '../../src/protocol/keyspace.ts';
 import { createPod, createService, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';

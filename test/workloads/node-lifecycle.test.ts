@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
 import { type Health, planTaints } from '../../src/controllers/workloads/nodes/health.ts';
 import { parseFlags } from '../../src/local/flags/parse.ts';
 import { workloadFlags } from '../../src/local/flags/workloads.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { createPod, NODES, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { kubelets, kubeletTime, UNREACHABLE } from './node-support.ts';

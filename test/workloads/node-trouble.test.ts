@@ -1,7 +1,7 @@
 /** Nodes and leader leases through outages, wrong clocks, and slow or rejected writes. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
 import { Notes } from '../../src/controllers/notes.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { createPod, NODES, NOW, PODS } from '../control-loops/objects.ts';
 import type { Call, Cluster } from '../control-loops/support.ts';
 import { kubelets, kubeletTime, UNREACHABLE } from './node-support.ts';

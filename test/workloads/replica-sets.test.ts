@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { controllerUser } from '../../src/authn/loopback.ts';
+import { controllerUser } from '../../src/apiserver/authn/loopback.ts';
 import { ApiClient } from '../../src/controllers/connection.ts';
 import { podFromTemplate } from '../../src/controllers/workloads/pods.ts';
 import { createPod, NS, PODS } from '../control-loops/objects.ts';

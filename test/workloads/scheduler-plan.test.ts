@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
 import { plan } from '../../src/controllers/workloads/scheduler/plan.ts';
 import { Snapshot } from '../../src/controllers/workloads/scheduler/snapshot.ts';
 import {
@@ -10,6 +9,7 @@ import {
   summarizePod,
   withShape,
 } from '../../src/controllers/workloads/scheduler/summaries.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
 import { container, cpu, HOST, ZONE } from './scheduler-support.ts';
 
 const node = (name: string, zone: string, taints: JsonObject[] = []): KubeObject => ({

@@ -1,4 +1,4 @@
-import type { JsonObject } from '../../src/api/object.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { createPod, NODES, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 

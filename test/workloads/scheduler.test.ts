@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { JsonObject, KubeObject } from '../../src/api/object.ts';
+import type { JsonObject, KubeObject } from '../../src/machinery/api/object.ts';
 import { createPod, NODES, NOW, NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { addNode, container, cpu, fateOf, HOST, schedule, ZONE } from './scheduler-support.ts';

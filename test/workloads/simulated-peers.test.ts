@@ -1,6 +1,6 @@
 import { beforeEach, expect, test, vi } from 'vitest';
+import { unreachable } from '../../src/apiserver/outbound/index.ts';
 import { webhookHint } from '../../src/local/webhook-hint.ts';
-import { unreachable } from '../../src/outbound/index.ts';
 import { createNode, createPod, createService, NODES, NS, PODS } from '../control-loops/objects.ts';
 import { Cluster } from '../control-loops/support.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { createPod, NS, PODS } from '../control-loops/objects.ts';
 import type { Cluster } from '../control-loops/support.ts';
 import { APPS, items, lookAgain, revisionOf, setReady, template, workloadCluster } from './support.ts';

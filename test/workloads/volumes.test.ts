@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import type { JsonObject } from '../../src/api/object.ts';
+import type { JsonObject } from '../../src/machinery/api/object.ts';
 import { createNode, createPod, NODES, NS } from '../control-loops/objects.ts';
 import { Cluster } from '../control-loops/support.ts';
 import { beforeWriteOf } from '../support/tiny-pages.ts';

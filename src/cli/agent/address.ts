@@ -1,8 +1,8 @@
 /** The address at which the agent serves the API on its node. */
 import { execFileSync } from 'node:child_process';
 import { isIP } from 'node:net';
-import type { Endpoint } from '../../config/agents.ts';
-import { MAX_PORT } from '../../config/fields/network.ts';
+import type { Endpoint } from '../../apiserver/config/agents.ts';
+import { MAX_PORT } from '../../apiserver/config/fields/network.ts';
 import { UsageError } from '../../local/usage.ts';
 
 /** Throws UsageError. */

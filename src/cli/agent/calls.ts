@@ -6,17 +6,17 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Duplex, Readable } from 'node:stream';
-import { type Egress, openEgress } from '../../egress/index.ts';
-import { handshakeHeaders } from '../../egress/streams/websocket.ts';
-import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
-import { destinationOf } from '../../outbound/destinations.ts';
+import { destinationOf } from '../../apiserver/outbound/destinations.ts';
 import {
   type EgressTarget,
   encodeTarget,
   FAILURE_HEADER,
   KEY_HEADER,
   TARGET_HEADER,
-} from '../../outbound/egress-protocol.ts';
+} from '../../apiserver/outbound/egress-protocol.ts';
+import { type Egress, openEgress } from '../../egress/index.ts';
+import { handshakeHeaders } from '../../egress/streams/websocket.ts';
+import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
 import type { Stream } from '../../protocol/multiplexer.ts';
 import { AGENT_PATH, type CallHead, type ResponseHead } from '../../protocol/tunnel.ts';
 import type { NodeIdentity } from './identity.ts';

@@ -1,12 +1,12 @@
 /** `gunwale agent`: a node's only connection to its cluster. See docs/nodes.md. */
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Endpoint } from '../../config/agents.ts';
+import type { Endpoint } from '../../apiserver/config/agents.ts';
+import type { AgentSettings } from '../../apiserver/tenants/nodes.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
 import { localUrl } from '../../local/kubeconfig.ts';
 import { onStopSignal } from '../../local/signals.ts';
 import { UsageError } from '../../local/usage.ts';
-import type { AgentSettings } from '../../tenants/nodes.ts';
 import { shellWord } from '../../util/shell.ts';
 import { ApiError, RequestError } from '../client.ts';
 import { say } from '../output.ts';

@@ -1,12 +1,12 @@
 /** From the flags and the state folder to a node with a credential. */
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
+import type { NodeCredential } from '../../apiserver/tenants/nodes.ts';
+import { makeAuthority } from '../../apiserver/tenants/pki.ts';
 import { parseBundle } from '../../local/pki/x509.ts';
 import { UsageError } from '../../local/usage.ts';
-import { dnsSubdomainErrors } from '../../meta/names.ts';
+import { dnsSubdomainErrors } from '../../machinery/meta/names.ts';
 import { AGENT_PATH } from '../../protocol/tunnel.ts';
-import type { NodeCredential } from '../../tenants/nodes.ts';
-import { makeAuthority } from '../../tenants/pki.ts';
 import { trimRight } from '../../util/go-strings.ts';
 import { Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';

@@ -7,10 +7,16 @@ import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import * as v from 'valibot';
+import { decrypted, encrypted } from '../../apiserver/management/snapshots/envelope.ts';
+import {
+  type Chunks,
+  fieldsOf,
+  joinLines,
+  jsonLine,
+  SnapshotError,
+} from '../../apiserver/management/snapshots/format.ts';
+import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
-import { decrypted, encrypted } from '../../management/snapshots/envelope.ts';
-import { type Chunks, fieldsOf, joinLines, jsonLine, SnapshotError } from '../../management/snapshots/format.ts';
-import { fingerprintOf } from '../../tenants/root-key.ts';
 import type { RootKeys } from './keys.ts';
 
 const FORMAT = { format: 'gunwale-backup', version: 1 } as const;

@@ -11,12 +11,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { MAIN } from '../../keyspace/shards.ts';
 import { DEPLOYMENT, PKI, readRecord } from '../../local/data-folder.ts';
 import { markDataFolder } from '../../local/files.ts';
 import { ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
-import { fingerprintOf } from '../../tenants/root-key.ts';
 import type { BackupFile, Manifest } from './file.ts';
 
 export const CONFIG_FILE: string = join(DEPLOYMENT, 'gunwale-config.json');

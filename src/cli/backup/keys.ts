@@ -1,10 +1,10 @@
 /** Finds the root keys that a backup command may use. */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { fingerprintOf, rootKeysOf } from '../../apiserver/tenants/root-key.ts';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { readGiven } from '../../local/files.ts';
 import { checkedRootKey, ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
-import { fingerprintOf, rootKeysOf } from '../../tenants/root-key.ts';
 import type { TargetFlags } from '../target.ts';
 
 export interface BackupFlags extends TargetFlags {

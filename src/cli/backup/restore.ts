@@ -1,6 +1,5 @@
 /** Drives a rebuild. The server records each step, so repeating the command continues it. */
 import type { Buffer } from 'node:buffer';
-import { UsageError } from '../../local/usage.ts';
 import {
   BACKUP_PATH,
   type DeploymentInfo,
@@ -8,9 +7,10 @@ import {
   type RebuildStatus,
   seal,
   unseal,
-} from '../../management/backup/protocol.ts';
-import { chunksOf } from '../../management/snapshots/format.ts';
-import { fingerprintOf } from '../../tenants/root-key.ts';
+} from '../../apiserver/management/backup/protocol.ts';
+import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
+import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
+import { UsageError } from '../../local/usage.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { retry } from '../retry.ts';
 import { progressPrinter } from '../snapshot/source.ts';

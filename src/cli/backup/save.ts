@@ -1,9 +1,9 @@
 /** Saves every cluster of a deployment that can be read. */
 import type { Buffer } from 'node:buffer';
-import { BACKUP_PATH, type ClusterNames } from '../../management/backup/protocol.ts';
-import { checkObject } from '../../management/snapshots/checks.ts';
-import { chunksOf, fieldsOf } from '../../management/snapshots/format.ts';
-import { type ClusterObject, isBuiltIn, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import { BACKUP_PATH, type ClusterNames } from '../../apiserver/management/backup/protocol.ts';
+import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
+import { chunksOf, fieldsOf } from '../../apiserver/management/snapshots/format.ts';
+import { type ClusterObject, isBuiltIn, TENANCY_VERSION } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Client } from '../client.ts';
 import { progressPrinter } from '../snapshot/source.ts';
 import type { BackupEncoder } from './file.ts';

@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander';
-import { JURISDICTIONS } from '../../protocol/placement.ts';
 import {
   CLUSTERS_PATH,
   type ClusterObject,
   type ClusterSpec,
   TENANCY_VERSION,
-} from '../../tenants/cluster-resource.ts';
+} from '../../apiserver/tenants/cluster-resource.ts';
+import { JURISDICTIONS } from '../../protocol/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
 import { clusterName, managementCommand, systemClient } from '../management.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { CredentialList } from '../../tenants/credentials.ts';
+import type { CredentialList } from '../../apiserver/tenants/credentials.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, printTable, say, withoutFraction } from '../output.ts';
 import type { TargetFlags } from '../target.ts';

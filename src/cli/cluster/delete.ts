@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { ApiError, type Client, hasStatus } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import type { TargetFlags } from '../target.ts';

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
+import type { CredentialRequest, NewCredential } from '../../apiserver/tenants/credentials.ts';
 import { kubeconfig } from '../../local/kubeconfig.ts';
 import { duration } from '../../local/options.ts';
-import type { CredentialRequest, NewCredential } from '../../tenants/credentials.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import { clusterUrl, subdomainUrl, type TargetFlags } from '../target.ts';

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import type { Revocation } from '../../apiserver/tenants/credentials.ts';
 import { UsageError } from '../../local/usage.ts';
-import type { Revocation } from '../../tenants/credentials.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import type { TargetFlags } from '../target.ts';

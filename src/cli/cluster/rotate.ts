@@ -1,5 +1,10 @@
 import { type Command, Option } from 'commander';
-import { KEY_KINDS, type KeyKind, type RotationResult, type RotationStatus } from '../../tenants/credentials.ts';
+import {
+  KEY_KINDS,
+  type KeyKind,
+  type RotationResult,
+  type RotationStatus,
+} from '../../apiserver/tenants/credentials.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { printTable, say } from '../output.ts';
 import type { TargetFlags } from '../target.ts';

@@ -1,8 +1,8 @@
 /** `cluster list` and `cluster get`. They read only Cluster objects, so they wake no cluster. */
 import type { Command } from 'commander';
-import { humanDuration } from '../../printers/format.ts';
-import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
-import { conditionOf, isSettled, phaseOf, progressOf } from '../../tenants/conditions.ts';
+import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../apiserver/tenants/cluster-resource.ts';
+import { conditionOf, isSettled, phaseOf, progressOf } from '../../apiserver/tenants/conditions.ts';
+import { humanDuration } from '../../machinery/printers/format.ts';
 import type { Client } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, printTable } from '../output.ts';

@@ -1,9 +1,9 @@
 /** The flags of `cluster create` and `cluster update`, and the spec that they make. */
 import { type Command, InvalidArgumentError } from 'commander';
+import type { ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { names, UsageError } from '../../local/usage.ts';
 import { LOCATIONS, type Placement } from '../../protocol/placement.ts';
-import type { ClusterSpec } from '../../tenants/cluster-resource.ts';
 import { locationList, replicaCount } from '../deploy/flags.ts';
 import { locationWarning } from '../deploy/placement.ts';
 import { deploySettings } from '../deploy/settings.ts';

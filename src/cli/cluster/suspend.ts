@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
 import type { TargetFlags } from '../target.ts';

@@ -1,6 +1,6 @@
 import { json } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';

@@ -2,10 +2,10 @@
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
+import { conditionOf, failureOf, isSettled, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
-import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
-import { conditionOf, failureOf, isSettled, progressOf } from '../../tenants/conditions.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
 import { oneLine } from '../terminal.ts';

@@ -1,6 +1,7 @@
 /** `gunwale deploy`. Every check precedes the upload, and every step can be repeated. */
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { readEgressKey } from '../../local/commands/egress.ts';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { markDataFolder, writePrivately } from '../../local/files.ts';
@@ -16,7 +17,6 @@ import {
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { portableConfig, type WranglerConfig } from '../../local/wrangler.ts';
-import { operatorToken } from '../../tenants/root-key.ts';
 import { Client } from '../client.ts';
 import { say } from '../output.ts';
 import { clearTextEgressWarning } from './bindings.ts';

@@ -1,9 +1,9 @@
 /** Decides what to upload from the flags, the data folder and the deployed Worker. Changes nothing. */
 import * as v from 'valibot';
+import { fingerprintOf, generateRootKey } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import { type Placement, parsePlacement } from '../../protocol/placement.ts';
-import { fingerprintOf, generateRootKey } from '../../tenants/root-key.ts';
 import { type AddressInputs, planAddresses } from './addresses.ts';
 import { withBindings } from './bindings.ts';
 import { lostKeyError } from './ci.ts';

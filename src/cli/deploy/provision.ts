@@ -1,7 +1,8 @@
 /** The steps after the upload: create or update the cluster, and wait until it is ready. */
+
+import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
-import type { ClusterInfo } from '../../tenants/management.ts';
 import { ApiError, type Client, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
 import { retry } from '../retry.ts';

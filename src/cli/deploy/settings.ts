@@ -2,13 +2,13 @@
 
 import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
-import { passedOver } from '../../config/audit/policy.ts';
-import { parseTokenFile } from '../../config/authn/token-file.ts';
+import { passedOver } from '../../apiserver/config/audit/policy.ts';
+import { parseTokenFile } from '../../apiserver/config/authn/token-file.ts';
+import { MAX_SETTINGS_BYTES } from '../../apiserver/tenants/management.ts';
 import { readCertificates } from '../../local/files.ts';
 import { type Settings, sameGroup, settingsOf, validateSettings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
-import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
 import type { DeployFlags } from './flags.ts';
 
 const MIN_TOKEN_LENGTH = 16;

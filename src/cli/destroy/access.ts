@@ -1,7 +1,8 @@
 /** Checks that the data folder and the root key belong to the Worker, and reaches its clusters. */
+
+import { phaseOf } from '../../apiserver/tenants/conditions.ts';
+import { fingerprintOf, operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
-import { phaseOf } from '../../tenants/conditions.ts';
-import { fingerprintOf, operatorToken } from '../../tenants/root-key.ts';
 import { rootKeysByFingerprint } from '../backup/keys.ts';
 import { deploymentInfo } from '../backup/restore.ts';
 import { ApiError, Client } from '../client.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
-import { CONSOLE_PATH } from '../../tenants/sign-in.ts';
+import { CONSOLE_PATH } from '../../apiserver/tenants/sign-in.ts';
 import { hasStatus } from '../client.ts';
 import { clusterUrl } from '../target.ts';
 import type { Check } from './session.ts';

@@ -1,7 +1,7 @@
 /** What the checks share, and the record of the objects they create. */
 import { randomBytes } from 'node:crypto';
+import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import { MAIN } from '../../keyspace/shards.ts';
-import type { ClusterInfo } from '../../tenants/management.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { getCluster, type MembersResponse, membersPath } from '../cluster-api.ts';
 import { retry } from '../retry.ts';

@@ -1,8 +1,8 @@
 /** Manifests of kube-proxy and CoreDNS, with the addresses of one cluster. */
 import type { Command } from 'commander';
-import { agentEndpoint } from '../../config/agents.ts';
-import { hostPort } from '../../config/fields/network.ts';
-import type { NewCredential } from '../../tenants/credentials.ts';
+import { agentEndpoint } from '../../apiserver/config/agents.ts';
+import { hostPort } from '../../apiserver/config/fields/network.ts';
+import type { NewCredential } from '../../apiserver/tenants/credentials.ts';
 import { type Client, hasStatus, isLoopback } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { clusterAt, clusterUrl, type TargetFlags } from '../target.ts';

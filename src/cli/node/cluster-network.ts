@@ -1,5 +1,5 @@
 /** The addresses that the software on a cluster's nodes must be told. */
-import { clusterDnsAddress } from '../../config/fields/network.ts';
+import { clusterDnsAddress } from '../../apiserver/config/fields/network.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { Client } from '../client.ts';
 

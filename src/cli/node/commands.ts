@@ -1,8 +1,8 @@
 /** `gunwale node`: the nodes that join through `gunwale agent`. */
 import { type Command, InvalidArgumentError } from 'commander';
+import type { Revocation } from '../../apiserver/tenants/credentials.ts';
+import type { NodeInfo, NodeList } from '../../apiserver/tenants/nodes.ts';
 import { UsageError } from '../../local/usage.ts';
-import type { Revocation } from '../../tenants/credentials.ts';
-import type { NodeInfo, NodeList } from '../../tenants/nodes.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, printTable, say, withoutFraction } from '../output.ts';
 import type { TargetFlags } from '../target.ts';

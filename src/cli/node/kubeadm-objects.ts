@@ -1,5 +1,5 @@
 /** What `kubeadm init` leaves in a cluster for `kubeadm join` to read. */
-import { versionInfo } from '../../api/version.ts';
+import { versionInfo } from '../../machinery/api/version.ts';
 import type { ServiceNetwork } from './cluster-network.ts';
 
 export const BOOTSTRAP_GROUP = 'system:bootstrappers:kubeadm:default-node-token';

@@ -1,8 +1,8 @@
 /** Prepares cluster `default` for `kubeadm join`. */
 import { createHash, randomInt, type X509Certificate } from 'node:crypto';
-import { formatTime } from '../../api/time.ts';
 import { parseBundle } from '../../local/pki/x509.ts';
 import { UsageError } from '../../local/usage.ts';
+import { formatTime } from '../../machinery/api/time.ts';
 import { shellWord } from '../../util/shell.ts';
 import { Client, hasStatus, isLoopback, RequestError } from '../client.ts';
 import { getCluster } from '../cluster-api.ts';

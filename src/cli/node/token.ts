@@ -1,8 +1,8 @@
 /** `gunwale node token`: prints the command that joins one node. */
 import { type Command, Option } from 'commander';
+import type { JoinToken, JoinTokenRequest } from '../../apiserver/tenants/nodes.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
-import type { JoinToken, JoinTokenRequest } from '../../tenants/nodes.ts';
 import { shellWord } from '../../util/shell.ts';
 import { hasStatus, isLoopback, type Target } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';

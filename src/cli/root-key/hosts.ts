@@ -1,6 +1,7 @@
 /** The two places that hold a root key: a local data folder, and a Worker's secret on Cloudflare. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { fingerprintOf, operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { changeLocalRootKey, replaceIn } from '../../local/change-root-key.ts';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { writePrivately } from '../../local/files.ts';
@@ -10,7 +11,6 @@ import { parseOptions } from '../../local/options.ts';
 import { localRootKey, localRootKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import { portableConfig } from '../../local/wrangler.ts';
-import { fingerprintOf, operatorToken } from '../../tenants/root-key.ts';
 import { Client } from '../client.ts';
 import { ciVariable } from '../deploy/ci.ts';
 import { confirmVersion, withImmediateUpdate } from '../deploy/code-update.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
+import type { RestoreStatus } from '../../apiserver/management/snapshots/restore-record.ts';
 import { UsageError } from '../../local/usage.ts';
-import { initialReadState } from '../../management/snapshots/format.ts';
-import type { RestoreStatus } from '../../management/snapshots/restore-record.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { clusterPath } from '../management.ts';
 import { say } from '../output.ts';

@@ -1,5 +1,5 @@
 /** Requests to one cluster's public API. */
-import { CLUSTERS_PATH } from '../../tenants/cluster-resource.ts';
+import { CLUSTERS_PATH } from '../../apiserver/tenants/cluster-resource.ts';
 import { noteServerTime } from '../environment.ts';
 import { type Query, queryString } from '../route.ts';
 

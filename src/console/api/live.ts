@@ -1,5 +1,5 @@
 /** Keeps a list current: it is read in pages, and then watched. */
-import type { ObjectMeta } from '../../api/object.ts';
+import type { ObjectMeta } from '../../machinery/api/object.ts';
 import { now } from '../environment.ts';
 import type { Query } from '../route.ts';
 import { type Api, ApiError, hasStatus, parseJson, pathOf, textOf } from './client.ts';

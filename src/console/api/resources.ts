@@ -1,5 +1,5 @@
 /** Discovery, and the API paths and console links of resources. */
-import type { ObjectMeta } from '../../api/object.ts';
+import type { ObjectMeta } from '../../machinery/api/object.ts';
 import { href, type Query } from '../route.ts';
 import { type Api, ApiError, pathOf } from './client.ts';
 

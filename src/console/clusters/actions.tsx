@@ -1,7 +1,7 @@
 /** What can be done to a cluster, as buttons and as a menu. The server decides what the user may do. */
 import type { ComponentType, VNode } from 'preact';
 import { useId } from 'preact/hooks';
-import { type ClusterObject, isBuiltIn, isReady } from '../../tenants/cluster-resource.ts';
+import { type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import { dialog } from '../components/dialog.tsx';
 import { Icon } from '../components/icon.tsx';
 import { href } from '../route.ts';

@@ -1,7 +1,12 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import {
+  CLUSTER_NAME,
+  CLUSTERS_PATH,
+  type ClusterObject,
+  TENANCY_VERSION,
+} from '../../apiserver/tenants/cluster-resource.ts';
 import type { Location } from '../../protocol/placement.ts';
-import { CLUSTER_NAME, CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
 import type { Access } from '../access.ts';
 import { NAME_RULE } from '../api/client.ts';
 import { commandLine, flag } from '../components/command.tsx';

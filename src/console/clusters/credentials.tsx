@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { CredentialInfo, CredentialList, Revocation } from '../../tenants/credentials.ts';
+import type { CredentialInfo, CredentialList, Revocation } from '../../apiserver/tenants/credentials.ts';
 import { clusterPath } from '../access.ts';
 import type { Api } from '../api/client.ts';
 import { polled, useSource } from '../api/subscription.ts';

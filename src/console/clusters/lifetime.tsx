@@ -1,8 +1,8 @@
 /** The dialogs that decide when a cluster ends. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { parseDuration } from '../../request/numbers.ts';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import { parseDuration } from '../../apiserver/request/numbers.ts';
+import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { type Access, clusterPath } from '../access.ts';
 import { commandLine } from '../components/command.tsx';
 import { Dialog } from '../components/dialog.tsx';

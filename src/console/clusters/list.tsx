@@ -1,7 +1,7 @@
 /** All clusters, from one list and one watch of `system`. It sends nothing to the clusters themselves. */
 import type { VNode } from 'preact';
-import { CLUSTERS_PATH, type ClusterObject } from '../../tenants/cluster-resource.ts';
-import { phaseOf } from '../../tenants/conditions.ts';
+import { CLUSTERS_PATH, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { phaseOf } from '../../apiserver/tenants/conditions.ts';
 import type { Access } from '../access.ts';
 import { keyOf, liveList } from '../api/live.ts';
 import { useSource } from '../api/subscription.ts';

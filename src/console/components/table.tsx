@@ -1,7 +1,7 @@
 /** A sortable table, whose order and page are in the URL. It renders one page, so that its cost does not grow with the list. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import type { ObjectMeta } from '../../api/object.ts';
+import type { ObjectMeta } from '../../machinery/api/object.ts';
 import { count } from '../format.ts';
 import { param, setParams } from '../route.ts';
 import { Age } from './values.tsx';

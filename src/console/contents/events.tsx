@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ObjectMeta } from '../../api/object.ts';
+import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Api } from '../api/client.ts';
 import { keyOf, type LiveList, liveList } from '../api/live.ts';
 import { apiVersionOf, collectionPath, core, discover, objectHref } from '../api/resources.ts';

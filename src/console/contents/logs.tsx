@@ -1,7 +1,7 @@
 /** Follows the log of one container. */
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { ObjectMeta } from '../../api/object.ts';
+import type { ObjectMeta } from '../../machinery/api/object.ts';
 import { type Api, pathOf, textOf } from '../api/client.ts';
 import { collectionPath, core } from '../api/resources.ts';
 import { type Source, sleep, useSource } from '../api/subscription.ts';

@@ -1,7 +1,7 @@
 /** Nodes, with the tunnels of those that joined through an agent. */
 import type { VNode } from 'preact';
-import type { ObjectMeta } from '../../api/object.ts';
-import { NODES_PATH, type NodeInfo, type NodeList } from '../../tenants/nodes.ts';
+import { NODES_PATH, type NodeInfo, type NodeList } from '../../apiserver/tenants/nodes.ts';
+import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Api } from '../api/client.ts';
 import { type LiveList, liveList } from '../api/live.ts';
 import { collectionPath, core, objectHref } from '../api/resources.ts';

@@ -1,7 +1,7 @@
 /** One object: its YAML and events, a workload's pods, a pod's logs. */
 import type { VNode } from 'preact';
-import type { KubeObject } from '../../api/object.ts';
-import { selectorString } from '../../printers/format.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { selectorString } from '../../machinery/printers/format.ts';
 import type { Api } from '../api/client.ts';
 import { fieldTerm, liveObject } from '../api/live.ts';
 import {

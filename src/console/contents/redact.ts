@@ -1,6 +1,7 @@
 /** Hides what is secret in an object. */
-import { isObject, type JsonValue, type KubeObject } from '../../api/object.ts';
-import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
+
+import { TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
+import { isObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import { fromBase64 } from '../../util/base64.ts';
 
 const HIDDEN = '(hidden)';

@@ -1,5 +1,5 @@
 /** How far a workload has rolled out, by the rules of `kubectl rollout status`. */
-import type { JsonObject, ObjectMeta } from '../../api/object.ts';
+import type { JsonObject, ObjectMeta } from '../../machinery/api/object.ts';
 
 export interface Condition {
   type: string;

@@ -1,7 +1,7 @@
 /** A cluster's replicas, traffic, storage and cost. Reading them does not wake the cluster. */
 import type { VNode } from 'preact';
-import { OVERVIEW_PATH } from '../../metrics/paths.ts';
-import type { Overview } from '../../tenants/overview.ts';
+import { OVERVIEW_PATH } from '../../apiserver/metrics/paths.ts';
+import type { Overview } from '../../apiserver/tenants/overview.ts';
 import { type Access, clusterPath } from '../access.ts';
 import { polled, useSource } from '../api/subscription.ts';
 import { Loaded, Notice } from '../components/states.tsx';

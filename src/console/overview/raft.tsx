@@ -1,7 +1,7 @@
 /** One Raft group, as a picture and as a table. */
 import type { VNode } from 'preact';
 import { useRef } from 'preact/hooks';
-import type { RaftGroupView, ReplicaView } from '../../tenants/overview.ts';
+import type { RaftGroupView, ReplicaView } from '../../apiserver/tenants/overview.ts';
 import { Command, commandLine, flag } from '../components/command.tsx';
 import { Badge, type Tone } from '../components/values.tsx';
 import { clockTime, count, REGIONS } from '../format.ts';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { CostEstimate, CostItem } from '../../metrics/cost.ts';
-import type { RaftGroupView } from '../../tenants/overview.ts';
+import type { CostEstimate, CostItem } from '../../apiserver/metrics/cost.ts';
+import type { RaftGroupView } from '../../apiserver/tenants/overview.ts';
 import { Command, commandLine } from '../components/command.tsx';
 import { Meter } from '../components/values.tsx';
 import { bytes, compact, dollars, plural, span } from '../format.ts';

@@ -1,16 +1,16 @@
 /** Which objects a workload controls: it adopts orphans that its selector matches, and releases what no longer does. */
-import { builtinRow } from '../../admission/lookup.ts';
-import { at, mapOf } from '../../api/fields.ts';
-import { matchesLabelSelector, requirementsOf } from '../../api/label-selector.ts';
-import type { JsonObject, KubeObject, OwnerReference } from '../../api/object.ts';
-import type { Resource } from '../../api/resource.ts';
-import { stringifyJson } from '../../codec/json.ts';
+import { builtinRow } from '../../apiserver/admission/lookup.ts';
+import { groupKindOf, inNamespace } from '../../apiserver/resources/change.ts';
+import { isDeleting } from '../../apiserver/resources/controlled.ts';
+import { OWNERS } from '../../apiserver/resources/workload-triggers/owners.ts';
+import { controllerOf, parseLabelSubject } from '../../apiserver/resources/workload-triggers/types.ts';
+import { at, mapOf } from '../../machinery/api/fields.ts';
+import { matchesLabelSelector, requirementsOf } from '../../machinery/api/label-selector.ts';
+import type { JsonObject, KubeObject, OwnerReference } from '../../machinery/api/object.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
+import { stringifyJson } from '../../machinery/codec/json.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
-import { groupKindOf, inNamespace } from '../../resources/change.ts';
-import { isDeleting } from '../../resources/controlled.ts';
-import { OWNERS } from '../../resources/workload-triggers/owners.ts';
-import { controllerOf, parseLabelSubject } from '../../resources/workload-triggers/types.ts';
 import { type Cluster, core, pathTo } from '../cluster.ts';
 import { ApiError, unlessMissing } from '../connection.ts';
 import { readKeys, readView } from '../views.ts';

@@ -1,6 +1,6 @@
-import { controllerUser } from '../../authn/loopback.ts';
+import { controllerUser } from '../../apiserver/authn/loopback.ts';
+import type { LeaderLease } from '../../apiserver/resources/workload-triggers/leases.ts';
 import type { WorkloadQueue } from '../../protocol/controller-work.ts';
-import type { LeaderLease } from '../../resources/workload-triggers/leases.ts';
 import type { Handler } from '../cluster.ts';
 import type { Caller } from '../connection.ts';
 

@@ -1,8 +1,9 @@
 /** Deletes finished pods beyond `terminatedPodGCThreshold`. */
-import { at } from '../../api/fields.ts';
-import type { KubeObject } from '../../api/object.ts';
+
+import { phaseOf } from '../../apiserver/resources/controlled.ts';
+import { at } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Selector } from '../../protocol/keyspace.ts';
-import { phaseOf } from '../../resources/controlled.ts';
 import { type Cluster, core } from '../cluster.ts';
 import { againIn, type Outcome } from '../outcome.ts';
 import { readView } from '../views.ts';

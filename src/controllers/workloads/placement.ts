@@ -1,7 +1,7 @@
 /** Whether a pod may run on a node, as far as the node's labels and taints decide. */
-import { at, mapOf, objects, text, texts } from '../../api/fields.ts';
-import { matchesLabelSelector } from '../../api/label-selector.ts';
-import type { JsonObject, JsonValue, KubeObject } from '../../api/object.ts';
+import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
 
 const INTEGER = /^[-+]?\d{1,63}$/;
 

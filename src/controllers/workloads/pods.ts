@@ -1,8 +1,9 @@
 /** Pods as the controllers of workloads see, create and delete them. */
-import { at, condition, int, mapOf, objects, text } from '../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../api/object.ts';
-import { stringifyJson } from '../../codec/json.ts';
-import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../resources/controlled.ts';
+
+import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../apiserver/resources/controlled.ts';
+import { at, condition, int, mapOf, objects, text } from '../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import { stringifyJson } from '../../machinery/codec/json.ts';
 import { ownValue } from '../../util/own.ts';
 import { type Cluster, core } from '../cluster.ts';
 import { pathOf } from '../connection.ts';

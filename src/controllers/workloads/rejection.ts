@@ -1,4 +1,4 @@
-import type { KubeObject } from '../../api/object.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Cluster } from '../cluster.ts';
 import { ApiError } from '../connection.ts';
 import { backOff, type EventText } from '../events.ts';

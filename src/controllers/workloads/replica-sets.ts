@@ -1,13 +1,13 @@
 /** Keeps the number of pods of a ReplicaSet or ReplicationController. */
 
-import { isEnabled } from '../../api/features.ts';
-import { at, condition, int, mapOf, objects } from '../../api/fields.ts';
-import { matchesLabelSelector } from '../../api/label-selector.ts';
-import type { JsonObject, KubeObject } from '../../api/object.ts';
-import type { Resource } from '../../api/resource.ts';
-import { formatTime } from '../../api/time.ts';
-import { isDeleting, isReady, nodeNameOf } from '../../resources/controlled.ts';
-import { controllerOf } from '../../resources/workload-triggers/types.ts';
+import { isDeleting, isReady, nodeNameOf } from '../../apiserver/resources/controlled.ts';
+import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
+import { isEnabled } from '../../machinery/api/features.ts';
+import { at, condition, int, mapOf, objects } from '../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
+import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
+import { formatTime } from '../../machinery/api/time.ts';
 import { type Cluster, core, type Handler } from '../cluster.ts';
 import { backOff } from '../events.ts';
 import { againIn } from '../outcome.ts';

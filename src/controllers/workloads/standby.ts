@@ -1,14 +1,14 @@
 /** Hands over to a real kube-controller-manager or kube-scheduler while it holds its lease, and takes over again. */
-import { builtinRow } from '../../admission/lookup.ts';
-import type { KubeObject } from '../../api/object.ts';
-import { decodeStored } from '../../codec/stored.ts';
-import type { Config } from '../../config/index.ts';
-import { servedApis } from '../../config/served-apis.ts';
+import { builtinRow } from '../../apiserver/admission/lookup.ts';
+import type { Config } from '../../apiserver/config/index.ts';
+import { servedApis } from '../../apiserver/config/served-apis.ts';
+import { groupKindOf } from '../../apiserver/resources/change.ts';
+import { keyOf } from '../../apiserver/resources/keys.ts';
+import { wakesWorkloads, workloadWork } from '../../apiserver/resources/workload-triggers/index.ts';
+import { durationOf, type LeaderLease, RENEWAL_MS } from '../../apiserver/resources/workload-triggers/leases.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
 import { controllerWork, parseControllerWork } from '../../protocol/controller-work.ts';
-import { groupKindOf } from '../../resources/change.ts';
-import { keyOf } from '../../resources/keys.ts';
-import { wakesWorkloads, workloadWork } from '../../resources/workload-triggers/index.ts';
-import { durationOf, type LeaderLease, RENEWAL_MS } from '../../resources/workload-triggers/leases.ts';
 import type { Cluster } from '../cluster.ts';
 import { Resources } from '../locate.ts';
 import type { Outcome } from '../outcome.ts';

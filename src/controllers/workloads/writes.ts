@@ -1,7 +1,7 @@
 /** Many writes of one run: side by side, and only while their cause holds. */
-import { builtinRow } from '../../admission/lookup.ts';
-import type { KubeObject } from '../../api/object.ts';
-import { isDeleting } from '../../resources/controlled.ts';
+import { builtinRow } from '../../apiserver/admission/lookup.ts';
+import { isDeleting } from '../../apiserver/resources/controlled.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Cluster } from '../cluster.ts';
 import { ApiError } from '../connection.ts';
 import { STALL_MS } from '../step-pool.ts';

@@ -1,6 +1,6 @@
-import { isLasting, requestInfo, UnreadablePathError } from '../../request/info.ts';
-import { decodedPath, requestUrl, writtenPath } from '../../request/url.ts';
-import { pathPrefixOf } from '../../tenants/resolve.ts';
+import { isLasting, requestInfo, UnreadablePathError } from '../../apiserver/request/info.ts';
+import { decodedPath, requestUrl, writtenPath } from '../../apiserver/request/url.ts';
+import { pathPrefixOf } from '../../apiserver/tenants/resolve.ts';
 
 export const ORDINARY_CPU_MS = 10_000;
 

@@ -6,8 +6,8 @@ import {
   GUARDED_KEY_HEADER,
   KEY_HEADER,
   TARGET_HEADER,
-} from '../../outbound/egress-protocol.ts';
-import { serviceOf } from '../../outbound/index.ts';
+} from '../../apiserver/outbound/egress-protocol.ts';
+import { serviceOf } from '../../apiserver/outbound/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 

@@ -1,9 +1,9 @@
 /** What a cluster's isolate gets in place of the root key and the deployment's configuration. */
 import { base64url } from 'jose';
-import { digest, isSameSecret } from '../../authn/static-token.ts';
-import { BEARER_PROTOCOL } from '../../authn/websocket-protocol.ts';
-import { OPERATOR_PREFIX, operatorTokens, tenantSecrets } from '../../tenants/root-key.ts';
-import type { SettingsSource } from '../../tenants/settings-source.ts';
+import { digest, isSameSecret } from '../../apiserver/authn/static-token.ts';
+import { BEARER_PROTOCOL } from '../../apiserver/authn/websocket-protocol.ts';
+import { OPERATOR_PREFIX, operatorTokens, tenantSecrets } from '../../apiserver/tenants/root-key.ts';
+import type { SettingsSource } from '../../apiserver/tenants/settings-source.ts';
 import type { Grant } from './protocol.ts';
 
 export async function grantOf(uid: string, rootKey: string | undefined, source: SettingsSource): Promise<Grant> {

@@ -1,14 +1,14 @@
 /** In the shared Worker: runs each cluster's API server as a Dynamic Worker. */
 
-import { digest } from '../../authn/static-token.ts';
+import { digest } from '../../apiserver/authn/static-token.ts';
+import { LARGE_BYTES } from '../../apiserver/request/memory.ts';
+import { isolateError } from '../../apiserver/tenants/isolate-errors.ts';
+import { type Status, StatusError } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../../protocol/compatibility.ts';
 import type { LauncherBindings } from '../../protocol/launcher.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { LARGE_BYTES } from '../../request/memory.ts';
-import { type Status, StatusError } from '../../status/status.ts';
-import { isolateError } from '../../tenants/isolate-errors.ts';
 import { type ShutdownMessage, shutdown } from '../../util/shutdown.ts';
 import { type Call, isServerAccess } from '../call.ts';
 import type { Environment, Isolates, RoutedTenant } from '../environment.ts';

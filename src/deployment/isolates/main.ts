@@ -2,13 +2,13 @@
 import '../../util/freeze-prototypes.ts';
 import { env, WorkerEntrypoint, waitUntil } from 'cloudflare:workers';
 import { format } from 'node:util';
+import { answerError } from '../../apiserver/request/error-response.ts';
+import { ReplayableRequest } from '../../apiserver/request/replayable.ts';
+import type { DeploymentConfig } from '../../apiserver/tenants/tenant-config.ts';
 import { keyspaceClient } from '../../keyspace/client.ts';
+import { StatusError } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { creationRecord } from '../../protocol/creation.ts';
-import { answerError } from '../../request/error-response.ts';
-import { ReplayableRequest } from '../../request/replayable.ts';
-import { StatusError } from '../../status/status.ts';
-import type { DeploymentConfig } from '../../tenants/tenant-config.ts';
 import { type ShutdownMessage, shutdown } from '../../util/shutdown.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
 import { type Call, isServerAccess } from '../call.ts';

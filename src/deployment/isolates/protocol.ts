@@ -1,9 +1,10 @@
 /** What passes between the shared Worker and a cluster's own isolate. */
+
+import type { ClientRequest } from '../../apiserver/request/client-request.ts';
+import type { TenantSecrets } from '../../apiserver/tenants/root-key.ts';
+import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { Location } from '../../protocol/placement.ts';
-import type { ClientRequest } from '../../request/client-request.ts';
-import type { TenantSecrets } from '../../tenants/root-key.ts';
-import type { TenantRef } from '../../tenants/tenant.ts';
 import type { ShutdownMessage } from '../../util/shutdown.ts';
 import type { Call } from '../call.ts';
 

@@ -3,7 +3,7 @@ import { EMPTY } from './frames.ts';
 import { type Translator, unchanged } from './relay.ts';
 import { type Role, WebSocketEnd } from './websocket.ts';
 
-/** A wrapped upgrade (src/request/wrapped-upgrade.ts). An empty message ends one direction. `inner` gets the bytes. */
+/** A wrapped upgrade (src/apiserver/request/wrapped-upgrade.ts). An empty message ends one direction. `inner` gets the bytes. */
 export const wrappedBytes =
   (role: Role, inner: Translator = unchanged): Translator =>
   ({ client, peer }) => {

@@ -1,8 +1,9 @@
 /** Translates exec and attach from `v5.channel.k8s.io` over WebSocket to SPDY, which every container runtime speaks. */
-import { objectAt, objectsAt, text } from '../../api/fields.ts';
-import { isObject, type JsonObject } from '../../api/object.ts';
-import { STREAM_SETUP_MS } from '../../outbound/egress-protocol.ts';
-import { internalError } from '../../status/status.ts';
+
+import { STREAM_SETUP_MS } from '../../apiserver/outbound/egress-protocol.ts';
+import { objectAt, objectsAt, text } from '../../machinery/api/fields.ts';
+import { isObject, type JsonObject } from '../../machinery/api/object.ts';
+import { internalError } from '../../machinery/status/status.ts';
 import { EMPTY, frameReader, type Piece } from './frames.ts';
 import { answeringPings } from './pings.ts';
 import { MAX_REPLY_BACKLOG, type Translator } from './relay.ts';

@@ -1,4 +1,4 @@
-/** The client's end of a wrapped upgrade (src/request/wrapped-upgrade.ts). */
+/** The client's end of a wrapped upgrade (src/apiserver/request/wrapped-upgrade.ts). */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import {
@@ -6,7 +6,7 @@ import {
   WRAPPED_METHODS,
   WRAPPED_RESPONSE_HEADER,
   WRAPPED_UPGRADE_HEADER,
-} from '../../request/wrapped-upgrade.ts';
+} from '../../apiserver/request/wrapped-upgrade.ts';
 import { wrappedBytes } from './byte-streams.ts';
 import { splice } from './relay.ts';
 import { handshakeHeaders } from './websocket.ts';

@@ -11,7 +11,7 @@ export function jsonModule(path) {
 
 /** @param {string} root The project folder. */
 export function writeTables(root) {
-  const [sources, outputs] = [join(root, 'src/api/tables'), join(root, 'build/tables')];
+  const [sources, outputs] = [join(root, 'src/machinery/api/tables'), join(root, 'build/tables')];
   mkdirSync(outputs, { recursive: true });
   for (const name of readdirSync(sources).filter((file) => file.endsWith('.json'))) {
     const [source, output] = [join(sources, name), join(outputs, `${basename(name, '.json')}.js`)];

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import type { KeyPair } from '../../apiserver/tenants/pki.ts';
 import { openEgress } from '../../egress/index.ts';
-import type { KeyPair } from '../../tenants/pki.ts';
 import { readGiven } from '../files.ts';
 import { pairOf } from '../flags/readers/identity.ts';
 import { UsageError } from '../options.ts';

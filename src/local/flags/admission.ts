@@ -1,4 +1,4 @@
-import { choiceFault, order, type PluginChoice } from '../../config/admission/order.ts';
+import { choiceFault, order, type PluginChoice } from '../../apiserver/config/admission/order.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle, type Values } from './group.ts';
 import { admissionOf } from './readers/admission.ts';

@@ -1,6 +1,6 @@
 /** Values that the first release accepted with another meaning than kube-apiserver gives them. None changes silently. */
-import { kubernetesServiceAddress } from '../../config/fields/network.ts';
-import { masked, parseCidr } from '../../meta/cidr.ts';
+import { kubernetesServiceAddress } from '../../apiserver/config/fields/network.ts';
+import { masked, parseCidr } from '../../machinery/meta/cidr.ts';
 
 /** `texts`: every occurrence of the flag. Returns a notice. */
 type Correction = (texts: readonly string[], value: unknown) => string | false;

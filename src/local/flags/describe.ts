@@ -1,5 +1,5 @@
 /** `--help`, `--version` and `/flagz`. */
-import { versionInfo } from '../../api/version.ts';
+import { versionInfo } from '../../machinery/api/version.ts';
 import type { Flag, ParsedFlags } from './group.ts';
 import { canonicalName, flagTable, sections } from './table.ts';
 import type { SniFiles } from './tls.ts';

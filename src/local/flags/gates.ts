@@ -1,6 +1,4 @@
-import { changedGates, type FeatureGates, type GateSpec } from '../../api/features.ts';
-import { versionInfo } from '../../api/version.ts';
-import { featureGatesError } from '../../config/feature-gates.ts';
+import { featureGatesError } from '../../apiserver/config/feature-gates.ts';
 import {
   canonicalKey,
   canonicalKeys,
@@ -8,7 +6,9 @@ import {
   runtimeConfigError,
   unimplementedKeys,
   WILDCARDS,
-} from '../../config/runtime-config.ts';
+} from '../../apiserver/config/runtime-config.ts';
+import { changedGates, type FeatureGates, type GateSpec } from '../../machinery/api/features.ts';
+import { versionInfo } from '../../machinery/api/version.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, refused } from './group.ts';

@@ -1,7 +1,7 @@
 /** How flags are declared. */
 import { bool, type ValueType } from './values.ts';
 
-/** Top-level fields of the Worker's configuration (src/config/index.ts). */
+/** Top-level fields of the Worker's configuration (src/apiserver/config/index.ts). */
 export type Settings = Record<string, unknown>;
 
 export interface ParsedFlags {

@@ -1,6 +1,11 @@
 /** Flags for service account tokens, and for the keys with which the server signs and calls others. */
-import { externalHostnameError, KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../../config/fields/keys.ts';
-import { isDiscoverable, issuersError, jwksUriError, maxTokenSecondsError } from '../../config/service-accounts.ts';
+import { externalHostnameError, KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../../apiserver/config/fields/keys.ts';
+import {
+  isDiscoverable,
+  issuersError,
+  jwksUriError,
+  maxTokenSecondsError,
+} from '../../apiserver/config/service-accounts.ts';
 import { readCertificateChain } from '../pki/pem.ts';
 import { readSigningKey, readVerificationKeys } from '../pki/token-keys.ts';
 import { type FlagGroup, flagGroup, ignored, refused, setting, toggle } from './group.ts';

@@ -10,7 +10,7 @@ import {
   normalizeAddress,
   normalizePortRange,
   normalizeServiceRanges,
-} from '../../config/fields/network.ts';
+} from '../../apiserver/config/fields/network.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, ignored, type ParsedFlags } from './group.ts';
 import { integer, ipAddress, oneOf, orEmpty } from './values.ts';

@@ -1,4 +1,4 @@
-import { CLUSTER_NAME } from '../../tenants/cluster-resource.ts';
+import { CLUSTER_NAME } from '../../apiserver/tenants/cluster-resource.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { alias, flagGroup } from './group.ts';
 import { bool, checked, integer, list, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';

@@ -1,4 +1,4 @@
-import { hstsDirectiveError, originPatternError } from '../../config/fields/requests.ts';
+import { hstsDirectiveError, originPatternError } from '../../apiserver/config/fields/requests.ts';
 import { type FlagGroup, setting, toggle } from './group.ts';
 import { checked, converted, duration, integer, list, string } from './values.ts';
 

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { normalizeAddress } from '../../config/fields/network.ts';
+import { normalizeAddress } from '../../apiserver/config/fields/network.ts';
 import { readCertificateChain } from '../pki/pem.ts';
 import {
   CURVES,

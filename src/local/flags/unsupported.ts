@@ -1,5 +1,5 @@
 /** kube-apiserver's flags for things that Gunwale does not have. */
-import { unitsOf } from '../../api/quantity.ts';
+import { unitsOf } from '../../machinery/api/quantity.ts';
 import { flagGroup, ignored, refused } from './group.ts';
 import {
   bool,

@@ -2,8 +2,8 @@
 
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { goDuration } from '../../audit/latency.ts';
-import { parseDuration } from '../../request/numbers.ts';
+import { goDuration } from '../../apiserver/audit/latency.ts';
+import { parseDuration } from '../../apiserver/request/numbers.ts';
 import { parseBool } from '../../util/go-strings.ts';
 
 export interface ValueType<T> {

@@ -1,6 +1,6 @@
-import { DEFAULT_SERVICE_RANGE } from '../../config/fields/network.ts';
-import { maskSizeError, normalizeClusterCidr, podRanges } from '../../config/fields/pod-ranges.ts';
-import { MAX_SIMULATED_NODES } from '../../config/fields/workloads.ts';
+import { DEFAULT_SERVICE_RANGE } from '../../apiserver/config/fields/network.ts';
+import { maskSizeError, normalizeClusterCidr, podRanges } from '../../apiserver/config/fields/pod-ranges.ts';
+import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle } from './group.ts';
 import { bool, converted, integer, positiveDuration } from './values.ts';

@@ -1,7 +1,13 @@
 import { X509Certificate } from 'node:crypto';
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
-import { type KeyPair, makeAuthority, makeFrontProxyClient, makeLeaf, type SigningKey } from '../../tenants/pki.ts';
+import {
+  type KeyPair,
+  makeAuthority,
+  makeFrontProxyClient,
+  makeLeaf,
+  type SigningKey,
+} from '../../apiserver/tenants/pki.ts';
 import { warn } from '../files.ts';
 import { UsageError } from '../usage.ts';
 import { generateSigningKeys, readSigningKeys, SIGNING_KEYS_FILE } from './signing-keys-file.ts';

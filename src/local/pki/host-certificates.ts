@@ -4,7 +4,7 @@
  */
 import type { SecureContext } from 'node:tls';
 import { LRUCache } from 'lru-cache';
-import { DAY_MS, type KeyPair } from '../../tenants/pki.ts';
+import { DAY_MS, type KeyPair } from '../../apiserver/tenants/pki.ts';
 import type { FrontOptions } from '../tls-proxy/front.ts';
 import { makeServer } from './certificates.ts';
 import {

@@ -1,6 +1,6 @@
 /** Reads keys and certificates from the PEM files that flags name. Every function throws UsageError. */
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
-import type { KeyPair } from '../../tenants/pki.ts';
+import type { KeyPair } from '../../apiserver/tenants/pki.ts';
 import { pemBlocks } from '../../util/pem.ts';
 import { readGiven } from '../files.ts';
 import { UsageError } from '../usage.ts';

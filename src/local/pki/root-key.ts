@@ -1,7 +1,7 @@
 /** Root keys in files. */
 import { existsSync, linkSync, rmSync, unwatchFile, watchFile, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fingerprintOf, generateRootKey, isRootKeyRing } from '../../tenants/root-key.ts';
+import { fingerprintOf, generateRootKey, isRootKeyRing } from '../../apiserver/tenants/root-key.ts';
 import { readRecord, updateRecord } from '../data-folder.ts';
 import { readGiven } from '../files.ts';
 import { UsageError } from '../usage.ts';

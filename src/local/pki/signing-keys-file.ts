@@ -1,7 +1,7 @@
 /** The data folder's list of keys that sign service account tokens. */
 import { createPrivateKey } from 'node:crypto';
 import * as v from 'valibot';
-import { makeServiceAccountKey, type SigningKey } from '../../tenants/pki.ts';
+import { makeServiceAccountKey, type SigningKey } from '../../apiserver/tenants/pki.ts';
 import { readChecked, writePrivately } from '../files.ts';
 import { isPresent } from './stored-pair.ts';
 

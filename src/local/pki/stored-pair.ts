@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { lstatSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { CA_LIFETIME_MS, DAY_MS, type KeyPair } from '../../tenants/pki.ts';
+import { CA_LIFETIME_MS, DAY_MS, type KeyPair } from '../../apiserver/tenants/pki.ts';
 import { writePrivately } from '../files.ts';
 import { UsageError } from '../usage.ts';
 import { readCertificateChain, readKeyPair } from './pem.ts';

@@ -1,9 +1,9 @@
 /** Reads the keys of service account tokens into settings. Throws UsageError. */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import * as v from 'valibot';
-import type { Config } from '../../config/index.ts';
-import { jwkError, keyIdOf, tokenKeyError } from '../../config/service-accounts.ts';
-import { parseJsonText } from '../../config/text.ts';
+import type { Config } from '../../apiserver/config/index.ts';
+import { jwkError, keyIdOf, tokenKeyError } from '../../apiserver/config/service-accounts.ts';
+import { parseJsonText } from '../../apiserver/config/text.ts';
 import { readChecked, readGiven } from '../files.ts';
 import { readPrivateKey, readPublicKeys, unusable } from './pem.ts';
 

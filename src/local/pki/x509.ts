@@ -1,7 +1,7 @@
 /** Questions about certificates that have been parsed once already. */
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { DAY_MS } from '../../tenants/pki.ts';
+import { DAY_MS } from '../../apiserver/tenants/pki.ts';
 import { pemCertificates } from '../../util/pem.ts';
 
 /** A generated certificate with less time left is renewed, and a user's draws a warning. */

@@ -1,7 +1,7 @@
 /** The open connections and their unfinished requests, for a graceful shutdown. */
 import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
-import { isLasting, requestInfo } from '../../request/info.ts';
+import { isLasting, requestInfo } from '../../apiserver/request/info.ts';
 import type { Field, IncomingHead, Refusal } from './request-head.ts';
 
 const CLUSTER_PREFIX = /^\/clusters\/[^/?]+/;

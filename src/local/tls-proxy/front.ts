@@ -7,7 +7,7 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls';
-import { normalizeAddress } from '../../config/fields/network.ts';
+import { normalizeAddress } from '../../apiserver/config/fields/network.ts';
 import { type Connection, Connections } from './connections.ts';
 import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';

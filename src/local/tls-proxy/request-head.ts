@@ -1,5 +1,5 @@
+import { joinable } from '../../apiserver/request/repeated.ts';
 import type { FanOutOffer } from '../../protocol/fan-out.ts';
-import { joinable } from '../../request/repeated.ts';
 
 /** A header. Its name is in lower case. */
 export interface Field {

@@ -1,5 +1,5 @@
+import type { ClientRequest } from '../../apiserver/request/client-request.ts';
 import { encodeFanOut, type FanOutFrame, type FanOutOffer } from '../../protocol/fan-out.ts';
-import type { ClientRequest } from '../../request/client-request.ts';
 import { Settlement, settledElsewhere } from '../../util/settled-elsewhere.ts';
 
 /** Bytes that may wait for the front. */

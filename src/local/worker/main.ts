@@ -1,11 +1,11 @@
 /** The entry point of `gunwale start`: the deployed Worker plus request multiplexing and fan-out for the local TLS proxy. */
 
 import '../../util/freeze-prototypes.ts';
+import type { ClientRequest } from '../../apiserver/request/client-request.ts';
 import { serve, useFanOut } from '../../deployment/index.ts';
 import { clusterScript } from '../../deployment/isolates/script.ts';
 import { RunningCluster } from '../../deployment/running.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { ClientRequest } from '../../request/client-request.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
 import { ControlLoops as DeployedLoops } from '../../worker.ts';

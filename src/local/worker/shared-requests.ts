@@ -1,3 +1,5 @@
+import type { ClientHeaders, ClientRequest } from '../../apiserver/request/client-request.ts';
+import { WholeResponse } from '../../apiserver/request/whole-response.ts';
 import { FrameSender } from '../../protocol/frames.ts';
 import {
   type AnswerFrame,
@@ -6,8 +8,6 @@ import {
   type SharedRequestsOffer,
   sendAnswer,
 } from '../../protocol/shared-requests.ts';
-import type { ClientHeaders, ClientRequest } from '../../request/client-request.ts';
-import { WholeResponse } from '../../request/whole-response.ts';
 
 const NOTHING = new Uint8Array();
 /** Most bytes of an answer in one frame: messages have a largest size. */

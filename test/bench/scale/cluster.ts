@@ -4,8 +4,8 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { mapOf } from '../../../src/api/fields.ts';
-import type { KubeObject } from '../../../src/api/object.ts';
+import { mapOf } from '../../../src/machinery/api/fields.ts';
+import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import type { Rig } from '../../edge/rig.ts';
 
 export interface Sizes {

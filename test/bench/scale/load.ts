@@ -3,7 +3,7 @@
 import { randomInt, randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KubeObject } from '../../../src/api/object.ts';
+import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import type { FetchOptions } from '../../edge/platform/index.ts';
 import type { Rig } from '../../edge/rig.ts';
 import { podManifest, podPath, type Sizes, UID_PREFIX } from './cluster.ts';

@@ -1,5 +1,6 @@
 /** A deployment for the benchmark, driven by the CLI's own client code. */
 import { dirname, join } from 'node:path';
+import type { ClusterSpec } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { Client } from '../../../src/cli/client.ts';
 import { postCluster } from '../../../src/cli/cluster/create.ts';
 import { untilSettled } from '../../../src/cli/cluster/wait.ts';
@@ -7,7 +8,6 @@ import { clusterPath, systemClient } from '../../../src/cli/management.ts';
 import { clusterUrl } from '../../../src/cli/target.ts';
 import { writePrivately } from '../../../src/local/files.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig.ts';
-import type { ClusterSpec } from '../../../src/tenants/cluster-resource.ts';
 import { startDeployed, startLocal } from '../workerd.ts';
 
 export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';

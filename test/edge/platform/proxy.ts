@@ -9,7 +9,7 @@ import {
 } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { pipeline, type Readable, type Writable } from 'node:stream';
-import type { KeyPair } from '../../../src/tenants/pki.ts';
+import type { KeyPair } from '../../../src/apiserver/tenants/pki.ts';
 import { LIMITS, latencyMs, type Party, type PassedSocket, type Rules, SOCKET_HEADER } from '../model.ts';
 import { CoupledSockets, forward } from './passed-socket.ts';
 import { cfOf, forwardedHeaders, ISOLATE_HEADER, Rejection, requireSizeLimits, responseHeaders } from './request.ts';

@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
-import type { RewrapPage } from '../../../src/management/encryption/rewrap.ts';
+import type { RewrapPage } from '../../../src/apiserver/management/encryption/rewrap.ts';
+import { fingerprintOf, generateRootKey, rootKeysOf } from '../../../src/apiserver/tenants/root-key.ts';
+import { decryptSettings } from '../../../src/apiserver/tenants/settings.ts';
 import { SETTINGS_KEY } from '../../../src/protocol/keyspace.ts';
-import { fingerprintOf, generateRootKey, rootKeysOf } from '../../../src/tenants/root-key.ts';
-import { decryptSettings } from '../../../src/tenants/settings.ts';
 import { keyIdsIn } from '../../encryption/support.ts';
 import { CLUSTERS, manifest } from '../support.ts';
 import { SPEC, type World } from './world.ts';

@@ -1,9 +1,9 @@
 import { expect } from 'vitest';
-import { reconcileCluster } from '../../../src/management/lifecycle/reconcile.ts';
-import { ClusterScheduler } from '../../../src/management/lifecycle/scheduler.ts';
-import { steps } from '../../../src/management/steps.ts';
+import { reconcileCluster } from '../../../src/apiserver/management/lifecycle/reconcile.ts';
+import { ClusterScheduler } from '../../../src/apiserver/management/lifecycle/scheduler.ts';
+import { steps } from '../../../src/apiserver/management/steps.ts';
+import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import type { Keyspace } from '../../../src/protocol/keyspace.ts';
-import type { Tenant } from '../../../src/tenants/tenant.ts';
 import { bucketOver } from '../../snapshots/bucket.ts';
 import type { Answer } from '../../support/app.ts';
 import { adminToken, CLUSTERS, Management } from '../support.ts';

@@ -2,9 +2,9 @@
 import { createHash, createHmac } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { CLUSTERS_PATH, type ClusterObject } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { replicaName } from '../../../src/protocol/address.ts';
 import { tenantUidOf } from '../../../src/protocol/placement.ts';
-import { CLUSTERS_PATH, type ClusterObject } from '../../../src/tenants/cluster-resource.ts';
 import { gunwale, outputOf } from '../../cli/run.ts';
 import { type StartedCluster, startLocalCluster } from '../../support/local-cluster.ts';
 import { ApiClient } from '../client.ts';

@@ -1,4 +1,5 @@
 import { MembershipError } from '../../../src/keyspace/members.ts';
+import { StatusError } from '../../../src/machinery/status/status.ts';
 import {
   CompactedError,
   FutureRevisionError,
@@ -7,7 +8,6 @@ import {
   OverloadedError,
   UnavailableError,
 } from '../../../src/protocol/keyspace.ts';
-import { StatusError } from '../../../src/status/status.ts';
 import { type Installation, Worker } from './worker.ts';
 
 const TRANSIENT = [

@@ -1,4 +1,4 @@
-import type { TenantUid } from '../../../src/api/identity.ts';
+import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { REGISTRY_PREFIX } from '../../../src/protocol/keyspace.ts';
 import { firstMembers, tenantUidOf } from '../../../src/protocol/placement.ts';
 import { MIN_QUOTA_BYTES } from '../../../src/protocol/replica-settings.ts';

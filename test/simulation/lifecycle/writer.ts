@@ -1,4 +1,5 @@
-import type { Entry } from '../../../src/management/snapshots/entries.ts';
+import type { Entry } from '../../../src/apiserver/management/snapshots/entries.ts';
+import type { StoredSettings } from '../../../src/apiserver/tenants/settings.ts';
 import {
   type Batch,
   type Condition,
@@ -6,7 +7,6 @@ import {
   SETTINGS_KEY,
   type StoredRecord,
 } from '../../../src/protocol/keyspace.ts';
-import type { StoredSettings } from '../../../src/tenants/settings.ts';
 import { Violation, type World } from '../world.ts';
 import type { Ledger } from './ledger.ts';
 import { contentOf, entryFor, type Kind, keyFor, NAMESPACED, NAMESPACES, prefixFor } from './objects.ts';

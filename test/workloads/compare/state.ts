@@ -1,5 +1,5 @@
 /** The state of a namespace, without what differs between equivalent clusters: hashes, generated names, times. */
-import { inKeyOrder } from '../../../src/api/object.ts';
+import { inKeyOrder } from '../../../src/machinery/api/object.ts';
 import type { Tree } from '../../e2e/api.ts';
 import { KINDS, type Kind } from './mirror.ts';
 import { hasCondition, imageOf, indexOf, isActive, isDeleting, isReady, type Site } from './site.ts';

@@ -1,8 +1,8 @@
 /** The cluster that the slow checks work on. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import type { ClusterObject } from '../../../apiserver/tenants/cluster-resource.ts';
 import { MAIN } from '../../../keyspace/shards.ts';
-import type { ClusterObject } from '../../../tenants/cluster-resource.ts';
 import { ApiError, type Client, hasStatus } from '../../client.ts';
 import { postCluster } from '../../cluster/create.ts';
 import { deleteCluster } from '../../cluster/delete.ts';

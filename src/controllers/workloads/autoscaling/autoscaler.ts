@@ -1,12 +1,12 @@
 /** One run for one HorizontalPodAutoscaler. */
 import { createHash } from 'node:crypto';
-import { convertTo } from '../../../api/conversion.ts';
-import { isEnabled } from '../../../api/features.ts';
-import { condition, objects, text } from '../../../api/fields.ts';
-import { deepEqual, type KubeObject } from '../../../api/object.ts';
-import { formatTime } from '../../../api/time.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { ANY_AUTOSCALER, AUTOSCALER_ACCOUNT } from '../../../resources/workload-triggers/autoscaling.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { ANY_AUTOSCALER, AUTOSCALER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/autoscaling.ts';
+import { convertTo } from '../../../machinery/api/conversion.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import { condition, objects, text } from '../../../machinery/api/fields.ts';
+import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
+import { formatTime } from '../../../machinery/api/time.ts';
 import { type Cluster, fieldIs } from '../../cluster.ts';
 import { ApiError, isConflict } from '../../connection.ts';
 import { backOff, inform, warn } from '../../events.ts';

@@ -1,10 +1,11 @@
 /** Reads from servers that users run, which may be slow and may send anything. */
-import { at, text } from '../../../api/fields.ts';
-import type { JsonValue } from '../../../api/object.ts';
-import { CONTROLLER_HEADER, controllerUser } from '../../../authn/loopback.ts';
-import { JsonSyntaxError, parseJson } from '../../../codec/json.ts';
+
+import { CONTROLLER_HEADER, controllerUser } from '../../../apiserver/authn/loopback.ts';
+import { AUTOSCALER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/autoscaling.ts';
+import { at, text } from '../../../machinery/api/fields.ts';
+import type { JsonValue } from '../../../machinery/api/object.ts';
+import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json.ts';
 import { within } from '../../../protocol/within.ts';
-import { AUTOSCALER_ACCOUNT } from '../../../resources/workload-triggers/autoscaling.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
 import { ApiError, type LoopConnection } from '../../connection.ts';
 

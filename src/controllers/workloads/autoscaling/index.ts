@@ -1,6 +1,6 @@
-import { isServed } from '../../../config/served-apis.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { AUTOSCALER_ACCOUNT, autoscalerWork } from '../../../resources/workload-triggers/autoscaling.ts';
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { AUTOSCALER_ACCOUNT, autoscalerWork } from '../../../apiserver/resources/workload-triggers/autoscaling.ts';
 import type { Cluster } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { type Controllers, managed } from '../controller.ts';

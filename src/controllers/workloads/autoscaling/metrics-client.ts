@@ -1,11 +1,11 @@
 /** One run's client of the three metrics APIs. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { SIMULATED_ENDPOINTS } from '../../../api/api-service.ts';
-import { at, condition, int, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, JsonValue } from '../../../api/object.ts';
-import { QuantityError } from '../../../api/quantity.ts';
-import { selectorText } from '../../../registry/subresources/scale.ts';
-import { parseDuration } from '../../../request/numbers.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { selectorText } from '../../../apiserver/registry/subresources/scale.ts';
+import { parseDuration } from '../../../apiserver/request/numbers.ts';
+import { SIMULATED_ENDPOINTS } from '../../../machinery/api/api-service.ts';
+import { at, condition, int, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
+import { QuantityError } from '../../../machinery/api/quantity.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError } from '../../connection.ts';
 import { boundedGet, genericError, TIMED_OUT } from './bounded-get.ts';

@@ -1,6 +1,6 @@
 /** Evaluates the metrics of an autoscaler, with upstream's statuses and messages. */
-import type { JsonObject } from '../../../api/object.ts';
-import { formatQuantity } from '../../../api/quantity.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
+import { formatQuantity } from '../../../machinery/api/quantity.ts';
 import { printSelector } from '../deployments/budget-status.ts';
 import type { MetricsClient } from './metrics-client.ts';
 import { milli } from './pod-summary.ts';

@@ -1,13 +1,13 @@
 /** Autoscalers whose targets share pods. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, condition, text } from '../../../api/fields.ts';
-import type { JsonValue, KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { parseLabelSelector } from '../../../apiserver/request/selectors.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { autoscalerWork } from '../../../apiserver/resources/workload-triggers/autoscaling.ts';
+import { at, condition, text } from '../../../machinery/api/fields.ts';
+import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
 import { holds } from '../../../protocol/selector-match.ts';
-import { parseLabelSelector } from '../../../request/selectors.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { autoscalerWork } from '../../../resources/workload-triggers/autoscaling.ts';
 import { ownValue } from '../../../util/own.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { readView } from '../../views.ts';

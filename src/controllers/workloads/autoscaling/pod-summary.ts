@@ -1,9 +1,10 @@
 /** What the calculation needs of a pod. */
-import { at, condition, mapOf, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { podResources } from '../../../api/pod-resources.ts';
-import { unitsOf } from '../../../api/quantity.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { at, condition, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { podResources } from '../../../machinery/api/pod-resources.ts';
+import { unitsOf } from '../../../machinery/api/quantity.ts';
 import { ownValue } from '../../../util/own.ts';
 import { MetricError } from './types.ts';
 

@@ -1,12 +1,12 @@
 /** What the metrics of an autoscaler recommend together. */
 
-import { isEnabled } from '../../../api/features.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { unitsOf } from '../../../api/quantity.ts';
+import { parseLabelSelector } from '../../../apiserver/request/selectors.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { unitsOf } from '../../../machinery/api/quantity.ts';
+import { StatusError } from '../../../machinery/status/status.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
-import { parseLabelSelector } from '../../../request/selectors.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { StatusError } from '../../../status/status.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import { limitedBy } from './behavior.ts';

@@ -1,6 +1,6 @@
 /** The status and the warnings that a run collects. */
-import { condition, mapOf, objects } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
+import { condition, mapOf, objects } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Condition } from './types.ts';
 
 export class Report {

@@ -1,8 +1,9 @@
 /** Finds, reads and writes the scale subresource of a target. */
-import { at, groupOf, int, mapOf, objects, text } from '../../../api/fields.ts';
-import type { JsonObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { servedApis } from '../../../config/served-apis.ts';
+
+import { servedApis } from '../../../apiserver/config/served-apis.ts';
+import { at, groupOf, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf } from '../../connection.ts';
 import { boundedGet } from './bounded-get.ts';

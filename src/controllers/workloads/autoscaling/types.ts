@@ -1,5 +1,5 @@
 /** The parts of autoscaling/v2 that the controller reads. The API has validated them. */
-import type { JsonObject } from '../../../api/object.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
 
 export type Reference = { apiVersion?: string; kind: string; name: string };
 export type MetricId = { name: string; selector?: JsonObject };

@@ -4,8 +4,8 @@
  * The CronJob's own item still waits for the old time. This one waits for the new.
  */
 
+import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { inNamespace } from '../../../resources/change.ts';
 import type { Cluster } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { reviewRuns } from './cron-history.ts';

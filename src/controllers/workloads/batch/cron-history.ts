@@ -1,10 +1,11 @@
 /** What the Jobs of a CronJob mean for its status, and which of them are too old to keep. */
-import { at, int, mapOf, objects, present, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { formatTime } from '../../../api/time.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
-import { finalConditionOf, jobNameOf } from '../../../resources/workload-triggers/batch.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { finalConditionOf, jobNameOf } from '../../../apiserver/resources/workload-triggers/batch.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, int, mapOf, objects, present, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { formatTime } from '../../../machinery/api/time.ts';
 import { EVENTS_PER_RUN } from '../pods.ts';
 import type { JobEvent } from './job-events.ts';
 

@@ -1,7 +1,8 @@
 /** Starts the Jobs of a CronJob. A Job's name follows from its time, so no time gets two. */
-import { at, objects, text } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, objects, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { inform } from '../../events.ts';

@@ -1,5 +1,5 @@
 /** The times at which a schedule fires. A local time that daylight saving skips never does, and a repeated one does twice. */
-import type { Calendar, Schedule } from '../../../validation/cron.ts';
+import type { Calendar, Schedule } from '../../../machinery/validation/cron.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

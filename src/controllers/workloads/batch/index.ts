@@ -1,5 +1,5 @@
-import { isServed } from '../../../config/served-apis.ts';
-import { CRON_JOB_ACCOUNT, TTL_ACCOUNT } from '../../../resources/workload-triggers/batch.ts';
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { CRON_JOB_ACCOUNT, TTL_ACCOUNT } from '../../../apiserver/resources/workload-triggers/batch.ts';
 import type { Handler } from '../../cluster.ts';
 import { type Controllers, managed } from '../controller.ts';
 import { syncCronJob } from './cron-jobs.ts';

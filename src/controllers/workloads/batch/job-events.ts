@@ -1,5 +1,5 @@
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform, warn } from '../../events.ts';
 import { isNamespaceTerminating, isRejection } from '../rejection.ts';

@@ -1,6 +1,7 @@
 /** What a Job's controller must remember although the pods that showed it may be gone. */
-import type { KubeObject } from '../../../api/object.ts';
-import { inNamespace } from '../../../resources/change.ts';
+
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { type Ending, type JobPod, limitsEachIndex } from './job-pods.ts';
 import type { Progress, Verdict } from './job-progress.ts';

@@ -1,8 +1,9 @@
 /** The pods of a Job: what its controller keeps of one, and how it makes one. */
-import { at, condition, int, mapOf, objects, present, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { hasFinalizer, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../resources/controlled.ts';
-import { JOB_TRACKING } from '../../../resources/workload-triggers/batch.ts';
+
+import { hasFinalizer, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { JOB_TRACKING } from '../../../apiserver/resources/workload-triggers/batch.ts';
+import { at, condition, int, mapOf, objects, present, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isActive, isTerminating, podFromTemplate } from '../pods.ts';
 import { type FailureMatch, matchFailurePolicy } from './job-policies.ts';
 import { handleOf } from './job-tracking.ts';

@@ -1,7 +1,8 @@
 /** Evaluates `podFailurePolicy` and `successPolicy`. */
-import { at, int, list, objects, present, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { inNamespace } from '../../../resources/change.ts';
+
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { at, int, list, objects, present, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { IndexSet } from './index-set.ts';
 
 export interface FailureMatch {

@@ -1,6 +1,6 @@
 /** How far a Job has come, from its status and the pods that this does not count yet. */
-import { at, condition, int, mapOf, present, text, texts } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
+import { at, condition, int, mapOf, present, text, texts } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { IndexSet } from './index-set.ts';
 import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';
 import { matchSuccessPolicy } from './job-policies.ts';

@@ -1,7 +1,8 @@
 /** Which pods a Job creates and deletes. */
-import { int, mapOf, present } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { int, mapOf, present } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { BURST, burstOf } from '../pods.ts';
 import { delayAfter } from './job-memory.ts';
 import { awaitsTermination, isIndexed, isSuspended, type JobPod, newIndexedPod, newPod } from './job-pods.ts';

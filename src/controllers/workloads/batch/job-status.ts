@@ -2,10 +2,11 @@
  * The next status of a Job. A finished pod counts exactly once, in three writes: its uid is listed as uncounted, it loses
  * the tracking finalizer, and the next run moves it from the list to the counter.
  */
-import { at, int, mapOf, objects, present } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { formatTime } from '../../../api/time.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { at, int, mapOf, objects, present } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { formatTime } from '../../../machinery/api/time.ts';
 import { BURST } from '../pods.ts';
 import type { JobEvent } from './job-events.ts';
 import { isIgnored, isIndexed, isSuspended, type JobPod, limitsEachIndex } from './job-pods.ts';

@@ -1,10 +1,11 @@
 /** Removes the tracking finalizer, also from pods that no Job will count. */
-import { at } from '../../../api/fields.ts';
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { hasFinalizer, isDeleting } from '../../../resources/controlled.ts';
-import { finalConditionOf, JOB_TRACKING } from '../../../resources/workload-triggers/batch.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+import { hasFinalizer, isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { finalConditionOf, JOB_TRACKING } from '../../../apiserver/resources/workload-triggers/batch.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import { selectorOf } from '../adoption.ts';

@@ -1,5 +1,5 @@
 /** Creates and deletes the pods of a Job. A write that fails is reported and retried, and stops no other. */
-import type { KubeObject } from '../../../api/object.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { backOff, inform } from '../../events.ts';

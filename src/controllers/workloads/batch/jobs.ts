@@ -1,7 +1,8 @@
 /** Runs the pods of a Job. Each write to a pod wakes the next run, so a run writes the status at most once. */
-import { isEnabled } from '../../../api/features.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { finalConditionOf, JOB_TRACKING } from '../../../resources/workload-triggers/batch.ts';
+
+import { finalConditionOf, JOB_TRACKING } from '../../../apiserver/resources/workload-triggers/batch.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { claim } from '../adoption.ts';

@@ -1,5 +1,5 @@
-import { builtinRow } from '../../../admission/lookup.ts';
-import type { Resource } from '../../../api/resource.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 
 export const jobs: Resource = builtinRow('batch/v1', 'jobs');
 export const cronJobs: Resource = builtinRow('batch/v1', 'cronjobs');

@@ -1,8 +1,9 @@
 /** Deletes a Job `ttlSecondsAfterFinished` after it finished. */
-import type { KubeObject } from '../../../api/object.ts';
-import { isServed } from '../../../config/served-apis.ts';
-import { expiryOf, TTL_ACCOUNT } from '../../../resources/workload-triggers/batch.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { expiryOf, TTL_ACCOUNT } from '../../../apiserver/resources/workload-triggers/batch.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import type { EventText } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';

@@ -1,9 +1,10 @@
 /** The status of a PodDisruptionBudget. */
-import { at, condition, int, mapOf, objects, present, text, texts } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject, OwnerReference } from '../../../api/object.ts';
-import { formatTime } from '../../../api/time.ts';
-import { isDeleting, isReady } from '../../../resources/controlled.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+import { isDeleting, isReady } from '../../../apiserver/resources/controlled.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, condition, int, mapOf, objects, present, text, texts } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
+import { formatTime } from '../../../machinery/api/time.ts';
 import { scaledValue } from '../sets/budget.ts';
 
 const ALLOWED = 'DisruptionAllowed';

@@ -1,12 +1,13 @@
 /** Reads a Deployment and its ReplicaSets, and carries out the plan. */
-import { isEnabled } from '../../../api/features.ts';
-import { at, int, mapOf } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { isServed } from '../../../config/served-apis.ts';
+
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { isTerminal } from '../../../apiserver/resources/controlled.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import { at, int, mapOf } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { isTerminal } from '../../../resources/controlled.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
 import { isConflict, pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, inform, warn } from '../../events.ts';

@@ -1,13 +1,13 @@
 /** Keeps the status of PodDisruptionBudgets, and resets the DisruptionTarget condition of pods that were not deleted. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, mapOf } from '../../../api/fields.ts';
-import { matchesLabelSelector, requirementsOf } from '../../../api/label-selector.ts';
-import { deepCopy, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../api/object.ts';
-import { isServed } from '../../../config/served-apis.ts';
-import { setPodCondition } from '../../../registry/subresources/binding.ts';
-import { budgetTerm } from '../../../resources/controlled.ts';
-import { budgetWork, disruptionTargetSince } from '../../../resources/workload-triggers/deployments.ts';
-import { parseLabelSubject } from '../../../resources/workload-triggers/types.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { setPodCondition } from '../../../apiserver/registry/subresources/binding.ts';
+import { budgetTerm } from '../../../apiserver/resources/controlled.ts';
+import { budgetWork, disruptionTargetSince } from '../../../apiserver/resources/workload-triggers/deployments.ts';
+import { parseLabelSubject } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, mapOf } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector, requirementsOf } from '../../../machinery/api/label-selector.ts';
+import { deepCopy, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster, Filter } from '../../cluster.ts';
 import { ApiError } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';

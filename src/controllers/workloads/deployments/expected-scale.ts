@@ -1,9 +1,10 @@
 /** How many replicas the owners of a budget's pods want. */
-import { at, groupOf, int, objects, text } from '../../../api/fields.ts';
-import type { KubeObject, OwnerReference } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { groupKindOf } from '../../../resources/change.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+import { groupKindOf } from '../../../apiserver/resources/change.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, groupOf, int, objects, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { ApiError, pathOf, unlessMissing } from '../../connection.ts';
 import { apps } from '../adoption.ts';

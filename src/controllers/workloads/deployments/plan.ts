@@ -1,7 +1,8 @@
 /** Decides the next step of a Deployment. Every write of a ReplicaSet wakes the controller for the step after it. */
-import { at, int } from '../../../api/fields.ts';
-import { deepEqual, type JsonObject, type KubeObject } from '../../../api/object.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { at, int } from '../../../machinery/api/fields.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import {
   allOf,
   currentAnnotations,

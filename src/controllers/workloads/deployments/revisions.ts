@@ -1,8 +1,15 @@
 /** The ReplicaSets of a Deployment: which one has its template, and the annotations that number them. */
-import { at, int, mapOf } from '../../../api/fields.ts';
-import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../api/object.ts';
-import { compareQuantities } from '../../../api/quantity.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { at, int, mapOf } from '../../../machinery/api/fields.ts';
+import {
+  deepEqual,
+  isObject,
+  type JsonObject,
+  type JsonValue,
+  type KubeObject,
+} from '../../../machinery/api/object.ts';
+import { compareQuantities } from '../../../machinery/api/quantity.ts';
 import { compareText } from '../../../util/go-strings.ts';
 import { controllerReference, selectorOf } from '../adoption.ts';
 import { templateHash } from '../template-hash.ts';

@@ -1,7 +1,8 @@
 /** Rollback by the deprecated annotation. `kubectl rollout undo` needs none of this: it writes the old template itself. */
-import { at, mapOf } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { at, mapOf } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import {
   copiedAnnotations,
   highestRevision,

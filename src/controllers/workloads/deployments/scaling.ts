@@ -1,6 +1,6 @@
 /** How many replicas each ReplicaSet of a Deployment gets next. */
-import { at, int } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
+import { at, int } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { scaledValue } from '../sets/budget.ts';
 import {
   type Annotations,

@@ -1,7 +1,7 @@
 /** The status of a Deployment, and its conditions. */
-import { at, condition, int, mapOf, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { formatTime } from '../../../api/time.ts';
+import { at, condition, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { formatTime } from '../../../machinery/api/time.ts';
 import { allOf, type SetSummary, type Sets } from './revisions.ts';
 import { limitsOf, sum, totalReplicas } from './scaling.ts';
 

@@ -1,9 +1,6 @@
 /** Writes Endpoints and EndpointSlices. */
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { inNamespace } from '../../../resources/change.ts';
+
+import { inNamespace } from '../../../apiserver/resources/change.ts';
 import {
   canBeEndpoint,
   ENDPOINTS_ACCOUNT,
@@ -13,8 +10,12 @@ import {
   podsWork,
   SLICE_ACCOUNT,
   selectsPods,
-} from '../../../resources/workload-triggers/network.ts';
-import { parseLabelSubject } from '../../../resources/workload-triggers/types.ts';
+} from '../../../apiserver/resources/workload-triggers/network.ts';
+import { parseLabelSubject } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { type Cluster, core, type Handler, pathTo } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';

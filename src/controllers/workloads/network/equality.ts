@@ -1,5 +1,5 @@
 /** Compares the thousands of addresses of a large Service, of which few differ. */
-import { deepEqual, type JsonObject, type JsonValue } from '../../../api/object.ts';
+import { deepEqual, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 
 /** Strict equality, which allocates nothing. An undefined member is an absent one. */
 function isIdentical(a: JsonValue | undefined, b: JsonValue | undefined): boolean {

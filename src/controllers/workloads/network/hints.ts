@@ -1,6 +1,6 @@
 /** Routing hints of endpoints: from `trafficDistribution`, or in proportion to each zone's CPU. */
-import { at } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
+import { at } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 
 /** How much more than its share of traffic an endpoint may get. */
 const OVERLOAD = 1.2;

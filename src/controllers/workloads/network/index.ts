@@ -1,5 +1,9 @@
-import { controllerUser } from '../../../authn/loopback.ts';
-import { ENDPOINTS_ACCOUNT, MIRRORING_ACCOUNT, SLICE_ACCOUNT } from '../../../resources/workload-triggers/network.ts';
+import { controllerUser } from '../../../apiserver/authn/loopback.ts';
+import {
+  ENDPOINTS_ACCOUNT,
+  MIRRORING_ACCOUNT,
+  SLICE_ACCOUNT,
+} from '../../../apiserver/resources/workload-triggers/network.ts';
 import { type Controllers, managed, optimistic } from '../controller.ts';
 import { mirrorEndpoints, syncEndpointSlices, syncEndpoints } from './endpoints.ts';
 import { assignLoadBalancers } from './load-balancers.ts';

@@ -2,13 +2,13 @@
  * Gives LoadBalancer Services and Ingresses an address under `--simulated-nodes`. Items are `service/NAMESPACE/NAME`,
  * `ingress/NAMESPACE/NAME`, or empty for all.
  */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, mapOf, objects, text } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { isServed } from '../../../config/served-apis.ts';
-import { hasRealNode } from '../../../outbound/service.ts';
-import { addressWork, awaitsAddress } from '../../../resources/workload-triggers/load-balancers.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { hasRealNode } from '../../../apiserver/outbound/service.ts';
+import { addressWork, awaitsAddress } from '../../../apiserver/resources/workload-triggers/load-balancers.ts';
+import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import { Cluster, core } from '../../cluster.ts';
 import { type EventText, inform } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';

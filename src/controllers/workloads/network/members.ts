@@ -1,8 +1,9 @@
 /** The pods behind a Service, as its Endpoints and EndpointSlices show them. */
-import { at, condition, int, objects, text, texts } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { normalizeAddress } from '../../../config/fields/network.ts';
-import { isDeleting, nodeNameOf } from '../../../resources/controlled.ts';
+
+import { normalizeAddress } from '../../../apiserver/config/fields/network.ts';
+import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
+import { at, condition, int, objects, text, texts } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 
 export const HEADLESS = 'service.kubernetes.io/headless';
 export const TRIGGER_TIME = 'endpoints.kubernetes.io/last-change-trigger-time';

@@ -1,9 +1,10 @@
 /** Decides the EndpointSlices that mirror the Endpoints of a Service without a selector. */
-import { objects, text } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { normalizeAddress } from '../../../config/fields/network.ts';
-import { familyOf } from '../../../registry/services/ranges.ts';
-import { MIRRORING_ACCOUNT } from '../../../resources/workload-triggers/network.ts';
+
+import { normalizeAddress } from '../../../apiserver/config/fields/network.ts';
+import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
+import { MIRRORING_ACCOUNT } from '../../../apiserver/resources/workload-triggers/network.ts';
+import { objects, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { withTriggerTime } from './members.ts';
 import { type Group, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
 import { repack, type Subset } from './subsets.ts';

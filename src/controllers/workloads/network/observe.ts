@@ -1,13 +1,18 @@
 /** What the network controllers read of Services, pods, nodes and slices. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, mapOf } from '../../../api/fields.ts';
-import { requirementsOf } from '../../../api/label-selector.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { unitsOf } from '../../../api/quantity.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { stringifyJson } from '../../../codec/json.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { canBeEndpoint, selectsPods, zoneCapacityOf, zoneOf } from '../../../resources/workload-triggers/network.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import {
+  canBeEndpoint,
+  selectsPods,
+  zoneCapacityOf,
+  zoneOf,
+} from '../../../apiserver/resources/workload-triggers/network.ts';
+import { at, mapOf } from '../../../machinery/api/fields.ts';
+import { requirementsOf } from '../../../machinery/api/label-selector.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { unitsOf } from '../../../machinery/api/quantity.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { type Cluster, core, type Filter } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import type { ZoneCapacity } from './hints.ts';

@@ -1,8 +1,13 @@
 /** Distributes endpoints over EndpointSlices, so that a change rewrites as few of them as possible. */
-import { list, mapOf, objects, text } from '../../../api/fields.ts';
-import { deepEqual, type JsonObject, type KubeObject } from '../../../api/object.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
-import { SERVICE_NAME, SLICE_MANAGED_BY, sliceManager } from '../../../resources/workload-triggers/network.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import {
+  SERVICE_NAME,
+  SLICE_MANAGED_BY,
+  sliceManager,
+} from '../../../apiserver/resources/workload-triggers/network.ts';
+import { list, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { controllerReference } from '../adoption.ts';
 import { isSameList } from './equality.ts';
 import { type Port, portKey, portOf } from './members.ts';

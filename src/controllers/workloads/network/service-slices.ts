@@ -1,9 +1,10 @@
 /** Decides the EndpointSlices of a Service that selects pods. */
-import { mapOf, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { familyOf } from '../../../registry/services/ranges.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { SLICE_ACCOUNT } from '../../../resources/workload-triggers/network.ts';
+
+import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { SLICE_ACCOUNT } from '../../../apiserver/resources/workload-triggers/network.ts';
+import { mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { type Hintable, hasAutoTopology, hintByCapacity, hintNearby, type ZoneCapacity } from './hints.ts';
 import {
   familiesOf,

@@ -1,8 +1,9 @@
 /** Decides the Endpoints object of a Service. */
-import { at, mapOf, objects, size, text } from '../../../api/fields.ts';
-import { deepEqual, type JsonObject, type KubeObject } from '../../../api/object.ts';
-import { familyOf } from '../../../registry/services/ranges.ts';
-import { ENDPOINTS_ACCOUNT, ENDPOINTS_MANAGED_BY } from '../../../resources/workload-triggers/network.ts';
+
+import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
+import { ENDPOINTS_ACCOUNT, ENDPOINTS_MANAGED_BY } from '../../../apiserver/resources/workload-triggers/network.ts';
+import { at, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { isSameList } from './equality.ts';
 import {
   familiesOf,

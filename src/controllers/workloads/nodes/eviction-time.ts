@@ -1,7 +1,8 @@
 /** When NoExecute taints evict a pod. */
-import { at, int, objects } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { isReady, noExecuteTaints } from '../../../resources/controlled.ts';
+
+import { isReady, noExecuteTaints } from '../../../apiserver/resources/controlled.ts';
+import { at, int, objects } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { tolerates } from '../placement.ts';
 import type { Uptime } from '../uptime.ts';
 import { isHealthTaint } from './health.ts';

@@ -1,10 +1,11 @@
 /** The conditions of a silent node, and which nodes get or lose a NoExecute taint. */
-import { condition, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { isSimulated } from '../../../meta/simulation.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { readinessOf, taintsOf } from '../../../resources/controlled.ts';
-import { NOT_READY, UNREACHABLE } from '../../../resources/node-conditions.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { readinessOf, taintsOf } from '../../../apiserver/resources/controlled.ts';
+import { NOT_READY, UNREACHABLE } from '../../../apiserver/resources/node-conditions.ts';
+import { condition, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { isSimulated } from '../../../machinery/meta/simulation.ts';
 import { ownValue } from '../../../util/own.ts';
 import { conditionsOf, stamp, withCondition } from './objects.ts';
 

@@ -1,9 +1,9 @@
 /** A node's signs of life: the renewal of its Lease, and the heartbeat of its Ready condition. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, condition, text } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { keyOf } from '../../../resources/keys.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { keyOf } from '../../../apiserver/resources/keys.ts';
+import { at, condition, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import { fingerprint } from '../uptime.ts';

@@ -1,4 +1,4 @@
-import { controllerUser } from '../../../authn/loopback.ts';
+import { controllerUser } from '../../../apiserver/authn/loopback.ts';
 import { type Controllers, managed, optimistic } from '../controller.ts';
 import { allocatePodRanges } from './ipam.ts';
 import { syncNodeLifecycle } from './lifecycle.ts';

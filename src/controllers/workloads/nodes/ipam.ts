@@ -1,12 +1,13 @@
 /** Gives each node its pod CIDRs. One item reserves them, so that none is given twice, and each node's item writes its own. */
-import { at, texts } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { serviceRanges } from '../../../config/fields/network.ts';
-import { maskSizeError, podRanges } from '../../../config/fields/pod-ranges.ts';
-import { type Cidr, parseCidr } from '../../../meta/cidr.ts';
+
+import { serviceRanges } from '../../../apiserver/config/fields/network.ts';
+import { maskSizeError, podRanges } from '../../../apiserver/config/fields/pod-ranges.ts';
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { at, texts } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { type Cidr, parseCidr } from '../../../machinery/meta/cidr.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { nameOf } from '../../../resources/change.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
 import { unlessMissing } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';

@@ -1,9 +1,10 @@
 /** The node lifecycle controller. */
-import type { KubeObject } from '../../../api/object.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { readinessOf } from '../../../apiserver/resources/controlled.ts';
+import { betaLabelsDue, withConditionTaints } from '../../../apiserver/resources/node-conditions.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { readinessOf } from '../../../resources/controlled.ts';
-import { betaLabelsDue, withConditionTaints } from '../../../resources/node-conditions.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';

@@ -1,6 +1,11 @@
 /** A simulated node as it registers. */
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { SIMULATED_LABEL, simulatedName, simulatedNodeAddress, simulatedPodRange } from '../../../meta/simulation.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import {
+  SIMULATED_LABEL,
+  simulatedName,
+  simulatedNodeAddress,
+  simulatedPodRange,
+} from '../../../machinery/meta/simulation.ts';
 import { stamp, withCondition } from './objects.ts';
 
 const ZONES = ['a', 'b', 'c'];

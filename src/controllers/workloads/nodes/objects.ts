@@ -1,7 +1,7 @@
 /** What the controllers of nodes share. */
-import { at, condition, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, JsonValue, KubeObject } from '../../../api/object.ts';
-import { formatTime } from '../../../api/time.ts';
+import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import { formatTime } from '../../../machinery/api/time.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { ApiError, isConflict } from '../../connection.ts';

@@ -1,9 +1,10 @@
 /** Deletes a pod whose eviction timer has run out, if the cause still holds. */
-import { condition } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
+
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
+import { condition } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { isDeleting, nodeNameOf } from '../../../resources/controlled.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';

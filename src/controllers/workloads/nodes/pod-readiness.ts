@@ -1,9 +1,10 @@
 /** Marks the pods of an Unknown node as not ready, each in an item of its own. */
-import { condition } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
+
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { nodeNameOf, readinessOf } from '../../../apiserver/resources/controlled.ts';
+import { condition } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { nodeNameOf, readinessOf } from '../../../resources/controlled.ts';
 import type { Cluster } from '../../cluster.ts';
 import { warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';

@@ -1,10 +1,10 @@
 /** The status that a kubelet would report for a simulated pod. */
 import { createHash } from 'node:crypto';
-import { at, condition, int, mapOf, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { SIMULATE, SIMULATE_DURATION } from '../../../meta/simulation.ts';
-import { parseDuration } from '../../../request/numbers.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+import { parseDuration } from '../../../apiserver/request/numbers.ts';
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { at, condition, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { SIMULATE, SIMULATE_DURATION } from '../../../machinery/meta/simulation.ts';
 import { conditionsOf, stamp, timeOf, withCondition } from './objects.ts';
 
 /** A crash loop is reported at its longest back-off, which is also where a Job's default limit is reached. */

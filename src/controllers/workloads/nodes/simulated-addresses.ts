@@ -1,5 +1,5 @@
 /** Keeps items that run side by side from handing out the same address before either has stored it. */
-import type { Config } from '../../../config/index.ts';
+import type { Config } from '../../../apiserver/config/index.ts';
 import type { Cluster } from '../../cluster.ts';
 
 interface Pool {

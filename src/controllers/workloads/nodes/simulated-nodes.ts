@@ -1,11 +1,12 @@
 /** Keeps exactly the nodes that `--simulated-nodes` asks for. */
-import { condition } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { familiesOf } from '../../../config/fields/pod-ranges.ts';
-import { isSimulated, simulatedIndex } from '../../../meta/simulation.ts';
+
+import { familiesOf } from '../../../apiserver/config/fields/pod-ranges.ts';
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { condition } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { isSimulated, simulatedIndex } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';

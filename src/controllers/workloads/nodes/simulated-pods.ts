@@ -1,13 +1,24 @@
 /** The kubelet of the simulated nodes. Items are `NAMESPACE/POD`, or `NODE` for all its pods. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, mapOf, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { familiesOf } from '../../../config/fields/pod-ranges.ts';
-import { isSimulated, simulatedIndex, simulatedNodeAddress, simulatedPodAddress } from '../../../meta/simulation.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { familiesOf } from '../../../apiserver/config/fields/pod-ranges.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import {
+  isDeleting,
+  isShutDown,
+  isTerminal,
+  nodeNameOf,
+  readinessOf,
+} from '../../../apiserver/resources/controlled.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import {
+  isSimulated,
+  simulatedIndex,
+  simulatedNodeAddress,
+  simulatedPodAddress,
+} from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { isDeleting, isShutDown, isTerminal, nodeNameOf, readinessOf } from '../../../resources/controlled.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';

@@ -1,5 +1,5 @@
-import type { PodRange } from '../../../config/fields/pod-ranges.ts';
-import { addressText, type Cidr, masked } from '../../../meta/cidr.ts';
+import type { PodRange } from '../../../apiserver/config/fields/pod-ranges.ts';
+import { addressText, type Cidr, masked } from '../../../machinery/meta/cidr.ts';
 
 const sizeOf = ({ family }: Cidr, length: number): bigint => 1n << BigInt((family === 4 ? 32 : 128) - length);
 

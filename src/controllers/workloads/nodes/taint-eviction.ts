@@ -1,9 +1,10 @@
 /** Keeps the eviction timers of a node with NoExecute taints, and queues the pods whose time is up. */
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting, readinessOf } from '../../../apiserver/resources/controlled.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { isDeleting, readinessOf } from '../../../resources/controlled.ts';
 import type { Cluster } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';

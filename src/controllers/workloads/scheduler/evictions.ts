@@ -1,9 +1,13 @@
 /** Removes the victims of a preemption, each only while the preemptor needs its room. */
-import { at, objects } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { setPodCondition } from '../../../registry/subresources/binding.ts';
-import { nodeNameOf } from '../../../resources/controlled.ts';
-import { SCHEDULER_NAME as component, schedulerWork } from '../../../resources/workload-triggers/scheduler.ts';
+
+import { setPodCondition } from '../../../apiserver/registry/subresources/binding.ts';
+import { nodeNameOf } from '../../../apiserver/resources/controlled.ts';
+import {
+  SCHEDULER_NAME as component,
+  schedulerWork,
+} from '../../../apiserver/resources/workload-triggers/scheduler.ts';
+import { at, objects } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError } from '../../connection.ts';
 import { inform } from '../../events.ts';

@@ -1,6 +1,6 @@
 /** Whether a pod fits a node, and why not. The order of the filters decides which reason is reported. */
-import { at, objects, text, textOr, texts } from '../../../api/fields.ts';
-import type { JsonObject } from '../../../api/object.ts';
+import { at, objects, text, textOr, texts } from '../../../machinery/api/fields.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
 import { selectsNode, tolerates, untoleratedTaints } from '../placement.ts';
 import { podAffinityFilter } from './pod-affinity.ts';
 import { type Filter, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';

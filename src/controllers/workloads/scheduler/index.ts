@@ -1,6 +1,6 @@
 /** The scheduler: plans the pending pods in memory, and writes the decisions in batches. */
-import { SCHEDULER_USER } from '../../../authn/loopback.ts';
-import { schedulerWork } from '../../../resources/workload-triggers/scheduler.ts';
+import { SCHEDULER_USER } from '../../../apiserver/authn/loopback.ts';
+import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { Cluster } from '../../cluster.ts';
 import type { Caller } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';

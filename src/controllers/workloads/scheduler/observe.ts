@@ -1,11 +1,11 @@
 /** Reads what one run needs, through views. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, mapOf, objects, size } from '../../../api/fields.ts';
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { isTerminal, nodeNameOf } from '../../../resources/controlled.ts';
-import { awaitsScheduling } from '../../../resources/workload-triggers/scheduler.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { isTerminal, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
+import { awaitsScheduling } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
+import { at, mapOf, objects, size } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import { type Cluster, core, type Filter, fieldIs } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import { pods } from '../pods.ts';

@@ -1,5 +1,5 @@
 /** Decides what becomes of each pending pod, without I/O. */
-import { size } from '../../../api/fields.ts';
+import { size } from '../../../machinery/api/fields.ts';
 import { describeRejections, filterFor, namedNodes } from './filters.ts';
 import { type Candidate, preempt } from './preemption.ts';
 import { bestNode } from './scores.ts';

@@ -1,5 +1,5 @@
 /** Affinity and anti-affinity between pods, in both directions. */
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import { type Filter, increase, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { AffinityTerm, Node, Shape } from './summaries.ts';
 

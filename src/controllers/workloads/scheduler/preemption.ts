@@ -1,7 +1,7 @@
 /** Finds the node where removing pods of lower priority makes room at the least cost. */
-import { at, int, size } from '../../../api/fields.ts';
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
-import type { KubeObject } from '../../../api/object.ts';
+import { at, int, size } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { describeRejections, filterFor } from './filters.ts';
 import { increase, type Rejection, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, PendingPod, Pod } from './summaries.ts';

@@ -1,5 +1,5 @@
 /** Chooses among the nodes that fit, with the weights of kube-scheduler's default profile. */
-import { at, int, mapOf, objects } from '../../../api/fields.ts';
+import { at, int, mapOf, objects } from '../../../machinery/api/fields.ts';
 import { matchesNodeTerm, untoleratedTaints } from '../placement.ts';
 import { podAffinityScores } from './pod-affinity.ts';
 import type { Snapshot } from './snapshot.ts';

@@ -1,5 +1,5 @@
 /** The cluster as one run sees it, with the placements that the run has made so far. */
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { AffinityTerm, Amounts, Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
 
 /** Nodes without any are absent. */

@@ -1,7 +1,7 @@
 /** Topology spread constraints, and the default spreading of replicas. */
-import { int, mapOf, objects, size, text, texts } from '../../../api/fields.ts';
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
-import { isObject, type JsonObject, type JsonValue } from '../../../api/object.ts';
+import { int, mapOf, objects, size, text, texts } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { selectsNode, untoleratedTaints } from '../placement.ts';
 import { type Filter, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, Shape } from './summaries.ts';

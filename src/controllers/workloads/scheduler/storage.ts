@@ -1,10 +1,10 @@
 /** Reads the claims, volumes and classes that pending pods depend on. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, int, objects, text } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { claimKeyOf, volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { at, int, objects, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import type { Storage } from './snapshot.ts';

@@ -1,11 +1,12 @@
 /** What the scheduler keeps of pods and nodes. */
-import { at, condition, int, mapOf, objects, quantity, text, texts } from '../../../api/fields.ts';
-import type { JsonObject, JsonValue, KubeObject } from '../../../api/object.ts';
-import { podResources } from '../../../api/pod-resources.ts';
-import { unitsOf } from '../../../api/quantity.ts';
-import { parseTree, stringifyJson } from '../../../codec/json.ts';
-import { isDeleting, nodeNameOf } from '../../../resources/controlled.ts';
-import { controllerOf } from '../../../resources/workload-triggers/types.ts';
+
+import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, condition, int, mapOf, objects, quantity, text, texts } from '../../../machinery/api/fields.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import { podResources } from '../../../machinery/api/pod-resources.ts';
+import { unitsOf } from '../../../machinery/api/quantity.ts';
+import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
 
 export type Labels = Readonly<Record<string, string>>;
 /** CPU in millicores, the rest in whole units. */

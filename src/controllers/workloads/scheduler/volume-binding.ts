@@ -1,13 +1,13 @@
 /** Chooses volumes for claims that wait for their first consumer, and checks that bound ones reach a node. */
 
-import { storageClassOf } from '../../../admission/default-classes.ts';
-import { at, mapOf, objects, quantity, text, texts } from '../../../api/fields.ts';
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { compareQuantities } from '../../../api/quantity.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { isDeleting, owningPod, phaseOf } from '../../../resources/controlled.ts';
-import { SELECTED_NODE, volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
+import { storageClassOf } from '../../../apiserver/admission/default-classes.ts';
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting, owningPod, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { SELECTED_NODE, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { at, mapOf, objects, quantity, text, texts } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { compareQuantities } from '../../../machinery/api/quantity.ts';
 import { matchesNodeSelector } from '../placement.ts';
 import { BOUND_BY_CONTROLLER, claimReference, wasBound } from '../volumes/binding.ts';
 import { canHave, capacityOf, delaysBinding, isReservedFor, requestOf } from '../volumes/matching.ts';

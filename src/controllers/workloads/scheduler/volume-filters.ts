@@ -1,7 +1,8 @@
 /** Whether a pod can use its volumes on a node. */
-import { at, mapOf, text, texts } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
+
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { type Filter, type Rejection, resolvable, type Snapshot, type Storage, unresolvable } from './snapshot.ts';
 import type { Node, Shape } from './summaries.ts';
 import { claimsOf, classOf, volumeAssigner, volumeOf } from './volume-binding.ts';

@@ -1,7 +1,8 @@
 /** The writes of one run. Slow ones outlast it, and request another run when they end. */
+
+import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
 import { within } from '../../../protocol/within.ts';
-import { schedulerWork } from '../../../resources/workload-triggers/scheduler.ts';
 import type { Cluster } from '../../cluster.ts';
 import { STALL_MS } from '../../step-pool.ts';
 import type { Decision } from './plan.ts';

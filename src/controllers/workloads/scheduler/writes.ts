@@ -1,7 +1,11 @@
 /** Carries out a decision through the API. */
-import { at, condition, text } from '../../../api/fields.ts';
+
+import {
+  awaitsScheduling,
+  SCHEDULER_NAME as component,
+} from '../../../apiserver/resources/workload-triggers/scheduler.ts';
+import { at, condition, text } from '../../../machinery/api/fields.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
-import { awaitsScheduling, SCHEDULER_NAME as component } from '../../../resources/workload-triggers/scheduler.ts';
 import { type Cluster, core, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, unlessMissing } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';

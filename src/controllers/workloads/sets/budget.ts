@@ -1,5 +1,5 @@
-import { int } from '../../../api/fields.ts';
-import type { JsonValue } from '../../../api/object.ts';
+import { int } from '../../../machinery/api/fields.ts';
+import type { JsonValue } from '../../../machinery/api/object.ts';
 
 /** A count, or a percentage of the total. Not rounded. */
 export const scaledValue = (value: JsonValue | undefined, total: number): number =>

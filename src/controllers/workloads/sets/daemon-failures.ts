@@ -1,7 +1,8 @@
 /** What a DaemonSet remembers of its nodes: the backoff of failing pods, and where writes were rejected. */
-import type { KubeObject } from '../../../api/object.ts';
-import { inNamespace } from '../../../resources/change.ts';
-import { phaseOf } from '../../../resources/controlled.ts';
+
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { phaseOf } from '../../../apiserver/resources/controlled.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform, warn } from '../../events.ts';
 

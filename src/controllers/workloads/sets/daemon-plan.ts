@@ -1,8 +1,9 @@
 /** What a DaemonSet needs next, and its status. */
-import { at, int } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../resources/controlled.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { at, int } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { compareText } from '../../../util/go-strings.ts';
 import { availableAt, isActive } from '../pods.ts';
 import { scaledValue } from './budget.ts';

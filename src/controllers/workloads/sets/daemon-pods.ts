@@ -1,8 +1,9 @@
 /** The pods of a DaemonSet, and the nodes that they belong on. */
-import { at, mapOf, objects, text, texts } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { nodeNameOf } from '../../../resources/controlled.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { nodeNameOf } from '../../../apiserver/resources/controlled.ts';
+import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { selectsNode, untoleratedTaints } from '../placement.ts';
 import { podFromTemplate } from '../pods.ts';
 import { REVISION_LABEL, revisionLabelOf, templateOf } from './revisions.ts';

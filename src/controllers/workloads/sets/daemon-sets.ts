@@ -1,10 +1,11 @@
 /** The DaemonSet controller. */
-import { at, int } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
+
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { ALL_DAEMON_SETS } from '../../../apiserver/resources/workload-triggers/sets.ts';
+import { at, int } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { isDeleting, phaseOf } from '../../../resources/controlled.ts';
-import { ALL_DAEMON_SETS } from '../../../resources/workload-triggers/sets.ts';
 import { type Cluster, core, type Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn } from '../../outcome.ts';

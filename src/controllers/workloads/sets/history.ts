@@ -1,9 +1,10 @@
 /** Keeps a revision of the present template at the top of a set's history. */
-import { at, int } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { isServed } from '../../../config/served-apis.ts';
-import { inNamespace } from '../../../resources/change.ts';
+
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { at, int } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf } from '../../connection.ts';
 import { backOff } from '../../events.ts';

@@ -1,8 +1,9 @@
 /** The name, labels, volumes and claims that follow from the ordinal of a StatefulSet's pod. */
-import { at, int, mapOf, objects, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject, OwnerReference } from '../../../api/object.ts';
-import { isReady, phaseOf } from '../../../resources/controlled.ts';
-import { collectionPrefix } from '../../../resources/keys.ts';
+
+import { isReady, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { collectionPrefix } from '../../../apiserver/resources/keys.ts';
+import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import { core } from '../../cluster.ts';
 import { controllerReference } from '../adoption.ts';
 import { availableAt, podFromTemplate, slimPod } from '../pods.ts';

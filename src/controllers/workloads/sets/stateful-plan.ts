@@ -1,7 +1,8 @@
 /** What a StatefulSet needs next. */
-import { at, int, present } from '../../../api/fields.ts';
-import type { KubeObject, OwnerReference } from '../../../api/object.ts';
-import { isDeleting, isTerminal, phaseOf } from '../../../resources/controlled.ts';
+
+import { isDeleting, isTerminal, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { at, int, present } from '../../../machinery/api/fields.ts';
+import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import { BURST, burstOf, isActive } from '../pods.ts';
 import { scaledValue } from './budget.ts';
 import {

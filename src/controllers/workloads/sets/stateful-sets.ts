@@ -1,9 +1,10 @@
 /** The StatefulSet controller. */
-import { isEnabled } from '../../../api/features.ts';
-import { at, int, mapOf, text } from '../../../api/fields.ts';
-import { deepEqual, type JsonObject, type KubeObject } from '../../../api/object.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import { at, int, mapOf, text } from '../../../machinery/api/fields.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster, Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn } from '../../outcome.ts';

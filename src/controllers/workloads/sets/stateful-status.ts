@@ -1,6 +1,6 @@
-import { at, int } from '../../../api/fields.ts';
-import type { JsonObject } from '../../../api/object.ts';
-import { isDeleting } from '../../../resources/controlled.ts';
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { at, int } from '../../../machinery/api/fields.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
 import { isRolling, type Observed } from './stateful-plan.ts';
 
 /**

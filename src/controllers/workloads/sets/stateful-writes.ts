@@ -1,6 +1,6 @@
 /** Carries out the steps of a StatefulSet, with upstream's events. */
-import { mapOf } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
+import { mapOf } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, type EventText, inform, warn } from '../../events.ts';

@@ -1,9 +1,10 @@
 /** Finds the disks that a write concerns. */
-import type { KubeObject } from '../../../api/object.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { attachWork, claimWorkOf, diskOf } from '../../../apiserver/resources/workload-triggers/attachments.ts';
+import { claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { attachWork, claimWorkOf, diskOf } from '../../../resources/workload-triggers/attachments.ts';
-import { claimKeyOf, volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pods } from '../pods.ts';
 import { allVolumes } from './candidates.ts';

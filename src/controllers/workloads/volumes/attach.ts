@@ -1,8 +1,7 @@
 /** Attaches a CSI disk to the nodes of its pods, and detaches it from the others. An external attacher does the work. */
-import { at, objects } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { isReady } from '../../../resources/controlled.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { isReady } from '../../../apiserver/resources/controlled.ts';
 import {
   attachedDisks,
   CSI_PREFIX,
@@ -10,7 +9,9 @@ import {
   disksInUse,
   hasOutOfServiceTaint,
   wantsAttachments,
-} from '../../../resources/workload-triggers/attachments.ts';
+} from '../../../apiserver/resources/workload-triggers/attachments.ts';
+import { at, objects } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { isConflict, pathOf } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';

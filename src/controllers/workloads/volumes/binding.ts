@@ -1,15 +1,16 @@
 /** The states that the binder gives to claims and volumes. */
-import { at, mapOf, text } from '../../../api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../api/object.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { claimUidOf, phaseOf } from '../../../resources/controlled.ts';
+
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { claimUidOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import {
   annotation,
   claimKeyOf,
   PROVISIONED_BY,
   STORAGE_PROVISIONER,
   volumeNameOf,
-} from '../../../resources/workload-triggers/volumes.ts';
+} from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { at, mapOf, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 
 const BIND_COMPLETED = 'pv.kubernetes.io/bind-completed';
 export const BOUND_BY_CONTROLLER = 'pv.kubernetes.io/bound-by-controller';

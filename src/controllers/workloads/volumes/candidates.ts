@@ -1,10 +1,10 @@
 /** Cached summaries of volumes and claims, so that binding one does not read all the others. */
-import { storageClassOf } from '../../../admission/default-classes.ts';
-import { mapOf } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { phaseOf } from '../../../resources/controlled.ts';
-import { volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
+import { storageClassOf } from '../../../apiserver/admission/default-classes.ts';
+import { phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { mapOf } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Cluster } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import { claims, volumes } from './store.ts';

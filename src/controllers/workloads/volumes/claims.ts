@@ -1,16 +1,16 @@
 /** Binds a claim, or says why it waits. It is looked at again only after a write to it, a volume or a class. */
-import { defaultStorageClassOf, storageClassOf } from '../../../admission/default-classes.ts';
-import { text } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { claimUidOf, phaseOf } from '../../../resources/controlled.ts';
+import { defaultStorageClassOf, storageClassOf } from '../../../apiserver/admission/default-classes.ts';
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { claimUidOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import {
   annotation,
   binderWork,
   claimKeyOf,
   SELECTED_NODE,
   volumeNameOf,
-} from '../../../resources/workload-triggers/volumes.ts';
+} from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { usersOf } from '../../claim-users.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError } from '../../connection.ts';

@@ -1,13 +1,13 @@
 /** Where a CSI disk is needed, attached and mounted. */
 import { createHash } from 'node:crypto';
-import { builtinRow } from '../../../admission/lookup.ts';
-import { at, mapOf, text, texts } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import type { Resource } from '../../../api/resource.ts';
-import { nameOf } from '../../../resources/change.ts';
-import { isDeleting, nodeNameOf, phaseOf } from '../../../resources/controlled.ts';
-import { attachedDisks, diskOf } from '../../../resources/workload-triggers/attachments.ts';
-import { volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { attachedDisks, diskOf } from '../../../apiserver/resources/workload-triggers/attachments.ts';
+import { volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import { usersOf } from '../../claim-users.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { readView } from '../../views.ts';

@@ -1,15 +1,16 @@
 /** Expands simulated volumes. A real one is left to its driver's resizer, and an event says so. */
-import { at } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { compareQuantities } from '../../../api/quantity.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import { claimUidOf } from '../../../resources/controlled.ts';
+
+import { claimUidOf } from '../../../apiserver/resources/controlled.ts';
 import {
   awaitsExpansion,
   SIMULATED_DRIVER,
   SIMULATED_PROVISIONER,
   volumeNameOf,
-} from '../../../resources/workload-triggers/volumes.ts';
+} from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { at } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { compareQuantities } from '../../../machinery/api/quantity.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { Cluster } from '../../cluster.ts';
 import { type EventText, inform } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';

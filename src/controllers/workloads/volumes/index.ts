@@ -1,6 +1,6 @@
-import { isServed } from '../../../config/served-apis.ts';
-import { ATTACHER_ACCOUNT } from '../../../resources/workload-triggers/attachments.ts';
-import { BINDER_ACCOUNT } from '../../../resources/workload-triggers/volumes.ts';
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { ATTACHER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/attachments.ts';
+import { BINDER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { Handler } from '../../cluster.ts';
 import { isConflict } from '../../connection.ts';
 import { type Controllers, managed } from '../controller.ts';

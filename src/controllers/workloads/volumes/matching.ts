@@ -1,12 +1,12 @@
 /** Which volume a claim can have. */
-import { storageClassOf } from '../../../admission/default-classes.ts';
-import { at, quantity, size, text, texts } from '../../../api/fields.ts';
-import { matchesLabelSelector } from '../../../api/label-selector.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { compareQuantities } from '../../../api/quantity.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { claimUidOf, isDeleting, phaseOf } from '../../../resources/controlled.ts';
-import { claimKeyOf } from '../../../resources/workload-triggers/volumes.ts';
+import { storageClassOf } from '../../../apiserver/admission/default-classes.ts';
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { claimUidOf, isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { claimKeyOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { at, quantity, size, text, texts } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { compareQuantities } from '../../../machinery/api/quantity.ts';
 
 export const capacityOf = (volume: KubeObject): string => quantity(at(volume, 'spec', 'capacity', 'storage'));
 export const requestOf = (claim: KubeObject): string => quantity(at(claim, 'spec', 'resources', 'requests', 'storage'));

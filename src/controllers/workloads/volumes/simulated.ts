@@ -1,10 +1,11 @@
 /** The provisioner of `--simulated-nodes`: a default StorageClass, and volumes without storage behind them. */
-import { DEFAULT_STORAGE_CLASS, defaultStorageClassOf, storageClassOf } from '../../../admission/default-classes.ts';
-import { mapOf } from '../../../api/fields.ts';
-import type { KubeObject } from '../../../api/object.ts';
-import { isServed } from '../../../config/served-apis.ts';
-import { isSimulated, SIMULATED_LABEL } from '../../../meta/simulation.ts';
-import { nameOf } from '../../../resources/change.ts';
+import {
+  DEFAULT_STORAGE_CLASS,
+  defaultStorageClassOf,
+  storageClassOf,
+} from '../../../apiserver/admission/default-classes.ts';
+import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { nameOf } from '../../../apiserver/resources/change.ts';
 import {
   annotation,
   awaitsProvisioner,
@@ -15,7 +16,10 @@ import {
   SIMULATED_DRIVER,
   SIMULATED_PROVISIONER,
   STORAGE_PROVISIONER,
-} from '../../../resources/workload-triggers/volumes.ts';
+} from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { mapOf } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { isSimulated, SIMULATED_LABEL } from '../../../machinery/meta/simulation.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { type EventText, inform } from '../../events.ts';

@@ -1,8 +1,8 @@
 /** The reads and writes that the binder's handlers share. Its role allows updates, but no patches. */
-import { builtinRow } from '../../../admission/lookup.ts';
-import { mapOf } from '../../../api/fields.ts';
-import { deepEqual, type KubeObject } from '../../../api/object.ts';
-import { phaseOf } from '../../../resources/controlled.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { mapOf } from '../../../machinery/api/fields.ts';
+import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
 import { type Cluster, core, pathTo } from '../../cluster.ts';
 
 export const claims = core('persistentvolumeclaims');

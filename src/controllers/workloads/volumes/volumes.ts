@@ -1,8 +1,14 @@
 /** Keeps a volume's phase, offers a free volume to waiting claims, and reclaims a released one. */
-import type { KubeObject } from '../../../api/object.ts';
-import { inNamespace, nameOf } from '../../../resources/change.ts';
-import { claimUidOf, isDeleting, phaseOf } from '../../../resources/controlled.ts';
-import { annotation, binderWork, PROVISIONED_BY, volumeNameOf } from '../../../resources/workload-triggers/volumes.ts';
+
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { claimUidOf, isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import {
+  annotation,
+  binderWork,
+  PROVISIONED_BY,
+  volumeNameOf,
+} from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { type EventText, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';

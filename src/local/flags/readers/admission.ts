@@ -1,8 +1,8 @@
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
-import { type Settings, settingsFault, settingsSchema } from '../../../config/admission/configuration.ts';
-import { order } from '../../../config/admission/order.ts';
-import { parseLenientFile } from '../../../config/text.ts';
+import { type Settings, settingsFault, settingsSchema } from '../../../apiserver/config/admission/configuration.ts';
+import { order } from '../../../apiserver/config/admission/order.ts';
+import { parseLenientFile } from '../../../apiserver/config/text.ts';
 import { readGiven, warn } from '../../files.ts';
 import { UsageError } from '../../usage.ts';
 import { connectionOf, credentialsOf } from '../../webhook-kubeconfig.ts';

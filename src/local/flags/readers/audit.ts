@@ -1,5 +1,5 @@
-import { AUDIT_FORMATS, AUDIT_MODES } from '../../../config/audit/backend.ts';
-import { parseAuditPolicy } from '../../../config/audit/policy.ts';
+import { AUDIT_FORMATS, AUDIT_MODES } from '../../../apiserver/config/audit/backend.ts';
+import { parseAuditPolicy } from '../../../apiserver/config/audit/policy.ts';
 import { readChecked } from '../../files.ts';
 import { UsageError } from '../../usage.ts';
 import { connectionOf } from '../../webhook-kubeconfig.ts';

@@ -1,13 +1,13 @@
 import * as v from 'valibot';
-import type { authenticationSchema } from '../../../config/authn/configuration.ts';
+import type { authenticationSchema } from '../../../apiserver/config/authn/configuration.ts';
 import {
   authenticationFaults,
   authenticationFile,
   jwtAndAnonymous,
   SIGNING_ALGORITHMS,
-} from '../../../config/authn/jwt.ts';
-import { SERVICE_ACCOUNT_ISSUER } from '../../../config/index.ts';
-import { parseConfigFile } from '../../../config/text.ts';
+} from '../../../apiserver/config/authn/jwt.ts';
+import { SERVICE_ACCOUNT_ISSUER } from '../../../apiserver/config/index.ts';
+import { parseConfigFile } from '../../../apiserver/config/text.ts';
 import { readCertificates, readGiven, readTokenFile } from '../../files.ts';
 import { UsageError } from '../../usage.ts';
 import { connectionOf } from '../../webhook-kubeconfig.ts';

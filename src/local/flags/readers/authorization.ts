@@ -1,13 +1,13 @@
 import { isAbsolute } from 'node:path';
 import * as v from 'valibot';
-import { parseAbacPolicy } from '../../../config/authz/abac.ts';
+import { parseAbacPolicy } from '../../../apiserver/config/authz/abac.ts';
 import {
   AUTHORIZER_TYPES,
   authorizationFaults,
   authorizationFile,
   authorizationSchema,
-} from '../../../config/authz/configuration.ts';
-import { parseConfigFile } from '../../../config/text.ts';
+} from '../../../apiserver/config/authz/configuration.ts';
+import { parseConfigFile } from '../../../apiserver/config/text.ts';
 import { readChecked, readGiven } from '../../files.ts';
 import { UsageError } from '../../usage.ts';
 import { connectionOf } from '../../webhook-kubeconfig.ts';

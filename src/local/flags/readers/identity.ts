@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
-import { durationMilliseconds } from '../../../config/authz/configuration.ts';
-import type { Config } from '../../../config/index.ts';
-import type { KeyPair } from '../../../tenants/pki.ts';
+import { durationMilliseconds } from '../../../apiserver/config/authz/configuration.ts';
+import type { Config } from '../../../apiserver/config/index.ts';
+import type { KeyPair } from '../../../apiserver/tenants/pki.ts';
 import type { ClusterKeys } from '../../pki/certificates.ts';
 import { readKeyPair } from '../../pki/pem.ts';
 import { type Flag, UsageError } from '../../usage.ts';

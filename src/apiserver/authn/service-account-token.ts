@@ -1,0 +1,212 @@
+import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
+import type { UserInfo } from '../../machinery/api/identity.ts';
+import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { ExpiringCache } from '../../util/cache.ts';
+import type { Config } from '../config/index.ts';
+import { issuersOf } from '../config/service-accounts.ts';
+import { apiAudiences } from './audiences.ts';
+import { checkLegacyToken, LEGACY_ISSUER } from './legacy-token.ts';
+import { type VerificationKey, verificationKeys } from './service-account-keys.ts';
+import { digest } from './static-token.ts';
+import { keys } from './stored.ts';
+import { TokenFault, type TokenIdentity } from './token.ts';
+import { checkObjects } from './token-objects.ts';
+import type { TokenDeps } from './types.ts';
+
+/** Clocks may differ by this much, and a deleted object's tokens live on for it. */
+const LEEWAY_SECONDS = 60;
+
+/** A named object in the private claims. */
+interface Ref {
+  name: string;
+  uid: string;
+}
+
+interface Claims {
+  subject: string;
+  audiences: string[];
+  expires?: number;
+  notBefore?: number;
+  issuedAt?: number;
+  warnAfter?: number | undefined;
+  id: string;
+  namespace: string;
+  serviceAccount: Ref;
+  pod?: Ref;
+  secret?: Ref;
+  node?: Ref;
+}
+
+const text = (value: unknown): string => (typeof value === 'string' ? value : '');
+const seconds = (value: unknown): number | undefined => (typeof value === 'number' ? value : undefined);
+
+function ref(value: unknown): Ref | undefined {
+  return isObject(value) ? { name: text(value.name), uid: text(value.uid) } : undefined;
+}
+
+function readClaims(payload: JsonObject): Claims {
+  const kubernetes = isObject(payload['kubernetes.io']) ? payload['kubernetes.io'] : {};
+  const audience = payload.aud;
+  const [expires, notBefore, issuedAt] = [seconds(payload.exp), seconds(payload.nbf), seconds(payload.iat)];
+  const [pod, secret, node] = [ref(kubernetes.pod), ref(kubernetes.secret), ref(kubernetes.node)];
+  return {
+    subject: text(payload.sub),
+    audiences: Array.isArray(audience) ? audience.map(text) : audience === undefined ? [] : [text(audience)],
+    ...(expires === undefined ? {} : { expires }),
+    ...(notBefore === undefined ? {} : { notBefore }),
+    ...(issuedAt === undefined ? {} : { issuedAt }),
+    warnAfter: seconds(kubernetes.warnafter),
+    id: text(payload.jti),
+    namespace: text(kubernetes.namespace),
+    serviceAccount: ref(kubernetes.serviceaccount) ?? { name: '', uid: '' },
+    ...(pod === undefined ? {} : { pod }),
+    ...(secret === undefined ? {} : { secret }),
+    ...(node === undefined ? {} : { node }),
+  };
+}
+
+/** The issuer that a token claims and the key that it names, unverified; undefined for what is no JWT. */
+function unverified(token: string): { issuer: string; kid?: string } | undefined {
+  if (!/^[\w.-]+$/.test(token)) return undefined;
+  try {
+    const { kid } = decodeProtectedHeader(token);
+    return { issuer: text(decodeJwt(token).iss), ...(kid === undefined ? {} : { kid }) };
+  } catch {
+    return undefined;
+  }
+}
+
+async function verifiedPayload(token: string, candidates: readonly VerificationKey[]): Promise<JsonObject> {
+  for (const key of candidates) {
+    try {
+      const { payload } = await compactVerify(token, key.publicKey, { algorithms: [key.alg] });
+      return JSON.parse(new TextDecoder().decode(payload)) as JsonObject;
+    } catch {
+      // Another key may have signed it.
+    }
+  }
+  throw new TokenFault(
+    candidates.length === 0 ? 'invalid signature, no keys found' : 'go-jose/go-jose: error in cryptographic primitive',
+  );
+}
+
+/** By the token's digest. A configuration's keys never change; times, audiences and objects are checked on every use. */
+const signed = new WeakMap<Config, ExpiringCache<JsonObject>>();
+
+/** Undefined for a token of another issuer. Throws TokenFault for a bad signature. */
+async function signedPayload(token: string, { config, now }: TokenDeps): Promise<JsonObject | undefined> {
+  const cache = signed.get(config) ?? new ExpiringCache<JsonObject>(2_000, 3_600_000);
+  signed.set(config, cache);
+  const id = await digest(token);
+  const cached = cache.get(id, now().getTime());
+  if (cached !== undefined) return cached;
+  const claimed = unverified(token);
+  if (claimed === undefined || ![LEGACY_ISSUER, ...issuersOf(config)].includes(claimed.issuer)) return undefined;
+  const all = await verificationKeys(config);
+  const payload = await verifiedPayload(token, claimed.kid ? all.filter(({ kid }) => kid === claimed.kid) : all);
+  cache.set(id, payload, now().getTime());
+  return payload;
+}
+
+function checkTimes(claims: Claims, now: number): void {
+  if (claims.notBefore !== undefined && now + LEEWAY_SECONDS < claims.notBefore) {
+    throw new TokenFault('service account token is not valid yet');
+  }
+  if (claims.expires !== undefined && now - LEEWAY_SECONDS > claims.expires) {
+    throw new TokenFault('service account token has expired');
+  }
+  if (claims.issuedAt !== undefined && now + LEEWAY_SECONDS < claims.issuedAt) {
+    throw new TokenFault('service account token is issued in the future');
+  }
+}
+
+function isDeleted(object: KubeObject, now: number): boolean {
+  const at = object.metadata.deletionTimestamp;
+  return at !== undefined && Date.parse(at) / 1000 < now - LEEWAY_SECONDS;
+}
+
+/** The bound object that a token lives and dies with. */
+function boundTo(claims: Claims): { kind: string; ref: Ref; key: string } | undefined {
+  const { namespace, pod, secret, node } = claims;
+  if (secret !== undefined) return { kind: 'secret', ref: secret, key: keys.secret(namespace, secret.name) };
+  if (pod !== undefined) return { kind: 'pod', ref: pod, key: keys.pod(namespace, pod.name) };
+  if (node !== undefined) return { kind: 'node', ref: node, key: keys.node(node.name) };
+  return undefined;
+}
+
+/** Why the token's account and bound object do not back it; undefined if they do. */
+function faultOf(claims: Claims, [account, object]: (KubeObject | undefined)[], now: number): string | undefined {
+  const { namespace, serviceAccount } = claims;
+  const bound = boundTo(claims);
+  if (account === undefined) return `serviceaccounts ${JSON.stringify(serviceAccount.name)} not found`;
+  if (account.metadata.uid !== serviceAccount.uid)
+    return `service account UID (${account.metadata.uid}) does not match claim (${serviceAccount.uid})`;
+  if (isDeleted(account, now)) return `service account ${namespace}/${serviceAccount.name} has been deleted`;
+  if (bound === undefined) return undefined;
+  if (object === undefined || isDeleted(object, now)) return 'service account token has been invalidated';
+  if (object.metadata.uid === bound.ref.uid) return undefined;
+  return `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`;
+}
+
+async function checkBoundToken(claims: Claims, deps: TokenDeps): Promise<Claims> {
+  const now = Math.floor(deps.now().getTime() / 1000);
+  checkTimes(claims, now);
+  const { namespace, serviceAccount, subject, warnAfter } = claims;
+  const bound = boundTo(claims);
+  await checkObjects(deps, {
+    keys: [keys.serviceAccount(namespace, serviceAccount.name), ...(bound ? [bound.key] : [])],
+    uids: [serviceAccount.uid, bound?.ref.uid],
+    faultOf: (objects) => faultOf(claims, objects, now),
+    isFinal: () => true,
+  });
+  if (warnAfter && now > warnAfter) {
+    const stale = `subject: ${subject}, seconds after warning threshold: ${now - warnAfter}`;
+    deps.annotate?.('authentication.k8s.io/stale-token', stale);
+  }
+  return claims;
+}
+
+function userOf(claims: Pick<Claims, 'namespace' | 'serviceAccount'> & Partial<Claims>): UserInfo {
+  const { namespace, serviceAccount, pod, node } = claims;
+  const extra: Record<string, string[]> = {};
+  const add = (key: string, value: string | undefined) => {
+    if (value !== undefined && value !== '') extra[`authentication.kubernetes.io/${key}`] = [value];
+  };
+  add('credential-id', claims.id && `JTI=${claims.id}`);
+  add('node-name', node?.name);
+  add('node-uid', node?.uid);
+  add('pod-name', pod?.name);
+  add('pod-uid', pod?.uid);
+  return {
+    name: `system:serviceaccount:${namespace}:${serviceAccount.name}`,
+    uid: serviceAccount.uid,
+    groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`],
+    extra,
+  };
+}
+
+/**
+ * Service account tokens: JWTs of this cluster's issuers, signed with one of its keys, within their times, for one of
+ * the asked audiences, whose account and bound object still exist with the uids that the token names (KEP-1205).
+ */
+export async function serviceAccountToken(
+  token: string,
+  audiences: readonly string[],
+  deps: TokenDeps,
+): Promise<TokenIdentity | undefined> {
+  const payload = await signedPayload(token, deps);
+  if (payload === undefined) return undefined;
+  const claims = readClaims(payload);
+  if (claims.audiences.length === 0) deps.annotate?.('authentication.k8s.io/legacy-token', claims.subject);
+  const own = claims.audiences.length === 0 ? apiAudiences(deps) : claims.audiences;
+  const good = audiences.filter((a) => own.includes(a));
+  if (good.length === 0) {
+    const list = (a: readonly string[]) => `[${a.map((s) => JSON.stringify(s)).join(' ')}]`;
+    throw new TokenFault(`token audiences ${list(own)} is invalid for the target audiences ${list(audiences)}`);
+  }
+  // Some clusters also give their bound tokens the legacy issuer.
+  const isBound = 'kubernetes.io' in payload && issuersOf(deps.config).includes(text(payload.iss));
+  const isLegacy = payload.iss === LEGACY_ISSUER && !isBound;
+  const account = await (isLegacy ? checkLegacyToken(token, payload, deps) : checkBoundToken(claims, deps));
+  return { user: userOf(account), audiences: good };
+}

@@ -1,0 +1,72 @@
+import { isEnabled } from '../../machinery/api/features.ts';
+import { StatusError, unauthorized } from '../../machinery/status/status.ts';
+import { type Filter, timed } from '../audit/filter.ts';
+import { isSuperuser } from '../authz/index.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import { isMonitoringPath } from '../metrics/paths.ts';
+import { unreachable } from '../outbound/index.ts';
+import { isSingleOperation } from '../policy/credential.ts';
+import { pause, refuse } from '../request/stage.ts';
+import { constraintOf, impersonate } from './impersonation.ts';
+import { authenticate } from './index.ts';
+import { isForOtherCluster, OTHER_CLUSTER } from './other-cluster.ts';
+import type { AuthenticationDeps } from './types.ts';
+
+export const authentication: Filter<{ metrics: Metrics }> = (deps) => async (c, next) => {
+  const { config, now, outbound = unreachable, sleep = pause } = deps;
+  let invalid = false;
+  const asked: AuthenticationDeps = {
+    config,
+    now,
+    tenant: c.get('tenant'),
+    keyspace: c.get('keyspace'),
+    outbound,
+    sleep,
+    path: c.get('path'),
+    untrusted: true,
+    passive: isMonitoringPath(c.get('info').path),
+    loopbackFetch: deps.loopbackFetch,
+    keep: deps.keep,
+    warn: (text) => c.get('warnings').push(text),
+    annotate: (key, value) => c.set('annotations', { ...c.get('annotations'), [key]: value }),
+    defer: isSingleOperation(c.get('info')) ? (credential) => c.set('credential', credential) : undefined,
+    onIssued: (credential) => c.set('issued', credential),
+    onInvalid: () => {
+      invalid = true;
+    },
+    onCertificate: (expires) => deps.metrics.clientCertificate(expires - now().getTime()),
+  };
+  const known = await authenticate(c.req.raw, asked).catch(async (error: unknown) => {
+    deps.metrics.authenticationFailed(invalid || !(error instanceof StatusError) ? 'error' : 'failure');
+    deps.auditor?.refused({ ...c.var, request: c.req.raw }, now());
+    if (!invalid || !(await isForOtherCluster(c.req.raw, config))) throw error;
+    // kubectl drops the message of a failed discovery request.
+    c.get('warnings').push(OTHER_CLUSTER);
+    throw unauthorized(OTHER_CLUSTER);
+  });
+  const deferred = (c.get('credential') ?? c.get('issued')) !== undefined;
+  if (!deferred) deps.metrics.authenticated(known.user.name);
+  c.get('warnings').push(...(known.warnings ?? []));
+  c.set('user', known.user);
+  await next();
+  if (!deferred) return;
+  if (c.res.status !== 401) return deps.metrics.authenticated(known.user.name);
+  deps.metrics.authenticationFailed('error');
+  c.set('warnings', []);
+};
+
+export const impersonation: Filter =
+  ({ config }) =>
+  async (c, next) => {
+    const [user, record] = [c.get('user'), c.get('audit')];
+    const withConstraints = isEnabled(config.featureGates, 'ConstrainedImpersonation');
+    const work = impersonate(c.req.raw.headers, user, c.get('info'), c.get('policy'), withConstraints).catch(refuse);
+    const effective = await timed(record, 'impersonation', work);
+    if (effective !== user)
+      record?.impersonated(
+        effective,
+        withConstraints && isSuperuser(user) ? constraintOf(c.req.raw.headers, user) : '',
+      );
+    c.set('user', effective);
+    await next();
+  };

@@ -1,0 +1,21 @@
+import type { KubeObject } from '../../machinery/api/object.ts';
+import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
+
+const decoder = new TextDecoder();
+
+export const parseRecord = (record: StoredRecord | undefined): KubeObject | undefined =>
+  record && (JSON.parse(decoder.decode(record.value)) as KubeObject);
+
+/** Reads objects by key, confirmed by a quorum; undefined where there is none. */
+export async function readStored(keyspace: Keyspace, keys: string[]): Promise<(KubeObject | undefined)[]> {
+  const { records } = await keyspace.get(keys, { type: 'linearizable' });
+  return records.map(parseRecord);
+}
+
+/** Storage keys of the objects that tokens are bound to. */
+export const keys = {
+  serviceAccount: (namespace: string, name: string) => `/registry/serviceaccounts/${namespace}/${name}`,
+  pod: (namespace: string, name: string) => `/registry/pods/${namespace}/${name}`,
+  secret: (namespace: string, name: string) => `/registry/secrets/${namespace}/${name}`,
+  node: (name: string) => `/registry/minions/${name}`,
+};

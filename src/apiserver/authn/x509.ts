@@ -1,0 +1,121 @@
+import { requireDer } from '../../util/pem-der.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+// The X.509 library needs the metadata API, and needs it first.
+import 'reflect-metadata';
+import { X509Certificate } from '@peculiar/x509';
+import type { UserInfo } from '../../machinery/api/identity.ts';
+import { AUTHENTICATED } from '../../machinery/api/identity.ts';
+import { unauthorized } from '../../machinery/status/status.ts';
+import { ExpiringCache, hex } from '../../util/cache.ts';
+import { certificatesOfPem } from '../config/authn/certificates.ts';
+import { chainTo } from './certificate-chain.ts';
+import type { Authenticated, AuthenticationDeps } from './types.ts';
+
+interface Trust {
+  /** PEM certificates. */
+  readonly clientCA: string;
+}
+
+/** A verified certificate: who it is, and for how long it and its chain are good. */
+interface Verified {
+  user: UserInfo;
+  notBefore: number;
+  notAfter: number;
+  /** Of the client's own certificate. */
+  expires: number;
+}
+
+/**
+ * Certificates that this isolate has verified, by the settings that hold the CA bundle, then by the certificate and its
+ * chain: a signature check per request would cost more than most requests. Validity in time is still checked on each.
+ */
+const verified = new WeakMap<Trust, ExpiringCache<Verified>>();
+
+function verifiedBy(trust: Trust): ExpiringCache<Verified> {
+  const known = verified.get(trust);
+  if (known !== undefined) return known;
+  const made = new ExpiringCache<Verified>(1000, 10 * 60 * 1000, 2048);
+  verified.set(trust, made);
+  return made;
+}
+
+const COMMON_NAME = '2.5.4.3';
+const ORGANIZATION = '2.5.4.10';
+
+async function verify(
+  der: Uint8Array<ArrayBuffer>,
+  chain: Uint8Array<ArrayBuffer>[],
+  roots: string,
+  now: number,
+  onCertificate: AuthenticationDeps['onCertificate'],
+) {
+  const certificate = new X509Certificate(requireDer(der));
+  const expires = certificate.notAfter.getTime();
+  onCertificate?.(expires);
+  const intermediates = chain.map((c) => new X509Certificate(requireDer(c)));
+  const whole = await chainTo(certificate, certificatesOfPem(roots), intermediates, now);
+  if (whole === undefined) throw unauthorized();
+  const fingerprint = hex(await crypto.subtle.digest('SHA-256', der));
+  const user: UserInfo = {
+    name: certificate.subjectName.getField(COMMON_NAME).at(-1) ?? '',
+    groups: [...certificate.subjectName.getField(ORGANIZATION), AUTHENTICATED],
+    extra: { 'authentication.kubernetes.io/credential-id': [`X509SHA256=${fingerprint}`] },
+  };
+  return {
+    user,
+    expires,
+    notBefore: Math.max(...whole.map(({ notBefore }) => notBefore.getTime())),
+    notAfter: Math.min(...whole.map(({ notAfter }) => notAfter.getTime())),
+  };
+}
+
+/** The byte sequences of an RFC 9440 header: `:base64:` or several, with commas between them. */
+function byteSequences(header: string): Uint8Array<ArrayBuffer>[] {
+  return [...header.matchAll(/:([A-Za-z0-9+/=]+):/g)].map(([, b]) => Uint8Array.from(atob(b!), (c) => c.charCodeAt(0)));
+}
+
+/**
+ * The subject of the certificate that the edge passes on as `request.cf.tlsClientAuth.certRFC9440`; undefined without
+ * one. Throws Unauthorized where it does not chain to `trust`, is not in its validity or is not
+ * meant for client authentication.
+ */
+export async function certifiedSubject(
+  request: ClientRequest,
+  trust: Trust,
+  now: number,
+  onCertificate?: AuthenticationDeps['onCertificate'],
+): Promise<UserInfo | undefined> {
+  const tls = (request.cf as { tlsClientAuth?: { certRFC9440?: string; certChainRFC9440?: string } } | undefined)
+    ?.tlsClientAuth;
+  const header = tls?.certRFC9440 ?? '';
+  if (header === '') return undefined;
+  const chain = tls?.certChainRFC9440 ?? '';
+  const key = chain === '' ? header : `${header}\n${chain}`;
+  const cache = verifiedBy(trust);
+  const known = cache.get(key, now);
+  if (known !== undefined) {
+    onCertificate?.(known.expires);
+    if (known.notBefore > now || known.notAfter < now) throw unauthorized();
+    return known.user;
+  }
+  const [der] = byteSequences(header);
+  if (der === undefined) throw unauthorized();
+  const result = await verify(der, byteSequences(chain), trust.clientCA, now, onCertificate).catch(() => {
+    throw unauthorized();
+  });
+  cache.set(key, result, now);
+  return result.user;
+}
+
+/** Client certificates (x509) that chain to `config.clientCA`: the last CN is the user (without one nobody), each O a group. */
+export async function clientCertificate(
+  request: ClientRequest,
+  deps: AuthenticationDeps,
+): Promise<Authenticated | undefined> {
+  const { clientCA, edgeClientCertificates } = deps.config;
+  const user =
+    clientCA === '' || !edgeClientCertificates
+      ? undefined
+      : await certifiedSubject(request, deps.config, deps.now().getTime(), deps.onCertificate);
+  return user === undefined || user.name === '' ? undefined : { user };
+}

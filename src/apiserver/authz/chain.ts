@@ -1,0 +1,67 @@
+import type { FeatureGates } from '../../machinery/api/features.ts';
+import { parseAbacPolicy } from '../config/authz/abac.ts';
+import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
+import type { Config } from '../config/index.ts';
+import { unreachable } from '../outbound/index.ts';
+import type { ReviewRuntime } from '../outbound/review-client.ts';
+import type { Authorizer, AuthorizerChain } from '../policy/authorizer.ts';
+import { authorizeByAbac } from './abac.ts';
+import { authorizeByNode } from './node.ts';
+import { authorizeByRbac } from './rbac.ts';
+import { WebhookAuthorizer } from './webhook/index.ts';
+
+const rbac: Authorizer = (attributes, { bundle }) => authorizeByRbac(bundle.rbac, attributes);
+
+function authorizerOf(
+  { type, webhook }: AuthorizerConfiguration,
+  abacPolicies: ReturnType<typeof parseAbacPolicy>,
+  runtime: ReviewRuntime,
+  now: () => Date,
+  gates?: FeatureGates,
+): Authorizer {
+  switch (type) {
+    case 'Node':
+      return (attributes, { keyspace }) => authorizeByNode(attributes, keyspace, gates);
+    case 'RBAC':
+      return rbac;
+    case 'ABAC':
+      return (attributes) => authorizeByAbac(abacPolicies, attributes);
+    case 'AlwaysAllow':
+      return () => ({ decision: 'allow', reason: '' });
+    case 'AlwaysDeny':
+      return () => ({ decision: 'noOpinion', reason: 'Everything is forbidden.' });
+    default: {
+      if (type !== 'Webhook' || webhook === undefined) throw new TypeError(`${type} is no authorizer`);
+      const peer = new WebhookAuthorizer(webhook, runtime, () => now().getTime());
+      return (attributes) => peer.authorize(attributes);
+    }
+  }
+}
+
+/** Makes the authorizers that a configuration names. Throws TypeError for one that was not checked. */
+export function authorizerChain(
+  { authorizers, abacPolicy }: Config['authorization'],
+  runtime: ReviewRuntime,
+  now: () => Date,
+  gates?: FeatureGates,
+): AuthorizerChain {
+  const abac = parseAbacPolicy(abacPolicy);
+  return {
+    authorizers: authorizers.map((one) => authorizerOf(one, abac, runtime, now, gates)),
+    types: authorizers.map(({ type }) => type),
+    abac,
+  };
+}
+
+/** Upstream's usual authorizers in the configurations of its own tools: Node and RBAC. */
+export const usualChain: AuthorizerChain = authorizerChain(
+  {
+    authorizers: [
+      { type: 'Node', name: 'node' },
+      { type: 'RBAC', name: 'rbac' },
+    ],
+    abacPolicy: '',
+  },
+  { outbound: unreachable, sleep: async () => undefined },
+  () => new Date(),
+);

@@ -1,0 +1,63 @@
+import { unauthenticatedBudget } from '../../keyspace/view.ts';
+import { ANONYMOUS, type UserInfo } from '../../machinery/api/identity.ts';
+import { EPOCH_HEADER } from '../../protocol/epoch.ts';
+import { isAgentPath } from '../../protocol/tunnel.ts';
+import { type Filter, timed } from '../audit/filter.ts';
+import { policySizeCheck } from '../flowcontrol/limits/policy-size.ts';
+import { unreachable } from '../outbound/index.ts';
+import type { Verdict } from '../policy/authorizer.ts';
+import { RequestPolicy } from '../policy/guard.ts';
+import { pause, refuse } from '../request/stage.ts';
+import { isSignInPath } from '../tenants/sign-in.ts';
+import type { Deployment } from '../tenants/tenant.ts';
+import { attributesOf } from './attributes.ts';
+import { authorizerChain } from './chain.ts';
+import { authorizeClusterRequest, isClusterRequest } from './cluster-owner.ts';
+import { authorizeRequest } from './index.ts';
+
+export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> = ({
+  config,
+  settingsRevision,
+  loopback,
+  keep,
+  now,
+  outbound = unreachable,
+  sleep = pause,
+}) => {
+  const chain = authorizerChain(config.authorization, { outbound, sleep }, now, config.featureGates);
+  const anonymousBudget = unauthenticatedBudget();
+  return async (c, next) => {
+    const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;
+    const checkPolicyWrite = policySizeCheck(config.limits, c.get('info'), loopback !== undefined);
+    const options = { budget, checkPolicyWrite, credential: c.get('credential'), issued: c.get('issued'), keep };
+    c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
+    const epoch = loopback && c.req.raw.headers.get(EPOCH_HEADER);
+    if (epoch) c.get('policy').pinEpoch(Number(epoch));
+    if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
+    await next();
+  };
+};
+
+export const authorization: Filter<{ deployment?: Deployment }> =
+  ({ deployment }) =>
+  async (c, next) => {
+    const record = c.get('audit');
+    const query = c.get('url').searchParams;
+    const told = (verdict: Verdict) => record?.authorized(verdict);
+    const [user, info] = [c.get('user'), c.get('info')];
+    const { issued } = c.get('policy');
+    if ((issued?.node ?? issued?.join) !== undefined && isAgentPath(info.path)) {
+      told({ decision: 'allow', reason: "the credential is an agent's" });
+      return next();
+    }
+    if (issued !== undefined && isSignInPath(info.path)) {
+      told({ decision: 'allow', reason: 'an issued credential may sign in to the console' });
+      return next();
+    }
+    const work =
+      deployment !== undefined && isClusterRequest(info)
+        ? authorizeClusterRequest(attributesOf(user, info, query), c.get('policy'), told)
+        : authorizeRequest(user, info, query, c.get('policy'), told);
+    await timed(record, 'authorization', work.catch(refuse));
+    return next();
+  };

@@ -1,0 +1,76 @@
+/** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
+import { createHash } from 'node:crypto';
+import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
+import { resyncOperation, WORKLOAD_QUEUES } from '../../protocol/controller-work.ts';
+import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
+import { rootCA } from '../config/agents.ts';
+import { isLoopOn, type LoopName, loopNames } from '../config/control-loops.ts';
+import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
+import type { Config } from '../config/index.ts';
+import { authenticationData } from './objects.ts';
+
+export const MARKER = '/gunwale/bootstrap';
+/** Raised whenever the objects change: tenants of an older version get what they miss. */
+export const VERSION = 1;
+
+/** Digests of the settings that stored objects depend on, and the loops that have seen every object. */
+export interface Synced {
+  server: string;
+  serverCA: string;
+  apis: string;
+  loops: LoopName[];
+  /** Absent while the workload controllers are off. Covers their names, so that a new one sees the existing objects. */
+  workloads?: string;
+}
+
+interface Marker {
+  version: number;
+  /** Absent in data of the first release. */
+  synced?: Synced;
+}
+
+const digest = (...values: unknown[]): string =>
+  createHash('sha256').update(JSON.stringify(values)).digest('base64url');
+
+export function syncedFor(config: Config): Synced {
+  const { serviceClusterIPRange, kubernetesServiceNodePort, endpointReconcilerType, advertiseAddress, securePort } =
+    config;
+  const network = [
+    serviceClusterIPRange,
+    kubernetesServiceNodePort,
+    endpointReconcilerType,
+    advertiseAddress,
+    securePort,
+    ...(config.agents?.serveEndpoint ? ['agents'] : []),
+  ];
+  return {
+    server: digest(network, authenticationData({ config })),
+    serverCA: digest(rootCA(config)),
+    apis: digest(config.runtimeConfig, config.featureGates),
+    loops: loopNames.filter((loop) => isLoopOn(config.controlLoops, loop)),
+    ...(runsWorkloads(config) && {
+      workloads: digest(
+        Object.keys(workloadFields).map((name) => config[name as keyof Config]),
+        WORKLOAD_QUEUES,
+      ),
+    }),
+  };
+}
+
+export const isSynced = (synced: Synced | undefined, config: Config): boolean =>
+  JSON.stringify(synced) === JSON.stringify(syncedFor(config));
+
+export const parseMarker = (record: StoredRecord | undefined): Marker | undefined =>
+  record && (JSON.parse(new TextDecoder().decode(record.value)) as Marker);
+
+export function markerOperation(synced: Synced | undefined): Operation {
+  const value = new TextEncoder().encode(JSON.stringify({ version: VERSION, synced }));
+  return { type: 'put', key: MARKER, value, meta: PLAIN_META };
+}
+
+/** Requests a resync if the settings changed without a write, or in any case after a restart. The check wakes no replica. */
+export async function resyncIfStale(keyspace: KeyspaceView, config: Config, restarted: boolean): Promise<void> {
+  const marker = parseMarker((await passiveOf(keyspace).get([MARKER], { type: 'linearizable' })).records[0]);
+  if (marker === undefined || (!restarted && isSynced(marker.synced, config))) return;
+  await keyspace.propose({ conditions: [], operations: [resyncOperation()] });
+}

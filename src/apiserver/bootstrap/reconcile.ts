@@ -1,0 +1,49 @@
+/**
+ * Restores the server's own objects, in one batch. Like the bootstrap it writes to storage: no webhook can then block a
+ * repair, and the endpoint may be a loopback address, which the API rejects.
+ */
+import type { TenantUid } from '../../machinery/api/identity.ts';
+import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
+import { arrange } from '../../machinery/codec/arrange.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
+import type { Condition, Keyspace, Operation } from '../../protocol/keyspace.ts';
+import type { Config } from '../config/index.ts';
+import { isDeleting } from '../resources/controlled.ts';
+import { workOfDelete } from '../resources/meta.ts';
+import { type BootstrapObject, bootstrapObjects } from './objects.ts';
+import { createdFrom, identityOf, keyOfEntry, putObject, updatedTo } from './records.ts';
+import { type Cause, isProtected, revisions } from './revise.ts';
+
+/** kube-apiserver restores these only when it starts. */
+const AT_START = /^(apiservices|priorityclasses|(cluster)?role(binding)?s)$/;
+/** The Service is written through the API, which allocates its address and port. */
+const ALLOCATED = /^(services|ipaddresses)$/;
+
+function operationsFor(entry: BootstrapObject, current: KubeObject | undefined, cause: Cause, now: Date): Operation[] {
+  const create = (): Operation => putObject(entry, createdFrom(entry, now), undefined);
+  if (current === undefined) return [create()];
+  if (isDeleting(current)) return [];
+  if (!deepEqual(current.roleRef, entry.object.roleRef) && !isProtected(current))
+    return [{ type: 'delete', key: keyOfEntry(entry), work: workOfDelete(current) }, create()];
+  const revised = revisions[entry.resource]?.(current, entry.object, cause) ?? current;
+  if (deepEqual(arrange(revised), arrange(current))) return [];
+  return [putObject(entry, updatedTo(entry, current, revised, now), current)];
+}
+
+/** Returns false if another write came first. */
+export async function reconcileObjects(config: Config, keyspace: Keyspace, now: Date, cause: Cause): Promise<boolean> {
+  const entries = bootstrapObjects({ config, now, identity: await identityOf(config.tenant.uid as TenantUid) }).filter(
+    ({ resource }) => !ALLOCATED.test(resource) && (cause !== 'edit' || !AT_START.test(resource)),
+  );
+  const { records } = await keyspace.get(entries.map(keyOfEntry), { type: 'linearizable' });
+  const conditions: Condition[] = [];
+  const operations: Operation[] = [];
+  for (const [i, entry] of entries.entries()) {
+    const [key, record] = [keyOfEntry(entry), records[i]];
+    const needed = operationsFor(entry, record && decodeStored(record), cause, now);
+    if (needed.length === 0) continue;
+    conditions.push(record ? { type: 'revision', key, revision: record.modRevision } : { type: 'absent', key });
+    operations.push(...needed);
+  }
+  return operations.length === 0 || (await keyspace.propose({ conditions, operations })).ok;
+}

@@ -1,0 +1,196 @@
+import tables from '#tables/resources';
+import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
+import type { Apis, Resource } from '../../machinery/api/resource.ts';
+import { compareVersions } from '../../machinery/api/version.ts';
+import { localApiService } from '../config/bootstrap-table.ts';
+import { defaultApis } from '../config/served-apis.ts';
+
+/** The rows of one group version, in the order in which aggregated discovery lists them. */
+export interface GroupVersionRows {
+  group: string;
+  version: string;
+  groupVersion: string;
+  rows: readonly Resource[];
+  /** Who serves it, where that is not this server; then `rows` is empty. */
+  aggregated?: AggregatedVersion;
+}
+
+/** One group with its versions, the preferred one first. */
+export interface GroupRows {
+  name: string;
+  versions: readonly GroupVersionRows[];
+}
+
+/** Rows of custom resources by group version and plural name, as the policy bundle keeps them. */
+export type CustomRows = ReadonlyMap<string, ReadonlyMap<string, Resource>>;
+/** Group versions of other servers, as the policy bundle keeps them. */
+export type AggregatedVersions = ReadonlyMap<string, AggregatedVersion>;
+
+/**
+ * Everything served to one tenant at one time, and the documents derived from it, built when first asked for. A catalog
+ * never changes: other custom resources make another one.
+ */
+export interface Catalog {
+  /** Every group in aggregated order, the core group first. */
+  groups: readonly GroupRows[];
+  /** The named groups in the order of `/apis` without aggregation. */
+  legacyGroups: readonly GroupRows[];
+  /** Rows of every group version. */
+  byGroupVersion: ReadonlyMap<string, GroupVersionRows>;
+  /** The built-in resources. */
+  apis: Apis;
+  custom: CustomRows;
+  aggregated: readonly AggregatedVersion[];
+  /** Derived documents by name. */
+  memo: Map<string, unknown>;
+}
+
+interface Orders {
+  groupOrder: { aggregated: [string, ...string[]][]; legacyApis: string[] };
+  groupVersions: Record<string, { discoveryOrder: string[]; legacyOrder: string[] }>;
+}
+const orders = tables as unknown as Orders;
+
+const groupVersionName = (group: string, version: string) => (group === '' ? version : `${group}/${version}`);
+
+function builtinGroups(apis: Apis): GroupRows[] {
+  const versionsOf = (group: string, version: string): GroupVersionRows[] => {
+    const groupVersion = groupVersionName(group, version);
+    const served = apis.get(groupVersion);
+    if (served === undefined) return [];
+    const rows = orders.groupVersions[groupVersion]!.discoveryOrder.flatMap((name) => served.get(name) ?? []);
+    return [{ group, version, groupVersion, rows }];
+  };
+  return orders.groupOrder.aggregated
+    .map(([name, ...versions]) => ({ name, versions: versions.flatMap((version) => versionsOf(name, version)) }))
+    .filter(({ versions }) => versions.length > 0);
+}
+
+/** Whether a group is served without any custom resource. */
+export const isBuiltinGroup = (group: string, apis: Apis = defaultApis): boolean =>
+  orders.groupOrder.aggregated.some(
+    ([name, ...versions]) => name === group && versions.some((version) => apis.has(groupVersionName(group, version))),
+  );
+
+/** Order of resources and subresources in a built-in version's own list, as `pods/log`; custom ones have none. */
+export const legacyOrder = (groupVersion: string): readonly string[] | undefined =>
+  orders.groupVersions[groupVersion]?.legacyOrder;
+
+/** Custom groups by name, their versions by kube-aware order, their resources by name. */
+function customGroups(custom: CustomRows, apis: Apis): GroupRows[] {
+  const groups = new Map<string, GroupVersionRows[]>();
+  for (const [groupVersion, rows] of custom) {
+    const sorted = [...rows.values()].sort((a, b) => (a.resource < b.resource ? -1 : 1));
+    const [first] = sorted;
+    if (first === undefined || apis.has(groupVersion)) continue;
+    const { group, version } = first;
+    groups.set(group, [...(groups.get(group) ?? []), { group, version, groupVersion, rows: sorted }]);
+  }
+  return [...groups]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, versions]) => ({ name, versions: versions.sort((a, b) => compareVersions(a.version, b.version)) }));
+}
+
+/** Groups of equal priority follow the names of their APIServices, `version.group`, in the list without aggregation. */
+function byServiceName(a: GroupRows, b: GroupRows): number {
+  const first = (g: GroupRows) => g.versions.map((v) => `${v.version}.${v.group}`).sort()[0]!;
+  return first(a) < first(b) ? -1 : 1;
+}
+
+/** Priorities of custom group versions. */
+const CUSTOM_PRIORITY = { group: 1000, version: 100 };
+/** The group of APIServices themselves goes before all that they can be of. */
+const OWN_PRIORITY = { group: 20_001, version: 0 };
+
+function priorityOf({ groupVersion, rows, aggregated }: GroupVersionRows): typeof CUSTOM_PRIORITY {
+  if (aggregated !== undefined) return { group: aggregated.groupPriority, version: aggregated.versionPriority };
+  if (rows[0]?.custom !== undefined) return CUSTOM_PRIORITY;
+  const spec = localApiService(groupVersion)?.spec;
+  return spec === undefined ? OWN_PRIORITY : { group: spec.groupPriorityMinimum, version: spec.versionPriority };
+}
+
+/** Puts group versions of other servers among the groups: in the place of a version of the same name, or beside it. */
+function withAggregated(groups: readonly GroupRows[], aggregated: readonly AggregatedVersion[]): GroupRows[] {
+  const byName = new Map(groups.map(({ name, versions }) => [name, versions]));
+  for (const one of aggregated) {
+    const { group, version, groupVersion } = one;
+    const others = (byName.get(group) ?? []).filter((other) => other.groupVersion !== groupVersion);
+    byName.set(group, [...others, { group, version, groupVersion, rows: [], aggregated: one }]);
+  }
+  const byPriority = (a: GroupVersionRows, b: GroupVersionRows) =>
+    priorityOf(b).version - priorityOf(a).version || compareVersions(a.version, b.version);
+  return [...byName].map(([name, versions]) => ({
+    name,
+    versions: versions.some((one) => one.aggregated) ? versions.toSorted(byPriority) : versions,
+  }));
+}
+
+const groupPriority = ({ versions }: GroupRows) => Math.max(...versions.map((one) => priorityOf(one).group));
+
+/** Groups by priority; those of one priority by `tie`, built-in ones as they come. */
+function inOrder(groups: readonly GroupRows[], tie: (a: GroupRows, b: GroupRows) => number): GroupRows[] {
+  const isBuiltin = ({ name }: GroupRows) => isBuiltinGroup(name);
+  return groups.toSorted(
+    (a, b) => groupPriority(b) - groupPriority(a) || (isBuiltin(a) && isBuiltin(b) ? 0 : tie(a, b)),
+  );
+}
+
+function makeCatalog(custom: CustomRows, aggregated: readonly AggregatedVersion[], apis: Apis): Catalog {
+  const builtin = builtinGroups(apis);
+  const extra = customGroups(custom, apis);
+  const own = [...builtin, ...extra];
+  const legacy = orders.groupOrder.legacyApis.flatMap((name) => builtin.find((g) => g.name === name) ?? []);
+  const ownLegacy = [...legacy, ...extra.toSorted(byServiceName)];
+  const isAlone = aggregated.length === 0;
+  const groups = isAlone ? own : inOrder(withAggregated(own, aggregated), (a, b) => (a.name < b.name ? -1 : 1));
+  return {
+    groups,
+    legacyGroups: isAlone ? ownLegacy : inOrder(withAggregated(ownLegacy, aggregated), byServiceName),
+    byGroupVersion: new Map(groups.flatMap((g) => g.versions).map((v) => [v.groupVersion, v])),
+    apis,
+    custom,
+    aggregated,
+    memo: new Map(),
+  };
+}
+
+const rowsOf = (custom: CustomRows): Resource[] => [...custom.values()].flatMap((rows) => [...rows.values()]);
+
+/** Isolate caches: a catalog follows from its rows and versions alone, and goes with the bundle or those that it was made of. */
+const byRows = new WeakMap<CustomRows, { aggregated: AggregatedVersions; catalog: Catalog }>();
+const byFirst = new WeakMap<Resource | AggregatedVersion | Apis, Catalog>();
+const NO_OTHERS: AggregatedVersions = new Map();
+
+/**
+ * The catalog of a tenant's custom resources and of the group versions of other servers. Bundles that hold the very same
+ * ones share one; of two bundles, one part may be the same and the other not.
+ */
+export function catalogOf(
+  custom: CustomRows,
+  aggregated: AggregatedVersions = NO_OTHERS,
+  apis: Apis = defaultApis,
+): Catalog {
+  const known = byRows.get(custom);
+  if (known?.aggregated === aggregated && known.catalog.apis === apis) return known.catalog;
+  const rows = rowsOf(custom);
+  const others = [...aggregated.values()];
+  const first = rows[0] ?? others[0] ?? apis;
+  let catalog = byFirst.get(first);
+  if (catalog?.apis !== apis || !same(rowsOf(catalog.custom), rows) || !same(catalog.aggregated, others)) {
+    catalog = makeCatalog(custom, others, apis);
+    byFirst.set(first, catalog);
+  }
+  byRows.set(custom, { aggregated, catalog });
+  return catalog;
+}
+
+const same = <T>(a: readonly T[], b: readonly T[]) => a.length === b.length && a.every((one, i) => one === b[i]);
+
+/** A document derived from a catalog, built when first asked for. */
+export function derived<T>(catalog: Catalog, name: string, build: () => T): T {
+  const known = catalog.memo.get(name);
+  if (known !== undefined) return known as T;
+  const built = build();
+  catalog.memo.set(name, built);
+  return built;
+}

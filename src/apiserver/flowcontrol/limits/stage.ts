@@ -1,0 +1,84 @@
+import { LRUCache } from 'lru-cache';
+import { ANONYMOUS, type UserInfo } from '../../../machinery/api/identity.ts';
+import type { StatusError } from '../../../machinery/status/status.ts';
+import { NoSpaceError } from '../../../protocol/keyspace.ts';
+import type { MemoryShare } from '../../../util/memory-share.ts';
+import { TokenBucket } from '../../../util/token-bucket.ts';
+import type { Filter } from '../../audit/filter.ts';
+import { endsOnce } from '../../request/ends-once.ts';
+import { type Observed, pause } from '../../request/stage.ts';
+import { afterBody } from '../../request/streamed-response.ts';
+import { rateExceeded, shareExceeded, storageExceeded } from './errors.ts';
+import { isolateSeats } from './seats.ts';
+import { GroupedMemoryShare, groupOf, holderOf } from './shares.ts';
+import { Throttle } from './throttle.ts';
+
+/** A 429 is held back this long, which slows down clients that ignore Retry-After. */
+const REJECTION_DELAY_MS = 500;
+/** Bounds the responses that the isolate holds back. */
+const delayedRejections = new TokenBucket(500, 1);
+/** Enough of the end of a token to tell it from others. */
+const TOKEN_SUFFIX = 24;
+
+/** Three for a cluster; in `system`, two for each recent user. */
+const MAX_ALLOWANCES = 1_024;
+
+interface Allowance {
+  throttle: Throttle;
+  memory: MemoryShare;
+}
+
+/** The operator's limits. They come before priority and fairness, which a cluster's own administrators configure. */
+export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now, sleep = pause }) => {
+  if (config.limits === undefined || loopback !== undefined) return (_, next) => next();
+  const { requestsPerSecond, storage } = config.limits;
+  const { uid } = config.tenant;
+  // Not `max`, which allocates all entries up front.
+  const allowances = new LRUCache<string, Allowance>({ maxSize: MAX_ALLOWANCES, sizeCalculation: () => 1 });
+  /** A revoked token passes this stage, and fails only with the request's read or write. */
+  const revoked = new LRUCache<string, true>({ max: 64 });
+
+  function allowanceOf(holder: string, group: string): Allowance {
+    const known = allowances.get(holder);
+    if (known !== undefined) return known;
+    const made = { throttle: new Throttle(requestsPerSecond), memory: new GroupedMemoryShare(group) };
+    allowances.set(holder, made);
+    return made;
+  }
+
+  async function reject(observed: Observed, error: StatusError): Promise<never> {
+    observed.terminated = true;
+    if (delayedRejections.take(Date.now())) await sleep(REJECTION_DELAY_MS);
+    throw error;
+  }
+
+  return async (c, next) => {
+    const { method, headers, signal } = c.req.raw;
+    const token = headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
+    const isKnown = c.get('user').name !== ANONYMOUS && !revoked.has(token);
+    const client = isKnown ? holderOf(uid, c.get('user'), config) : `${uid}/unauthenticated`;
+    if (client === undefined) return next();
+    // Deletions and unauthenticated requests are counted apart from the rest.
+    const holder = isKnown && method === 'DELETE' ? `deletions/${client}` : client;
+    const group = config.limitsPerUser ? client : groupOf(uid, config);
+    const { throttle, memory } = allowanceOf(holder, group);
+    const delay = throttle.reserve(now().getTime());
+    if (delay === undefined) return reject(c.get('observed'), rateExceeded(requestsPerSecond));
+    if (!isolateSeats.take(holder, group)) return reject(c.get('observed'), shareExceeded('concurrent requests'));
+    const release = endsOnce(signal, () => isolateSeats.release(holder, group));
+    memory.include(signal);
+    if (delay >= 1) await sleep(delay);
+    await next();
+    afterBody(c.res, (streamed) => {
+      release();
+      const received = Number(headers.get('content-length')) || 0;
+      throttle.charge(received + (c.get('bytes') ?? streamed?.bytes ?? 0), now().getTime());
+    });
+    if (c.res.status === 401 && token !== '') revoked.set(token, true);
+    else if (c.res.ok) revoked.delete(token);
+    if (!(c.error instanceof NoSpaceError)) return;
+    // The leader may have applied a newer limit than the one in these settings.
+    await c.get('policy').confirm();
+    if (storage === config.storageQuotaBytes) throw storageExceeded(storage);
+  };
+};

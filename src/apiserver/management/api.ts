@@ -1,0 +1,37 @@
+/** What cluster `system` adds to the Kubernetes API. */
+
+import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { pluginsOf } from '../admission/plugins.ts';
+import { isClusterRequest, isLimitedToOwned } from '../authz/cluster-owner.ts';
+import type { RequestContext } from '../context/context.ts';
+import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
+import type { Deployment } from '../tenants/tenant.ts';
+import { ALL_CLUSTERS } from '../tenants/usage.ts';
+import { clusterAdmission, definitionProtection } from './lifecycle/admission.ts';
+import { installManagement } from './lifecycle/install.ts';
+import { isServer, limitToOwned } from './lifecycle/owners.ts';
+import { quotaAdmission, quotaDefinitionProtection } from './quotas/definition.ts';
+import { quotaEnforcement } from './quotas/enforcement.ts';
+import { isOperation, serveOperation } from './subresources.ts';
+
+const QUOTA_PLUGINS = [quotaAdmission, quotaDefinitionProtection, quotaEnforcement];
+
+/** Wraps `serve`, the ordinary handler of an authorized resource request. */
+export async function serveManagement(
+  authorized: RequestContext,
+  deployment: Deployment,
+  serve: (ctx: RequestContext) => Promise<Response>,
+): Promise<Response> {
+  // After an upgrade, an owner's request may come before the operator's.
+  if (authorized.info.group === TENANCY_GROUP && !isServer(authorized.user))
+    await installManagement(deployment).catch((error: unknown) => logPlatformError('upgrading "system"', error));
+  const ctx = isLimitedToOwned(authorized.policy) ? await limitToOwned(authorized) : authorized;
+  const { info } = ctx;
+  if (isClusterRequest(info) && info.parts.join('/') === `clusters/${ALL_CLUSTERS}/usage`)
+    return (await import('./usage/report.ts')).serveUsage(ctx, deployment, isLimitedToOwned(ctx.policy));
+  if (isClusterRequest(info) && info.parts.length === 3 && isOperation(info.subresource))
+    return serveOperation(ctx, deployment);
+  // Last, so that no webhook or policy can undo what they set.
+  const own = [clusterAdmission(deployment), definitionProtection, ...QUOTA_PLUGINS];
+  return serve({ ...ctx, plugins: [...pluginsOf(ctx), ...own] });
+}

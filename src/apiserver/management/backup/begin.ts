@@ -1,0 +1,143 @@
+/** The first step of a cluster's rebuild: gives it storage and its saved keys, and leaves it empty and not serving. */
+
+import { visitPage } from '../../../keyspace/single-page.ts';
+import { badRequest, conflict } from '../../../machinery/status/status.ts';
+import { beginEpoch } from '../../../protocol/epoch.ts';
+import { PLAIN_META, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { firstMembers } from '../../../protocol/placement.ts';
+import { isBootstrapped } from '../../bootstrap/index.ts';
+import { CLUSTER_RESOURCE, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import { encryptSettings, type StoredSettings, withState } from '../../tenants/settings.ts';
+import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { clearObjects, deletesOf } from '../snapshots/writer.ts';
+import { Progress, type Rebuild } from './progress.ts';
+import { type RebuildRequest, type RebuildStatus, unseal } from './protocol.ts';
+import { BOOTSTRAP_TOKENS, CREDENTIAL_PREFIXES } from './records.ts';
+import { firstUserObject, missingStorage } from './target.ts';
+
+const refusal = (name: string, why: string): Error => conflict(CLUSTER_RESOURCE, name, why);
+
+/** `origin` is where the request arrived. */
+export async function beginRebuild(
+  deployment: Deployment,
+  name: string,
+  request: RebuildRequest,
+  origin: string,
+): Promise<RebuildStatus> {
+  const { id, whole, revision, head } = request;
+  const saved = await savedSettings(deployment, name, request);
+  if (whole && name !== 'system') await requireBegun(deployment, id);
+  let tenant = await targetOf(deployment, name, request);
+  const missing = await missingStorage(tenant, tenant.source.shards);
+  const earlier = missing ? undefined : await Progress.read(tenant);
+  if (earlier?.value.id === id && earlier.value.phase !== 'Clearing') return earlier.status;
+  const isUnfinished = earlier !== undefined && !(await hasServed(earlier));
+  if (isUnfinished && earlier.value.whole && earlier.value.id !== id)
+    throw refusal(name, 'a rebuild from another backup is unfinished: repeat that command, or use a new deployment');
+  if (missing === undefined && !isUnfinished) {
+    if (whole && !isBuiltIn(name) && (await tenant.settings())) return { phase: 'Kept', lines: 0 };
+    // `default` was checked with `system`, and a rebuild that has begun must be able to finish.
+    if (!whole || name === 'system') await requireEmpty(tenant, whole);
+  }
+  if (missing?.includesMain === false && head !== undefined && (await isBootstrapped(tenant.keyspace())))
+    throw refusal(name, 'only its events and leases are lost: restore a snapshot saved with --from-replica instead');
+  if (whole && name === 'system' && !isUnfinished) await requireEmptyDefault(deployment);
+  if (missing !== undefined) {
+    const ref = { ...tenant.ref, members: missing.members ?? tenant.ref.members };
+    await deployment.foundAgain(ref);
+    tenant = deployment.open(ref);
+  }
+  const suspended = saved?.state === 'suspended';
+  const placement = head?.ref.placement;
+  const fresh: Rebuild = { id, whole, revision, phase: 'Clearing', lines: 0, suspended, placement };
+  const progress = (missing ? await Progress.read(tenant) : earlier) ?? new Progress(tenant, fresh);
+  // Isolates take settings only at a revision above those that they have cached.
+  await progress.update(fresh, progress.advance(deployment.now()));
+  await storeSettings(deployment, progress, saved && { ...saved, origin: saved.origin && origin });
+  await deployment.publish(tenant.ref);
+  await clear(deployment, progress);
+  if (head !== undefined) await clearCredentials(progress);
+  await progress.update({ phase: 'Writing' });
+  return progress.status;
+}
+
+/** A crash may come between a cluster's release and the record of it. */
+async function hasServed({ tenant, value: { phase } }: Progress): Promise<boolean> {
+  if (phase !== 'Writing') return phase === 'Done';
+  const stored = await tenant.settings();
+  return (stored?.interrupted ?? stored?.state) !== 'restoring';
+}
+
+async function savedSettings(
+  { env }: Deployment,
+  name: string,
+  { head, whole }: RebuildRequest,
+): Promise<StoredSettings | undefined> {
+  if (head === undefined && (whole || name === 'system'))
+    throw badRequest('this takes a backup: a snapshot lacks the keys and the directory of clusters');
+  if (head === undefined) return undefined;
+  if (head.ref.name !== name) throw badRequest(`this part of the backup belongs to cluster ${head.ref.name}`);
+  const secrets = await unseal(head, env.GUNWALE_ROOT_KEY!);
+  if (secrets === undefined) throw badRequest('the backup was saved under another root key');
+  return secrets.settings;
+}
+
+async function requireBegun({ system }: Deployment, id: string): Promise<void> {
+  if ((await Progress.read(system))?.value.id !== id) throw refusal('system', 'its rebuild has not begun');
+}
+
+async function targetOf(deployment: Deployment, name: string, { head, whole }: RebuildRequest): Promise<Tenant> {
+  const found = await deployment.find(name);
+  if (found === undefined && whole)
+    return deployment.open({ ...head!.ref, members: firstMembers(head!.ref.placement) });
+  if (found === undefined)
+    throw refusal(name, 'it does not exist, and only a cluster that exists is restored in place');
+  if (head !== undefined && head.ref.uid !== found.ref.uid)
+    throw refusal(name, 'the backup holds another cluster of this name');
+  return found;
+}
+
+async function requireEmpty(tenant: Tenant, whole: boolean): Promise<void> {
+  const key = await firstUserObject(tenant);
+  if (key === undefined) return;
+  const remedy = whole ? 'rebuild into a new deployment' : 'to replace its objects, use "gunwale snapshot restore"';
+  throw refusal(tenant.ref.name, `it has data, such as ${key}: ${remedy}`);
+}
+
+async function requireEmptyDefault(deployment: Deployment): Promise<void> {
+  const tenant = (await deployment.find('default'))!;
+  if (!(await missingStorage(tenant, tenant.source.shards))?.includesMain) await requireEmpty(tenant, true);
+}
+
+/** A cluster without saved settings gets new keys, unless its source supplies them. */
+async function storeSettings(
+  { env }: Deployment,
+  progress: Progress,
+  saved: StoredSettings | undefined,
+): Promise<void> {
+  const { tenant } = progress;
+  if (saved !== undefined) {
+    const { moved: _moved, interrupted: _interrupted, ...kept } = saved;
+    // What the target has stored must stay readable until it is cleared. Older keys are of no use: all is written anew.
+    const encryption =
+      (await tenant.settings())?.encryption ?? (kept.encryption && { keys: kept.encryption.keys.slice(0, 1) });
+    const stored: StoredSettings = { ...kept, encryption, placement: tenant.ref.placement, state: 'restoring' };
+    const value = await encryptSettings(stored, env.GUNWALE_ROOT_KEY!, tenant.ref.uid);
+    await progress.commit([{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
+  }
+  await tenant.updateSettings((current) => withState(current, 'restoring'), [beginEpoch(Date.now())]);
+}
+
+async function clear(deployment: Deployment, progress: Progress): Promise<void> {
+  const keyspace = progress.tenant.keyspace();
+  const advance = progress.advance(deployment.now(), await progress.tenant.config());
+  await progress.commit(advance);
+  for await (const _ of clearObjects(keyspace, (operations) => progress.commit([...operations, ...advance])));
+}
+
+async function clearCredentials(progress: Progress): Promise<void> {
+  const keyspace = progress.tenant.keyspace();
+  const remove = (records: StoredRecord[]) => records.length > 0 && progress.commit(deletesOf(records));
+  for (const query of [BOOTSTRAP_TOKENS, ...CREDENTIAL_PREFIXES.map((prefix) => ({ prefix }))])
+    while ((await visitPage(keyspace, query, remove)) !== undefined);
+}

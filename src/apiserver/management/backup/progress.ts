@@ -1,0 +1,43 @@
+/** How far a cluster's rebuild has come. Every write of objects is conditional on this record. */
+
+import { conflict } from '../../../machinery/status/status.ts';
+import type { Operation } from '../../../protocol/keyspace.ts';
+import type { Placement } from '../../../protocol/placement.ts';
+import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
+import type { Config } from '../../config/index.ts';
+import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { GuardedRecord, readJson } from '../guarded-record.ts';
+import { shardKeys } from '../snapshots/reader.ts';
+import type { RebuildRequest, RebuildStatus } from './protocol.ts';
+
+const KEY = '/gunwale/rebuild';
+
+export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head'> {
+  /** As saved. */
+  suspended: boolean;
+  placement: Placement | undefined;
+}
+
+export class Progress extends GuardedRecord<Rebuild> {
+  protected readonly key: string = KEY;
+
+  static async read(tenant: Tenant): Promise<Progress | undefined> {
+    const stored = await readJson<Rebuild>(tenant, KEY);
+    return stored && new Progress(tenant, stored.value, stored.revision);
+  }
+
+  get status(): RebuildStatus {
+    return { phase: this.value.phase, lines: this.value.lines };
+  }
+
+  /** As in a restore, this lifts the revision above any that was served, frees history and suspends the storage quota. */
+  advance(now: Date, config?: Config): Operation[] {
+    const advanceTo = Math.max(now.getTime() * REVISIONS_PER_MS, this.value.revision + 1);
+    return (config ? shardKeys(config) : [KEY]).map((key) => ({ type: 'compact', key, advanceTo }));
+  }
+
+  protected changed(): Error {
+    return conflict(CLUSTER_RESOURCE, this.tenant.ref.name, 'another command is rebuilding it');
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Writes a section into a cluster whose rebuild has begun, and lets it serve. Unlike a restore it stages nothing, because
+ * there is nothing to lose, and it needs no controller, because `system` may be what is rebuilt.
+ */
+import type { Buffer } from 'node:buffer';
+import { isSamePlacement } from '../../../keyspace/move.ts';
+import { conflict } from '../../../machinery/status/status.ts';
+import { beginEpoch } from '../../../protocol/epoch.ts';
+import { type Operation, PLAIN_META, StorageLostError } from '../../../protocol/keyspace.ts';
+import type { Placement } from '../../../protocol/placement.ts';
+import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
+import { isolateMemory } from '../../../util/memory-budget.ts';
+import { bootstrap } from '../../bootstrap/index.ts';
+import { CLUSTER_RESOURCE, CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import { ifAbsent, type StoredSettings } from '../../tenants/settings.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+import { readCluster } from '../lifecycle/objects.ts';
+import { applySettings } from '../lifecycle/provision.ts';
+import { type Entry, entryOf } from '../snapshots/entries.ts';
+import { linesOf } from '../snapshots/format.ts';
+import { writeEntries } from '../snapshots/writer.ts';
+import { resetCluster, restoredCluster } from './cluster-objects.ts';
+import { Progress } from './progress.ts';
+import { isRecordLine, type RebuildStatus } from './protocol.ts';
+import { DIRECTORY_PREFIX, putOf } from './records.ts';
+
+/** A part as text, tree, records and proposal. */
+const PART_MEMORY = 16 << 20;
+const RECORDS_PER_BATCH = 200;
+
+async function progressOf(deployment: Deployment, name: string, id: string): Promise<Progress> {
+  const tenant = await deployment.find(name);
+  const progress = tenant && (await Progress.read(tenant));
+  if (progress?.value.id === id && progress.value.phase !== 'Clearing') return progress;
+  throw conflict(CLUSTER_RESOURCE, name, 'its rebuild has not begun, or another has replaced it');
+}
+
+/** `part` has whole lines, of which the first is number `from`. One that is written already is ignored. */
+export async function writePart(
+  deployment: Deployment,
+  name: string,
+  { id, from }: { id: string; from: number },
+  part: Uint8Array,
+): Promise<RebuildStatus> {
+  const progress = await progressOf(deployment, name, id);
+  const { phase, lines: written } = progress.value;
+  if (phase === 'Done' || from < written) return progress.status;
+  if (from > written) throw conflict(CLUSTER_RESOURCE, name, `expected line ${written} of the backup`);
+  const config = await progress.tenant.config();
+  const advance = progress.advance(deployment.now(), config);
+  const memory = await isolateMemory.reserve(PART_MEMORY);
+  try {
+    const lines = await Array.fromAsync(linesOf([part]));
+    await writeRecords(progress, lines.filter(isRecordLine));
+    const entries = entriesOf(deployment, name, lines);
+    await writeEntries(entries, config, (operations) => progress.commit([...operations, ...advance]));
+    await progress.update({ lines: from + lines.length });
+  } finally {
+    memory.release();
+  }
+  return progress.status;
+}
+
+/** A cluster that was rebuilt before `system` has a newer directory entry than the backup. */
+async function writeRecords(progress: Progress, lines: Buffer[]): Promise<void> {
+  for (let at = 0; at < lines.length; at += RECORDS_PER_BATCH) {
+    const puts = lines.slice(at, at + RECORDS_PER_BATCH).map(putOf);
+    const keys = puts.map(({ key }) => key).filter((key) => key.startsWith(DIRECTORY_PREFIX));
+    const present =
+      keys.length > 0 ? (await progress.tenant.keyspace().get(keys, { type: 'linearizable' })).records : [];
+    const operations = puts.filter(({ key }) => !present.some((record) => record?.key === key));
+    if (operations.length > 0) await progress.commit(operations);
+  }
+}
+
+async function* entriesOf(deployment: Deployment, name: string, lines: Buffer[]): AsyncGenerator<Entry, void> {
+  for (const line of lines) {
+    if (isRecordLine(line)) continue;
+    const entry = entryOf(line);
+    const isCluster = name === 'system' && entry.key.startsWith(CLUSTERS_PREFIX);
+    const restored = isCluster ? await restoredCluster(deployment, entry) : entry;
+    if (restored !== undefined) yield restored;
+  }
+}
+
+/** `lines` is the number that the section has. */
+export async function finishRebuild(
+  deployment: Deployment,
+  name: string,
+  { id, lines }: { id: string; lines: number },
+): Promise<RebuildStatus> {
+  const progress = await progressOf(deployment, name, id);
+  const { tenant, value } = progress;
+  if (value.phase === 'Done') return progress.status;
+  if (lines !== value.lines) throw conflict(CLUSTER_RESOURCE, name, `${value.lines} of ${lines} lines are written`);
+  const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
+  if (cluster !== undefined) await applySettings({ deployment, cluster, tenant });
+  // Adds nothing unless a plain snapshot came without the marker.
+  await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now());
+  const suspended = cluster === undefined ? value.suspended : cluster.spec.suspended === true;
+  const marker: Operation = suspended
+    ? { type: 'put', key: SUSPENDED_KEY, value: new Uint8Array(), meta: PLAIN_META }
+    : { type: 'delete', key: SUSPENDED_KEY };
+  const released = ({ state: _state, interrupted: _interrupted, ...stored }: StoredSettings): StoredSettings =>
+    suspended ? { ...stored, state: 'suspended' } : stored;
+  await tenant.updateSettings(released, [marker, beginEpoch(Date.now())]);
+  if (cluster !== undefined) await resetCluster(deployment, name, newPlacement(deployment, cluster, progress));
+  await progress.update({ phase: 'Done' });
+  return progress.status;
+}
+
+/** `default` can be restored while `system` is lost too. */
+const unlessSystemIsDown = (error: unknown): undefined =>
+  error instanceof StorageLostError ? undefined : ifAbsent(error);
+
+/** The built-in clusters are where the new deployment has put them, unless `default` was moved on purpose. */
+function newPlacement(
+  { placement }: Deployment,
+  { metadata, spec }: ClusterObject,
+  { value }: Progress,
+): Placement | undefined {
+  if (!isBuiltIn(metadata.name) || value.placement === undefined) return undefined;
+  const wasMoved = !isSamePlacement({ ...value.placement, ...spec }, value.placement);
+  return wasMoved && spec.jurisdiction === placement.jurisdiction ? undefined : placement;
+}

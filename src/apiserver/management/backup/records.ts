@@ -1,0 +1,42 @@
+/**
+ * The server's own records that a backup carries. The others belong to replicas (layout, storage limits), follow from the
+ * settings or the objects (suspension, timers, quota marks), or track work that a rebuild ends (restores, key migrations).
+ */
+import { Buffer } from 'node:buffer';
+import * as v from 'valibot';
+import type { Query } from '../../../keyspace/single-page.ts';
+import { type Operation, PLAIN_META, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { MARKER } from '../../bootstrap/marker.ts';
+import { CREDENTIALS_PREFIX } from '../../policy/issued-credentials.ts';
+import { AGENTS_PREFIX } from '../../policy/node-agents.ts';
+import { fieldsOf, jsonLine, SnapshotError } from '../snapshots/format.ts';
+import { type RecordLine, recordSchema } from './protocol.ts';
+
+export const DIRECTORY_PREFIX = '/gunwale/directory/';
+export const CARRIED_KEYS: readonly string[] = [MARKER, '/gunwale/management', '/gunwale/management-digest'];
+export const CREDENTIAL_PREFIXES: readonly string[] = [CREDENTIALS_PREFIX, AGENTS_PREFIX];
+export const CARRIED_PREFIXES: readonly string[] = [
+  ...CREDENTIAL_PREFIXES,
+  DIRECTORY_PREFIX,
+  '/gunwale/deleted-snapshots/',
+];
+
+/** API objects that snapshots leave out. */
+export const BOOTSTRAP_TOKENS: Query = {
+  prefix: '/registry/secrets/kube-system/',
+  selector: { labels: [], fields: [{ op: 'in', key: 'type', values: ['bootstrap.kubernetes.io/token'] }] },
+};
+
+export function recordLineOf({ key, value, meta }: StoredRecord): Buffer {
+  const line: RecordLine = { key, value: Buffer.from(value).toString('base64'), fields: meta.fields };
+  return jsonLine(line);
+}
+
+export function putOf(line: Buffer): Extract<Operation, { type: 'put' }> {
+  const record = fieldsOf(line);
+  if (!v.is(recordSchema, record)) throw new SnapshotError('a record is malformed');
+  const { key, value, fields } = record;
+  if (!CARRIED_KEYS.includes(key) && !CARRIED_PREFIXES.some((prefix) => key.startsWith(prefix)))
+    throw new SnapshotError(`this version of Gunwale does not know the record ${JSON.stringify(key)}`);
+  return { type: 'put', key, value: Buffer.from(value, 'base64'), meta: { ...PLAIN_META, fields } };
+}

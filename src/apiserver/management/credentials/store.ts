@@ -1,0 +1,146 @@
+/** Issues, lists and revokes a tenant's credentials. Each write prunes the expired ones, so expiry needs no alarm. */
+
+import type { KeyspaceView } from '../../../keyspace/view.ts';
+import type { TenantUid } from '../../../machinery/api/identity.ts';
+import { forbidden } from '../../../machinery/status/status.ts';
+import { type Keyspace, type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
+import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
+import type { Config } from '../../config/index.ts';
+import type { Tunnels } from '../../nodes/tunnel.ts';
+import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
+import { commitPolicyWrite, policyKeepsChanging } from '../../policy/group-commit.ts';
+import {
+  type CredentialFields,
+  credentialKey,
+  remainingMs,
+  type StoredCredential,
+} from '../../policy/issued-credentials.ts';
+import type { CredentialInfo, KubeconfigResponse, Revocation } from '../../tenants/credentials.ts';
+import { CLUSTERS } from '../../tenants/management.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+
+/** Every isolate that serves the tenant holds them all. Those of nodes are bounded by the number of nodes. */
+export const MAX_CREDENTIALS = 1_000;
+const MAX_ISSUER_LENGTH = 256;
+const ATTEMPTS = 60;
+
+export interface PolicyStore {
+  config: Config;
+  keyspace: Keyspace;
+  now: Date;
+}
+
+function unexpired({ credentials }: PolicyBundle, now: Date): CredentialFields[] {
+  return [...credentials.values()]
+    .filter((credential) => remainingMs(credential, now) > 0)
+    .sort((a, b) => a.revision - b.revision)
+    .map(({ hash: _hash, revision: _revision, ...info }) => info);
+}
+
+export const expired = ({ credentials }: PolicyBundle, now: Date): CredentialInfo[] =>
+  [...credentials.values()].filter((credential) => remainingMs(credential, now) <= 0);
+
+export const deletion = ({ id }: Pick<CredentialInfo, 'id'>): Operation => ({ type: 'delete', key: credentialKey(id) });
+
+/** The times of a credential that is issued now, and ends at `notAfter` at the latest. */
+export const validity = (
+  now: Date,
+  lifetimeMs: number,
+  notAfter?: string,
+): Pick<CredentialInfo, 'issuedAt' | 'expiresAt'> => ({
+  issuedAt: now.toISOString(),
+  expiresAt: new Date(Math.min(now.getTime() + lifetimeMs, notAfter ? Date.parse(notAfter) : Infinity)).toISOString(),
+});
+
+export const issuerName = (user: string): string => user.slice(0, MAX_ISSUER_LENGTH);
+
+export const hasRoom = ({ credentials }: PolicyBundle, now: Date): boolean =>
+  [...credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0).length < MAX_CREDENTIALS;
+
+export const tooManyCredentials = (cluster: string): Error =>
+  forbidden(CLUSTERS, cluster, `it has the maximum of ${MAX_CREDENTIALS} credentials: revoke some first`);
+
+/** Commits what `plan` derives from the policy, provided that the policy has not changed since. */
+export async function updatePolicy(
+  { config, keyspace }: PolicyStore,
+  plan: (bundle: PolicyBundle) => Operation[] | Promise<Operation[]>,
+): Promise<PolicyBundle> {
+  const tenant = config.tenant.uid as TenantUid;
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const bundle = await currentPolicy(tenant, keyspace);
+    const result = await keyspace.propose({ conditions: [], operations: await plan(bundle) }, bundle.revision);
+    notePolicyRevision(tenant, result.policyRevision);
+    if (result.ok) return bundle;
+  }
+  throw policyKeepsChanging();
+}
+
+/** A token, and the write that makes it valid. */
+export async function newCredential(
+  config: Config,
+  info: Omit<CredentialFields, 'id'>,
+): Promise<{ id: string; token: string; operation: Operation }> {
+  const { id, token } = await generateToken(config);
+  const stored: StoredCredential = { id, ...info, hash: await tokenHash(config.tenant.uid, token) };
+  const value = new TextEncoder().encode(JSON.stringify(stored));
+  return { id, token, operation: { type: 'put', key: credentialKey(id), value, meta: PLAIN_META } };
+}
+
+/** Oldest first. */
+export async function listCredentials(tenant: Tenant, now: Date): Promise<CredentialInfo[]> {
+  return unexpired(await currentPolicy(tenant.ref.uid, tenant.keyspace()), now);
+}
+
+/** Throws 403 if the tenant has {@link MAX_CREDENTIALS}. */
+export async function issueCredential(
+  tenant: Tenant,
+  info: Omit<CredentialFields, 'id'>,
+  now: Date,
+): Promise<KubeconfigResponse> {
+  const { uid, name } = tenant.ref;
+  const keyspace = tenant.keyspace();
+  const [config, current] = await Promise.all([tenant.config(), currentPolicy(uid, keyspace)]);
+  const { id, token, operation } = await newCredential(config, info);
+  const operations = [...expired(current, now).map(deletion), operation];
+  const allowedBy = async (bundle: PolicyBundle): Promise<boolean> => hasRoom(bundle, now);
+  const { ok } = await commitPolicyWrite(uid, { batch: { conditions: [], operations }, keyspace, allowedBy });
+  if (!ok) throw tooManyCredentials(name);
+  return { id, ...info, token, certificateAuthority: config.serverCA };
+}
+
+export type Selector = (holder: Pick<CredentialFields, 'user' | 'node' | 'join'> & { id?: string }) => boolean;
+
+/**
+ * Returns once every reachable replica has applied the revocation. A node loses all of its credentials with any one of them,
+ * because each could have been exchanged for the next. Console sessions end with the credential that they came from.
+ */
+export async function revokeCredentials(
+  tenant: Tenant,
+  selects: Selector,
+  now: Date,
+  tunnels: Tunnels,
+): Promise<Revocation> {
+  const keyspace: KeyspaceView = tenant.keyspace();
+  const { uid } = tenant.ref;
+  let bundle = await currentPolicy(uid, keyspace);
+  let selected = unexpired(bundle, now).filter(selects);
+  const nodes = new Set(selected.flatMap(({ node }) => node ?? []));
+  // A tunnel outlives the credential that opened it.
+  for (const node of bundle.agents.keys()) if (selects({ user: `system:node:${node}`, node })) nodes.add(node);
+  const items: CredentialFields[] = [];
+  // Another round finds related credentials, including those issued meanwhile.
+  do {
+    items.push(...selected);
+    const operations = [...selected, ...expired(bundle, now)].map(deletion);
+    if (operations.length > 0)
+      notePolicyRevision(uid, (await keyspace.propose({ conditions: [], operations })).policyRevision);
+    if (selected.length === 0) break;
+    bundle = await currentPolicy(uid, keyspace);
+    const ids = new Set(items.map(({ id }) => id));
+    selected = unexpired(bundle, now).filter(
+      ({ node, derivedFrom = [] }) => (node !== undefined && nodes.has(node)) || derivedFrom.some((id) => ids.has(id)),
+    );
+  } while (selected.length > 0);
+  await tunnels.disconnect([...bundle.agents.values()].filter(({ name }) => nodes.has(name)));
+  return { items, unconfirmedReplicas: (await keyspace.awaitReplicas?.()) ?? 0 };
+}

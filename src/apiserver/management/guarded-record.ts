@@ -1,0 +1,50 @@
+import type { Condition, Operation, Revision } from '../../protocol/keyspace.ts';
+import type { Tenant } from '../tenants/tenant.ts';
+import { putJson } from './snapshots/writer.ts';
+
+export interface Stored<T> {
+  value: T;
+  revision: Revision;
+}
+
+export async function readJson<T>(tenant: Tenant, key: string): Promise<Stored<T> | undefined> {
+  const [record] = (await tenant.keyspace().get([key], { type: 'linearizable' })).records;
+  return record && { value: JSON.parse(new TextDecoder().decode(record.value)) as T, revision: record.modRevision };
+}
+
+/** The progress of a long operation. Its writes are conditional on this record, so a run that is overtaken stops. */
+export abstract class GuardedRecord<T extends object> {
+  readonly tenant: Tenant;
+  value: T;
+  #revision: Revision | undefined;
+  protected abstract readonly key: string;
+
+  /** Without a revision, the record must not exist yet. */
+  constructor(tenant: Tenant, value: T, revision?: Revision) {
+    this.tenant = tenant;
+    this.value = value;
+    this.#revision = revision;
+  }
+
+  /** The error for a record that has changed. */
+  protected abstract changed(): Error;
+
+  async confirm(): Promise<void> {
+    const current = await readJson(this.tenant, this.key);
+    if (current === undefined || current.revision !== this.#revision) throw this.changed();
+  }
+
+  async commit(operations: Operation[]): Promise<Revision[]> {
+    const [key, revision] = [this.key, this.#revision];
+    const condition: Condition = revision === undefined ? { type: 'absent', key } : { type: 'revision', key, revision };
+    const result = await this.tenant.keyspace().propose({ conditions: [condition], operations });
+    if (!result.ok) throw this.changed();
+    return result.revisions;
+  }
+
+  async update(change: Partial<T>, alongside: Operation[] = []): Promise<void> {
+    const value = { ...this.value, ...change };
+    [this.#revision] = await this.commit([putJson(this.key, value), ...alongside]);
+    this.value = value;
+  }
+}

@@ -1,0 +1,36 @@
+/** What a clone brings with it that would otherwise pass its limits. */
+
+import { REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
+import { currentPolicy } from '../../policy/bundle.ts';
+import { type ClusterObject, SOURCE_ANNOTATION, SUSPENDED_BY_ANNOTATION } from '../../tenants/cluster-resource.ts';
+import { limitsOf } from '../../tenants/limits.ts';
+import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { publishedTenant, readCluster } from './objects.ts';
+
+async function findSource(deployment: Deployment, { metadata, spec }: ClusterObject): Promise<Tenant | undefined> {
+  const source = await deployment.find(spec.from!);
+  return source?.ref.uid === metadata.annotations?.[SOURCE_ANNOTATION] ? source : undefined;
+}
+
+/** The settings below `spec.settings`: those that the clone has copied, or else those that it will copy. */
+export async function inheritedBy(deployment: Deployment, clone: ClusterObject): Promise<Record<string, unknown>> {
+  const stored = clone.metadata.resourceVersion
+    ? await (await publishedTenant(deployment, clone))?.settings()
+    : undefined;
+  if (stored !== undefined && stored.state !== 'provisioning') return stored.inherited ?? {};
+  const source = await findSource(deployment, clone);
+  return source ? (await import('../snapshots/clone.ts')).inheritedSettings(source) : {};
+}
+
+/** Describes why creating this clone needs `escalate`. Storage is checked as it is copied. */
+export async function privilegedClone(deployment: Deployment, clone: ClusterObject): Promise<string | undefined> {
+  const object = await readCluster(deployment.system.keyspace(), clone.spec.from!);
+  if (object?.metadata.annotations?.[SUSPENDED_BY_ANNOTATION] !== undefined)
+    return 'cloning a cluster that the operator has suspended';
+  const source = await findSource(deployment, clone);
+  const limit = limitsOf({}, false).policySize;
+  if (source === undefined || ((await source.config()).limits?.policySize ?? Infinity) <= limit) return undefined;
+  const { compiled } = await currentPolicy(source.ref.uid, source.keyspace());
+  const size = [...compiled].reduce((sum, [key, { bytes }]) => sum + (key.startsWith(REGISTRY_PREFIX) ? bytes : 0), 0);
+  return size > limit ? 'cloning more policy than the default of spec.limits.policySize' : undefined;
+}

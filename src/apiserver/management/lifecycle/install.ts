@@ -1,0 +1,74 @@
+import { shardSize } from '../../../keyspace/size.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
+import { type Keyspace, type Operation, PLAIN_META, type WorkItem } from '../../../protocol/keyspace.ts';
+import { tenantObject } from '../../../protocol/placement.ts';
+import { hex } from '../../../util/cache.ts';
+import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, CLUSTERS_PREFIX, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import { quotaDefinition } from '../quotas/definition.ts';
+import { clusterDefinition, DEFINITION_VERSION } from './definition.ts';
+import { callSystem, eachRecord, isConflict, readCluster } from './objects.ts';
+import { READY, RECONCILED, readyStatus, updateStatus } from './status.ts';
+
+/** The installed `DEFINITION_VERSION`, which keeps an older release from undoing an upgrade. */
+const VERSION_KEY = '/gunwale/management';
+/** Of the installed definitions. Both records are written last, so an interrupted installation is repeated. */
+const DIGEST_KEY = '/gunwale/management-digest';
+const DEFINITIONS = [clusterDefinition, quotaDefinition];
+
+const installed = new WeakSet<Deployment>();
+
+const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+/** Gives `system` the current definitions and the objects of the built-in clusters. Safe to run concurrently. */
+export async function installManagement(deployment: Deployment): Promise<void> {
+  if (installed.has(deployment)) return;
+  const keyspace = deployment.system.keyspace();
+  const { records } = await keyspace.get([VERSION_KEY, DIGEST_KEY], { type: 'linearizable' });
+  const [version = '0', digest] = records.map((record) => record && new TextDecoder().decode(record.value));
+  const wanted = hex(await crypto.subtle.digest('SHA-256', encode(JSON.stringify(DEFINITIONS))));
+  if (Number(version) <= DEFINITION_VERSION && digest !== wanted) {
+    for (const definition of DEFINITIONS) await applyDefinition(deployment, definition);
+    await Promise.all(BUILT_IN_CLUSTERS.map((name) => addBuiltIn(deployment, name)));
+    // The controller opens an account in the usage ledger for each cluster that has none.
+    const work = digest === undefined ? await workForAllClusters(keyspace) : [];
+    const operations: Operation[] = [
+      { type: 'put', key: VERSION_KEY, value: encode(String(DEFINITION_VERSION)), meta: PLAIN_META },
+      { type: 'put', key: DIGEST_KEY, value: encode(wanted), meta: PLAIN_META, work },
+    ];
+    await keyspace.propose({ conditions: [], operations });
+  }
+  installed.add(deployment);
+}
+
+async function workForAllClusters(keyspace: Keyspace): Promise<WorkItem[]> {
+  const records = await Array.fromAsync(eachRecord(keyspace, { prefix: CLUSTERS_PREFIX, keysOnly: true }));
+  return records.map(({ key }) => ({ loop: 'cluster', item: key.slice(CLUSTERS_PREFIX.length) }));
+}
+
+async function applyDefinition(deployment: Deployment, definition: JsonObject): Promise<void> {
+  const { name } = definition.metadata as JsonObject;
+  const path = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${name}?fieldManager=gunwale&force=true`;
+  await callSystem(deployment, 'PATCH', path, definition, 'application/apply-patch+yaml');
+}
+
+/** Also sets the status, because the request that installs may be an operation on this cluster. */
+async function addBuiltIn(deployment: Deployment, name: string): Promise<void> {
+  const { ref } = (await deployment.find(name))!;
+  const object = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec: ref.placement };
+  await callSystem(deployment, 'POST', CLUSTERS_PATH, object).catch((error: unknown) => {
+    if (!isConflict(error)) throw error;
+  });
+  const cluster = (await readCluster(deployment.system.keyspace(), name))!;
+  if (cluster.status?.conditions !== undefined) return;
+  const status = { ...(await readyStatus(deployment, cluster, ref)), sizeBytes: await followSize(deployment, ref) };
+  await updateStatus(deployment, cluster, status, [READY, RECONCILED]);
+}
+
+/** A built-in cluster runs without its object, so its control loops report sizes only once they are asked to. */
+async function followSize({ env }: Deployment, ref: TenantRef): Promise<number | undefined> {
+  if (env.LOOPS === undefined) return undefined;
+  const loops = tenantObject(env, env.LOOPS, ref.uid, ref.uid);
+  const [size] = await Promise.all([shardSize(env, ref), loops.fetch('http://loops/report-sizes', { method: 'POST' })]);
+  return size;
+}

@@ -1,0 +1,61 @@
+/** The conditions in which a cluster's control loops say what holds them back, and the step that lets them try again. */
+import { tenantObject } from '../../../protocol/placement.ts';
+import { CONTROLLERS_THROTTLED, conditionOf, type LoopHealth, WORK_SET_ASIDE } from '../../tenants/conditions.ts';
+import { ifAbsent } from '../../tenants/settings.ts';
+import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import type { ReconcileStep } from '../operations.ts';
+import { type Condition, liveCluster, updateStatus } from './status.ts';
+
+const MAX_NAMES = 5;
+const STOPPED = {
+  loading: 'loading the policy and settings was started several times and never finished',
+  items: 'their work was interrupted too many times',
+};
+
+function setAsideCondition({ setAside = [], stopped }: LoopHealth): Condition {
+  const type = WORK_SET_ASIDE;
+  const more = setAside.length > MAX_NAMES ? ` and ${setAside.length - MAX_NAMES} more` : '';
+  const names = setAside.slice(0, MAX_NAMES).join(', ') + more;
+  const items = names && `Started several times and never finished: ${names}. `;
+  if (stopped !== undefined) {
+    const message = `All controllers are stopped: ${STOPPED[stopped]}. ${items}Remove the cause, then suspend and resume the cluster.`;
+    return { type, status: 'True', reason: 'ControllersStopped', message };
+  }
+  if (items === '') return { type, status: 'False', reason: 'NothingSetAside', message: '' };
+  const message = `${items}To try again, change or delete the object, or suspend and resume the cluster.`;
+  return { type, status: 'True', reason: 'NeverFinished', message };
+}
+
+function throttledCondition({ throttledAt }: LoopHealth): Condition {
+  const type = CONTROLLERS_THROTTLED;
+  if (throttledAt === undefined) return { type, status: 'False', reason: 'WithinLimit', message: '' };
+  const message =
+    `The controllers have used up spec.limits.controllerWritesPerHour (${throttledAt}) and work in batches. ` +
+    'Delete what keeps them busy, such as frequent CronJobs or large workloads, or ask the operator to raise the limit.';
+  return { type, status: 'True', reason: 'ClusterLimitExceeded', message };
+}
+
+/** False if the tenant has no Cluster object. */
+export async function reportLoopHealth(deployment: Deployment, ref: TenantRef, health: LoopHealth): Promise<boolean> {
+  const cluster = await liveCluster(deployment, ref).catch(ifAbsent);
+  if (cluster === undefined) return false;
+  const conditions = [setAsideCondition(health), throttledCondition(health)].filter(
+    ({ type, status }) => status === 'True' || conditionOf(cluster, type) !== undefined,
+  );
+  await updateStatus(deployment, cluster, {}, conditions);
+  return true;
+}
+
+/** A change of the spec, such as resuming or a higher limit, lets the loops try again. */
+export const retryLoops: ReconcileStep = async ({ deployment: { env }, cluster, tenant: { ref }, isNew }) => {
+  const { generation } = cluster.metadata;
+  const held = [WORK_SET_ASIDE, CONTROLLERS_THROTTLED]
+    .map((type) => conditionOf(cluster, type))
+    .filter((condition) => condition?.status === 'True');
+  const isChanged = [cluster.status, ...held].some((seen) => seen?.observedGeneration !== generation);
+  if (isNew || !isChanged || cluster.spec.suspended || env.LOOPS === undefined) return {};
+  const loops = tenantObject(env, env.LOOPS, ref.uid, ref.uid);
+  const response = await loops.fetch(`http://loops/retry?generation=${generation}`, { method: 'POST' });
+  if (!response.ok) throw new Error(`the ControlLoops object responded with ${response.status}`);
+  return {};
+};

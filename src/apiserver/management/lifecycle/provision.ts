@@ -1,0 +1,81 @@
+/** Creates a cluster's tenant and keeps its stored settings equal to the spec. */
+
+import { putLayout } from '../../../keyspace/layout-store.ts';
+import { deepEqual, type JsonObject } from '../../../machinery/api/object.ts';
+import { traitsOfName } from '../../../protocol/cluster-traits.ts';
+import { firstLayout } from '../../../protocol/layout.ts';
+import { bootstrap, firstObjects } from '../../bootstrap/index.ts';
+import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION, OWNER_LABEL } from '../../tenants/cluster-resource.ts';
+import { type StoredSettings, withState } from '../../tenants/settings.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+import { publishAuthentication } from '../authentication-config-map.ts';
+import type { ManagedCluster, StepResult } from '../operations.ts';
+import { cloneInto } from '../snapshots/clone.ts';
+import { sourceOf } from './clone-source.ts';
+import { initialRef, publishedTenant } from './objects.ts';
+import { applySuspension } from './suspension.ts';
+
+/** The settings of `default` are not in its Cluster object. */
+function specified({ metadata, spec }: ClusterObject): Partial<StoredSettings> {
+  const { settings = {}, limits, egress } = spec;
+  const hasOwner = !isBuiltIn(metadata.name) && metadata.annotations?.[OWNER_ANNOTATION] !== 'gunwale:operator';
+  const owner = hasOwner ? metadata.labels?.[OWNER_LABEL] : undefined;
+  return { owner, limits, egress, ...(!traitsOfName(metadata.name).hasDeploymentSettings && { settings }) };
+}
+
+export async function applySettings({ cluster, tenant }: ManagedCluster): Promise<void> {
+  const wanted = specified(cluster);
+  const stored = (await tenant.settings()) as JsonObject | undefined;
+  if (Object.entries(wanted as JsonObject).some(([name, value]) => !deepEqual(value, stored?.[name])))
+    await tenant.updateSettings((current) => ({ ...current, ...wanted }));
+  // Provisioning, a restore and a resumption write the ConfigMap themselves.
+  if (wanted.settings !== undefined && stored?.state === undefined) await publishAuthentication(tenant);
+}
+
+/** The first attempt stores all that it can in one batch. Undefined if an earlier one has stored settings. */
+async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<'complete' | 'begun' | undefined> {
+  let isComplete = false;
+  const created = await tenant.create(async (first, configOf) => {
+    const stored = { ...first, ...specified(cluster) };
+    const config = await configOf(stored);
+    // Simulated nodes are work for the control loops, which the end of `provisioning` wakes.
+    isComplete = cluster.spec.from === undefined && config.simulatedNodes === 0;
+    const objects = cluster.spec.from === undefined ? await firstObjects(config, tenant.ref.uid, deployment.now()) : [];
+    return {
+      stored: isComplete ? stored : withState(stored, 'provisioning'),
+      alongside: [putLayout(firstLayout(tenant.ref.placement)), ...objects],
+    };
+  });
+  if (!created) return undefined;
+  return isComplete ? 'complete' : 'begun';
+}
+
+/**
+ * Resumes from what is stored: a tenant that is not in the directory has never served a client, and one that is in it is
+ * complete unless its state is `provisioning`. The caller has just read `cluster` with a quorum.
+ */
+export async function provision(deployment: Deployment, cluster: ClusterObject): Promise<ManagedCluster & StepResult> {
+  const published = await publishedTenant(deployment, cluster, 'asLastRead');
+  const opened = published ?? deployment.open(initialRef(cluster));
+  const tenant = opened.sharingRound();
+  const managed = { deployment, cluster, tenant };
+  const isFirstAttempt = published === undefined && cluster.status === undefined && !cluster.spec.suspended;
+  const created = isFirstAttempt ? await create(managed) : undefined;
+  if (published === undefined) {
+    if (created === undefined)
+      await tenant.updateSettings((current) => withState({ ...current, ...specified(cluster) }, 'provisioning'));
+    await deployment.publish(tenant.ref);
+  } else if (!cluster.spec.suspended) await applySettings(managed);
+  const conditions = await applySuspension(managed);
+  const result = { deployment, cluster, tenant: opened, isNew: created !== undefined, conditions };
+  if (cluster.spec.suspended)
+    return { ...result, pending: 'provisioning continues when the cluster is resumed', dueAt: Infinity };
+  if (created === 'complete' || (await tenant.settings())?.state !== 'provisioning') return result;
+  const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
+  if (copy.pending !== undefined) return { ...result, pending: copy.pending };
+  await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {
+    withLoopResults: true,
+  });
+  await tenant.updateSettings((current) => withState(current, undefined));
+  return result;
+}

@@ -1,0 +1,137 @@
+/** The Cluster controller. A run works only from what is stored, so it can be interrupted and repeated at any point. */
+import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
+import { StorageLostError } from '../../../protocol/keyspace.ts';
+import { logPlatformError } from '../../../protocol/platform-errors.ts';
+import { CLUSTERS_PATH, type ClusterObject, type ClusterStatus, isReady } from '../../tenants/cluster-resource.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+import { isApart } from '../jurisdiction.ts';
+import { type ManagedCluster, PermanentError, type ReconcileStep, type RunResult } from '../operations.ts';
+import { steps as featureSteps } from '../steps.ts';
+import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
+import { applySettings, provision } from './provision.ts';
+import { runRemotely } from './remote-run.ts';
+import { type Condition, expiryOf, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
+import { lossConditions, storageStep } from './storage-loss.ts';
+import { suspensionStep } from './suspension.ts';
+import { tearDown } from './teardown.ts';
+
+export type { RunResult };
+
+type Steps = Record<string, ReconcileStep>;
+
+const PENDING_DELAY_MS = 100;
+
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+export async function reconcileCluster(
+  deployment: Deployment,
+  name: string,
+  steps: Steps = featureSteps,
+): Promise<RunResult> {
+  const cluster = await readCluster(deployment.system.keyspace(), name);
+  if (cluster === undefined) return { dueAt: Infinity };
+  if (deployment.env.LOOPS === undefined || !isApart(deployment, cluster.spec))
+    return reconcileHere(deployment, cluster, steps);
+  return runRemotely(deployment.env, cluster).catch((error: unknown) => reportFailure(deployment, cluster, error));
+}
+
+/** Reads and writes the cluster's data, so the caller must be within its jurisdiction. */
+export async function reconcileHere(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
+  const expiry = expiryOf(cluster);
+  const deleting = cluster.metadata.deletionTimestamp !== undefined;
+  const ending = deleting || expiry <= deployment.now().getTime();
+  const run = ending
+    ? (deleting ? tearDown : expire)(deployment, cluster).then((): RunResult => ({ dueAt: Infinity }))
+    : converge(deployment, cluster, steps);
+  const result = await run.catch((error: unknown) => reportFailure(deployment, cluster, error));
+  return ending ? result : { ...result, dueAt: Math.min(result.dueAt, expiry) };
+}
+
+/** The precondition lets a concurrent extension of the TTL win. */
+async function expire(deployment: Deployment, { metadata }: ClusterObject): Promise<void> {
+  const { name, uid, resourceVersion } = metadata;
+  const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
+  await callSystem(deployment, 'DELETE', `${CLUSTERS_PATH}/${name}`, options);
+}
+
+async function converge(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
+  const published = isReady(cluster) ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
+  if (published !== undefined) return runSteps({ deployment, cluster, tenant: published }, steps);
+  const { tenant, isNew, pending, dueAt, conditions = [] } = await provision(deployment, cluster);
+  if (pending !== undefined) {
+    const ready = unmet(READY, cluster.spec.suspended ? 'Suspended' : 'Provisioning', pending);
+    await updateStatus(deployment, cluster, {}, [ready, unmet(RECONCILED, 'Progressing', pending), ...conditions]);
+    return { dueAt: dueAt ?? deployment.now().getTime() };
+  }
+  const status = await readyStatus(deployment, cluster, tenant.ref);
+  if (isNew) return finishNew({ deployment, cluster, tenant, isNew }, steps, status);
+  const ready = await updateStatus(deployment, cluster, status, [
+    READY,
+    unmet(RECONCILED, 'Progressing', ''),
+    ...conditions,
+  ]);
+  return runSteps({ deployment, cluster: ready, tenant }, steps);
+}
+
+/** The steps have little to do for a new cluster, so one write reports it all. Its loops then report its size. */
+async function finishNew(managed: ManagedCluster, steps: Steps, status: ClusterStatus): Promise<RunResult> {
+  const result = await runSteps(managed, steps, status);
+  await managed.tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
+  return result;
+}
+
+const settingsStep: ReconcileStep = async (managed) => {
+  const { metadata, status } = managed.cluster;
+  if (!managed.isNew && status?.observedGeneration !== metadata.generation) await applySettings(managed);
+  return { status: { observedGeneration: metadata.generation, url: await managed.deployment.urlOf(metadata.name) } };
+};
+
+/** A step that fails does not stop the later ones. */
+async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterStatus = {}): Promise<RunResult> {
+  const { deployment, cluster } = managed;
+  const conditions: Condition[] = [];
+  const pending: string[] = [];
+  const errors: string[] = [];
+  let dueAt = Infinity;
+  // Changed limits are in force before a cluster resumes, and nothing delays its suspension.
+  const first = cluster.spec.suspended
+    ? { suspension: suspensionStep, settings: settingsStep }
+    : { settings: settingsStep, suspension: suspensionStep };
+  for (const [name, step] of Object.entries({ storage: storageStep, ...first, ...steps })) {
+    try {
+      const result = await step(managed);
+      const { conditions: own = [], ...fields } = result.status ?? {};
+      Object.assign(status, fields);
+      conditions.push(...own, ...(result.conditions ?? []));
+      if (result.pending !== undefined) pending.push(result.pending);
+      const soon = result.pending === undefined ? Infinity : deployment.now().getTime() + PENDING_DELAY_MS;
+      dueAt = Math.min(dueAt, result.dueAt ?? soon);
+    } catch (error) {
+      errors.push(`${name}: ${messageOf(error)}`);
+      conditions.push(...lossConditions(error));
+      // Every further step would wait for the same quorum.
+      if (error instanceof StorageLostError) break;
+    }
+  }
+  const failed = errors.length > 0;
+  const message = [...errors, ...pending].join('; ');
+  const reconciled = message === '' ? RECONCILED : unmet(RECONCILED, failed ? 'Failed' : 'Progressing', message);
+  await updateStatus(deployment, cluster, status, [READY, reconciled, ...conditions]);
+  return { dueAt, failed };
+}
+
+async function reportFailure(deployment: Deployment, { metadata }: ClusterObject, error: unknown): Promise<RunResult> {
+  logPlatformError('cluster controller', error);
+  const current = isConflict(error) ? undefined : await readCluster(deployment.system.keyspace(), metadata.name);
+  if (current !== undefined && current.metadata.uid === metadata.uid) {
+    const message = messageOf(error);
+    const provisioning = !isReady(current) && metadata.deletionTimestamp === undefined;
+    const ready = provisioning ? [unmet(READY, 'ProvisioningFailed', message)] : [];
+    await updateStatus(deployment, { ...current, metadata }, {}, [
+      ...ready,
+      unmet(RECONCILED, 'Failed', message),
+      ...lossConditions(error),
+    ]);
+  }
+  return { dueAt: Infinity, failed: !(error instanceof PermanentError) };
+}

@@ -1,0 +1,62 @@
+/** Applies `spec.suspended`. It reads none of the cluster's objects and runs none of its policy. */
+import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
+import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
+import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import { conditionOf, isSettled } from '../../tenants/conditions.ts';
+import type { StoredSettings } from '../../tenants/settings.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { shardKeys } from '../snapshots/reader.ts';
+import type { Condition } from './status.ts';
+import { closeStreams } from './streams.ts';
+
+export const SUSPENDED: Condition = {
+  type: 'Suspended',
+  status: 'True',
+  reason: 'Suspended',
+  message: 'requests and controllers are stopped',
+};
+const RESUMED: Condition = { type: 'Suspended', status: 'False', reason: 'Resumed', message: '' };
+
+const suspended = (stored: StoredSettings): StoredSettings =>
+  stored.state === 'suspended' || stored.state === 'deleted'
+    ? stored
+    : { ...stored, state: 'suspended', interrupted: stored.state };
+
+const resumed = ({ interrupted, ...stored }: StoredSettings): StoredSettings =>
+  stored.state === 'suspended' ? { ...stored, state: interrupted } : stored;
+
+/** Stops requests and control loops in every isolate, or lets them continue. Returns whether that changed anything. */
+export async function storeSuspension(tenant: Tenant, wanted: boolean): Promise<boolean> {
+  if (((await tenant.settings())?.state === 'suspended') === wanted) return false;
+  const marker: Operation = wanted
+    ? { type: 'put', key: SUSPENDED_KEY, value: new Uint8Array(), meta: PLAIN_META }
+    : { type: 'delete', key: SUSPENDED_KEY };
+  await tenant.updateSettings(wanted ? suspended : resumed, [marker]);
+  return true;
+}
+
+/** A compaction that advances the revision ends every watch, in isolates of the previous release too. */
+async function endWatches(tenant: Tenant): Promise<void> {
+  const operations = shardKeys(await tenant.config()).map((key): Operation => ({ type: 'compact', key, advanceTo: 1 }));
+  await tenant.keyspace().propose({ conditions: [], operations });
+}
+
+/** The `Suspended` condition, which only a cluster that has been suspended has. */
+export async function applySuspension({ deployment, cluster, tenant }: ManagedCluster): Promise<Condition[]> {
+  const wanted = cluster.spec.suspended === true;
+  if (!wanted && cluster.metadata.generation === 1) return [];
+  const changed = await storeSuspension(tenant, wanted);
+  const reported = conditionOf(cluster, SUSPENDED.type);
+  if (!wanted) return reported === undefined ? [] : [RESUMED];
+  if (changed || reported?.status !== 'True' || reported.observedGeneration !== cluster.metadata.generation)
+    await endWatches(tenant).finally(() => closeStreams(deployment, tenant, 'the cluster is suspended'));
+  return [SUSPENDED];
+}
+
+/** A run that a TTL or a size report causes must not wake the cluster. */
+const isApplied = (cluster: ClusterObject): boolean =>
+  isSettled(cluster) && (conditionOf(cluster, SUSPENDED.type)?.status === 'True') === (cluster.spec.suspended === true);
+
+export const suspensionStep: ReconcileStep = async (managed) =>
+  isApplied(managed.cluster) ? {} : { conditions: await applySuspension(managed) };

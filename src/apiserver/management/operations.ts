@@ -1,0 +1,50 @@
+/** The two ways a feature joins the management API: as a subresource of `Cluster`, and as a step of its controller. */
+import type { UserInfo } from '../../machinery/api/identity.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import type { ClusterCondition, ClusterObject, ClusterStatus } from '../tenants/cluster-resource.ts';
+import type { Deployment, Tenant } from '../tenants/tenant.ts';
+
+export interface ManagedCluster {
+  deployment: Deployment;
+  cluster: ClusterObject;
+  tenant: Tenant;
+  /** This run of the controller has created the tenant, with the settings and placement of this spec. */
+  isNew?: boolean;
+}
+
+/** An authorized request. Its body has not been read. */
+export interface SubresourceRequest extends ManagedCluster {
+  request: ClientRequest;
+  url: URL;
+  user: UserInfo;
+  /** Whether the user has the verb `escalate` on the cluster. */
+  mayEscalate(): Promise<boolean>;
+}
+
+/** Handlers by HTTP method. They throw status errors. */
+export type Subresource = Partial<
+  Record<'GET' | 'POST' | 'PUT' | 'DELETE', (request: SubresourceRequest) => Promise<Response>>
+>;
+
+export interface StepResult {
+  /** Merged into the object's status. */
+  status?: Partial<ClusterStatus>;
+  conditions?: Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>[];
+  /** What is still in progress. The controller runs the step again soon. */
+  pending?: string;
+  /** When the step is next due, in ms since the epoch. */
+  dueAt?: number;
+}
+
+export interface RunResult {
+  /** When the next run is due, in ms since the epoch. Infinity if only a change needs one. */
+  dueAt: number;
+  /** Asks for a retry with backoff, no later than `dueAt`. */
+  failed?: boolean;
+}
+
+/** A failure of provisioning that a retry cannot cure. The controller reports it, and waits for a change of the Cluster. */
+export class PermanentError extends Error {}
+
+/** Idempotent, and bounded to a few seconds. The controller reports an error in a condition and retries with backoff. */
+export type ReconcileStep = (managed: ManagedCluster) => Promise<StepResult>;

@@ -1,0 +1,49 @@
+/** Replicas that a move or a deletion does not wait for, because their storage cannot be erased. */
+import { peek } from '../../../keyspace/passive.ts';
+import { PurgeError } from '../../../keyspace/purge.ts';
+import { mainRoute } from '../../../keyspace/tenant-routes.ts';
+import { isFenced } from '../../../protocol/group.ts';
+import type { Standing } from '../../../protocol/recovery.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  LOST_REPLICAS_ANNOTATION,
+  lostReplicas,
+} from '../../tenants/cluster-resource.ts';
+import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import { callSystem } from '../lifecycle/objects.ts';
+
+/** Adds the remedy to the error of a replica that cannot be purged. */
+export function withRemedy(error: unknown, { metadata: { name } }: ClusterObject): unknown {
+  if (!(error instanceof PurgeError)) return error;
+  const command = `gunwale replicas abandon ${error.id} --cluster ${name}`;
+  return new Error(`${error.message}; if it is damaged or gone for good, run "${command}"`, { cause: error });
+}
+
+async function fencedReplicas({ env }: Deployment, ref: TenantRef): Promise<number[]> {
+  // A group of several that has all its first members was never recovered.
+  if (ref.members.length > 1 && Math.max(...ref.members) <= ref.members.length) return [];
+  const route = mainRoute(env, ref);
+  const responses = await Promise.all(ref.members.map((id) => peek(route, id, 'standing', new Uint8Array())));
+  return responses.flatMap((response) => {
+    if (response?.status !== 'ok') return [];
+    const recovery = (JSON.parse(new TextDecoder().decode(response.payload)) as Standing).group?.recovery;
+    const ids = Array.from({ length: recovery?.fencedThrough ?? 0 }, (_, index) => index + 1);
+    return ids.filter((id) => isFenced(recovery, id, undefined));
+  });
+}
+
+/** Those declared lost and those that a recovery fenced. The latter are stored, because the purge erases what tells them. */
+export async function lostForDeletion(
+  deployment: Deployment,
+  cluster: ClusterObject,
+  ref: TenantRef,
+): Promise<number[]> {
+  const declared = lostReplicas(cluster);
+  const lost = [...new Set([...declared, ...(await fencedReplicas(deployment, ref))])];
+  if (lost.length === declared.length) return declared;
+  const { name, uid } = cluster.metadata;
+  const metadata = { uid, annotations: { [LOST_REPLICAS_ANNOTATION]: lost.join() } };
+  await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${name}`, { metadata });
+  return lost;
+}

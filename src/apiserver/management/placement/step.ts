@@ -1,0 +1,110 @@
+/** Keeps a cluster's replicas where its spec wants them. */
+
+import { LayoutStore } from '../../../keyspace/layout-store.ts';
+import { isSamePlacement, ShardMove } from '../../../keyspace/move.ts';
+import { MAIN } from '../../../keyspace/shards.ts';
+import { WORKER } from '../../../keyspace/surroundings.ts';
+import { TenantMemory } from '../../../keyspace/tenant-memory.ts';
+import { routeOf } from '../../../keyspace/tenant-routes.ts';
+import { traitsOf } from '../../../protocol/cluster-traits.ts';
+import { firstLayout } from '../../../protocol/layout.ts';
+import type { Members } from '../../../protocol/members.ts';
+import type { Placement } from '../../../protocol/placement.ts';
+import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
+import type { ManagedCluster, StepResult } from '../operations.ts';
+import { withRemedy } from './lost-replicas.ts';
+import { isSameMembers } from './members.ts';
+
+/** How long one run works on a move. */
+const WORK_MS = 2_000;
+/** A move never founds a group. */
+const EXISTING = { create: false, existed: async () => true };
+
+export async function reconcilePlacement(managed: ManagedCluster): Promise<StepResult> {
+  if (managed.isNew) return {};
+  return isReconciled(managed.cluster) && !isRepaired(managed) ? {} : replaceReplicas(managed, 0);
+}
+
+/**
+ * Moves the cluster as its spec says, and replaces the replicas of `main` up to `upToId` even if they are in place. Pending
+ * until the storage of every removed replica is deleted.
+ */
+export async function replaceReplicas(managed: ManagedCluster, upToId: number): Promise<StepResult> {
+  const { cluster, tenant } = managed;
+  const { ref } = tenant;
+  const { replicas = ref.placement.replicas, locations = ref.placement.locations } = cluster.spec;
+  const placement = { ...ref.placement, replicas, locations };
+  const first = firstLayout(ref.placement);
+  // The replicas of `default` and `system` find their first placement in the bindings.
+  const initial = traitsOf(ref.uid).inDirectory ? first : undefined;
+  const layout = (await new LayoutStore(tenant.keyspace()).update((stored) => stored ?? initial)) ?? first;
+  if (layout.moving || !isSamePlacement(layout.placement, placement) || upToId > (layout.replaceThrough ?? 0))
+    return move(managed, placement, upToId);
+  const moved = (await tenant.settings())?.moved;
+  const { members } = moved ?? ref;
+  if (isSameMembers(members, cluster.status?.members ?? members) && !isRepaired(managed))
+    return { status: { placement, members } };
+  const current = await (await shardsOf(managed)).main.show();
+  // The first placement of `default` and `system` may be none, which `moved` cannot say.
+  if (moved !== undefined || traitsOf(ref.uid).inDirectory) await publish(managed, placement, current);
+  return { status: { placement, members: current.voters } };
+}
+
+/** A repair reports the new members in the status, ahead of the directory. */
+const isRepaired = ({ cluster, tenant: { ref } }: ManagedCluster): boolean =>
+  traitsOf(ref.uid).inDirectory && !isSameMembers(ref.members, cluster.status?.members ?? ref.members);
+
+/** A run that a TTL or a schedule causes must not wake the cluster. */
+function isReconciled({ metadata, status }: ClusterObject): boolean {
+  const condition = status?.conditions?.find(({ type }) => type === 'Reconciled');
+  return condition?.status === 'True' && condition.observedGeneration === metadata.generation;
+}
+
+async function shardsOf({ deployment, tenant }: ManagedCluster): Promise<{ main: ShardMove; others: ShardMove[] }> {
+  const { members: replicas, placement } = tenant.ref;
+  const sharded = {
+    ...(await tenant.config()).tenant,
+    replicas,
+    placement,
+    name: tenant.ref.name,
+    memory: new TenantMemory(),
+    ...EXISTING,
+  };
+  const open = (name: string) => new ShardMove(routeOf(deployment.env, sharded, name)!, WORKER);
+  return { main: open(MAIN), others: sharded.shards.map(({ name }) => open(name)) };
+}
+
+/** `main` begins first and ends last, so its layout shows whether any shard is still moving. */
+async function move(managed: ManagedCluster, placement: Placement, upToId: number): Promise<StepResult> {
+  const deadline = WORKER.now() + WORK_MS;
+  const first = managed.tenant.ref.placement;
+  const { main, others } = await shardsOf(managed);
+  const finish = (shard: ShardMove, members: Members): Promise<void> =>
+    shard.finish(members, lostReplicas(managed.cluster)).catch((error: unknown) => {
+      throw withRemedy(error, managed.cluster);
+    });
+  await main.begin(first, placement, upToId);
+  for (const shard of others) {
+    await shard.begin(first, placement);
+    const { members, pending } = await shard.advance(deadline);
+    if (pending !== undefined) return { pending };
+    await finish(shard, members);
+  }
+  const { members, pending } = await main.advance(deadline);
+  if (pending !== undefined) return { pending, status: { members: members.voters } };
+  await publish(managed, placement, members);
+  await finish(main, members);
+  return { status: { placement, members: members.voters } };
+}
+
+/** The settings reach running isolates with their next request, and the directory reaches new ones. */
+async function publish(
+  { deployment, tenant }: ManagedCluster,
+  placement: Placement,
+  { voters }: Members,
+): Promise<void> {
+  const moved = { placement, members: voters };
+  if (JSON.stringify((await tenant.settings())?.moved) !== JSON.stringify(moved))
+    await tenant.updateSettings((stored) => ({ ...stored, moved }));
+  await deployment.publish({ ...tenant.ref, ...moved });
+}

@@ -1,0 +1,142 @@
+/** Copies a cluster's objects and settings, but none of its credentials, into one that is being provisioned. */
+
+import { mapOf } from '../../../machinery/api/fields.ts';
+import { decodeStored } from '../../../machinery/codec/stored.ts';
+import { controllerWork, enqueue, resyncOperation } from '../../../protocol/controller-work.ts';
+import { type Condition, type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { MARKER as BOOTSTRAP_MARKER, markerOperation, parseMarker, syncedFor } from '../../bootstrap/marker.ts';
+import { requestFields } from '../../config/fields/requests.ts';
+import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts';
+import type { Config } from '../../config/index.ts';
+import { formatBytes } from '../../tenants/limits.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
+import { builtinAt, type Entry, encodeEntry } from './entries.ts';
+import { type Job, runJob } from './jobs.ts';
+import { ObjectReader } from './reader.ts';
+import { withoutRealNodes } from './real-nodes.ts';
+import { addObject, type CopySize, fitsQuota, storedBytes } from './storage-limit.ts';
+import { type Commit, clearObjects, putJson, writeEntries } from './writer.ts';
+
+const INHERITED: readonly (keyof Config)[] = [
+  'serviceClusterIPRange',
+  'runtimeConfig',
+  'featureGates',
+  'controlLoops',
+  'eventTTLSeconds',
+  'compactionIntervalSeconds',
+  'disabledMetrics',
+  'auditPolicy',
+  'auditLog',
+  'auditLogOptions',
+  ...(Object.keys(requestFields) as (keyof Config)[]),
+  'serviceAccountMaxTokenSeconds',
+  'serviceAccountExtendTokens',
+  ...(Object.keys(workloadFields) as (keyof Config)[]),
+  'admissionPlugins',
+  'admission',
+  'authorization',
+];
+
+/** Authorization and admission webhooks stay without their credentials: dropping them would permit more. */
+export async function inheritedSettings(source: Tenant): Promise<Record<string, unknown>> {
+  const given = source.source.given(await source.settings());
+  const { requestHeader: _proxy, tokenWebhook: _webhook, ...authentication } = given.authentication ?? {};
+  const settings = { ...Object.fromEntries(INHERITED.map((name) => [name, given[name]])), authentication };
+  const withoutCredentials = (name: string, value: unknown): unknown => {
+    if (typeof value !== 'object') return value;
+    if (name === 'connection') return { ...value, identity: undefined, authorization: '' };
+    return name === 'credentials' ? {} : value;
+  };
+  return JSON.parse(JSON.stringify(settings, withoutCredentials));
+}
+
+/** The token in a service account's Secret would give readers of the clone access to the source. */
+function* entriesOf(records: StoredRecord[]): Generator<Entry> {
+  for (const record of records) {
+    const { key, value, meta } = record;
+    const object = decodeStored(record);
+    if (key.startsWith('/registry/secrets/') && object.type === 'kubernetes.io/service-account-token') {
+      const { token: _token, 'ca.crt': _ca, ...data } = mapOf(object.data);
+      delete object.metadata.annotations?.['kubectl.kubernetes.io/last-applied-configuration'];
+      yield encodeEntry(builtinAt(key)!, { ...object, data });
+    } else yield { key, value, meta, object };
+  }
+}
+
+/** As in a restore, it frees the space of an earlier attempt and lifts the storage quota. */
+const ADVANCE: Operation = { type: 'compact', key: REGISTRY_PREFIX, advanceTo: 1 };
+
+const ATTEMPT_KEY = '/gunwale/clone';
+
+/** The writes of an earlier attempt fail from now on: they would mix two revisions of the source. */
+async function beginAttempt(target: Tenant): Promise<Commit> {
+  const begun = await target.keyspace().propose({ conditions: [], operations: [putJson(ATTEMPT_KEY, {})] });
+  if (!begun.ok) throw new TypeError('a batch without conditions was refused');
+  const conditions: Condition[] = [{ type: 'revision', key: ATTEMPT_KEY, revision: begun.revisions[0]! }];
+  return async (operations) => {
+    const { ok } = await target.keyspace().propose({ conditions, operations: [...operations, ADVANCE] });
+    if (!ok) throw new Error('another attempt has taken over the copy');
+  };
+}
+
+async function* copy(target: Tenant, source: Tenant): Job {
+  // With the marker, bootstrap adds nothing that the source does not have.
+  const [
+    commit,
+    {
+      records: [marker],
+    },
+  ] = await Promise.all([beginAttempt(target), source.keyspace().get([BOOTSTRAP_MARKER], { type: 'linearizable' })]);
+  // An earlier attempt may have copied a part of another revision.
+  yield* clearObjects(target.keyspace(), commit);
+  const reader = await ObjectReader.open(source);
+  const inherited = await inheritedSettings(source);
+  await target.updateSettings((current) => ({ ...current, inherited }));
+  const config = await target.config();
+  try {
+    yield* copyObjects(reader, target, config, commit);
+  } finally {
+    await reader.close();
+  }
+  await commit([{ type: 'delete', key: ATTEMPT_KEY }, ...(marker === undefined ? [] : bootstrapped(marker, config))]);
+  return {};
+}
+
+async function* copyObjects(
+  reader: ObjectReader,
+  target: Tenant,
+  config: Config,
+  commit: Commit,
+): AsyncGenerator<void, void> {
+  const size: CopySize = { bytes: 0 };
+  const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
+  const copied = (records: StoredRecord[]): AsyncIterable<Entry> | Iterable<Entry> =>
+    config.simulatedNodes > 0 ? withoutRealNodes(entriesOf(records), config.simulatedNodes) : entriesOf(records);
+  for (let quota = config.storageQuotaBytes; !reader.done; yield) {
+    await reader.nextPage((records) => writeEntries(copied(records), config, commit, measure));
+    // The limit may have been raised meanwhile.
+    if (!fitsQuota(size, quota)) quota = (await target.config()).storageQuotaBytes;
+    if (fitsQuota(size, quota)) continue;
+    yield* clearObjects(target.keyspace(), commit);
+    throw new PermanentError(
+      `the source's objects do not fit the storage limit of ${formatBytes(quota)}: raise spec.limits.storage, or delete this cluster`,
+    );
+  }
+}
+
+function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
+  const synced = syncedFor(config);
+  const apis = parseMarker(marker)?.synced?.apis ?? '';
+  return [
+    markerOperation({ ...synced, apis }),
+    ...(apis === synced.apis ? [] : [resyncOperation()]),
+    ...(runsWorkloads(config) ? [enqueue([controllerWork('simulated-nodes')])] : []),
+  ];
+}
+
+export function cloneInto(managed: ManagedCluster, source: Tenant): Promise<StepResult> {
+  return runJob(managed, `copying cluster ${source.ref.name}`, () =>
+    copy(managed.tenant.sharingRound(), source.sharingRound()),
+  );
+}

@@ -1,0 +1,143 @@
+/** Reads all objects of a cluster at one revision per shard, while it takes writes. */
+import type { Buffer } from 'node:buffer';
+import { randomInt } from 'node:crypto';
+import { prefixesOf } from '../../../keyspace/shards.ts';
+import { visitPage } from '../../../keyspace/single-page.ts';
+import { expired, serviceUnavailable } from '../../../machinery/status/status.ts';
+import {
+  CompactedError,
+  type Keyspace,
+  type ListPage,
+  type ListRequest,
+  REGISTRY_PREFIX,
+  type Revision,
+  type StoredRecord,
+} from '../../../protocol/keyspace.ts';
+import type { Config } from '../../config/index.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
+import { FORMAT, joinLines, jsonLine, nextChecksum } from './format.ts';
+
+const AFTER_ALL_KEYS = '\u{10ffff}';
+
+export interface ObjectSource extends Pick<Tenant, 'ref' | 'config' | 'settings'> {
+  keyspace(): Pick<Keyspace, 'get' | 'list'>;
+}
+
+interface Range {
+  prefix: string;
+  revision: Revision;
+  pin: number;
+  after?: string;
+}
+
+/** Bootstrap tokens are credentials of one cluster. They are never copied, and a restore leaves them alone. */
+export const isBootstrapToken = ({ key, meta }: PlainRecord): boolean =>
+  key.startsWith('/registry/secrets/kube-system/') && meta.fields.type === 'bootstrap.kubernetes.io/token';
+
+/** One key in each shard. */
+export const shardKeys = ({ tenant }: Config): string[] => [
+  REGISTRY_PREFIX,
+  ...tenant.shards.flatMap((shard) => prefixesOf(shard).slice(0, 1)),
+];
+
+export async function revisionAt(keyspace: Pick<Keyspace, 'get'>, key: string): Promise<Revision> {
+  return (await keyspace.get([key], { type: 'linearizable' })).revision;
+}
+
+export class ObjectReader {
+  readonly config: Config;
+  /** The highest among the shards. */
+  readonly revision: Revision;
+  readonly #tenant: ObjectSource;
+  readonly #ranges: Range[];
+
+  private constructor(tenant: ObjectSource, config: Config, ranges: Range[]) {
+    this.config = config;
+    this.revision = Math.max(...ranges.map(({ revision }) => revision));
+    this.#tenant = tenant;
+    this.#ranges = ranges;
+  }
+
+  static async open(tenant: ObjectSource): Promise<ObjectReader> {
+    const config = await tenant.config();
+    const shards = [[REGISTRY_PREFIX], ...config.tenant.shards.map(prefixesOf)];
+    const revisions = await Promise.all(shards.map(([key = '']) => revisionAt(tenant.keyspace(), key)));
+    // Checked second: a restore that is not seen here has compacted any revision that shows a part of it.
+    const stored = await tenant.settings();
+    const state = stored?.state === 'suspended' ? stored.interrupted : stored?.state;
+    if (state !== undefined)
+      throw serviceUnavailable(`cluster ${tenant.ref.name} cannot be copied while it is ${state}`);
+    const ranges = shards.flatMap((prefixes, i) =>
+      prefixes.map((prefix) => ({ prefix, revision: revisions[i]!, pin: randomInt(1, 2 ** 32) })),
+    );
+    return new ObjectReader(tenant, config, ranges);
+  }
+
+  get done(): boolean {
+    return this.#ranges.length === 0;
+  }
+
+  /** Holds memory only until `visit` is finished. The ranges take turns, so that each keeps renewing its pin. */
+  async nextPage(visit: (records: StoredRecord[]) => unknown, signal?: AbortSignal): Promise<void> {
+    const range = this.#ranges[0]!;
+    const list = (request: ListRequest) => this.#list(range, request).catch(explainCompaction);
+    const isCopied = (record: StoredRecord): boolean => isApiObject(record) && !isBootstrapToken(record);
+    const query = { prefix: range.prefix, after: range.after };
+    const after = await visitPage({ list }, query, (records) => visit(records.filter(isCopied)), signal);
+    this.#ranges.shift();
+    if (after !== undefined) this.#ranges.push({ ...range, after });
+  }
+
+  /** Gives up an unfinished read by asking for its last page. If that fails, the pins expire. */
+  async close(): Promise<void> {
+    const end = (range: Range) => this.#list(range, { prefix: range.prefix, after: AFTER_ALL_KEYS, limit: 0 });
+    await Promise.allSettled(this.#ranges.splice(0).map(end));
+  }
+
+  /** The leader serves exact reads, and so learns that the history is still needed. */
+  #list({ prefix, revision, pin }: Range, request: Omit<ListRequest, 'consistency'>): Promise<ListPage> {
+    const mainOnly = prefix === REGISTRY_PREFIX;
+    return this.#tenant.keyspace().list({ ...request, mainOnly, pin, consistency: { type: 'exact', revision } });
+  }
+}
+
+function explainCompaction(error: unknown): never {
+  throw error instanceof CompactedError
+    ? expired('the cluster was restored or compacted while it was being read: try again')
+    : error;
+}
+
+/** The plain file, a page at a time. */
+export async function* snapshotChunks(
+  reader: ObjectReader,
+  now: Date,
+  signal?: AbortSignal,
+): AsyncGenerator<Buffer, void> {
+  const { tenant, serviceClusterIPRange } = reader.config;
+  const { revision } = reader;
+  const header = jsonLine({
+    ...FORMAT,
+    cluster: tenant.name,
+    createdAt: now.toISOString(),
+    revision,
+    settings: { serviceClusterIPRange },
+  });
+  const trailer = { objects: 0, checksum: nextChecksum('', header) };
+  const chunks = [joinLines([header])];
+  const encode = (records: StoredRecord[]): void => {
+    const lines = records.map(lineOf);
+    trailer.objects += lines.length;
+    trailer.checksum = lines.reduce(nextChecksum, trailer.checksum);
+    chunks.push(joinLines(lines));
+  };
+  try {
+    while (!reader.done) {
+      await reader.nextPage(encode, signal);
+      while (chunks.length > 0) yield chunks.shift()!;
+    }
+  } finally {
+    await reader.close();
+  }
+  yield joinLines([jsonLine(trailer)]);
+}

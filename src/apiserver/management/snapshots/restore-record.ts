@@ -1,0 +1,50 @@
+/** The state of a cluster's latest restore. Every write of a restore is conditional on this record. */
+
+import { applyConflict } from '../../../machinery/status/status.ts';
+import { STAGING_PREFIX } from '../../../protocol/keyspace.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { GuardedRecord, readJson } from '../guarded-record.ts';
+import type { ReadState } from './format.ts';
+import type { CopySize } from './storage-limit.ts';
+
+export const RESTORE_KEY = '/gunwale/restore';
+
+export const partKey = (index: number): string => `${STAGING_PREFIX}${index}`;
+
+/** What clients see. From `Clearing` on, a restore is committed and always finishes. */
+export interface RestoreStatus {
+  id: string;
+  phase: 'Uploading' | 'Verified' | 'Clearing' | 'Writing' | 'Done' | 'Aborted';
+  parts: number;
+  partsWritten: number;
+  /** A warning, or why it was aborted. */
+  message?: string | undefined;
+}
+
+export interface Restore extends RestoreStatus, CopySize {
+  read: ReadState;
+  policyBytes: number;
+  /** The snapshot is of another cluster, whose real nodes give way to simulated ones. */
+  replacesNodes?: boolean;
+  /** Identifies the last part, so that a client can repeat it. */
+  lastPart: string;
+  /** When it is aborted unless committed. */
+  expiresAt: number;
+  /** The last restore that finished before this one began. Its client may still be polling. */
+  previous: RestoreStatus | undefined;
+}
+
+export const isCommitted = ({ phase }: RestoreStatus): boolean => phase === 'Clearing' || phase === 'Writing';
+
+export class RestoreRecord extends GuardedRecord<Restore> {
+  protected readonly key: string = RESTORE_KEY;
+
+  static async read(tenant: Tenant): Promise<RestoreRecord | undefined> {
+    const stored = await readJson<Restore>(tenant, RESTORE_KEY);
+    return stored && new RestoreRecord(tenant, stored.value, stored.revision);
+  }
+
+  protected changed(): Error {
+    return applyConflict('another request has changed the restore of this cluster', []);
+  }
+}

@@ -1,0 +1,112 @@
+/** The controller's part of a restore: it replaces the objects with a verified upload, or removes an abandoned one. */
+import { gunzipSync } from 'node:zlib';
+import { visitPage } from '../../../keyspace/single-page.ts';
+import { applyConflict } from '../../../machinery/status/status.ts';
+import { beginEpoch } from '../../../protocol/epoch.ts';
+import { type Operation, STAGING_PREFIX, type StoredRecord, UnavailableError } from '../../../protocol/keyspace.ts';
+import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
+import { isolateMemory } from '../../../util/memory-budget.ts';
+import type { Config } from '../../config/index.ts';
+import { withState } from '../../tenants/settings.ts';
+import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { type Entry, entryOf } from './entries.ts';
+import { linesOf } from './format.ts';
+import { type Job, runJob } from './jobs.ts';
+import { restoreMarker } from './marker.ts';
+import { shardKeys } from './reader.ts';
+import { withoutRealNodes } from './real-nodes.ts';
+import { isCommitted, partKey, RESTORE_KEY, RestoreRecord } from './restore-record.ts';
+import { clearObjects, deletesOf, putJson, writeEntries } from './writer.ts';
+
+/** A part as bytes, text, tree, records and proposal. */
+const PART_MEMORY = 16 << 20;
+
+export const finishRestore: ReconcileStep = async (managed) => {
+  if (managed.isNew) return {};
+  const system = managed.deployment.system.keyspace();
+  const key = restoreMarker(managed.tenant.ref);
+  const [marker] = (await system.get([key], { type: 'linearizable' })).records;
+  if (marker === undefined) return {};
+  return runJob(managed, 'restoring a snapshot', async function* (): Job {
+    const result = yield* settle(managed);
+    if (result.dueAt !== undefined) return result;
+    const removed = await system.propose({
+      conditions: [{ type: 'revision', key, revision: marker.modRevision }],
+      operations: [{ type: 'delete', key }],
+    });
+    return removed.ok ? {} : { dueAt: managed.deployment.now().getTime() };
+  });
+};
+
+async function* settle(managed: ManagedCluster): Job {
+  const { tenant, deployment } = managed;
+  const record = await RestoreRecord.read(tenant);
+  if (record === undefined) return {};
+  const { phase, expiresAt } = record.value;
+  if ((phase === 'Uploading' || phase === 'Verified') && expiresAt <= deployment.now().getTime())
+    await record.update({ phase: 'Aborted', message: 'the upload timed out' });
+  if (record.value.phase === 'Uploading') return { dueAt: expiresAt };
+  const config = await tenant.config();
+  if (record.value.phase === 'Verified') await decide(record, config);
+  if (isCommitted(record.value)) yield* rollForward(managed, record, config);
+  else yield* removeStaged(managed, record);
+  return {};
+}
+
+/** The last point at which a restore can fail: every replica must be able to advance its revision. */
+async function decide(record: RestoreRecord, config: Config): Promise<void> {
+  try {
+    await record.commit(shardKeys(config).map((key) => ({ type: 'compact', key })));
+  } catch (error) {
+    if (!(error instanceof UnavailableError)) throw error;
+    return record.update({ phase: 'Aborted', message: 'a replica is unreachable or runs an older version' });
+  }
+  await record.update({ phase: 'Clearing' });
+}
+
+/** Every batch advances the revision. That hides the states in between, frees their space and lifts the storage quota. */
+async function* rollForward(
+  managed: ManagedCluster,
+  record: RestoreRecord,
+  config: Config,
+): AsyncGenerator<void, void> {
+  const { tenant, deployment } = managed;
+  const advance = (): Operation[] => {
+    const advanceTo = Math.max(deployment.now().getTime() * REVISIONS_PER_MS, record.value.read.header!.revision + 1);
+    return shardKeys(config).map((key) => ({ type: 'compact', key, advanceTo }));
+  };
+  const commit = (operations: Operation[]) => record.commit([...operations, ...advance()]);
+  // The last step changes the settings and the record together, so a run that another has overtaken changes neither.
+  const enter = (state: 'restoring' | undefined, alongside: Operation[]): Promise<unknown> =>
+    tenant.updateSettings(
+      (current) => record.confirm().then(() => withState(current, state)),
+      [beginEpoch(Date.now()), ...alongside],
+    );
+  if (record.value.phase === 'Clearing') {
+    await enter('restoring', advance());
+    yield* clearObjects(tenant.keyspace(), commit);
+    await record.update({ phase: 'Writing' });
+  }
+  for (let part = record.value.partsWritten; part < record.value.parts; part++) {
+    const memory = await isolateMemory.reserve(PART_MEMORY);
+    const staged = stagedEntries(managed, part);
+    const entries = record.value.replacesNodes ? withoutRealNodes(staged, config.simulatedNodes) : staged;
+    await writeEntries(entries, config, commit).finally(memory.release);
+    await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);
+    yield;
+  }
+  yield* removeStaged(managed, record);
+  await enter(undefined, [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })]);
+}
+
+async function* stagedEntries({ tenant }: ManagedCluster, part: number): AsyncGenerator<Entry> {
+  const [staged] = (await tenant.keyspace().get([partKey(part)], { type: 'linearizable' })).records;
+  // A late write of an earlier run has finished this part.
+  if (staged === undefined) throw applyConflict('another request has changed the restore of this cluster', []);
+  for await (const line of linesOf([gunzipSync(staged.value)])) yield entryOf(line);
+}
+
+async function* removeStaged({ tenant }: ManagedCluster, record: RestoreRecord): AsyncGenerator<void, void> {
+  const remove = (records: StoredRecord[]) => records.length > 0 && record.commit(deletesOf(records));
+  while ((await visitPage(tenant.keyspace(), { prefix: STAGING_PREFIX }, remove)) !== undefined) yield;
+}

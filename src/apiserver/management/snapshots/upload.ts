@@ -1,0 +1,174 @@
+/** Subresource `restore`: receives a snapshot in parts, and stages it without touching any object. */
+import type { Buffer } from 'node:buffer';
+import { gzipSync } from 'node:zlib';
+import { badRequest, conflict, forbidden } from '../../../machinery/status/status.ts';
+import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
+import type { Config } from '../../config/index.ts';
+import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
+import { receiveBody } from '../../request/upload.ts';
+import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
+import { respondJson } from '../json.ts';
+import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
+import { checkObject } from './checks.ts';
+import {
+  initialReadState,
+  joinLines,
+  linesOf,
+  MAX_LINE_BYTES,
+  nextChecksum,
+  readLine,
+  SnapshotError,
+} from './format.ts';
+import { markRestore } from './marker.ts';
+import { isCommitted, partKey, type Restore, RestoreRecord, type RestoreStatus } from './restore-record.ts';
+import { resumeRestore } from './resume.ts';
+import { addObject, fitsQuota } from './storage-limit.ts';
+
+/** An upload is abandoned after this long without a part. */
+export const UPLOAD_IDLE_MS = 300_000;
+
+const statusOf = ({ id, phase, parts, partsWritten, message }: RestoreStatus): RestoreStatus => ({
+  id,
+  phase,
+  parts,
+  partsWritten,
+  message,
+});
+
+const expiry = ({ deployment }: ManagedCluster): number => deployment.now().getTime() + UPLOAD_IDLE_MS;
+
+const conflictOf = ({ cluster }: ManagedCluster, why: string): Error =>
+  conflict(CLUSTER_RESOURCE, cluster.metadata.name, why);
+
+const overLimit = ({ tenant }: Config, limit: string): Error =>
+  forbidden(CLUSTER_RESOURCE, tenant.name, `the snapshot does not fit the cluster's ${limit}`);
+
+/** Replaces an unfinished upload, so that a killed client blocks nobody. */
+async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
+  const { tenant, deployment } = managed;
+  if (tenant.ref.uid === deployment.system.ref.uid) throw badRequest('cluster system cannot be restored');
+  if (managed.cluster.spec.suspended)
+    throw conflictOf(managed, 'the cluster is suspended: resume it first, or restore into a new cluster');
+  const current = await RestoreRecord.read(tenant);
+  if (current !== undefined && (current.value.phase === 'Verified' || isCommitted(current.value))) {
+    await resumeRestore(managed, current);
+    throw conflictOf(managed, 'another restore is in progress');
+  }
+  const fresh: Restore = {
+    id: crypto.randomUUID(),
+    phase: 'Uploading',
+    parts: 0,
+    partsWritten: 0,
+    message: undefined,
+    read: initialReadState(),
+    bytes: 0,
+    policyBytes: 0,
+    replacesNodes: managed.url.searchParams.get('clone') === 'true' && (await tenant.config()).simulatedNodes > 0,
+    lastPart: '',
+    expiresAt: expiry(managed),
+    previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
+  };
+  await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
+  await markRestore(deployment, tenant);
+  return fresh;
+}
+
+function requireOwn(request: SubresourceRequest, record: RestoreRecord | undefined): RestoreRecord {
+  if (record?.value.id === request.url.searchParams.get('id')) return record;
+  throw conflictOf(request, 'the restore is unknown, or another has replaced it');
+}
+
+async function status(request: SubresourceRequest): Promise<RestoreStatus> {
+  const record = await RestoreRecord.read(request.tenant);
+  if (record !== undefined) await resumeRestore(request, record);
+  const previous = record?.value.previous;
+  return previous?.id === request.url.searchParams.get('id') ? previous : requireOwn(request, record).value;
+}
+
+async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
+  const record = requireOwn(request, await RestoreRecord.read(request.tenant));
+  if (isCommitted(record.value) || record.value.phase === 'Done') throw conflictOf(request, 'the restore is committed');
+  await record.update({ phase: 'Aborted', message: 'the upload was cancelled' });
+  await request.deployment.requestReconcile(request.tenant.ref.name);
+  return record.value;
+}
+
+/** A part consists of whole lines. The one with the trailer starts the restore. */
+async function receivePart(request: SubresourceRequest): Promise<RestoreStatus> {
+  const { tenant, url, deployment } = request;
+  const body = await receiveBody(request.request, MAX_LINE_BYTES);
+  const [current, config] = await Promise.all([RestoreRecord.read(tenant), tenant.config()]);
+  const record = requireOwn(request, current);
+  const { phase, parts, message } = record.value;
+  const index = url.searchParams.get('part') ?? '';
+  const lastPart = nextChecksum(index, body);
+  if (phase === 'Aborted') throw conflictOf(request, message!);
+  if (lastPart !== record.value.lastPart) {
+    if (phase !== 'Uploading') throw conflictOf(request, 'the upload is complete');
+    if (index !== String(parts)) throw conflictOf(request, `expected part ${parts} of the snapshot`);
+    const next = { ...structuredClone(record.value), parts: parts + 1, lastPart, expiresAt: expiry(request) };
+    try {
+      const value = gzipSync(joinLines(await acceptLines(request, next, body, config)), { level: 1 });
+      await record.update(next, [{ type: 'put', key: partKey(parts), value, meta: PLAIN_META }]);
+    } catch (error) {
+      if (error instanceof NoSpaceError)
+        throw overLimit(
+          config,
+          'storage limit beside its current objects: raise the limit, or restore into a new cluster',
+        );
+      throw error instanceof SnapshotError ? badRequest(error.message) : error;
+    }
+  }
+  if (record.value.phase === 'Verified') await deployment.requestReconcile(tenant.ref.name);
+  return record.value;
+}
+
+/** Advances `restore` by a part, and returns its object lines. */
+async function acceptLines(
+  request: SubresourceRequest,
+  restore: Restore,
+  body: Uint8Array,
+  config: Config,
+): Promise<Buffer[]> {
+  const { read } = restore;
+  const policySize = config.limits?.policySize ?? Infinity;
+  const accepted: Buffer[] = [];
+  const beyondLimits = async (message: string): Promise<void> => {
+    if (await request.mayEscalate()) return;
+    const { name } = request.cluster.metadata;
+    throw forbidden(CLUSTER_RESOURCE, name, `${message}: restoring it requires the verb "escalate"`);
+  };
+  for await (const line of linesOf([body])) {
+    if (!readLine(read, line)) continue;
+    const size = await checkObject(line, read.objects, { target: config, beyondLimits });
+    if (size === undefined) {
+      restore.message = 'the objects of a CRD that is named like a built-in resource are left out';
+      continue;
+    }
+    const { bytes, policyBytes } = size;
+    addObject(restore, bytes);
+    if (!fitsQuota(restore, config.storageQuotaBytes))
+      throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
+    restore.policyBytes += policyBytes;
+    if (restore.policyBytes > policySize * SERVER_FACTOR)
+      throw overLimit(config, `policy size limit of ${policySize} bytes`);
+    accepted.push(line);
+  }
+  if (read.complete) restore.phase = 'Verified';
+  const [saved, own] = [read.header?.settings.serviceClusterIPRange, config.serviceClusterIPRange];
+  if (saved !== undefined && saved !== own)
+    restore.message ??= `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
+  return accepted;
+}
+
+const responding =
+  (handle: (request: SubresourceRequest) => Promise<RestoreStatus>) =>
+  async (request: SubresourceRequest): Promise<Response> =>
+    respondJson(statusOf(await handle(request)));
+
+export const restore: Subresource = {
+  POST: responding(begin),
+  PUT: responding(receivePart),
+  GET: responding(status),
+  DELETE: responding(abort),
+};

@@ -1,0 +1,44 @@
+/** Operations on a cluster, served at `clusters/NAME/SUBRESOURCE` in `system`. */
+
+import { badRequest, conflict, methodNotSupported, notFound } from '../../machinery/status/status.ts';
+import type { RequestContext } from '../context/context.ts';
+import { METHOD_VERBS } from '../request/info.ts';
+import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
+import type { Deployment } from '../tenants/tenant.ts';
+import { publishedTenant, readCluster } from './lifecycle/objects.ts';
+import { mayEscalate, requireEscalate } from './lifecycle/privileges.ts';
+import type { Subresource } from './operations.ts';
+
+/** Loaded on first use. */
+const subresources: Record<string, () => Promise<Subresource>> = {
+  snapshot: async () => (await import('./snapshots/download.ts')).snapshot,
+  snapshots: async () => (await import('./snapshots/download.ts')).snapshots,
+  restore: async () => (await import('./snapshots/upload.ts')).restore,
+  rewrap: async () => (await import('./encryption/rewrap.ts')).rewrap,
+  kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
+  console: async () => (await import('./credentials/subresources.ts')).consoleLink,
+  overview: async () => (await import('./overview.ts')).overview,
+  rotate: async () => (await import('./rotation/subresource.ts')).rotate,
+  credentials: async () => (await import('./credentials/subresources.ts')).credentials,
+  nodes: async () => (await import('./nodes/subresource.ts')).nodes,
+};
+
+export const isOperation = (subresource: string): boolean => Object.hasOwn(subresources, subresource);
+
+/** The read of the Cluster object also confirms the request's authorization. */
+export async function serveOperation(ctx: RequestContext, deployment: Deployment): Promise<Response> {
+  const { request, url, user, info } = ctx;
+  const handler = (await subresources[info.subresource]!())[request.method as keyof Subresource];
+  // The /watch/ and /proxy/ path prefixes are authorized under their own verb, whatever the method.
+  if (handler === undefined || info.verb !== METHOD_VERBS.get(request.method))
+    throw methodNotSupported({ ...CLUSTER_RESOURCE, name: `clusters/${info.subresource}` }, info.verb);
+  if (url.searchParams.has('dryRun')) throw badRequest(`clusters/${info.subresource} does not support dryRun`);
+  if (info.name === 'system') await requireEscalate(ctx, info.name, `clusters/${info.subresource}`);
+  const cluster = await readCluster(ctx.keyspace, info.name);
+  if (cluster === undefined) throw notFound(CLUSTER_RESOURCE, info.name);
+  if (cluster.metadata.deletionTimestamp !== undefined)
+    throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is being deleted');
+  const tenant = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
+  if (tenant === undefined) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is not ready yet');
+  return handler({ deployment, cluster, tenant, request, url, user, mayEscalate: () => mayEscalate(ctx, info.name) });
+}

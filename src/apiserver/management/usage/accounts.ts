@@ -1,0 +1,52 @@
+/** What only the Cluster controller can tell the usage ledger: a cluster's name, owner, snapshots and end. */
+import { readFootprint } from '../../../keyspace/footprint.ts';
+import { type Footprint, ledgerClient, type Reading } from '../../../protocol/usage.ts';
+import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION } from '../../tenants/cluster-resource.ts';
+import { isSettled } from '../../tenants/conditions.ts';
+import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { SnapshotBucket } from '../snapshots/bucket.ts';
+
+/** A cluster that the ledger first sees at a greater age was created by a release without one. */
+const NEW_MS = 3_600_000;
+
+function readingOf(deployment: Deployment, { metadata }: ClusterObject, { uid }: TenantRef): Reading {
+  const { name, annotations } = metadata;
+  const createdAt = metadata.creationTimestamp!;
+  const isNew = !isBuiltIn(name) && deployment.now().getTime() - Date.parse(createdAt) < NEW_MS;
+  return { uid, identity: { name, owner: annotations?.[OWNER_ANNOTATION] ?? '', createdAt }, isNew };
+}
+
+async function footprintOf(deployment: Deployment, ref: TenantRef): Promise<Footprint | undefined> {
+  const { shards } = deployment.open(ref).source;
+  return readFootprint(deployment.env, ref.uid, { replicas: ref.members, placement: ref.placement, shards });
+}
+
+async function snapshotBytesOf(managed: ManagedCluster): Promise<number> {
+  const { spec, status } = managed.cluster;
+  if (managed.deployment.env.SNAPSHOTS === undefined || (spec.snapshots ?? status?.lastSnapshot) === undefined)
+    return 0;
+  return (await new SnapshotBucket(managed).list()).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+}
+
+/**
+ * A cluster that serves no request has no meter running, so this step also reads what the controller has written, such as
+ * the first objects. A run for a schedule leaves the replicas alone.
+ */
+export const recordUsage: ReconcileStep = async (managed) => {
+  const { deployment, cluster, tenant } = managed;
+  const ledger = ledgerClient(deployment.env);
+  if (ledger === undefined) return {};
+  const reading = { ...readingOf(deployment, cluster, tenant.ref), snapshotBytes: await snapshotBytesOf(managed) };
+  if (!isSettled(cluster) || !(await ledger.record(reading)))
+    await ledger.record({ ...reading, footprint: await footprintOf(deployment, tenant.ref) });
+  return {};
+};
+
+/** Takes the last reading and ends the charge for storage. Call it before the purge; it can be repeated after it. */
+export async function closeAccount(deployment: Deployment, cluster: ClusterObject, ref: TenantRef): Promise<void> {
+  const ledger = ledgerClient(deployment.env);
+  if (ledger === undefined) return;
+  const footprint = await footprintOf(deployment, ref);
+  await ledger.record({ ...readingOf(deployment, cluster, ref), footprint, deleted: true });
+}

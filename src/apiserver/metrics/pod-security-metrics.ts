@@ -1,0 +1,61 @@
+import { versionInfo } from '../../machinery/api/version.ts';
+import { Series } from './prometheus.ts';
+
+/** A request that Pod Security looks at. */
+export interface Examined {
+  operation: string;
+  /** Plural name. */
+  resource: string;
+  subresource: string;
+}
+
+/** What was asked of a pod, and whether it met that. */
+export interface Evaluation {
+  mode: 'enforce' | 'audit' | 'warn';
+  level: string;
+  /** A minor version, or the newest. */
+  version: number | 'latest';
+  allowed: boolean;
+}
+
+const kinds: Readonly<Record<string, string>> = { pods: 'pod', namespaces: 'namespace' };
+const requestLabels = ['request_operation', 'resource', 'subresource'];
+const valuesOf = ({ operation, resource, subresource }: Examined) => [
+  operation.toLowerCase(),
+  kinds[resource] ?? 'controller',
+  subresource,
+];
+
+function versionLabel(version: Evaluation['version']): string {
+  if (version === 'latest') return version;
+  return version > Number(versionInfo.minor) ? 'future' : `v1.${version}`;
+}
+
+/** Metrics of Pod Security, under upstream's names and labels (k8s.io/pod-security-admission, metrics). */
+export class PodSecurityMetrics {
+  readonly #evaluations = new Series(
+    'counter',
+    'pod_security_evaluations_total',
+    'Pods and templates of pods held against a policy.',
+    ['decision', 'mode', 'policy_level', 'policy_version', ...requestLabels],
+  );
+  readonly #exemptions = new Series(
+    'counter',
+    'pod_security_exemptions_total',
+    'Requests that nothing was asked of.',
+    requestLabels,
+  );
+
+  evaluated(request: Examined, { mode, level, version, allowed }: Evaluation): void {
+    const shown = level === 'privileged' ? 'latest' : versionLabel(version);
+    this.#evaluations.add([allowed ? 'allow' : 'deny', mode, level, shown, ...valuesOf(request)]);
+  }
+
+  exempted(request: Examined): void {
+    this.#exemptions.add(valuesOf(request));
+  }
+
+  families(): Series[] {
+    return [this.#evaluations, this.#exemptions];
+  }
+}

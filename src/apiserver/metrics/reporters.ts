@@ -1,0 +1,33 @@
+import type { ShardedTenant } from '../../keyspace/tenant-routes.ts';
+import type { Bindings } from '../../protocol/bindings.ts';
+import { telemetryClient } from '../../protocol/telemetry.ts';
+import type { ShardMap } from '../../protocol/usage.ts';
+import type { Metrics } from './metrics.ts';
+import { MetricsReporter, type ReporterRuntime } from './reporter.ts';
+
+/** At most one of them. */
+export interface Reporters {
+  /** Reports metrics and usage. */
+  reporter?: MetricsReporter | undefined;
+  /** Where this isolate is the only one, its metrics stay in memory. */
+  usageReporter?: MetricsReporter | undefined;
+}
+
+export function reportersOf(
+  env: Bindings,
+  tenant: ShardedTenant,
+  metrics: Metrics,
+  runtime: ReporterRuntime,
+): Reporters {
+  const { uid, replicas, placement } = tenant;
+  const map: ShardMap = {
+    replicas,
+    placement,
+    shards: tenant.shards.map(({ name, replicas }) => ({ name, replicas })),
+  };
+  const telemetry = telemetryClient(env, uid, placement);
+  if (telemetry !== undefined) return { reporter: new MetricsReporter(metrics, telemetry, runtime, map) };
+  const meter = telemetryClient(env, uid, placement, env.USAGE);
+  const usageOnly = { samples: () => [], activity: { take: () => [] }, usage: metrics.usage };
+  return { usageReporter: meter && new MetricsReporter(usageOnly, meter, runtime, map) };
+}

@@ -1,0 +1,409 @@
+import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { TenantUid } from '../../machinery/api/identity.ts';
+import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
+import { StatusError, tooManyRequests, unauthorized } from '../../machinery/status/status.ts';
+import { EpochEndedError } from '../../protocol/epoch.ts';
+import {
+  type Batch,
+  type Consistency,
+  isPolicyKey,
+  isUnconfirmed,
+  type Keyspace,
+  type ProposeResult,
+  type Revision,
+} from '../../protocol/keyspace.ts';
+import type { TokenBucket } from '../../util/token-bucket.ts';
+import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
+import {
+  currentPolicy,
+  notePolicyRevision,
+  type PolicyBundle,
+  passivePolicy,
+  policyAsOf,
+  policyFor,
+} from './bundle.ts';
+import type { UnverifiedCredential } from './credential.ts';
+import { commitPolicyWrite, policyKeepsChanging } from './group-commit.ts';
+import type { IssuedCredential } from './issued-credentials.ts';
+import { NearbyReads } from './nearby-reads.ts';
+
+/** How often a write is decided anew because the policy moved under it: writers of policy do that to each other. */
+const ATTEMPTS = 60;
+
+/** What a request did by a part of the policy has to be done anew: that part changed meanwhile. */
+export class PolicyChangedError extends Error {
+  /** The part's name, see {@link RequestPolicy.follow}. */
+  readonly part: string;
+  constructor(part: string) {
+    super(`the policy changed: ${part}`);
+    this.part = part;
+  }
+}
+
+/**
+ * Does something by the policy, and anew where a part that it went by changed meanwhile. Once it is done, the parts that
+ * it followed bind the request no longer. A part that was followed before is for the caller, who has to do more anew.
+ * Throws 429 where that does not end. `warnings` loses what was added in vain.
+ */
+export async function byPolicy<T>(
+  { warnings, policy }: { warnings: string[]; policy?: RequestPolicy },
+  act: () => Promise<T>,
+): Promise<T> {
+  const { length } = warnings;
+  const before = new Set(policy?.followed);
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    try {
+      return await act();
+    } catch (error) {
+      if (!(error instanceof PolicyChangedError) || before.has(error.part)) throw error;
+      warnings.length = length;
+    } finally {
+      policy?.followOnly(before);
+    }
+  }
+  throw policyKeepsChanging();
+}
+
+/** As {@link byPolicy}, for the write of one object, which may read from a nearby follower. */
+export function decideWrite<T>(ctx: { warnings: string[]; policy?: RequestPolicy }, act: () => Promise<T>): Promise<T> {
+  const { length } = ctx.warnings;
+  const attempt = (): Promise<T> => byPolicy(ctx, act);
+  return ctx.policy?.nearbyReads.decide(attempt, () => ctx.warnings.splice(length)) ?? attempt();
+}
+
+const writesPolicy = ({ operations }: Batch): boolean =>
+  operations.some((operation) => 'key' in operation && isPolicyKey(operation.key));
+
+/** Throws a StatusError if a batch of policy writes may not commit on top of the bundle. */
+export type PolicyWriteCheck = (bundle: PolicyBundle, batch: Batch) => Promise<void>;
+
+export interface GuardOptions {
+  checkPolicyWrite?: PolicyWriteCheck;
+  /** For an anonymous request: its denials are checked by passive reads, as far as this budget allows. */
+  budget?: TokenBucket;
+  credential?: UnverifiedCredential;
+  issued?: IssuedCredential;
+  /** The runtime's `waitUntil`. */
+  keep?: (work: Promise<unknown>) => void;
+}
+
+/**
+ * One request's hold on the policy: decisions are made under the isolate's cached bundle, and made again before
+ * anything leaves that was read or written under a newer policy revision.
+ *
+ * The pipeline opens one per request, makes every decision through {@link decide}, hands {@link keyspace} (not the bare
+ * one) to the store, and calls {@link confirm} before an answer that no keyspace call preceded. A request without
+ * decisions that rest on the policy (system:masters on built-in resources) costs nothing.
+ */
+export class RequestPolicy {
+  readonly tenant: TenantUid;
+  /** The keyspace for the rest of the request: answers under a newer policy re-run the decisions. */
+  readonly keyspace: Keyspace;
+  /** The keyspace itself, for reads that decisions are made from. */
+  readonly bare: KeyspaceView;
+  readonly nearbyReads: NearbyReads;
+  readonly #chain: AuthorizerChain;
+  #bundle: PolicyBundle;
+  /** What holds under the bundle in force: parts by the names that they are followed by, decisions by themselves. */
+  readonly #checks = new Map<unknown, (bundle: PolicyBundle) => unknown>();
+  readonly #followed = new Set<string>();
+  #settingsRevision: Revision | undefined;
+  #epoch: Revision | undefined;
+  readonly #options: GuardOptions;
+  /** The bundle under which all checks last passed. */
+  #checkedUnder: PolicyBundle;
+  /** Undefined once it is verified. */
+  #credential: UnverifiedCredential | undefined;
+  /** Whether a replica has confirmed the policy revision during this request. */
+  #confirmed = false;
+  #confirming: Promise<void> | undefined;
+  #committed = false;
+
+  private constructor(
+    tenant: TenantUid,
+    keyspace: Keyspace,
+    chain: AuthorizerChain,
+    bundle: PolicyBundle,
+    { credential, ...options }: GuardOptions,
+  ) {
+    this.#options = options;
+    this.#credential = credential;
+    this.#checkedUnder = bundle;
+    this.#chain = chain;
+    this.tenant = tenant;
+    this.bare = keyspace;
+    this.#bundle = bundle;
+    this.#requireIssued(bundle);
+    if (options.issued) this.#checks.set(options.issued, (newer) => this.#requireIssued(newer));
+    this.nearbyReads = new NearbyReads(keyspace);
+    const reads = this.nearbyReads.keyspace;
+    this.keyspace = {
+      get: (keys, consistency) => this.#checked(reads.get(keys, consistency), consistency),
+      list: (request) => this.#checked(reads.list(request), request.consistency),
+      propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
+      watch: async (request, signal) => {
+        const opening = keyspace.watch(request, signal);
+        opening.catch(() => undefined);
+        await this.confirmOnce().catch((error: unknown) => {
+          opening.then((stream) => stream.close()).catch(() => undefined);
+          throw error;
+        });
+        return opening;
+      },
+      policyRevision: () => keyspace.policyRevision(),
+      policyChanges: (after) => keyspace.policyChanges(after),
+      work: (limit) => keyspace.work(limit),
+    };
+  }
+
+  /** Takes the cached bundle; loads it on the tenant's first request in this isolate. */
+  static async open(
+    tenant: TenantUid,
+    keyspace: Keyspace,
+    chain: AuthorizerChain,
+    options: GuardOptions = {},
+  ): Promise<RequestPolicy> {
+    return new RequestPolicy(tenant, keyspace, chain, await policyFor(tenant, keyspace), options);
+  }
+
+  /**
+   * Ties the request to the stored settings that authenticated it. Until its first write commits, newer settings reject it
+   * with 429, and the entry point serves it again under those.
+   */
+  pinSettings(revision: Revision): void {
+    this.#settingsRevision = revision;
+    this.#requireSettings(this.#bundle);
+  }
+
+  /** A later epoch cancels the request. Without this call, its first write ties it to the epoch of that write. */
+  pinEpoch(revision: Revision): void {
+    this.#epoch = revision;
+    this.#requireSettings(this.#bundle);
+  }
+
+  #requireSettings({ settings, epoch }: PolicyBundle): void {
+    if (this.#epoch !== undefined && epoch.revision > this.#epoch) throw new EpochEndedError();
+    if (this.#settingsRevision !== undefined && (settings?.modRevision ?? 0) !== this.#settingsRevision)
+      throw tooManyRequests('the settings of the cluster changed, please try again', 1);
+  }
+
+  get #dependsOnPolicy(): boolean {
+    return this.#checks.size > 0 || (this.#settingsRevision ?? this.#epoch) !== undefined;
+  }
+
+  /** Whether the request has written something, and so must not be served again. */
+  get committed(): boolean {
+    return this.#committed;
+  }
+
+  /** The issued credential that authenticated the request, if any. */
+  get issued(): IssuedCredential | undefined {
+    return this.#options.issued;
+  }
+
+  #requireIssued({ credentials }: PolicyBundle): void {
+    if (this.issued && !this.#committed && !credentials.has(this.issued.id)) throw unauthorized();
+  }
+
+  /** What the authorizers decide from, under `bundle`. */
+  data(bundle = this.#bundle): AuthorizationData {
+    return { bundle, keyspace: this.bare, chain: this.#chain };
+  }
+
+  /** The bundle in force for this request; replaced when the policy moves. */
+  get bundle(): PolicyBundle {
+    return this.#bundle;
+  }
+
+  /**
+   * Makes a decision that rests on the policy. `check` throws a StatusError to refuse. A refusal is only believed once
+   * the policy is confirmed to be current; a consent is remembered and checked again when the policy moves.
+   */
+  async decide<T>(check: (bundle: PolicyBundle) => T | Promise<T>): Promise<T> {
+    try {
+      const result = await check(this.#bundle);
+      this.#checks.set(check, check);
+      return result;
+    } catch (error) {
+      if (!(error instanceof StatusError)) throw error;
+      if (!(await (this.#options.budget ? this.#refreshPassively() : this.#refresh()))) throw error;
+      const result = await check(this.#bundle);
+      this.#checks.set(check, check);
+      return result;
+    }
+  }
+
+  /**
+   * A part of the policy, to act by. When a newer policy has another one by the time that something leaves,
+   * {@link PolicyChangedError} is thrown, and what was done by it must be done anew. `name`: what it is; asked for again
+   * under that name, the newer answer counts. `same` tells whether two answers ask for the same.
+   */
+  follow<T>(name: string, select: (bundle: PolicyBundle) => T, same: (a: T, b: T) => boolean): T {
+    const taken = select(this.#bundle);
+    this.#followed.add(name);
+    this.#checks.set(name, (bundle) => {
+      if (!same(taken, select(bundle))) throw new PolicyChangedError(name);
+    });
+    return taken;
+  }
+
+  /** Names of the parts that the request goes by at the moment. */
+  get followed(): ReadonlySet<string> {
+    return this.#followed;
+  }
+
+  /** Lets go of every part but these. */
+  followOnly(names: ReadonlySet<string>): void {
+    for (const name of this.#followed) {
+      if (names.has(name)) continue;
+      this.#followed.delete(name);
+      this.#checks.delete(name);
+    }
+  }
+
+  /**
+   * The row of a resource: built-in, or of a CustomResourceDefinition as confirmed to be in force (a quorum round, for
+   * custom and unknown resources only).
+   */
+  async resource(groupVersion: string, resource: string, apis: Apis = builtins): Promise<Resource | undefined> {
+    const builtin = apis.get(groupVersion)?.get(resource);
+    if (builtin !== undefined) return builtin;
+    await this.confirm();
+    return this.#bundle.resources.get(groupVersion)?.get(resource);
+  }
+
+  /** Makes sure that the bundle is current, and re-runs the decisions where it was not. */
+  async confirm(): Promise<void> {
+    await this.#refresh();
+    await this.#recheck();
+  }
+
+  /** As {@link confirm}, but free if a read or write of this request has confirmed the policy. */
+  async confirmOnce(): Promise<void> {
+    if (this.#confirmed) await this.#verifyCredential();
+    else {
+      this.#confirming ??= this.#refresh().then(() => undefined);
+      await this.#confirming;
+    }
+    if (!this.#committed) await this.#recheck();
+  }
+
+  /** The last step before a response: confirms whatever the request assumed and has not confirmed yet. */
+  confirmResponse(): Promise<void> {
+    return this.#dependsOnPolicy ? this.confirmOnce() : this.#verifyCredential();
+  }
+
+  /** As {@link confirm}, without waking the replicas. For responses that hold no stored object. */
+  async confirmPassively(): Promise<void> {
+    await this.#refreshPassively();
+    await this.#recheck();
+  }
+
+  /** Throws 401 if the request's credential has been revoked. */
+  async #verifyCredential(consistency: 'linearizable' | 'any' = 'linearizable'): Promise<void> {
+    await this.#credential?.verify(consistency);
+    this.#credential = undefined;
+  }
+
+  /** Whether a newer policy was in force, and is now loaded. */
+  async #refresh(): Promise<boolean> {
+    const [bundle] = await Promise.all([currentPolicy(this.tenant, this.bare), this.#verifyCredential()]);
+    const newer = this.#take(bundle);
+    this.#confirmed = true;
+    return newer;
+  }
+
+  async #refreshPassively(): Promise<boolean> {
+    if (this.#options.budget?.take(Date.now()) === false) return false;
+    return this.#take(await passivePolicy(this.tenant, this.bare));
+  }
+
+  async #advance(revision: Revision): Promise<boolean> {
+    if (revision <= this.#bundle.revision) return false;
+    return this.#take(await policyAsOf(this.tenant, this.bare, revision));
+  }
+
+  /** Whether the bundle is newer than the one that was in force for this request. */
+  #take(bundle: PolicyBundle): boolean {
+    if (bundle.revision <= this.#bundle.revision) return false;
+    this.#requireSettings(bundle);
+    this.#requireIssued(bundle);
+    this.#bundle = bundle;
+    return true;
+  }
+
+  async #recheck(): Promise<void> {
+    const bundle = this.#bundle;
+    await this.#check(bundle);
+    this.#checkedUnder = bundle;
+  }
+
+  async #check(bundle: PolicyBundle): Promise<void> {
+    if (bundle === this.#checkedUnder) return;
+    this.#requireSettings(bundle);
+    for (const check of [...this.#checks.values()]) await check(bundle);
+  }
+
+  async #checked<T extends { policyRevision: Revision }>(read: Promise<T>, consistency: Consistency): Promise<T> {
+    const { type } = consistency;
+    // An unconfirmed read only prepares a conditional write, and may come from a cache.
+    const confirms = !isUnconfirmed(consistency);
+    if (confirms && this.#credential)
+      await Promise.all([read, this.#verifyCredential(type === 'any' ? type : 'linearizable')]);
+    const result = await read;
+    notePolicyRevision(this.tenant, result.policyRevision);
+    if (!this.#dependsOnPolicy) return result;
+    await this.#advance(result.policyRevision);
+    this.#confirmed ||= confirms;
+    await this.#recheck();
+    return result;
+  }
+
+  async #propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const added = [...(this.#credential?.conditions ?? []), ...this.nearbyReads.conditionsFor(batch)];
+      const guarded = added.length > 0 ? { ...batch, conditions: [...batch.conditions, ...added] } : batch;
+      const result = await this.#send(guarded, policyRevision);
+      notePolicyRevision(this.tenant, result.policyRevision);
+      if ('failed' in result) this.nearbyReads.checked(guarded.conditions[result.failed]?.type !== 'unchanged');
+      if (result.ok) this.#noteCommit();
+      else if ('failed' in result && result.policyRevision === this.#bundle.revision) this.#confirmed = true;
+      if ('failed' in result && result.failed >= batch.conditions.length) await this.#verifyCredential();
+      else if (!('policyMoved' in result) || policyRevision !== undefined) return result;
+    }
+    throw policyKeepsChanging();
+  }
+
+  #noteCommit(): void {
+    this.#committed = true;
+    this.nearbyReads.end();
+    this.#confirmed = true;
+    this.#credential = undefined;
+    if (this.#dependsOnPolicy) this.#epoch ??= this.#bundle.epoch.revision;
+    this.#settingsRevision = undefined;
+  }
+
+  async #send(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
+    const grouped = writesPolicy(batch);
+    if (policyRevision !== undefined || !(grouped || this.#dependsOnPolicy))
+      return this.bare.propose(batch, policyRevision);
+    this.#take(await policyFor(this.tenant, this.bare));
+    await this.#recheck();
+    if (!grouped) return this.bare.propose(batch, this.#checkedUnder.revision);
+    const { checkPolicyWrite } = this.#options;
+    await checkPolicyWrite?.(this.#bundle, batch).catch(async () => {
+      await this.confirm();
+      await checkPolicyWrite(this.#bundle, batch);
+    });
+    const allowedBy = (bundle: PolicyBundle): Promise<boolean> =>
+      Promise.all([this.#check(bundle), checkPolicyWrite?.(bundle, batch)]).then(
+        () => true,
+        () => false,
+      );
+    const work = commitPolicyWrite(this.tenant, { batch, keyspace: this.bare, allowedBy }).finally(() =>
+      this.bare.endTurn?.(),
+    );
+    this.#options.keep?.(work.catch(() => undefined));
+    return work;
+  }
+}

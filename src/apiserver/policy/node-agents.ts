@@ -1,0 +1,17 @@
+/** The records of nodes that have joined through an agent. They are policy, so routing a call costs no read. */
+import type { StoredRecord } from '../../protocol/keyspace.ts';
+
+export const AGENTS_PREFIX = '/gunwale/settings/agents/';
+
+export const agentKey = (node: string): string => AGENTS_PREFIX + node;
+
+export interface NodeAgent {
+  name: string;
+  /** Names its Tunnel object. Random, and new at each join. */
+  tunnel: string;
+  serviceTraffic: boolean;
+  joinedAt: string;
+}
+
+export const parseAgent = ({ value }: StoredRecord): NodeAgent =>
+  JSON.parse(new TextDecoder().decode(value)) as NodeAgent;

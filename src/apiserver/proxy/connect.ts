@@ -1,0 +1,27 @@
+import { deepCopy, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
+import { admit, validate } from '../admission/chain.ts';
+import { pluginsOf } from '../admission/plugins.ts';
+import type { RequestContext } from '../context/context.ts';
+import { byPolicy } from '../policy/guard.ts';
+import { attributesOf } from '../resources/scope.ts';
+
+/** Admits a connection to an object; `options` of that kind is what the client asks of it. Gives what plugins made of it. */
+export async function admitConnect(
+  ctx: RequestContext,
+  resource: Resource,
+  kind: string,
+  options: JsonObject,
+): Promise<JsonObject> {
+  const { namespace, name, subresource } = ctx.info;
+  const scope = { ctx, resource, subresource, namespace, name, options: { dryRun: false } };
+  return byPolicy(ctx, async () => {
+    const asked = { kind, apiVersion: 'v1', metadata: {}, ...deepCopy(options) } as KubeObject;
+    const attributes = attributesOf(scope, 'CONNECT', asked, undefined);
+    await admit(pluginsOf(ctx), attributes);
+    await validate(pluginsOf(ctx), attributes);
+    // No conditional write follows that would notice a newer policy, and a call to the backend cannot be undone.
+    await ctx.policy?.confirmOnce();
+    return asked;
+  });
+}

@@ -1,0 +1,78 @@
+import type { UserInfo } from '../../../machinery/api/identity.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { badRequest } from '../../../machinery/status/status.ts';
+import { anonymous } from '../../authn/anonymous.ts';
+import { apiAudiences } from '../../authn/audiences.ts';
+import { authenticateToken } from '../../authn/bearer.ts';
+import { TokenFault, type TokenIdentity } from '../../authn/token.ts';
+import type { Config } from '../../config/index.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { unreachable } from '../../outbound/index.ts';
+
+const API_VERSION = 'authentication.k8s.io/v1';
+
+/** authentication.k8s.io/v1 UserInfo. */
+function userInfo({ name, uid, groups, extra }: UserInfo): JsonObject {
+  return {
+    ...(name === '' ? {} : { username: name }),
+    ...(uid === undefined || uid === '' ? {} : { uid }),
+    ...(groups.length === 0 ? {} : { groups }),
+    ...(Object.keys(extra).length === 0 ? {} : { extra }),
+  };
+}
+
+/** SelfSubjectReview: who the server thinks the asker is; all of the body is ignored. */
+export async function selfSubjectReview(ctx: RequestContext): Promise<KubeObject> {
+  return {
+    kind: 'SelfSubjectReview',
+    apiVersion: API_VERSION,
+    metadata: { creationTimestamp: `${ctx.now().toISOString().slice(0, 19)}Z` },
+    status: { userInfo: userInfo(ctx.user) },
+  };
+}
+
+const reasonOf = (fault?: TokenFault) =>
+  fault === undefined ? 'invalid bearer token' : `[invalid bearer token, ${fault.message}]`;
+
+/**
+ * Who a token is, as if it had come after `Bearer ` in a request: a word of its own ends it, and where a space comes first
+ * there is none, which is the anonymous user. `error` says why it is nobody.
+ */
+async function identityOf(
+  config: Config,
+  ctx: RequestContext,
+  sent: string,
+  audiences: string[],
+): Promise<Required<TokenIdentity> | { error: string }> {
+  const { tenant, keyspace, now, outbound = unreachable, sleep = async () => undefined } = ctx;
+  const deps = { config, tenant, keyspace, now, outbound, sleep, loopbackFetch: ctx.loopbackFetch };
+  const [token = ''] = sent.trimEnd().split(' ');
+  try {
+    if (token === '') return { user: anonymous({ config, path: '' }).user, audiences };
+    const identity = await authenticateToken(token, audiences, deps);
+    if (identity === undefined) return { error: reasonOf() };
+    const own = new Set(apiAudiences(deps));
+    return { user: identity.user, audiences: identity.audiences ?? audiences.filter((a) => own.has(a)) };
+  } catch (error) {
+    if (error instanceof TokenFault) return { error: reasonOf(error) };
+    throw error;
+  }
+}
+
+/** TokenReview: who a token is and for which of the audiences it is good; a bad one is told in `status.error`. */
+export async function tokenReview(config: Config, ctx: RequestContext, body: KubeObject): Promise<KubeObject> {
+  const spec = isObject(body.spec) ? body.spec : {};
+  const token = typeof spec.token === 'string' ? spec.token : '';
+  if (token === '') throw badRequest('token is required for TokenReview in authentication');
+  const isText = (v: JsonValue): v is string => typeof v === 'string';
+  const asked = Array.isArray(spec.audiences) ? spec.audiences.filter(isText) : [];
+  const audiences = asked.length === 0 ? apiAudiences({ config }) : asked;
+  const found = await identityOf(config, ctx, token, audiences);
+  // What the sender put into the status stays where nothing takes its place.
+  const { authenticated: _, ...sent } = isObject(body.status) ? body.status : {};
+  const status =
+    'error' in found
+      ? { user: {}, ...sent, error: found.error }
+      : { ...sent, authenticated: true, user: userInfo(found.user), audiences: found.audiences };
+  return { ...body, status };
+}

@@ -1,0 +1,33 @@
+import { deepCopy, type KubeObject } from '../../../machinery/api/object.ts';
+import { admit, validate } from '../../admission/chain.ts';
+import { pluginsOf } from '../../admission/plugins.ts';
+import { byPolicy } from '../../policy/guard.ts';
+import { attributesOf, type Scope } from '../../resources/scope.ts';
+
+/**
+ * Admits what is posted to an endpoint that is a call rather than an object, and does it; plugins may change it in place.
+ * `act` has what it makes of it validated. Where the policy that admitted it changes before `act` is done, all is done anew.
+ */
+export function admitAndFill<T>(
+  scope: Scope,
+  object: KubeObject,
+  act: (validated: (whole: KubeObject) => Promise<void>) => Promise<T>,
+): Promise<T> {
+  const asked = deepCopy(object);
+  return byPolicy(scope.ctx, async () => {
+    // Whoever does this anew begins with what the client sent; `act` knows the object by its identity.
+    for (const key of Object.keys(object)) delete object[key];
+    Object.assign(object, deepCopy(asked));
+    const plugins = pluginsOf(scope.ctx);
+    const attributes = attributesOf(scope, 'CREATE', object, undefined);
+    await admit(plugins, attributes);
+    return act((whole) => validate(plugins, { ...attributes, object: whole }));
+  });
+}
+
+/** {@link admitAndFill} where nothing is filled in. */
+export const admitCall = <T>(scope: Scope, object: KubeObject, act: () => Promise<T>): Promise<T> =>
+  admitAndFill(scope, object, async (validated) => {
+    await validated(object);
+    return act();
+  });

@@ -1,0 +1,2 @@
+// Released at this path.
+export { keyPairFault } from '../../../machinery/certificates/key-pair.ts';

@@ -1,0 +1,185 @@
+/** Moves events from a keyspace stream to the client, with backpressure, bookmarks and a time limit. */
+
+import type { WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
+import { shutdown } from '../../util/shutdown.ts';
+import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
+import type { SharedAnswer } from '../context/fan-out.ts';
+import type { Encoded } from './encoded-events.ts';
+import type { WatchEncoder } from './watch-encoder.ts';
+import { WatchOutput } from './watch-output.ts';
+import { HttpTransport, type WatchTransport, WebSocketTransport } from './watch-transports.ts';
+
+/** Milliseconds between bookmarks of a watch that asked for them, as upstream's watch cache sends them. */
+const BOOKMARK_MS = 60_000;
+/** Upstream's last bookmark comes this long before the timeout, so a shorter watch gets none. */
+const LAST_BOOKMARK_MS = 2_000;
+/** Milliseconds between questions how far a stream is that is about to end. */
+const PROGRESS_MS = 50;
+
+export interface PumpOptions {
+  stream: WatchStream;
+  encoder: WatchEncoder;
+  timeoutMs: number;
+  /** Aborted when the client leaves. */
+  signal: AbortSignal;
+  lease: WatchLease;
+  countEvents: ((count: number) => void) | undefined;
+  ended: () => void;
+}
+
+export class WatchPump {
+  readonly #options: PumpOptions;
+  #transport: WatchTransport | undefined;
+  #output: WatchOutput | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #done = false;
+  #last: number | undefined;
+  /** Cancels the watches that decide when this one ends. */
+  #conditions: AbortController | undefined;
+  #unregister: (() => void) | undefined;
+
+  constructor(options: PumpOptions) {
+    this.#options = options;
+  }
+
+  /** `shared`: where the front takes once what many watches get. */
+  toStream(contentType: string, shared?: SharedAnswer): Response {
+    const { readable, writable } = new IdentityTransformStream();
+    const transport = new HttpTransport(writable, shared);
+    if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
+    void this.#run(transport);
+    const headers = { 'Content-Type': contentType, 'Cache-Control': 'no-cache, private, no-transform' };
+    return new Response(readable, { headers: [...Object.entries(headers), ...(shared ? [[...shared.header]] : [])] });
+  }
+
+  toWebSocket(text: boolean, protocol: string | undefined): Response {
+    const { 0: client, 1: server } = new WebSocketPair();
+    server.accept();
+    server.addEventListener('close', () => this.#disconnected());
+    server.addEventListener('error', () => this.#disconnected());
+    void this.#run(new WebSocketTransport(server, text));
+    const headers = { ...(protocol !== undefined && { 'Sec-WebSocket-Protocol': protocol }) };
+    return new Response(null, { status: 101, webSocket: client, headers });
+  }
+
+  /** Ends the watch once the client has everything up to the revision that `find` resolves with. */
+  endAt(find: (signal: AbortSignal) => Promise<number | undefined>): void {
+    this.#conditions ??= new AbortController();
+    find(this.#conditions.signal).then(
+      (revision) => {
+        this.#last = revision;
+        if (revision !== undefined) this.#options.stream.progress();
+      },
+      () => this.#stop(),
+    );
+  }
+
+  /** Ends the watch as soon as `wait` settles. */
+  endOn(wait: (signal: AbortSignal) => Promise<void>): void {
+    this.#conditions ??= new AbortController();
+    const stop = () => this.#stop();
+    wait(this.#conditions.signal).then(stop, stop);
+  }
+
+  async #run(transport: WatchTransport): Promise<void> {
+    const { stream, signal, timeoutMs } = this.#options;
+    this.#transport = transport;
+    this.#schedule(timeoutMs);
+    this.#unregister = shutdown.onEndWatches(() => this.#stop());
+    // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
+    signal.addEventListener('abort', () => this.#disconnected());
+    if (signal.aborted) this.#stop();
+    // The events go to a callback, because this function would retain them while it waits for the client.
+    const forward = this.#forward.bind(this);
+    try {
+      while (!this.#done && !this.#isOver()) await stream.next().then(forward);
+    } catch {
+      // The client or the replica is gone; a client resumes from its last revision.
+    }
+    this.#stop();
+  }
+
+  async #closeTransport(): Promise<void> {
+    try {
+      await this.#output?.written;
+      this.#transport?.close();
+    } catch {
+      this.#transport?.abort();
+    }
+  }
+
+  #forward(events: WatchEvent[] | undefined): Promise<void> | undefined {
+    if (events === undefined) this.#stop();
+    else if (!this.#done) this.#send(this.#options.encoder.encode(events));
+    return this.#output?.written;
+  }
+
+  #send(parts: readonly Encoded[]): void {
+    if (parts.length === 0) return;
+    this.#count(parts);
+    if (this.#output?.append(parts)) return;
+    const output = new WatchOutput(this.#transport!, parts);
+    this.#output = output;
+    output.written.then(
+      () => {
+        if (this.#output === output) this.#output = undefined;
+      },
+      () => this.#stop(),
+    );
+  }
+
+  /** Nothing may be encoded that is not taken now: a bookmark would tell of it. */
+  #share(transport: HttpTransport, events: WatchEvent[]): boolean {
+    if (this.#done || this.#last !== undefined || this.#output !== undefined || !transport.canShare) return false;
+    const parts = this.#options.encoder.encode(events);
+    this.#count(parts);
+    transport.share(parts.map(({ bytes }) => bytes));
+    return true;
+  }
+
+  #count(parts: readonly Encoded[]): void {
+    for (const { events } of parts) this.#options.countEvents?.(events);
+  }
+
+  /** One timer serves bookmarks, the lease and the time limit. */
+  #schedule(remainingMs: number): void {
+    this.#timer = setTimeout(() => this.#tick(remainingMs - BOOKMARK_MS), Math.min(remainingMs, BOOKMARK_MS));
+  }
+
+  #tick(remainingMs: number): void {
+    const { encoder, lease, timeoutMs } = this.#options;
+    // A watch also ends with a bookmark, from which its client resumes; a short one only if it has advanced.
+    const isDue = timeoutMs >= BOOKMARK_MS || (timeoutMs > LAST_BOOKMARK_MS && encoder.hasAdvanced);
+    if (isDue && this.#output === undefined) this.#send(encoder.bookmark());
+    watchQuota.renew(lease, lease.bytes);
+    if (remainingMs > 0) this.#schedule(remainingMs);
+    else this.#stop();
+  }
+
+  /** Whether the last revision has been reached; asks again in a while how far the stream is where it has not. */
+  #isOver(): boolean {
+    if (this.#last === undefined) return false;
+    if (this.#options.encoder.revision >= this.#last) return true;
+    setTimeout(() => this.#options.stream.progress(), PROGRESS_MS);
+    return false;
+  }
+
+  #disconnected(): void {
+    this.#output?.drop(new Error('the client closed its watch'));
+    this.#stop();
+  }
+
+  /** Takes no more events; those being written still go out. Idempotent. */
+  #stop(): void {
+    if (this.#done) return;
+    this.#done = true;
+    const { stream, lease, ended } = this.#options;
+    clearTimeout(this.#timer);
+    watchQuota.renew(lease, 0);
+    stream.close();
+    this.#conditions?.abort();
+    this.#unregister?.();
+    ended();
+    void this.#closeTransport();
+  }
+}

@@ -1,0 +1,103 @@
+/** The connections over which a watch reaches its client: chunked HTTP or a WebSocket. */
+
+import { isolateMemory } from '../../util/memory-budget.ts';
+import type { SharedAnswer } from '../context/fan-out.ts';
+
+/** The runtime copies each write, so this is what a client that stops reading holds of its own. */
+export const SLICE_BYTES = 64 << 10;
+/**
+ * The front lets go of a shared answer when it has read its end on the common stream. For so long nothing else ends it, since
+ * that would seem to be its end to a front that has not read yet that it is shared.
+ */
+const LINGER_MS = 5_000;
+const MAX_POLL_MS = 500;
+
+export interface WatchTransport {
+  /** Most bytes for one write. */
+  readonly sliceBytes: number;
+  /** Resolves when the client can take more. */
+  write(bytes: Uint8Array): Promise<void>;
+  close(): void;
+  /** Ends the response so that the client sees a failure. */
+  abort(): void;
+}
+
+export class HttpTransport implements WatchTransport {
+  readonly sliceBytes = SLICE_BYTES;
+  readonly #writer: WritableStreamDefaultWriter;
+  /** Where the local front takes once what many watches get. */
+  readonly #shared: SharedAnswer | undefined;
+  #written = 0;
+
+  constructor(writable: WritableStream, shared: SharedAnswer | undefined) {
+    this.#writer = writable.getWriter();
+    this.#shared = shared;
+  }
+
+  get canShare(): boolean {
+    return this.#shared?.hasRoom === true;
+  }
+
+  /** Unlike {@link write}, this works from any request. */
+  share(parts: readonly Uint8Array[]): void {
+    this.#shared?.send(parts, this.#written);
+  }
+
+  write(bytes: Uint8Array): Promise<void> {
+    if (this.#shared?.isShared) return this.#shared.write([bytes]);
+    this.#written += bytes.length;
+    return this.#writer.write(bytes);
+  }
+
+  close(): void {
+    this.#shared?.end();
+    if (this.#shared?.isShared) setTimeout(() => this.#writer.close().catch(() => undefined), LINGER_MS);
+    else this.#writer.close().catch(() => undefined);
+  }
+
+  abort(): void {
+    this.#shared?.end();
+    this.#writer.abort(new Error('the client stopped reading its watch')).catch(() => undefined);
+  }
+}
+
+export class WebSocketTransport implements WatchTransport {
+  /** A message holds whole events. */
+  readonly sliceBytes = Infinity;
+  readonly #socket: WebSocket;
+  readonly #text: boolean;
+
+  constructor(socket: WebSocket, text: boolean) {
+    this.#socket = socket;
+    this.#text = text;
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    const copy = await isolateMemory.reserve(bytes.length);
+    try {
+      this.#send(bytes);
+      // A WebSocket has no drain event.
+      for (let ms = 1; this.#isCongested(); ms = Math.min(2 * ms, MAX_POLL_MS))
+        await new Promise((resolve) => setTimeout(resolve, ms));
+    } finally {
+      copy.release();
+    }
+  }
+
+  close(code = 1000): void {
+    if (this.#socket.readyState === WebSocket.OPEN) this.#socket.close(code);
+  }
+
+  abort(): void {
+    this.close(1013);
+  }
+
+  #send(bytes: Uint8Array): void {
+    if (!this.#text) this.#socket.send(bytes);
+    else for (const line of new TextDecoder().decode(bytes).split('\n')) if (line !== '') this.#socket.send(line);
+  }
+
+  #isCongested(): boolean {
+    return this.#socket.readyState === WebSocket.OPEN && this.#socket.bufferedAmount > SLICE_BYTES;
+  }
+}

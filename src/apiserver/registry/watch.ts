@@ -1,0 +1,126 @@
+import { isEnabled } from '../../machinery/api/features.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
+import { badRequest } from '../../machinery/status/status.ts';
+import type { WatchRequest, WatchStream } from '../../protocol/keyspace.ts';
+import { isolateMemory } from '../../util/memory-budget.ts';
+import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
+import { revocationOf } from '../authn/revocation.ts';
+import { offeredProtocols } from '../authn/websocket-protocol.ts';
+import type { RequestContext } from '../context/context.ts';
+import { leaseWatch } from '../flowcontrol/limits/watches.ts';
+import { remainingMs } from '../policy/issued-credentials.ts';
+import { endsOnce } from '../request/ends-once.ts';
+import { type ListOptions, parseListOptions } from '../request/list-options.ts';
+import { endpoints, negotiateWatch } from '../request/negotiate.ts';
+import { collectionPrefix, selectorOf, singleName } from '../resources/keys.ts';
+import { openAwaited, openTelling } from './awaited-watch.ts';
+import { withCustomFields } from './custom-fields.ts';
+import { definitionChange } from './definition-watch.ts';
+import { WatchEncoder } from './watch-encoder.ts';
+import { WatchPump } from './watch-pump.ts';
+
+/**
+ * Heap of an idle watch with a socket of its own, rounded up so that a full quota stays under 96 MB with the 8 KiB that the
+ * runtime counts per socket.
+ */
+const IDLE_BYTES = 7_200;
+/** For also watching a custom resource's definition, or an issued credential. */
+const DEFINITION_BYTES = 2_800;
+const CREDENTIAL_BYTES = 2_800;
+/** Parsed selectors take several times their text. */
+const BYTES_PER_QUERY_CHARACTER = 4;
+
+function watchStart({ resourceVersion, sendInitialEvents }: ListOptions): WatchRequest['start'] {
+  if (resourceVersion && sendInitialEvents !== true) return { type: 'after', revision: resourceVersion };
+  const consistency =
+    resourceVersion === undefined
+      ? ({ type: 'linearizable' } as const)
+      : resourceVersion === 0
+        ? ({ type: 'any' } as const)
+        : ({ type: 'notOlderThan', revision: resourceVersion } as const);
+  return { type: sendInitialEvents === false ? 'now' : 'initial', consistency };
+}
+
+/**
+ * GET of a collection (or of one name on the deprecated paths) with `watch`: streams events until the client goes, the
+ * timeout comes or history is gone, as chunked HTTP or as WebSocket messages when the client asks to upgrade.
+ */
+export async function serveWatch(ctx: RequestContext, resource: Resource, forceWatch = false): Promise<Response> {
+  const form = negotiateWatch(
+    ctx.request.headers.get('accept'),
+    resource.custom ? endpoints.custom : endpoints.collection,
+  );
+  const protocols = offeredProtocols(ctx.request.headers);
+  if (protocols.length > 1) throw badRequest('a watch chooses no subprotocol: offer one at most');
+  const options = parseListOptions(
+    ctx.url.searchParams,
+    resource,
+    forceWatch,
+    isEnabled(ctx.config?.featureGates, 'WatchList'),
+  );
+  const request = watchRequest(ctx, resource, options, forceWatch);
+  const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
+  const { stream, lease } = await openWithinQuota(withCustomFields(ctx, resource), request, idleBytes(ctx, resource));
+  const pump = new WatchPump({
+    stream,
+    encoder,
+    lease,
+    timeoutMs: timeoutMs(ctx, options),
+    signal: ctx.request.signal,
+    countEvents: ctx.watchEvents,
+    ended: ctx.longRunning(resource),
+  });
+  if (resource.custom !== undefined) pump.endAt((signal) => definitionChange(ctx, resource, signal));
+  const { issued, bare } = ctx.policy ?? {};
+  if (issued && bare) pump.endOn((signal) => revocationOf(issued, bare, signal));
+  return ctx.request.headers.get('upgrade')?.toLowerCase() === 'websocket'
+    ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
+    : pump.toStream(form.contentType, ctx.fanOut?.answerTo(ctx.request));
+}
+
+function idleBytes({ url, policy }: RequestContext, { custom }: Resource): number {
+  const conditions = (custom ? DEFINITION_BYTES : 0) + (policy?.issued ? CREDENTIAL_BYTES : 0);
+  return IDLE_BYTES + conditions + BYTES_PER_QUERY_CHARACTER * url.search.length;
+}
+
+function timeoutMs({ policy, now, config }: RequestContext, { timeoutSeconds }: ListOptions): number {
+  const requested =
+    1000 * (timeoutSeconds || (config?.minRequestTimeoutSeconds ?? 0) * (1 + Math.random()) || Infinity);
+  return policy?.issued ? Math.min(requested, remainingMs(policy.issued, now())) : requested;
+}
+
+function watchRequest(
+  ctx: RequestContext,
+  resource: Resource,
+  options: ListOptions,
+  forceWatch: boolean,
+): WatchRequest {
+  const selected = singleName(options.fields);
+  if (forceWatch && ctx.info.name !== '' && selected !== undefined && selected !== ctx.info.name) {
+    throw badRequest("fieldSelector metadata.name doesn't match requested name");
+  }
+  const name = selected ?? (forceWatch ? ctx.info.name : '');
+  const prefix = collectionPrefix(resource, ctx.info.namespace, options.fields, name);
+  const selector = selectorOf(options, prefix);
+  return { prefix, start: watchStart(options), ...(selector && { selector }) };
+}
+
+/** Queues while data in flight fills the budget. Other watches will not end soon, so a full quota is a 429 at once. */
+async function openWithinQuota(
+  ctx: RequestContext,
+  request: WatchRequest,
+  bytes: number,
+): Promise<{ stream: WatchStream; lease: WatchLease }> {
+  const { signal } = ctx.request;
+  (await isolateMemory.reserve(bytes, { kind: 'page', signal })).release();
+  const lease = leaseWatch(ctx, bytes);
+  const release = endsOnce(signal, () => watchQuota.renew(lease, 0));
+  const open = () => ctx.keyspace.watch(request, signal);
+  // `openAwaited` may return before a distant leader has confirmed the policy, and a denial must still be a 403.
+  const [stream] = await Promise.all([
+    request.start.type === 'after' ? openAwaited(open) : openTelling(open),
+    ctx.policy?.confirmOnce(),
+  ]).finally(release);
+  watchQuota.renew(lease, bytes);
+  return { stream, lease };
+}

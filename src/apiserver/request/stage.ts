@@ -1,0 +1,97 @@
+import type { MiddlewareHandler } from 'hono';
+import type { RequestInfo, TenantUid, UserInfo } from '../../machinery/api/identity.ts';
+import { ofFilter } from '../../machinery/status/status.ts';
+import type { Keyspace } from '../../protocol/keyspace.ts';
+import { deadlineOf, endsWithin, tooLate } from './deadline.ts';
+import { isLasting, requestInfo } from './info.ts';
+import { StreamedResponse } from './streamed-response.ts';
+import { requestUrl } from './url.ts';
+import { warningHeaders } from './warnings.ts';
+import { unwrapped } from './wrapped-upgrade.ts';
+
+/** What later stages record for a request's metrics. */
+export interface Observed {
+  queueMs: number;
+  /** Mutating webhooks run in turn, so this is their sum; of the validating ones it is the longest. */
+  mutatingMs: number;
+  validatingMs: number;
+  /** The request timed out, or was rejected to limit load. */
+  terminated: boolean;
+  deprecated: boolean;
+}
+
+/** What the stages of a request hand to each other. Stages of higher layers declare the further variables that they use. */
+export interface RequestVariables {
+  url: URL;
+  auditId: string;
+  /** When the request came. */
+  received: Date;
+  warnings: string[];
+  tenant: TenantUid;
+  /** Path below the tenant, without escapes. */
+  path: string;
+  info: RequestInfo;
+  observed: Observed;
+  keyspace: Keyspace;
+  user: UserInfo;
+  /** Bytes of the body of the answer; absent where it is a stream or an error. */
+  bytes?: number;
+}
+
+/** Builds one middleware of the pipeline in `app.ts`. */
+export type Stage<Deps = object, Variables = object> = (
+  deps: Deps,
+) => MiddlewareHandler<{ Variables: RequestVariables & Variables }>;
+
+export const pause = (milliseconds: number) => new Promise<void>((resolve) => setTimeout(resolve, milliseconds));
+
+export const auditId: Stage<{ now: () => Date }> = (deps) => async (c, next) => {
+  c.set('received', deps.now());
+  c.set('url', requestUrl(c.req.raw.url));
+  c.set('warnings', []);
+  c.set('auditId', c.req.raw.headers.get('audit-id') || crypto.randomUUID());
+  await next();
+  c.res.headers.set('Audit-Id', c.get('auditId'));
+};
+
+export const responseHeaders: Stage<{ config: { explicitIdentity: boolean } }> = (deps) => async (c, next) => {
+  await next();
+  const { headers } = c.res;
+  if (deps.config.explicitIdentity && !headers.has('Content-Encoding')) headers.set('Content-Encoding', 'identity');
+  if (!headers.has('Cache-Control')) headers.set('Cache-Control', 'no-cache, private');
+  for (const value of warningHeaders(c.get('warnings'))) headers.append('Warning', value);
+};
+
+export const info: Stage = () => (c, next) => {
+  c.req.raw = unwrapped(c.req.raw) as Request;
+  c.set('info', requestInfo(c.req.raw.method, c.get('path'), c.get('url').searchParams));
+  return next();
+};
+
+interface DeadlineDeps {
+  config: { requestTimeoutMilliseconds: number };
+  /** The server's own requests are exempt from its timeout. */
+  loopback?: UserInfo;
+  keep?: (work: Promise<unknown>) => void;
+}
+
+/** Answers when the time is over that the client gives; what is under way goes on. Requests that last have no such time. */
+export const deadline: Stage<DeadlineDeps> =
+  ({ config, loopback, keep }) =>
+  async (c, next) => {
+    if (isLasting(c.get('info'))) return next();
+    const given = c.get('url').searchParams.get('timeout') ?? '';
+    const milliseconds = deadlineOf(given, loopback ? 0 : config.requestTimeoutMilliseconds);
+    if (milliseconds === undefined) return next();
+    const end = Date.now() + milliseconds;
+    const work = milliseconds < 1 ? undefined : next();
+    if (work !== undefined) keep?.(work);
+    if (work === undefined || !(await endsWithin(milliseconds, work))) {
+      c.get('observed').terminated = true;
+      c.res = tooLate();
+    } else if (c.res instanceof StreamedResponse) c.res.transfer.abortAfter(end - Date.now());
+  };
+
+export const refuse = (error: unknown): never => {
+  throw ofFilter(error);
+};

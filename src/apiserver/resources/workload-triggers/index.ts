@@ -1,0 +1,47 @@
+/** Which workload controllers a write wakes. */
+
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { runsWorkloads } from '../../config/fields/workloads.ts';
+import type { Config } from '../../config/index.ts';
+import { compact, groupKindOf } from '../change.ts';
+import { attachmentTriggers } from './attachments.ts';
+import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
+import { batchTriggers } from './batch.ts';
+import { deploymentTriggers } from './deployments.ts';
+import { leaseTriggers } from './leases.ts';
+import { loadBalancerTriggers } from './load-balancers.ts';
+import { networkTriggers } from './network.ts';
+import { nodeTriggers } from './nodes.ts';
+import { ownerTriggers } from './owners.ts';
+import { schedulerTriggers } from './scheduler.ts';
+import { setTriggers } from './sets.ts';
+import type { WorkloadChange } from './types.ts';
+import { volumeTriggers } from './volumes.ts';
+
+const byKind = Map.groupBy(
+  [
+    ownerTriggers,
+    leaseTriggers,
+    deploymentTriggers,
+    autoscalingTriggers,
+    setTriggers,
+    batchTriggers,
+    networkTriggers,
+    loadBalancerTriggers,
+    volumeTriggers,
+    attachmentTriggers,
+    schedulerTriggers,
+    nodeTriggers,
+  ].flatMap((triggers) => Object.entries(triggers)),
+  ([groupKind]) => groupKind,
+);
+
+export const wakesWorkloads = (groupKind: string): boolean => byKind.has(groupKind);
+
+export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Config | undefined): WorkItem[] {
+  if (config === undefined || !runsWorkloads(config)) return [];
+  const triggers = byKind.get(groupKindOf(change.object)) ?? [];
+  const items = triggers.flatMap(([, trigger]) => compact(trigger({ ...change, config })));
+  if (change.scale !== undefined) items.push(...compact(scaleTarget({ ...change, config })));
+  return [...new Map(items.map((work) => [work.item, work])).values()];
+}

@@ -1,0 +1,72 @@
+/** Wakes the controller of a workload when the workload, or something that it controls or could adopt, is written. */
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { type WorkloadQueue, controllerWork as work } from '../../../protocol/controller-work.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerUser } from '../../authn/loopback.ts';
+import { edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
+import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
+
+/** The queue of each kind of owner, and the service account of its controller. */
+export const OWNERS: ReadonlyMap<string, { queue: WorkloadQueue; account: string }> = new Map([
+  ['/ReplicationController', { queue: 'replicationcontroller', account: 'replication-controller' }],
+  ['apps/ReplicaSet', { queue: 'replicaset', account: 'replicaset-controller' }],
+  ['apps/Deployment', { queue: 'deployment', account: 'deployment-controller' }],
+  ['apps/StatefulSet', { queue: 'statefulset', account: 'statefulset-controller' }],
+  ['apps/DaemonSet', { queue: 'daemonset', account: 'daemon-set-controller' }],
+  ['batch/Job', { queue: 'job', account: 'job-controller' }],
+  ['batch/CronJob', { queue: 'cronjob', account: 'cronjob-controller' }],
+] as const);
+
+/** A controller's own write does not wake it for that object. A deletion does, in case its work was set aside. */
+function itself({ object, writer }: WorkloadChange): Triggered {
+  const { queue, account } = OWNERS.get(groupKindOf(object))!;
+  return [writer !== controllerUser(account) && work(queue, inNamespace(object))];
+}
+
+function ownerOf(object: KubeObject | undefined): Triggered[number] {
+  const reference = object && controllerOf(object);
+  const owner = reference && OWNERS.get(groupKindOf(reference));
+  return owner && work(owner.queue, inNamespace(object!, reference!.name));
+}
+
+const owners = ({ object, old }: WorkloadChange): Triggered => [ownerOf(object), ownerOf(old)];
+
+function adoptable(change: WorkloadChange): Triggered {
+  const { object } = change;
+  const changed =
+    isNew(change) || edited(change, 'metadata', 'labels') || edited(change, 'metadata', 'ownerReferences');
+  return [...owners(change), changed && controllerOf(object) === undefined && work('adoption', labelSubject(object))];
+}
+
+/** As upstream, an owner does not react to a new revision: a conformance test expects a duplicate to stay. */
+function revision(change: WorkloadChange): Triggered {
+  const { object, old, gone } = change;
+  const changed =
+    edited(change, 'revision') ||
+    edited(change, 'metadata', 'ownerReferences') ||
+    Object.keys(old?.metadata.labels ?? {}).some((key) => edited(change, 'metadata', 'labels', key));
+  return gone || changed || controllerOf(object) === undefined ? adoptable(change) : [];
+}
+
+const WRITERS: ReadonlySet<string | undefined> = new Set(
+  [...OWNERS.values()].map(({ account }) => controllerUser(account)),
+);
+
+/** Replaces the garbage collector's check of a new dependent with one of its owner, which its siblings share. */
+export function withSharedOwnerCheck(items: WorkItem[], object: KubeObject, writer: string): WorkItem[] {
+  const { namespace = '', ownerReferences: [ref, ...others] = [] } = object.metadata;
+  if (!WRITERS.has(writer) || ref === undefined || others.length > 0) return items;
+  const item = `check-owner:${JSON.stringify({ namespace, ref })}`;
+  return items.map((one) => (one.item.startsWith('check-owners:') ? { ...one, item } : one));
+}
+
+export const ownerTriggers: Triggers = {
+  '/Pod': adoptable,
+  '/ReplicationController': itself,
+  'apps/ControllerRevision': revision,
+  'apps/ReplicaSet': (change) => [...itself(change), ...adoptable(change)],
+  'apps/Deployment': itself,
+  'apps/StatefulSet': itself,
+  'apps/DaemonSet': itself,
+  'batch/Job': (change) => [...itself(change), ...owners(change)],
+};

@@ -1,0 +1,91 @@
+/** Wakes the scheduler for a pod to place, and for whatever can make an unschedulable pod fit. */
+import { at, condition, objects, size, textOr } from '../../../machinery/api/fields.ts';
+import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { SCHEDULER_USER } from '../../authn/loopback.ts';
+import { became, edited, type Triggered } from '../change.ts';
+import { isDeleting, isTerminal, nodeNameOf } from '../controlled.ts';
+import { reportsResize } from '../resize-reports.ts';
+import type { Triggers, WorkloadChange } from './types.ts';
+import { SELECTED_NODE } from './volumes.ts';
+
+export const SCHEDULER_NAME = 'default-scheduler';
+const REPROVISION_MS = 10_000;
+
+/** The only item that places pods, so that decisions are serial. */
+export const schedulerWork = (): WorkItem => controllerWork('scheduler');
+
+const isOurs = (pod: KubeObject): boolean =>
+  textOr(at(pod, 'spec', 'schedulerName'), SCHEDULER_NAME) === SCHEDULER_NAME &&
+  size(at(pod, 'spec', 'schedulingGates')) === 0;
+
+export const awaitsScheduling = (pod: KubeObject): boolean =>
+  nodeNameOf(pod) === '' && isOurs(pod) && !isDeleting(pod) && !isTerminal(pod);
+
+const editedAny = (change: WorkloadChange, paths: readonly string[]): boolean =>
+  paths.some((path) => edited(change, ...path.split('.')));
+
+const requestsOf = (pod: KubeObject): JsonValue[] =>
+  ['containers', 'initContainers'].flatMap((list) =>
+    objects(at(pod, 'spec', list)).map(({ resources }) => resources ?? {}),
+  );
+
+const resizeReason = (pod: KubeObject): JsonValue | undefined =>
+  condition(at(pod, 'status', 'conditions'), 'PodResizePending')?.reason;
+
+/** A resize frees resources once the kubelet reports it, or calls it infeasible. */
+const isResized = (pod: KubeObject, old: KubeObject): boolean =>
+  !deepEqual(requestsOf(pod), requestsOf(old)) || reportsResize(pod, old) || resizeReason(pod) !== resizeReason(old);
+
+function podMatters(change: WorkloadChange): boolean {
+  const { object, old, gone, writer } = change;
+  if (nodeNameOf(object) === '' && !isOurs(object)) return false;
+  if (old === undefined) return !isTerminal(object);
+  if (isTerminal(old) || (writer === SCHEDULER_USER && !gone)) return false;
+  if (isTerminal(object) || became(change, isDeleting) || edited(change, 'metadata', 'labels')) return true;
+  if (nodeNameOf(old) === '') return editedAny(change, ['spec', 'status.nominatedNodeName']);
+  return edited(change, 'spec', 'resources') || isResized(object, old);
+}
+
+/** Wakes for a creation, a deletion, or another writer's edit of one of these fields. */
+const watching =
+  (...paths: string[]): Triggers[string] =>
+  (change) => [change.writer !== SCHEDULER_USER && (!change.old || editedAny(change, paths)) && schedulerWork()];
+
+function claimWork(change: WorkloadChange): Triggered {
+  const { object, now } = change;
+  // A provisioner that fails removes the annotation. Selecting again at once would make a tight loop.
+  const isRefused =
+    edited(change, 'metadata', 'annotations', SELECTED_NODE) && !object.metadata.annotations?.[SELECTED_NODE];
+  if (isRefused && now) return [controllerWork('scheduler', 'delayed', now.getTime() + REPROVISION_MS)];
+  return watching(
+    'spec',
+    'metadata.annotations',
+    'metadata.deletionTimestamp',
+    'metadata.ownerReferences',
+    'status.phase',
+  )(change);
+}
+
+const finishedPodWork = (change: WorkloadChange): WorkItem | false =>
+  change.config.terminatedPodGCThreshold > 0 && became(change, isTerminal) && controllerWork('finished-pods');
+
+export const schedulerTriggers: Triggers = {
+  '/Pod': (change) => [podMatters(change) && schedulerWork(), finishedPodWork(change)],
+  '/Node': watching(
+    'metadata.labels',
+    'spec.taints',
+    'spec.unschedulable',
+    'status.allocatable',
+    'status.declaredFeatures',
+  ),
+  '/PersistentVolumeClaim': claimWork,
+  '/PersistentVolume': watching('spec', 'metadata.labels', 'status.phase'),
+  'storage.k8s.io/StorageClass': watching('allowedTopologies'),
+  'storage.k8s.io/CSINode': watching('spec'),
+  'storage.k8s.io/CSIDriver': watching('spec.storageCapacity'),
+  'storage.k8s.io/CSIStorageCapacity': watching('capacity', 'maximumVolumeSize'),
+  'storage.k8s.io/VolumeAttachment': ({ gone }) => [gone && schedulerWork()],
+  '/Namespace': (change) => [edited(change, 'metadata', 'labels') && schedulerWork()],
+};

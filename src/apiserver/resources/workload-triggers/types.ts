@@ -1,0 +1,27 @@
+import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import type { Config } from '../../config/index.ts';
+import type { Change, Triggered } from '../change.ts';
+
+export interface WorkloadChange extends Change {
+  config: Config;
+  /** The user who wrote. Undefined for an object that is copied or looked at again. */
+  writer?: string | undefined;
+  /** Of a custom resource that has the scale subresource. */
+  scale?: NonNullable<Resource['custom']>['scale'] | undefined;
+}
+
+/** By `GROUP/KIND`. Every item is a billed row, so a write that changes nothing for a controller must make none. */
+export type Triggers = Readonly<Record<string, (change: WorkloadChange) => Triggered>>;
+
+export const controllerOf = ({ metadata }: KubeObject): OwnerReference | undefined =>
+  metadata.ownerReferences?.find(({ controller }) => controller === true);
+
+/** An item about whatever selects these labels. Replicas of one template share it. */
+export const labelSubject = ({ metadata }: KubeObject): string =>
+  `${metadata.namespace}/${JSON.stringify(Object.entries(metadata.labels ?? {}).sort())}`;
+
+export function parseLabelSubject(subject: string): { namespace: string; labels: Record<string, string> } {
+  const slash = subject.indexOf('/');
+  return { namespace: subject.slice(0, slash), labels: Object.fromEntries(JSON.parse(subject.slice(slash + 1))) };
+}

@@ -1,0 +1,107 @@
+/** Wakes the volume binder, the expander and the provisioner of simulated volumes. */
+import { at, quantity, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { compareQuantities } from '../../../machinery/api/quantity.ts';
+import { isSimulated } from '../../../machinery/meta/simulation.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerUser } from '../../authn/loopback.ts';
+import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
+import { isDeleting, phaseOf } from '../controlled.ts';
+import type { Triggers, WorkloadChange } from './types.ts';
+
+export const BINDER_ACCOUNT = 'persistent-volume-binder';
+export const SIMULATED_PROVISIONER = 'gunwale.dev/simulated';
+export const SIMULATED_DRIVER = 'simulated.gunwale.dev';
+export const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
+export const STORAGE_PROVISIONER = 'volume.kubernetes.io/storage-provisioner';
+export const PROVISIONED_BY = 'pv.kubernetes.io/provisioned-by';
+
+export const annotation = ({ metadata }: KubeObject, key: string): string | undefined => metadata.annotations?.[key];
+
+export const volumeNameOf = (claim: KubeObject): string => text(at(claim, 'spec', 'volumeName'));
+
+/** `NAMESPACE/NAME` of the claim that a volume is bound or reserved for. */
+export function claimKeyOf(volume: KubeObject): string | undefined {
+  const reference = at(volume, 'spec', 'claimRef');
+  return reference ? `${text(at(reference, 'namespace'))}/${text(at(reference, 'name'))}` : undefined;
+}
+
+export const awaitsProvisioner = (claim: KubeObject): boolean =>
+  annotation(claim, STORAGE_PROVISIONER) !== undefined && volumeNameOf(claim) === '' && !isDeleting(claim);
+
+export const awaitsExpansion = (claim: KubeObject): boolean =>
+  phaseOf(claim) === 'Bound' &&
+  compareQuantities(
+    quantity(at(claim, 'spec', 'resources', 'requests', 'storage')),
+    quantity(at(claim, 'status', 'capacity', 'storage')),
+  ) > 0;
+
+export const isSpentSimulatedVolume = (volume: KubeObject): boolean =>
+  annotation(volume, PROVISIONED_BY) === SIMULATED_PROVISIONER &&
+  phaseOf(volume) === 'Released' &&
+  at(volume, 'spec', 'persistentVolumeReclaimPolicy') === 'Delete' &&
+  !isDeleting(volume);
+
+/** `reserved` is about the volumes that refer to a claim's uid, `class` about the claims that wait for a class. */
+export const binderWork = (kind: 'claim' | 'volume' | 'reserved' | 'class', subject: string): WorkItem =>
+  controllerWork('persistentvolume-binder', `${kind}:${subject}`);
+
+export const provisionWork = (claim: KubeObject): WorkItem =>
+  controllerWork('simulated-volume', `claim:${inNamespace(claim)}`);
+
+function editedByOthers(change: WorkloadChange): boolean {
+  const paths = [['spec'], ['status', 'phase'], ['metadata', 'annotations']];
+  return change.writer !== controllerUser(BINDER_ACCOUNT) && paths.some((path) => edited(change, ...path));
+}
+
+function claim(change: WorkloadChange): Triggered {
+  const { object, gone, config } = change;
+  const reserved = binderWork('reserved', object.metadata.uid!);
+  if (gone) return [volumeNameOf(object) === '' ? reserved : binderWork('volume', volumeNameOf(object))];
+  const gotNode = edited(change, 'metadata', 'annotations', SELECTED_NODE) && awaitsProvisioner(object);
+  return [
+    (isNew(change) || editedByOthers(change)) && binderWork('claim', inNamespace(object)),
+    edited(change, 'spec', 'volumeName') && reserved,
+    config.simulatedNodes > 0 && (gotNode || became(change, awaitsProvisioner)) && provisionWork(object),
+    (became(change, awaitsExpansion) || (edited(change, 'spec', 'resources') && awaitsExpansion(object))) &&
+      controllerWork('persistentvolume-expander', inNamespace(object)),
+  ];
+}
+
+function volume(change: WorkloadChange): Triggered {
+  const { object, old = object, gone } = change;
+  const rebound = edited(change, 'spec', 'claimRef');
+  const formerClaim = gone || rebound ? claimKeyOf(old) : undefined;
+  const isDue = isNew(change) || rebound || editedByOthers(change) || edited(change, 'metadata', 'labels');
+  return [
+    isDue && binderWork('volume', nameOf(object)),
+    formerClaim !== undefined && binderWork('claim', formerClaim),
+    became(change, isSpentSimulatedVolume) && controllerWork('simulated-volume', `volume:${nameOf(object)}`),
+  ];
+}
+
+/** A real node or driver keeps claims from being simulated. */
+function simulationAllowed(change: WorkloadChange): Triggered {
+  const { object, old, gone, config } = change;
+  const allows = gone ? !isSimulated(object) : old !== undefined && became(change, isSimulated);
+  return [config.simulatedNodes > 0 && allows && controllerWork('simulated-volume', 'claims')];
+}
+
+function storageClass(change: WorkloadChange): Triggered {
+  const { object, old, config } = change;
+  return [
+    (old === undefined || edited(change, 'metadata', 'annotations')) && binderWork('class', nameOf(object)),
+    config.simulatedNodes > 0 &&
+      (isNew(change) || became(change, isSimulated)) &&
+      controllerWork('simulated-volume', 'claims'),
+  ];
+}
+
+export const volumeTriggers: Triggers = {
+  '/Node': simulationAllowed,
+  '/PersistentVolumeClaim': claim,
+  '/PersistentVolume': volume,
+  'storage.k8s.io/CSIDriver': simulationAllowed,
+  'storage.k8s.io/StorageClass': storageClass,
+};

@@ -1,0 +1,36 @@
+import type { ShardMembers } from '../../keyspace/members.ts';
+import type { TenantUid, UserInfo } from '../../machinery/api/identity.ts';
+import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { DocumentCache } from '../aggregation/documents.ts';
+import type { FilterDeps } from '../audit/filter.ts';
+import type { FanOut } from '../context/fan-out.ts';
+import type { FlowControl } from '../flowcontrol/index.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import type { Reporters } from '../metrics/reporters.ts';
+import type { MetricSources } from '../metrics/sources.ts';
+import type { Tunnels } from '../nodes/tunnel.ts';
+import type { Deployment } from '../tenants/tenant.ts';
+
+/** What the pipeline is made of; functions and values, so that tests give their own. */
+export interface AppDeps extends FilterDeps, Reporters {
+  /** Revision of the stored settings that `config` was read from; 0 if none are stored, absent if none can be. */
+  settingsRevision?: number;
+  keyspace: (tenant: TenantUid) => Keyspace;
+  /** The replicas of a tenant's shard, for its operator; absent where there are none. */
+  members?: (tenant: TenantUid, shard: string) => ShardMembers | undefined;
+  metrics: Metrics;
+  sources?: MetricSources;
+  flowControl: FlowControl;
+  /** Discovery and OpenAPI of aggregated API servers, as they were answered last; absent: they are left out. */
+  documents?: DocumentCache;
+  /** Where the events of many watches go once; absent where no front could take them. */
+  fanOut?: FanOut;
+  /** Absent where no agent can connect. */
+  tunnels?: Tunnels;
+  /** In `system` only. */
+  deployment?: Deployment;
+  /** Sees the errors of all requests. */
+  onError?: (error: unknown) => void;
+  /** Set by `createLoopbackApp` only. */
+  loopback?: UserInfo;
+}

@@ -1,0 +1,64 @@
+/** The routes that sign a browser in to the console and out again. */
+import * as v from 'valibot';
+import { ANONYMOUS } from '../../machinery/api/identity.ts';
+import { forbiddenPath, methodNotAllowed, tooManyRequests } from '../../machinery/status/status.ts';
+import { TokenBucket } from '../../util/token-bucket.ts';
+import type { RequestContext } from '../context/context.ts';
+import { closeSession, createLink, linkEntries, openSession } from '../management/credentials/sign-in.ts';
+import type { PolicyStore } from '../management/credentials/store.ts';
+import { identitySchema } from '../management/credentials/subresources.ts';
+import { readJson, respondJson } from '../management/json.ts';
+import type { RequestPolicy } from '../policy/guard.ts';
+import type { IssuedCredential } from '../policy/issued-credentials.ts';
+import { LINKS_PATH, type SignInLink } from '../tenants/sign-in.ts';
+import type { AppDeps } from './deps.ts';
+
+const LINK_BURST = 20;
+const LINK_SECONDS = 5;
+/** Each link changes the policy of the whole cluster, so a user without any rights may not repeat that at will. */
+const budgets = new WeakMap<IssuedCredential, TokenBucket>();
+
+function spendBudget(credential: IssuedCredential, now: Date): void {
+  const budget = budgets.get(credential) ?? new TokenBucket(LINK_BURST, LINK_SECONDS * 1000);
+  budgets.set(credential, budget);
+  if (!budget.take(now.getTime())) throw tooManyRequests('too many sign-in links, please try again', LINK_SECONDS);
+}
+
+export async function serveSignIn(ctx: RequestContext, policy: RequestPolicy, { config }: AppDeps): Promise<Response> {
+  const { method } = ctx.request;
+  const { issued } = policy;
+  const store = { config, keyspace: policy.bare, now: ctx.now() };
+  if (ctx.info.path === LINKS_PATH) {
+    if (method !== 'POST') throw methodNotAllowed();
+    return respondJson(await linkForCaller(ctx, policy, store), 201);
+  }
+  if (method === 'POST') {
+    if (issued?.link === undefined)
+      throw forbiddenPath('this is not the code of a sign-in link: run "gunwale console"');
+    return respondJson(await openSession(store, issued), 201);
+  }
+  if (method !== 'DELETE') throw methodNotAllowed();
+  if (!issued?.session) throw forbiddenPath('this is not the credential of a console session');
+  await closeSession(store, issued);
+  return respondJson({});
+}
+
+async function linkForCaller(
+  { request, user }: RequestContext,
+  policy: RequestPolicy,
+  store: PolicyStore,
+): Promise<SignInLink> {
+  const { issued } = policy;
+  const times = await readJson(request, v.strictObject(linkEntries));
+  if (user.name === ANONYMOUS) throw forbiddenPath('a sign-in link needs a user, and this request has no credentials');
+  if (request.headers.get('impersonate-user') !== null) throw forbiddenPath('a sign-in link cannot impersonate');
+  if (issued?.session || (issued?.node ?? issued?.join) !== undefined)
+    throw forbiddenPath('the credential of a console session or a node cannot create sign-in links');
+  const identity = { user: user.name, groups: user.groups.filter((group) => group !== 'system:authenticated') };
+  const [issue] = v.safeParse(identitySchema, identity).issues ?? [];
+  if (issue !== undefined)
+    throw forbiddenPath(`your user name and groups do not fit a sign-in link (${issue.message}): sign in with a token`);
+  if (issued !== undefined) spendBudget(issued, store.now);
+  await policy.confirm();
+  return createLink(store, { ...identity, issuedBy: user.name, ...times }, issued);
+}

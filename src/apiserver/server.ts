@@ -1,0 +1,108 @@
+import { membersClient, type ShardedTenant, seatClaimer } from '../keyspace/client.ts';
+import type { TenantUid, UserInfo } from '../machinery/api/identity.ts';
+import type { Bindings } from '../protocol/bindings.ts';
+import { traitsOf } from '../protocol/cluster-traits.ts';
+import { type TelemetryClient, telemetryClient } from '../protocol/telemetry.ts';
+import { documentCache } from './aggregation/documents.ts';
+import { createApp, createLoopbackApp } from './app.ts';
+import { Auditor } from './audit/index.ts';
+import { auditSinks } from './audit/sinks.ts';
+import { parseAuditPolicy } from './config/audit/policy.ts';
+import { FlowControl } from './flowcontrol/index.ts';
+import { Metrics } from './metrics/metrics.ts';
+import { type Reporters, reportersOf } from './metrics/reporters.ts';
+import { metricSources } from './metrics/sources.ts';
+import { clusterOutbound } from './nodes/outbound.ts';
+import { Tunnels } from './nodes/tunnel.ts';
+import type { Outbound } from './outbound/index.ts';
+import type { ClientRequest } from './request/client-request.ts';
+import type { AppDeps } from './routes/deps.ts';
+import { TENANCY_GROUP } from './tenants/cluster-resource.ts';
+
+/** Who the server is to itself. */
+const SERVER: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
+
+const clock = {
+  now: () => Date.now(),
+  sleep: (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms)),
+};
+
+type Keep = (work: Promise<unknown>) => void;
+type Fetch = (request: ClientRequest) => Promise<Response>;
+
+/** A cluster's API server in one isolate, for one version of its settings. */
+export interface Server extends Pick<AppDeps, 'config' | 'stored'> {
+  /** Serves clients. */
+  fetch: Fetch;
+  /** Serves calls of the process itself, past authentication. */
+  loopback: Fetch;
+}
+
+/** A cluster's metrics in one isolate. They outlast changes of its settings. */
+export interface Instruments extends Pick<AppDeps, 'metrics'>, Reporters {
+  telemetry: TelemetryClient | undefined;
+}
+
+export function instrumentsOf(env: Bindings, tenant: ShardedTenant, keep: Keep): Instruments {
+  const metrics = new Metrics(new Date());
+  const telemetry = telemetryClient(env, tenant.uid, tenant.placement);
+  return { metrics, telemetry, ...reportersOf(env, tenant, metrics, { ...clock, keep }) };
+}
+
+export interface ServerOptions
+  extends Instruments,
+    Pick<AppDeps, 'config' | 'stored' | 'keyspace' | 'settingsRevision' | 'fanOut' | 'deployment' | 'onError'> {
+  shards: () => ShardedTenant;
+  keep: Keep;
+}
+
+export function createServer(env: Bindings, { fanOut, ...options }: ServerOptions): Server {
+  const { config, stored, metrics, shards, keep } = options;
+  const seats = config.maxRequestsInflight + config.maxMutatingRequestsInflight;
+  const claim = seatClaimer(env, shards());
+  const tunnels = new Tunnels(env, config.tenant.uid);
+  const outbound = clusterOutbound(env, config, () => options.keyspace(config.tenant.uid as TenantUid));
+  const deps: AppDeps = {
+    ...options,
+    members: (_: TenantUid, shard: string) => membersClient(env, shards(), shard),
+    flowControl: new FlowControl(
+      seats,
+      { now: clock.now, metrics: metrics.flows, claim, keep },
+      config.requestTimeoutMilliseconds,
+    ),
+    now: () => new Date(),
+    outbound,
+    tunnels,
+    documents: documentCache(),
+    sources: metricSources(env, config.tenant.uid, shards().placement),
+    auditor: auditorOf(env, options, outbound),
+  };
+  const loopback = lazyApp(() => createLoopbackApp(deps, SERVER));
+  return { config, stored, fetch: lazyApp(() => createApp({ ...deps, fanOut, loopbackFetch: loopback })), loopback };
+}
+
+/** Most isolates use only one of a server's two apps. */
+function lazyApp(create: () => ReturnType<typeof createApp>): Fetch {
+  let app: ReturnType<typeof createApp> | undefined;
+  return async (request) => {
+    app ??= create();
+    return app.fetch(request as Request);
+  };
+}
+
+/** Auditing as the configuration says. Throws where its policy is wrong. */
+function auditorOf(
+  env: Bindings,
+  { config, metrics, telemetry, keep }: ServerOptions,
+  outbound: Outbound,
+): Auditor | undefined {
+  const { auditPolicy } = config;
+  if (auditPolicy === '') return undefined;
+  const runtime = { ...clock, keep, enqueue: telemetry?.enqueueAudit };
+  const sinks = auditSinks(config, { logService: env.AUDIT_LOG, outbound, runtime, counts: metrics });
+  const { name, uid } = config.tenant;
+  const annotations = traitsOf(uid).annotatesAuditEvents
+    ? { [`${TENANCY_GROUP}/cluster`]: name, [`${TENANCY_GROUP}/uid`]: uid }
+    : undefined;
+  return new Auditor(parseAuditPolicy(auditPolicy), sinks, metrics, annotations);
+}

@@ -1,0 +1,114 @@
+/** The `Cluster` resource of the management API, as the Worker and the CLI see it. */
+import type { ObjectMeta } from '../../machinery/api/object.ts';
+import type { Subject } from '../../machinery/status/status.ts';
+import type { Placement } from '../../protocol/placement.ts';
+
+export const TENANCY_GROUP = 'tenancy.gunwale.dev';
+export const TENANCY_VERSION: string = `${TENANCY_GROUP}/v1`;
+/** Below the URL of cluster `system`. */
+export const CLUSTERS_PATH: string = `/apis/${TENANCY_VERSION}/clusters`;
+/** Key prefix of the objects in `system`. */
+export const CLUSTERS_PREFIX: string = `/registry/${TENANCY_GROUP}/clusters/`;
+/** Subjects of status errors. */
+export const CLUSTER_RESOURCE: Subject = { group: TENANCY_GROUP, name: 'clusters' };
+export const CLUSTER_KIND: Subject = { group: TENANCY_GROUP, name: 'Cluster' };
+
+export const CLUSTER_FINALIZER: string = `${TENANCY_GROUP}/purge`;
+/** The owner's user name, and a digest of it for selectors. */
+export const OWNER_ANNOTATION: string = `${TENANCY_GROUP}/owner`;
+export const OWNER_LABEL: string = `${TENANCY_GROUP}/owner-id`;
+/** The tenant uid of a clone's source. */
+export const SOURCE_ANNOTATION: string = `${TENANCY_GROUP}/source-uid`;
+/** The user with `escalate` who suspended the cluster. */
+export const SUSPENDED_BY_ANNOTATION: string = `${TENANCY_GROUP}/suspended-by`;
+/** `false`: the cluster's scheduled snapshots may be removed some time after its deletion. */
+export const KEEP_SNAPSHOTS_ANNOTATION: string = `${TENANCY_GROUP}/keep-snapshots`;
+/** Replica ids, separated by commas, that moves and the deletion do not wait for. */
+export const LOST_REPLICAS_ANNOTATION: string = `${TENANCY_GROUP}/lost-replicas`;
+
+/** A DNS label. */
+export const CLUSTER_NAME: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
+
+/** The server creates these, and nobody can delete them. */
+export const BUILT_IN_CLUSTERS: readonly string[] = ['default', 'system'];
+
+export const isBuiltIn = (name: string): boolean => BUILT_IN_CLUSTERS.includes(name);
+
+export const isReady = ({ status }: ClusterObject): boolean =>
+  status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
+
+export const isReplicaId = (text: string): boolean => /^[1-9]\d{0,8}$/.test(text);
+
+export const lostReplicas = ({ metadata }: ClusterObject): number[] => [
+  ...new Set(metadata.annotations?.[LOST_REPLICAS_ANNOTATION]?.split(',').filter(isReplicaId).map(Number)),
+];
+
+export interface ClusterLimits {
+  /** A quantity such as `1Gi`. */
+  storage?: string;
+  requestsPerSecond?: number;
+  watches?: number;
+  /** A quantity. */
+  policySize?: string;
+  controllerWritesPerHour?: number;
+  simulatedNodes?: number;
+  /** A quantity. */
+  snapshotStorage?: string;
+  snapshotsPerDay?: number;
+  /** A quantity. */
+  auditBytesPerHour?: string;
+}
+
+export interface ClusterSpec extends Partial<Placement> {
+  /** A duration such as `2h`, counted from creation. */
+  ttl?: string;
+  /** The cluster to clone. Immutable. */
+  from?: string;
+  /** Stops the cluster's requests and controllers, and keeps its data. */
+  suspended?: boolean;
+  /** Top-level fields of the configuration. */
+  settings?: Record<string, unknown>;
+  limits?: ClusterLimits;
+  /** Destinations in the operator's network that the cluster may call. */
+  egress?: { allow?: string[] };
+  /** Raising the version encrypts all Secrets with a new data key. */
+  encryption?: { keyVersion: number };
+  /** `interval` is a duration, `retain` a count. */
+  snapshots?: { interval: string; retain?: number };
+}
+
+export interface ClusterCondition {
+  type: string;
+  status: 'True' | 'False';
+  reason: string;
+  message: string;
+  lastTransitionTime: string;
+  observedGeneration?: number;
+}
+
+export interface ClusterStatus {
+  observedGeneration?: number;
+  conditions?: ClusterCondition[];
+  url?: string;
+  expiresAt?: string;
+  /** As last reported by the cluster's leader. */
+  sizeBytes?: number;
+  /** `sizeBytes` as a rounded quantity. */
+  size?: string;
+  /** Where the replicas are now. */
+  placement?: Placement;
+  /** Version 0: not encrypted. */
+  encryption?: { keyVersion: number; migrating: boolean };
+  members?: number[];
+  lastSnapshot?: { name: string; time: string; revision: number };
+  /** The default of `spec.limits.snapshotStorage` does not count scheduled snapshots from before this time. */
+  snapshotsCountedSince?: string;
+}
+
+export interface ClusterObject {
+  apiVersion: string;
+  kind: 'Cluster';
+  metadata: ObjectMeta & { name: string };
+  spec: ClusterSpec;
+  status?: ClusterStatus;
+}

@@ -1,0 +1,106 @@
+/** Maps cluster names and uids to their storage: plain records in the shard of `system`, and an isolate's cache of them. */
+import { LRUCache } from 'lru-cache';
+import { readFrom } from '../../keyspace/shared-round.ts';
+import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
+import type { TenantUid } from '../../machinery/api/identity.ts';
+import { type Keyspace, type Operation, PLAIN_META, type Revision } from '../../protocol/keyspace.ts';
+import { ExpiringCache } from '../../util/cache.ts';
+import { TokenBucket } from '../../util/token-bucket.ts';
+import { PacedReads } from './paced-reads.ts';
+import { ifAbsent } from './settings.ts';
+import type { TenantRef } from './tenant.ts';
+
+const nameKey = (name: string): string => `/gunwale/directory/names/${name}`;
+const uidKey = (uid: TenantUid): string => `/gunwale/directory/uids/${uid}`;
+
+/** About 1 MB. Entries do not expire, so that tenants are served while `system` is down. */
+const MAX_ENTRIES = 2_000;
+const UNKNOWN_MS = 2_000;
+const OUTAGE_MS = 5_000;
+const CONFIRM_INTERVAL_MS = 600_000;
+
+export const isSameRef = (a: TenantRef | undefined, b: TenantRef | undefined): boolean =>
+  a === b || JSON.stringify([a?.uid, a?.placement, a?.members]) === JSON.stringify([b?.uid, b?.placement, b?.members]);
+
+async function readRefs(keyspace: Keyspace, keys: string[], from?: Revision): Promise<(TenantRef | undefined)[]> {
+  const result = await readFrom(from, (consistency) => keyspace.get(keys, consistency)).catch(ifAbsent);
+  return (result?.records ?? []).map((record) => record && JSON.parse(new TextDecoder().decode(record.value)));
+}
+
+export class Directory {
+  readonly #keyspace: () => KeyspaceView;
+  readonly #entries = new LRUCache<string, TenantRef>({ max: MAX_ENTRIES });
+  readonly #unknown = new ExpiringCache<true>(500, UNKNOWN_MS, 256);
+  readonly #reads = new PacedReads((names: string[]) => readRefs(passiveOf(this.#keyspace()), names.map(nameKey)));
+  /** A quorum read wakes `system`, so misses cause one only rarely. */
+  readonly #confirmations = new TokenBucket(2, CONFIRM_INTERVAL_MS);
+  /** The error of the last such read, which stands for further misses until it is repeated. */
+  #outage: { error: unknown; until: number } | undefined;
+
+  constructor(keyspace: () => KeyspaceView) {
+    this.#keyspace = keyspace;
+  }
+
+  cached(name: string): TenantRef | undefined {
+    return this.#entries.get(name);
+  }
+
+  /** Reads without a quorum and updates the cache. Only a request without credentials accepts a cached miss. */
+  async lookUp(name: string, hasCredentials: boolean): Promise<TenantRef | undefined> {
+    if (!hasCredentials && this.#unknown.get(name, Date.now())) return this.cached(name);
+    let ref = await this.#reads.read(name);
+    // After a crash, replicas apply their last entries only when an election commits them again.
+    if (ref === undefined && hasCredentials) ref = await this.#confirmMiss(name);
+    if (ref === undefined) this.#unknown.set(name, true, Date.now());
+    else if (!isSameRef(ref, this.cached(name))) this.#reads.refund();
+    this.#entries.set(name, ref);
+    return ref;
+  }
+
+  /** Throws while `system` has no quorum, because the cluster may exist. */
+  async #confirmMiss(name: string): Promise<TenantRef | undefined> {
+    const outage = this.#outage;
+    if (outage === undefined && !this.#confirmations.take(Date.now())) return undefined;
+    if (outage !== undefined && Date.now() < outage.until) throw outage.error;
+    if (outage !== undefined) outage.until = Date.now() + OUTAGE_MS;
+    try {
+      const ref = await this.find(name);
+      this.#outage = undefined;
+      return ref;
+    } catch (error) {
+      this.#outage = { error, until: Date.now() + OUTAGE_MS };
+      throw error;
+    }
+  }
+
+  /** See `Deployment.find`. */
+  async find(name: string, freshness?: 'asLastRead'): Promise<TenantRef | undefined> {
+    const keyspace = this.#keyspace();
+    return (await readRefs(keyspace, [nameKey(name)], freshness && keyspace.latestRevision?.()))[0];
+  }
+
+  /** Only a miss needs a quorum. */
+  async findByUid(uid: TenantUid): Promise<TenantRef | undefined> {
+    const [ref] = await readRefs(passiveOf(this.#keyspace()), [uidKey(uid)]);
+    return ref ?? (await readRefs(this.#keyspace(), [uidKey(uid)]))[0];
+  }
+
+  async publish({ name, uid, placement, members }: TenantRef): Promise<void> {
+    const ref = { name, uid, placement, members };
+    const value = new TextEncoder().encode(JSON.stringify(ref));
+    const meta = { ...PLAIN_META, fields: { uid } };
+    const operations = [nameKey(name), uidKey(uid)].map((key): Operation => ({ type: 'put', key, value, meta }));
+    await this.#keyspace().propose({ conditions: [], operations });
+    this.#entries.set(name, ref);
+  }
+
+  async unpublish({ name, uid }: TenantRef): Promise<void> {
+    const byUid: Operation = { type: 'delete', key: uidKey(uid) };
+    const { ok } = await this.#keyspace().propose({
+      conditions: [{ type: 'field', key: nameKey(name), field: 'uid', value: uid }],
+      operations: [byUid, { type: 'delete', key: nameKey(name) }],
+    });
+    if (!ok) await this.#keyspace().propose({ conditions: [], operations: [byUid] });
+    if (this.cached(name)?.uid === uid) this.#entries.delete(name);
+  }
+}

@@ -1,0 +1,25 @@
+/** The operator's route, as both the Worker and the CLI see it. */
+import * as v from 'valibot';
+import type { Placement } from '../../protocol/placement.ts';
+
+export const CLUSTER_PATH = '/gunwale/v1/clusters/default';
+export const CLUSTERS = { group: '', name: 'clusters' };
+/** Limit on a cluster's settings as JSON. Every isolate reads them. */
+export const MAX_SETTINGS_BYTES = 1 << 20;
+
+export const clusterUpdateSchema = v.strictObject({
+  /** Top-level fields of the configuration. Each replaces the stored one. */
+  settings: v.optional(v.record(v.string(), v.unknown()), {}),
+  /** Resets the fields that are not given. */
+  replace: v.optional(v.boolean(), false),
+  rotateAdminToken: v.optional(v.boolean(), false),
+});
+
+export type ClusterUpdate = v.InferInput<typeof clusterUpdateSchema>;
+
+export interface ClusterInfo {
+  name: string;
+  placement: Placement;
+  adminToken: string;
+  clientCertificates: boolean;
+}

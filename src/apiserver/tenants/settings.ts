@@ -1,0 +1,177 @@
+/** The record that holds a cluster's settings and keys: a JWE under a key derived from the root key. */
+
+import { CompactEncrypt, compactDecrypt, decodeProtectedHeader } from 'jose';
+import type { TenantUid } from '../../machinery/api/identity.ts';
+import { keyPairFault } from '../../machinery/certificates/key-pair.ts';
+import {
+  badRequest,
+  requestEntityTooLarge,
+  type StatusError,
+  serviceUnavailable,
+} from '../../machinery/status/status.ts';
+import { ShardAbsentError } from '../../protocol/keyspace.ts';
+import type { Placement } from '../../protocol/placement.ts';
+import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
+import type { ClusterSpec } from './cluster-resource.ts';
+import type { EncryptionSettings } from './encryption/settings.ts';
+import { MAX_SETTINGS_BYTES } from './management.ts';
+import type { KeyPair, SigningKey } from './pki.ts';
+import { randomSecret, settingsKeys } from './root-key.ts';
+
+/** Not derived from the root key, so that a wrong key finds the existing cluster instead of creating another. */
+export const DEFAULT_TENANT = 'default' as TenantUid;
+export const SYSTEM_TENANT = 'system' as TenantUid;
+
+const HEADER = { alg: 'A256KW', enc: 'A256GCM', version: 1 };
+
+export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
+  /** While set, clients and control loops are refused. `deleted` is final. */
+  state?: 'provisioning' | 'restoring' | 'suspended' | 'deleted';
+  /** While suspended: the state to resume in. */
+  interrupted?: 'provisioning' | 'restoring';
+  /** A digest of the owner's name. Absent for the operator's clusters. */
+  owner?: string;
+  /** As created. */
+  placement: Placement;
+  /** Where the replicas are after a move. */
+  moved?: { placement: Placement; members: number[] };
+  /** What the operator set: top-level fields of {@link Config}, before defaults. */
+  settings: Record<string, unknown>;
+  /** A clone's settings from its source; `settings` override them. */
+  inherited?: Record<string, unknown>;
+  /** How clients reached the deployment when the cluster was created. */
+  deployment?: Partial<Config>;
+  /** In `system`: the origin of the request that created it. */
+  origin?: string;
+  encryption?: EncryptionSettings;
+  /** Set by the first join token. */
+  nodeAgents?: boolean;
+  /** In `system`: root keys that stored snapshots may still need. */
+  retiredRootKeys?: string[];
+  /** Accepted by `default` only. */
+  adminToken: string;
+  keys: {
+    ca: KeyPair;
+    frontProxyCA: KeyPair;
+    frontProxy: KeyPair;
+    serviceAccount: SigningKey[];
+    /** During a rotation: the previous CA's certificate, its certificate for calls to kubelets, and the next front proxy keys. */
+    retiringCA?: string;
+    retiringKubeletClient?: Identity;
+    nextFrontProxy?: { ca: KeyPair; client: KeyPair };
+  };
+}
+
+/** Begins or ends an operation that stops the cluster. A suspended cluster stays suspended. */
+export function withState(stored: StoredSettings, state: StoredSettings['interrupted']): StoredSettings {
+  return stored.state === 'suspended' ? { ...stored, interrupted: state } : { ...stored, state };
+}
+
+const OF_DEPLOYMENT = 'it belongs to the deployment';
+/** Settings that only `default` takes, and why. */
+const RESERVED: Readonly<Record<string, string>> = {
+  explicitIdentity: OF_DEPLOYMENT,
+  maxRequestsInflight: OF_DEPLOYMENT,
+  maxMutatingRequestsInflight: OF_DEPLOYMENT,
+  storageQuotaBytes: 'use spec.limits.storage',
+  serviceAccountKeys: 'use serviceAccountSigningKey',
+  proxyClientIssuer: 'it is generated',
+  frontProxyCA: 'use authentication.requestHeader',
+};
+
+/** Leaves out what {@link tenantSettingsError} would reject by name, and the CA of what may be another deployment. */
+export const portableSettings = ({ serverCA: _, ...settings }: Record<string, unknown>): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(settings).filter(([name]) => SETTING_NAMES.includes(name) && !(name in RESERVED)));
+
+/** Why these cannot be the settings of a cluster other than `default`; undefined if they can. */
+export function tenantSettingsError(settings: Record<string, unknown>): string | undefined {
+  for (const name of Object.keys(settings)) {
+    if (!SETTING_NAMES.includes(name)) return `unknown setting ${JSON.stringify(name)}`;
+    if (name in RESERVED) return `${name} cannot be set: ${RESERVED[name]}`;
+  }
+  // A duration alone keeps the generated CA.
+  const clusterSigning = settings.clusterSigning && { certificate: '', key: '', ...settings.clusterSigning };
+  try {
+    const tenant = { uid: 'any', name: 'any', replicas: [1] };
+    const config = parseConfig(JSON.stringify({ ...settings, clusterSigning, tenant }));
+    const { certificate, key } = (settings.clusterSigning ?? {}) as Partial<Identity>;
+    return (
+      pairError('clusterSigning', (certificate ?? key) === undefined ? undefined : config.clusterSigning) ??
+      pairError('proxyClient', config.proxyClient) ??
+      pairError('kubelet.identity', config.kubelet.identity)
+    );
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Why a deployment cannot hold these settings of any cluster; undefined if it can. */
+export function capacityError(settings: Record<string, unknown>): StatusError | undefined {
+  if (new TextEncoder().encode(JSON.stringify(settings)).length > MAX_SETTINGS_BYTES)
+    return requestEntityTooLarge(`the settings exceed ${MAX_SETTINGS_BYTES} bytes`);
+  if (Number(settings.storageQuotaBytes) > MAX_QUOTA_BYTES)
+    return badRequest('storageQuotaBytes may be at most 8 GiB, because a Durable Object holds 10 GB');
+  return undefined;
+}
+
+type Identity = NonNullable<Config['proxyClient']>;
+
+function pairError(field: string, pair: Identity | undefined): string | undefined {
+  const fault = pair && keyPairFault(pair.certificate, pair.key);
+  return fault && `${field}: ${fault}`;
+}
+
+/** For `catch`: a read of a cluster that does not exist gives undefined. */
+export function ifAbsent(error: unknown): undefined {
+  if (!(error instanceof ShardAbsentError)) throw error;
+}
+
+export const generateAdminToken = (): string => `gunwale-admin-${randomSecret()}`;
+
+/** The record of a new cluster. */
+export async function generateSettings(placement: Placement, algorithm?: 'RS256' | 'ES256'): Promise<StoredSettings> {
+  const pki = await import('./pki.ts');
+  const frontProxyCA = await pki.makeAuthority('gunwale-front-proxy-ca');
+  const keys = {
+    ca: await pki.makeAuthority(),
+    frontProxyCA,
+    // A deployment has no restart at which to renew it.
+    frontProxy: await pki.makeFrontProxyClient(frontProxyCA, pki.CA_LIFETIME_MS),
+    serviceAccount: [await pki.makeServiceAccountKey(algorithm)],
+  };
+  return { placement, settings: {}, adminToken: generateAdminToken(), keys };
+}
+
+export async function encryptSettings(
+  stored: StoredSettings,
+  rootKey: string,
+  tenant = DEFAULT_TENANT,
+): Promise<Uint8Array> {
+  const encoder = new TextEncoder();
+  const jwe = new CompactEncrypt(encoder.encode(JSON.stringify(stored))).setProtectedHeader(HEADER);
+  return encoder.encode(await jwe.encrypt((await settingsKeys(rootKey, tenant))[0]!));
+}
+
+/** Throws 503 for a wrong root key or a newer format. */
+export async function decryptSettings(
+  value: Uint8Array,
+  rootKey: string,
+  tenant = DEFAULT_TENANT,
+): Promise<StoredSettings> {
+  return decryptSettingsWith(value, await settingsKeys(rootKey, tenant));
+}
+
+export async function decryptSettingsWith(value: Uint8Array, keys: Uint8Array[]): Promise<StoredSettings> {
+  const decoder = new TextDecoder();
+  const jwe = decoder.decode(value);
+  if (decodeProtectedHeader(jwe).version !== HEADER.version)
+    throw serviceUnavailable('The settings were stored by a newer version of Gunwale: deploy that version again.');
+  const options = { keyManagementAlgorithms: [HEADER.alg] };
+  const opened = await Promise.any(keys.map((key) => compactDecrypt(jwe, key, options))).catch(() => undefined);
+  if (opened === undefined)
+    throw serviceUnavailable(
+      'GUNWALE_ROOT_KEY is not the root key that this cluster was created with: upload the original one with "wrangler secret put GUNWALE_ROOT_KEY".',
+    );
+  return JSON.parse(decoder.decode(opened.plaintext)) as StoredSettings;
+}

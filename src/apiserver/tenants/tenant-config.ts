@@ -1,0 +1,44 @@
+/** Combines a tenant's stored settings and keys with those of the deployment. */
+
+import { traitsOfName } from '../../protocol/cluster-traits.ts';
+import { advertisesLoopback } from '../config/agents.ts';
+import type { Config } from '../config/index.ts';
+import { restrict } from './limits.ts';
+import { operatorTokens, type TenantSecrets } from './root-key.ts';
+import type { StoredSettings } from './settings.ts';
+import type { SettingsSource } from './settings-source.ts';
+import type { TenantRef } from './tenant.ts';
+
+export interface DeploymentConfig {
+  source: SettingsSource;
+  rootKey: string | undefined;
+  /** In a cluster's own isolate, in place of the root key. */
+  delegated?: TenantSecrets | undefined;
+}
+
+async function operatorLines({ name }: TenantRef, { rootKey, delegated }: DeploymentConfig): Promise<string> {
+  if (!traitsOfName(name).acceptsOperatorToken) return '';
+  const tokens = rootKey === undefined ? (delegated?.operatorTokens ?? []) : await operatorTokens(rootKey);
+  return tokens.map((token) => `${token},gunwale:operator,,system:masters\n`).join('');
+}
+
+/** An advertised address leads to `default`, unless a cluster names one of its own. */
+function agentsOf({ name }: TenantRef, config: Config, { settings, keys }: StoredSettings): Config['agents'] {
+  const isAdvertised = traitsOfName(name).servedAtRoot || settings.advertiseAddress !== undefined;
+  return {
+    authorities: [config.clusterSigning?.certificate, keys.retiringCA].flatMap((pem) => pem ?? []),
+    serveEndpoint: !isAdvertised || advertisesLoopback(config),
+  };
+}
+
+/** `stored` may be undefined if the source needs no record. Throws an Error that names an invalid field. */
+export async function configOf(
+  ref: TenantRef,
+  stored: StoredSettings | undefined,
+  deployment: DeploymentConfig,
+): Promise<Config> {
+  const config = deployment.source.of(ref.uid).load(ref, stored);
+  const staticTokens = [config.staticTokens, await operatorLines(ref, deployment)].filter(Boolean).join('\n');
+  const agents = stored?.nodeAgents && { agents: agentsOf(ref, config, stored) };
+  return restrict({ ...config, staticTokens, ...agents }, stored ?? {}, traitsOfName(ref.name));
+}

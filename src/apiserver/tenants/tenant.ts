@@ -1,0 +1,74 @@
+/** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
+
+import type { Bindings } from '../../protocol/bindings.ts';
+import type { Batch, Keyspace } from '../../protocol/keyspace.ts';
+import type { Placement } from '../../protocol/placement.ts';
+import type { Config } from '../config/index.ts';
+import type { StoredSettings } from './settings.ts';
+import type { TenantSource } from './settings-source.ts';
+import type { TenantRef } from './tenant-ref.ts';
+
+export type { TenantRef };
+
+export type SettingsChange = (current: StoredSettings) => StoredSettings | Promise<StoredSettings>;
+
+/** Gets generated keys, and a function that validates settings. */
+export type FirstBatch = (
+  generated: StoredSettings,
+  configOf: (stored: StoredSettings) => Promise<Config>,
+) => Promise<{ stored: StoredSettings; alongside: Batch['operations'] }>;
+
+/** Privileged access to one tenant, in any state. */
+export interface Tenant {
+  readonly ref: TenantRef;
+  readonly source: TenantSource;
+  /** Encrypts and decrypts values with the current keys. */
+  keyspace(): Keyspace;
+  /** Read with a quorum. */
+  config(): Promise<Config>;
+  /** Read with a quorum. Undefined if none are stored. */
+  settings(): Promise<StoredSettings | undefined>;
+  /**
+   * Validates and stores changed settings in one batch with `alongside`, retrying on conflict. The first call creates the
+   * keys, and the shard unless its creation is on record. The change holds for the next request in every isolate.
+   */
+  updateSettings(change: SettingsChange, alongside?: Batch['operations']): Promise<StoredSettings>;
+  /**
+   * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. False if it
+   * has settings already.
+   */
+  create(batchOf: FirstBatch): Promise<boolean>;
+  /** A handle for one task, whose reads share a quorum round (`SharedRound`). */
+  sharingRound(): Tenant;
+  /** Calls the tenant's Kubernetes API as the server itself. */
+  api(request: Request): Promise<Response>;
+}
+
+export interface Deployment {
+  readonly env: Bindings;
+  readonly system: Tenant;
+  /** The placement of `system`, and the default for new clusters. */
+  readonly placement: Placement;
+  now(): Date;
+  /** The runtime's `waitUntil`. */
+  keep(work: Promise<unknown>): void;
+  /** Does no I/O. */
+  open(ref: TenantRef): Tenant;
+  /**
+   * Reads the directory with a quorum, or `asLastRead` at least as fresh as this isolate's last read of `system`. Also
+   * finds `default` and `system`.
+   */
+  find(name: string, freshness?: 'asLastRead'): Promise<Tenant | undefined>;
+  /** Writes a directory entry, which also records the cluster's creation. Idempotent. */
+  publish(ref: TenantRef): Promise<void>;
+  /** Removes a directory entry, unless the name now belongs to another uid. */
+  unpublish(ref: TenantRef): Promise<void>;
+  /** Erases the storage of all of a tenant's Durable Objects. Idempotent; throws until all but the `lost` replicas are done. */
+  purge(ref: TenantRef, lost?: readonly number[]): Promise<void>;
+  /** Founds the shards whose first replicas are all empty, even if they existed. Only for an operator's explicit request. */
+  foundAgain(ref: TenantRef): Promise<void>;
+  /** Where clients reach a cluster. */
+  urlOf(name: string): Promise<string>;
+  /** Durably queues a run of the controller for a cluster. */
+  requestReconcile(name: string): Promise<void>;
+}

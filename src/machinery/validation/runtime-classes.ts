@@ -1,0 +1,40 @@
+import { repeatedIndexes } from '../../util/lists.ts';
+import type { KubeObject } from '../api/object.ts';
+import { has, part, parts, requiredText, text, unchanged } from '../meta/checks.ts';
+import { validateLabels } from '../meta/metadata.ts';
+import { dnsLabelErrors } from '../meta/names.ts';
+import { structure } from '../meta/structures.ts';
+import { causes, type StatusCause } from '../status/status.ts';
+import { resourceFaults } from './containers.ts';
+import { tolerationFaults } from './pod-scheduling.ts';
+import type { Validator } from './validator.ts';
+
+const LIST_KEYS = ['key', 'operator', 'value', 'effect'];
+
+function validateClass(object: KubeObject): StatusCause[] {
+  const scheduling = part(object, 'scheduling');
+  const out = requiredText(object.handler, 'handler', dnsLabelErrors);
+  if (has(object, 'overhead')) {
+    out.push(...resourceFaults({ limits: part(part(object, 'overhead'), 'podFixed') }, 'overhead'));
+  }
+  const keys = parts(scheduling, 'tolerations').map((toleration) =>
+    JSON.stringify(LIST_KEYS.map((key) => text(toleration[key]))),
+  );
+  const again = repeatedIndexes(keys);
+  return [
+    ...out,
+    ...validateLabels(scheduling.nodeSelector, 'scheduling.nodeSelector'),
+    ...tolerationFaults(parts(scheduling, 'tolerations'), 'scheduling.tolerations', false),
+    ...parts(scheduling, 'tolerations').flatMap((toleration, i) =>
+      again.has(i) ? [causes.duplicate(`scheduling.tolerations[${i}]`, structure('Toleration', toleration))] : [],
+    ),
+  ];
+}
+
+/** Runtime classes. */
+export const runtimeClassValidators: readonly [string, Validator][] = [
+  [
+    'node.k8s.io/runtimeclasses',
+    { create: validateClass, update: (object, old) => unchanged(text(object.handler), text(old.handler), 'handler') },
+  ],
+];

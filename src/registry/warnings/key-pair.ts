@@ -1,2 +1,0 @@
-// Released at this path.
-export { keyPairFault } from '../../certificates/key-pair.ts';
