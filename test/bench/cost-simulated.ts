@@ -2,7 +2,7 @@
 import { firstRow } from '../../durable-objects/replica/sql.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { Workload } from '../edge/steady-load.ts';
-import { Group } from '../replica/support/group.ts';
+import { Group } from '../support/replica-group.ts';
 
 const HOUR = 3_600;
 const BYTES = { lease: 600, pod: 2_000, event: 700 };

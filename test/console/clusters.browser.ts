@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { Locator, Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { kubectlIn } from '../cli/checkout.ts';
+import { kubectlIn } from '../e2e/cli/checkout.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { audit, button, link, row, sees, visit } from './browser.ts';
 import { startServer } from './server.ts';

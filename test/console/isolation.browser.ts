@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { launch } from '../cli/run.ts';
+import { launch } from '../e2e/cli/run.ts';
 import { mockServer } from '../support/agents.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { go, link, sees, visit } from './browser.ts';

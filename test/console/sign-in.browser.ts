@@ -5,7 +5,7 @@ import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { projectFile } from '../../src/local/project.ts';
-import { launch, outputOf } from '../cli/run.ts';
+import { launch, outputOf } from '../e2e/cli/run.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { audit, button, go, link, row, sees, visit } from './browser.ts';

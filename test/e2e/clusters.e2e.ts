@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { Client } from '../../src/cli/client.ts';
 import { findTarget } from '../../src/cli/target.ts';
-import { kubectlIn } from '../cli/checkout.ts';
-import { gunwale, launch, outputOf } from '../cli/run.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+import { kubectlIn } from './cli/checkout.ts';
+import { gunwale, launch, outputOf } from './cli/run.ts';
 
 const OPERATOR = 'data/operator.kubeconfig';
 const SECRET = randomBytes(24).toString('hex');

@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { kubectlIn } from '../cli/checkout.ts';
-import { gunwale, outputOf } from '../cli/run.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { Api } from './api.ts';
+import { kubectlIn } from './cli/checkout.ts';
+import { gunwale, outputOf } from './cli/run.ts';
 
 async function start(line: string, files: Record<string, string>): Promise<StartedCluster> {
   const folder = temporaryFolder(files);

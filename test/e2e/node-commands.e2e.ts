@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { Client } from '../../src/cli/client.ts';
-import { kubectlIn } from '../cli/checkout.ts';
-import { gunwale, outputOf } from '../cli/run.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+import { kubectlIn } from './cli/checkout.ts';
+import { gunwale, outputOf } from './cli/run.ts';
 
 /** From test/runner/network.sh. */
 const ADDRESS = '198.18.0.1';

@@ -6,9 +6,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { temporaryFolder } from '../support/temporary.ts';
-import { configMap, webhook } from '../webhooks/scenarios.ts';
-import { startHooks } from '../webhooks/server.ts';
 import { Api, connectionOf } from './api.ts';
+import { configMap, webhook } from './webhooks/scenarios.ts';
+import { startHooks } from './webhooks/server.ts';
 
 const CONFIGMAPS = '/api/v1/namespaces/default/configmaps';
 const SECRETS = '/api/v1/namespaces/default/secrets';

@@ -1,8 +1,8 @@
 /** Bindings that outlast the scheduler's run, in the real runtime. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { type HookServer, startHooks } from '../webhooks/server.ts';
 import { Api, until } from './api.ts';
+import { type HookServer, startHooks } from './webhooks/server.ts';
 
 const PODS = '/api/v1/namespaces/default/pods';
 /** More than a batch. */

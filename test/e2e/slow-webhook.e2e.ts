@@ -1,8 +1,8 @@
 /** Webhooks that never respond hold up only the writes that they match. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { type HookServer, startHooks } from '../webhooks/server.ts';
 import { Api, until } from './api.ts';
+import { type HookServer, startHooks } from './webhooks/server.ts';
 
 const DEFAULT = '/api/v1/namespaces/default';
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';

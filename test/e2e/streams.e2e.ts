@@ -9,9 +9,9 @@ import type { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { acceptSpdy, type MockKubelet, mockKubelet } from '../proxy/mock-kubelet.ts';
-import { CHUNK, digest, FILE, fill, MAX_IN_FLIGHT } from '../proxy/transfers.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+import { acceptSpdy, type MockKubelet, mockKubelet } from '../support/mock-kubelet.ts';
+import { CHUNK, digest, FILE, fill, MAX_IN_FLIGHT } from '../support/transfers.ts';
 import { Api } from './api.ts';
 
 const CORE = '/api/v1/namespaces/default';

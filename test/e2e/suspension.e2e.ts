@@ -8,9 +8,9 @@ import type { Duplex, Readable } from 'node:stream';
 import { afterAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { Client } from '../../src/cli/client.ts';
-import { acceptSpdy } from '../proxy/mock-kubelet.ts';
 import { gunwale, type MockServer, mockServer, register, startAgent } from '../support/agents.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
+import { acceptSpdy } from '../support/mock-kubelet.ts';
 
 const CORE = '/api/v1/namespaces/default';
 const POLL = { timeout: 30_000, interval: 100 };

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { expect, onTestFinished, test } from 'vitest';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
-import { kubectlIn } from '../cli/checkout.ts';
-import { gunwale, outputOf } from '../cli/run.ts';
-import { newKey } from '../pki/support.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+import { newKey } from '../support/pki.ts';
 import { temporaryFolder } from '../support/temporary.ts';
-import { handshake, issue, putPair } from '../tls/support.ts';
+import { handshake, issue, putPair } from '../support/tls.ts';
 import { Api, until } from './api.ts';
+import { kubectlIn } from './cli/checkout.ts';
+import { gunwale, outputOf } from './cli/run.ts';
 
 async function start(folder: string, line: string): Promise<StartedCluster> {
   const server = await startLocalCluster(line.replaceAll('DIR', folder).split(' '), folder);

@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { behaviours } from '../webhooks/behaviours.ts';
-import { conversionBehaviours } from '../webhooks/conversions.ts';
-import { play } from '../webhooks/play.ts';
-import { configMap, type Stage, told, webhook, withWebhooks } from '../webhooks/scenarios.ts';
-import { type HookServer, startHooks } from '../webhooks/server.ts';
 import { Api, ownAddress, type Tree, until } from './api.ts';
+import { behaviours } from './webhooks/behaviours.ts';
+import { conversionBehaviours } from './webhooks/conversions.ts';
+import { play } from './webhooks/play.ts';
+import { configMap, type Stage, told, webhook, withWebhooks } from './webhooks/scenarios.ts';
+import { type HookServer, startHooks } from './webhooks/server.ts';
 
 // A sidecar injector, a policy engine and hooks that misbehave in every way, as HTTPS servers with a private authority.
-// `expected.json` is what kube-apiserver 1.36.3 does in the same scenarios (test/webhooks/record.ts).
-const expected = JSON.parse(readFileSync(join(import.meta.dirname, '../webhooks/expected.json'), 'utf8'));
+// `expected.json` is what kube-apiserver 1.36.3 does in the same scenarios (test/e2e/webhooks/record.ts).
+const expected = JSON.parse(readFileSync(join(import.meta.dirname, 'webhooks/expected.json'), 'utf8'));
 const name = `webhooks-${process.pid}`;
 let stage: Stage;
 let hooks: HookServer;

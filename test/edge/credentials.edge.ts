@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { CredentialRequest, NewCredential, Revocation } from '../../src/apiserver/tenants/credentials.ts';
-import { gunwale, listen, outputOf } from '../cli/run.ts';
+import { gunwale, listen, outputOf } from '../e2e/cli/run.ts';
 import { authority } from '../support/authority.ts';
 import { CORE, callsDuring, named, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';

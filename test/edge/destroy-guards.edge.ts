@@ -9,10 +9,10 @@ import { fingerprintOf, generateRootKey } from '../../src/apiserver/tenants/root
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
 import { projectFile } from '../../src/local/project.ts';
 import { shellWord } from '../../src/util/shell.ts';
-import { gunwale, OFFLINE, type Outcome } from '../cli/run.ts';
-import { failure, MockCloudflare } from '../deploy/cloudflare.ts';
-import { openZone, WORKERS_HOST, type Zone } from '../deploy/zone.ts';
-import { type Deletions, serveDeletion } from '../destroy/deletion.ts';
+import { gunwale, OFFLINE, type Outcome } from '../e2e/cli/run.ts';
+import { failure, MockCloudflare } from '../support/cloudflare/api.ts';
+import { type Deletions, serveDeletion } from '../support/cloudflare/deletion.ts';
+import { openZone, WORKERS_HOST, type Zone } from '../support/cloudflare/zone.ts';
 
 const KEY = generateRootKey();
 const ADDRESS = `https://${WORKERS_HOST}`;

@@ -2,10 +2,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { gunwale, outputOf } from '../cli/run.ts';
-import { MockCloudflare } from '../deploy/cloudflare.ts';
-import { openZone } from '../deploy/zone.ts';
-import { serveDeletion } from '../destroy/deletion.ts';
+import { gunwale, outputOf } from '../e2e/cli/run.ts';
+import { MockCloudflare } from '../support/cloudflare/api.ts';
+import { serveDeletion } from '../support/cloudflare/deletion.ts';
+import { openZone } from '../support/cloudflare/zone.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 
 const SECRETS = '/clusters/team/api/v1/namespaces/default/secrets';

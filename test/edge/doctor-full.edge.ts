@@ -6,8 +6,8 @@ import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/c
 import type { Result } from '../../src/cli/doctor/result.ts';
 import { FULL_CHECKS, QUICK_CHECKS } from '../../src/cli/doctor/selection.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
-import { gunwale, type Running } from '../cli/run.ts';
-import { openZone, type Zone } from '../deploy/zone.ts';
+import { gunwale, type Running } from '../e2e/cli/run.ts';
+import { openZone, type Zone } from '../support/cloudflare/zone.ts';
 import { DEFAULT_RULES } from './model.ts';
 import { type Rig, startRig } from './rig.ts';
 import { deleteCluster, systemOf } from './tenant-support.ts';

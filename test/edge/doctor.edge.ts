@@ -10,8 +10,8 @@ import { replicaLocations } from '../../src/cli/doctor/replicas.ts';
 import type { Result } from '../../src/cli/doctor/result.ts';
 import { type Check, LABEL, Session } from '../../src/cli/doctor/session.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
-import { gunwale, outputOf } from '../cli/run.ts';
-import { openZone, type Zone } from '../deploy/zone.ts';
+import { gunwale, outputOf } from '../e2e/cli/run.ts';
+import { openZone, type Zone } from '../support/cloudflare/zone.ts';
 import { type Rig, startRig } from './rig.ts';
 
 const SETTINGS = { edgeClientCertificates: true };

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { gunwale, outputOf } from '../cli/run.ts';
+import { gunwale, outputOf } from '../e2e/cli/run.ts';
 import { CORE, named } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { awaitCluster } from './tenant-support.ts';

@@ -2,7 +2,7 @@
 import { decodeJwt } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CLUSTERS_PATH, type ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { valuesOf } from '../monitoring/series.ts';
+import { valuesOf } from '../e2e/monitoring/series.ts';
 import { CORE, named } from './api-support.ts';
 import { AGGREGATED, type Backend, settingsFor, startBackend } from './isolation/backend.ts';
 import { clientCertificate, marksIn, populate, Subject, serviceAccountToken, WIDGETS } from './isolation/subject.ts';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
-import { serve } from '../auth/peers.ts';
+import { serve } from '../e2e/auth/peers.ts';
 import { authority } from '../support/authority.ts';
 import { type Rig, startRig } from './rig.ts';
 import {

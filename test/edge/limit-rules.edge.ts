@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { listen } from '../cli/run.ts';
+import { listen } from '../e2e/cli/run.ts';
 import { DEFAULT_RULES } from './model.ts';
 import { FOREVER_MS, failure, probeBundle, proberOf } from './probe-support.ts';
 import { type Rig, startRig } from './rig.ts';

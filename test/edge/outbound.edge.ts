@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { DIAL_MS } from '../../src/protocol/address.ts';
 import { COMPATIBILITY_FLAGS } from '../../src/protocol/compatibility.ts';
-import { listen } from '../cli/run.ts';
+import { listen } from '../e2e/cli/run.ts';
 import { authority } from '../support/authority.ts';
 import { CORE, named, statusOf } from './api-support.ts';
 import { buildBundle } from './bundle.ts';

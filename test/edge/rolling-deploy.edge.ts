@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { valuesOf } from '../monitoring/series.ts';
+import { valuesOf } from '../e2e/monitoring/series.ts';
 import { releaseFolder } from '../support/release.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';

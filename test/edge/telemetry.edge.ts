@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { valuesOf } from '../monitoring/series.ts';
+import { valuesOf } from '../e2e/monitoring/series.ts';
 import { CORE, named, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 

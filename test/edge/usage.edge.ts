@@ -8,7 +8,7 @@ import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
 import type { UsageSummary } from '../../src/cli/usage.ts';
-import { gunwale, outputOf } from '../cli/run.ts';
+import { gunwale, outputOf } from '../e2e/cli/run.ts';
 import { startRig } from './rig.ts';
 import { createCluster, deleteCluster, systemOf, updateCluster } from './tenant-support.ts';
 

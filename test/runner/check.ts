@@ -25,7 +25,7 @@ export function checks(root: string = CHECKOUT): Suite[] {
     { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.') },
     { name: 'types-console', command: node('node_modules/typescript/bin/tsc', '-p', 'src/console') },
     { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
-    { name: 'regex', command: node('test/regex/main.ts') },
+    { name: 'regex', command: node('test/runner/regex/main.ts') },
   ].map((suite) => ({ ...suite, cwd: root, parse: oneTest }));
 }
 

@@ -1,12 +1,12 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { referenceBinaries } from '../bench/reference.ts';
-import { previewSuites } from '../cli/suites.ts';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
+import { previewSuites } from '../e2e/cli/suites.ts';
 import { edgeFull, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
-import { upstreamSuite, workloadComparison, workloadMutations } from '../suites/suites.ts';
-import { autoscalerSuites } from '../workloads/autoscaling/suites.ts';
+import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
+import { upstreamSuite, workloadComparison, workloadMutations } from '../upstream/suites.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
 import { CHECKOUT, type Command } from './execute.ts';
@@ -24,7 +24,7 @@ const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/co
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
-const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/robustness/mixed/main.ts', ...args));
+const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/mixed/main.ts', ...args));
 const excluding = (files: readonly string[]): string[] => files.map((file) => `--exclude=${file}`);
 
 /** For a suite that makes the server dial Service or pod addresses: it must not fall back to the host network. */
@@ -71,23 +71,26 @@ export function ciTier(): Suite[] {
     ...edgeShort(),
     ...previewSuites,
     webConsole(excluding(SLOW_CONSOLE)),
-    suite('wrangler-dev', vitest('--config', 'test/cli/vitest.config.ts', 'wrangler-dev.e2e')),
+    suite('wrangler-dev', vitest('--config', 'test/e2e/cli/vitest.config.ts', 'wrangler-dev.e2e')),
     // Not isolated: it installs from the npm registry.
-    { name: 'package', command: vitest('--config', 'test/cli/vitest.config.ts', 'package.e2e') },
+    { name: 'package', command: vitest('--config', 'test/e2e/cli/vitest.config.ts', 'package.e2e') },
     {
-      ...suite('prometheus', vitest('--config', 'test/monitoring/vitest.config.ts')),
+      ...suite('prometheus', vitest('--config', 'test/e2e/monitoring/vitest.config.ts')),
       requires: [program('prometheus'), program('promtool')],
       alongside: 'auth',
     },
-    suite('auth', node('test/auth/run.ts')),
-    { ...suite('growth', node('test/growth/main.ts', '--short')), alongside: 'kill-storage' },
-    suite('kill', node('test/robustness/kill.ts', '--seconds', '40')),
-    suite('kill-storage', node('test/robustness/kill-storage.ts')),
-    { ...suite('sleep', node('test/robustness/sleep.ts')), alongside: 'e2e' },
+    suite('auth', node('test/e2e/auth/run.ts')),
+    { ...suite('growth', node('test/faults/growth/main.ts', '--short')), alongside: 'kill-storage' },
+    suite('kill', node('test/faults/kill.ts', '--seconds', '40')),
+    suite('kill-storage', node('test/faults/kill-storage.ts')),
+    { ...suite('sleep', node('test/faults/sleep.ts')), alongside: 'e2e' },
     nodeShort(),
-    suite('replace', node('test/robustness/replace.ts')),
-    { ...suite('simulation', node('test/simulation/main.ts', '--seeds', '150')), alongside: 'transcripts-slow' },
-    suite('simulation-sqlite', node('test/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500')),
+    suite('replace', node('test/faults/replace.ts')),
+    { ...suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150')), alongside: 'transcripts-slow' },
+    suite(
+      'simulation-sqlite',
+      node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
+    ),
     ...select(clientSuites, ['client-node', 'python']),
   ]);
 }
@@ -97,26 +100,29 @@ export function fullTier(): Suite[] {
   return withTimeout(120, [
     dialing(endToEnd('e2e-slow', SLOW_E2E)),
     { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
-    { ...suite('stall', node('test/robustness/stall.ts')), requires: [program('taskset')] },
-    suite('node-outage', node('test/robustness/node-outage.ts')),
+    { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
+    suite('node-outage', node('test/faults/node-outage.ts')),
     suite('upgrade-lost-disks', vitest('--config', 'test/upgrade/vitest.config.ts', SLOW_UPGRADE)),
-    dialing(suite('recovery', vitest('--config', 'test/cli/vitest.config.ts', 'recovery.e2e'))),
-    { ...suite('operations', vitest('test/lifecycle/operations')), env: { OPERATION_POINTS: '5' } },
+    dialing(suite('recovery', vitest('--config', 'test/e2e/cli/vitest.config.ts', 'recovery.e2e'))),
+    {
+      ...suite('operations', vitest('test/unit/apiserver/management/lifecycle/operations')),
+      env: { OPERATION_POINTS: '5' },
+    },
     mixed('mixed'),
     mixed('mixed-kill', '--kill'),
     mixed('mixed-processes', '--processes', '3', '--shards', '2'),
     mixed('mixed-processes-kill', '--processes', '3', '--kill'),
-    suite('mutations', node('test/robustness/mutations.ts')),
+    suite('mutations', node('test/faults/mutations.ts')),
     { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
     ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
     ...nodeClientSuites,
     ...autoscalerSuites(),
     ...edgeFull(),
-    suite('growth-sensitivity', node('test/growth/sensitivity.ts')),
-    { ...suite('growth-long', node('test/growth/main.ts')), timeoutSeconds: 6 * 3600 },
-    suite('kill-long', node('test/robustness/kill.ts', '--seconds', '120')),
-    suite('simulation-long', node('test/simulation/main.ts', '--seeds', '1000')),
-    suite('simulation-new', node('test/simulation/main.ts', '--random', '--seeds', '300')),
+    suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
+    { ...suite('growth-long', node('test/faults/growth/main.ts')), timeoutSeconds: 6 * 3600 },
+    suite('kill-long', node('test/faults/kill.ts', '--seconds', '120')),
+    suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
+    suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
     dialing(workloadComparison()),
     dialing(workloadMutations()),
     dialing(upstreamSuite('kubectl', 'all')),

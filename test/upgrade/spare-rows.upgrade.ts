@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { RETENTION } from '../../durable-objects/keyspace/retention.ts';
 import { firstRow } from '../../durable-objects/replica/sql.ts';
-import { Group } from '../replica/support/group.ts';
 import { releaseFolder } from '../support/release.ts';
+import { Group } from '../support/replica-group.ts';
 
 const SPARES = `SELECT (SELECT count(*) FROM log, raft WHERE entry <= before_index),
   (SELECT compacted - swept FROM scalars)`;

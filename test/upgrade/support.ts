@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { launch, outputOf } from '../cli/run.ts';
 import { type Answer, Api, connectionOf, type Sent, type Tree, until, type Watch } from '../e2e/api.ts';
+import { launch, outputOf } from '../e2e/cli/run.ts';
 import { configMap, definition, gizmo, gizmosOf } from '../e2e/user-reports.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import type { StartedCluster } from '../support/local-cluster.ts';

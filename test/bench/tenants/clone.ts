@@ -2,7 +2,7 @@
 import { globSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Client } from '../../../src/cli/client.ts';
-import { launch, outputOf } from '../../cli/run.ts';
+import { launch, outputOf } from '../../e2e/cli/run.ts';
 import { materialPath } from '../../runner/requirements.ts';
 import { type Figure, timed } from './figures.ts';
 import type { Fleet } from './fleet.ts';

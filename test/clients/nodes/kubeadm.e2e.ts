@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { gunwale, outputOf } from '../../cli/run.ts';
+import { gunwale, outputOf } from '../../e2e/cli/run.ts';
 import { BUSYBOX } from '../../node/images.ts';
 import type { Machine } from '../../node/machine.ts';
 import { KUBELETS, type KubeletVersion } from '../../node/programs.ts';

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { projectFile } from '../../../src/local/project.ts';
-import { gunwale, outputOf } from '../../cli/run.ts';
+import { gunwale, outputOf } from '../../e2e/cli/run.ts';
 import { BUSYBOX } from '../../node/images.ts';
 import type { Machine } from '../../node/machine.ts';
 import { KUBELETS } from '../../node/programs.ts';

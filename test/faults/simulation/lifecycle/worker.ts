@@ -1,0 +1,173 @@
+import { type Config, parseConfig } from '../../../../src/apiserver/config/index.ts';
+import type { ManagedCluster } from '../../../../src/apiserver/management/operations.ts';
+import type { ClusterObject } from '../../../../src/apiserver/tenants/cluster-resource.ts';
+import { ifAbsent, type StoredSettings } from '../../../../src/apiserver/tenants/settings.ts';
+import { storedTenantSource } from '../../../../src/apiserver/tenants/stored-source.ts';
+import type { Deployment, SettingsChange, Tenant, TenantRef } from '../../../../src/apiserver/tenants/tenant.ts';
+import { keyspaceClient } from '../../../../src/keyspace/client.ts';
+import type { Route } from '../../../../src/keyspace/route.ts';
+import type { ShardSpec } from '../../../../src/keyspace/shards.ts';
+import { SharedRound } from '../../../../src/keyspace/shared-round.ts';
+import { TenantMemory } from '../../../../src/keyspace/tenant-memory.ts';
+import { routeOf, type ShardedTenant } from '../../../../src/keyspace/tenant-routes.ts';
+import type { KeyspaceView } from '../../../../src/keyspace/view.ts';
+import type { Bindings } from '../../../../src/protocol/bindings.ts';
+import { type Operation, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
+import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../../../../src/protocol/replica-settings.ts';
+import type { Place } from '../network.ts';
+import { stubOf } from '../stub.ts';
+import { Actor } from '../world.ts';
+import type { Site } from './site.ts';
+
+/** What the directory would say of a tenant. Its members stay the first ones, so new isolates must find the group. */
+export interface Cluster {
+  ref: TenantRef;
+  shards: readonly ShardSpec[];
+  config: Config;
+  /** Whether its creation is on record. */
+  created: boolean;
+}
+
+/** What all isolates share. */
+export interface Installation {
+  site: Site;
+  system: Cluster;
+  /** Whether a run of the controller is queued. */
+  reconcile: boolean;
+}
+
+export function newCluster(ref: TenantRef, shards: readonly ShardSpec[], settings: object): Cluster {
+  const tenant = { uid: ref.uid, name: ref.name, replicas: ref.members, shards };
+  return { ref, shards, config: parseConfig(JSON.stringify({ ...settings, tenant })), created: false };
+}
+
+/** One life of a Worker's isolate. */
+export class Worker implements Place {
+  readonly name: string;
+  readonly env: Bindings;
+  /** Messages that it sends before `onFuse` is called. */
+  fuse = Number.POSITIVE_INFINITY;
+  onFuse: () => void = () => undefined;
+  readonly #actor: Actor;
+  readonly #installation: Installation;
+  readonly #tenants = new Map<Cluster, Tenant>();
+
+  constructor(name: string, installation: Installation) {
+    const { site } = installation;
+    this.name = name;
+    this.#actor = new Actor(name);
+    this.#installation = installation;
+    const getByName = (object: string) => stubOf(this, site.at(object), site.world, site.network);
+    this.env = { REPLICA: { getByName } } as unknown as Bindings;
+  }
+
+  actor(): Actor {
+    return this.#actor;
+  }
+
+  gate(run: () => void): void {
+    if (!this.#actor.alive) return;
+    // The last message of an isolate may arrive after its successor has done the same work.
+    const { network } = this.#installation.site;
+    if (this.fuse === 1) network.straggler = this;
+    run();
+    network.straggler = undefined;
+    if (--this.fuse === 0) this.onFuse();
+  }
+
+  tenant(cluster: Cluster): Tenant {
+    if (!this.#tenants.has(cluster)) {
+      const keyspace = keyspaceClient(this.env, shardsOf(cluster), this.#keep);
+      this.#tenants.set(cluster, new PlainTenant(cluster, keyspace));
+    }
+    return this.#tenants.get(cluster)!;
+  }
+
+  /** A route that knows only the first members. */
+  route(cluster: Cluster, shard: string): Route {
+    return routeOf(this.env, shardsOf(cluster), shard)!;
+  }
+
+  managed(cluster: Cluster): ManagedCluster {
+    const installation = this.#installation;
+    const deployment: Partial<Deployment> = {
+      env: this.env,
+      system: this.tenant(installation.system),
+      now: () => new Date(Date.now()),
+      keep: this.#keep,
+      requestReconcile: async () => {
+        installation.reconcile = true;
+      },
+    };
+    const { name, uid } = cluster.ref;
+    const object = { metadata: { name, uid }, spec: {} } as unknown as ClusterObject;
+    return { deployment: deployment as Deployment, cluster: object, tenant: this.tenant(cluster) };
+  }
+
+  readonly #keep = (work: Promise<unknown>): void =>
+    void work.catch((error) => this.#installation.site.world.fail(error));
+}
+
+export function shardsOf(cluster: Cluster): ShardedTenant {
+  const { ref, shards } = cluster;
+  const existed = async (): Promise<boolean> => cluster.created;
+  const { uid, members: replicas, placement } = ref;
+  return { uid, replicas, placement, shards, existed, together: false, memory: new TenantMemory() };
+}
+
+/** Stores its settings unencrypted, because WebCrypto completes outside the simulated clock. */
+class PlainTenant implements Tenant {
+  readonly ref: TenantRef;
+  readonly source = storedTenantSource();
+  readonly keyspace: () => KeyspaceView;
+  readonly #config: Config;
+
+  constructor({ ref, config }: Pick<Cluster, 'ref' | 'config'>, keyspace: () => KeyspaceView) {
+    this.ref = ref;
+    this.keyspace = keyspace;
+    this.#config = config;
+  }
+
+  async config(): Promise<Config> {
+    await this.settings();
+    return this.#config;
+  }
+
+  async settings(): Promise<StoredSettings | undefined> {
+    return (await this.#read())?.stored;
+  }
+
+  async updateSettings(change: SettingsChange, alongside: Operation[] = []): Promise<StoredSettings> {
+    for (const key = SETTINGS_KEY; ; ) {
+      const existing = await this.#read();
+      const stored = await change(existing?.stored ?? ({ settings: {} } as StoredSettings));
+      const { ok } = await this.keyspace().propose({
+        conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
+        operations: [
+          { type: 'put', key, value: new TextEncoder().encode(JSON.stringify(stored)), meta: PLAIN_META },
+          { type: 'put', key: STORAGE_LIMITS_KEY, value: encodeStorageLimits(this.#config), meta: PLAIN_META },
+          ...alongside,
+        ],
+      });
+      if (ok) return stored;
+    }
+  }
+
+  sharingRound(): Tenant {
+    const round = new SharedRound(() => this.keyspace().latestRevision?.());
+    return new PlainTenant({ ref: this.ref, config: this.#config }, () => round.over(this.keyspace()));
+  }
+
+  create(): never {
+    throw new TypeError('the simulation has no Cluster controller');
+  }
+
+  api(): never {
+    throw new TypeError('the simulation has no API server');
+  }
+
+  async #read(): Promise<{ stored: StoredSettings; revision: number } | undefined> {
+    const record = (await this.keyspace().get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
+    return record && { stored: JSON.parse(new TextDecoder().decode(record.value)), revision: record.modRevision };
+  }
+}

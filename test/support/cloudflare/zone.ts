@@ -1,0 +1,64 @@
+/** Serves host names from the rig. Clients find it through HTTPS_PROXY, so no name is ever resolved. */
+import { createServer as createProxy, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer, request } from 'node:https';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream';
+import { clusterKeys } from '../../../src/local/pki/certificates.ts';
+import { listen } from '../../e2e/cli/run.ts';
+import type { Rig } from '../../edge/rig.ts';
+
+export const WORKERS_HOST = 'gunwale.workers.test';
+export const CUSTOM_HOST = 'k8s.example.test';
+
+/** Stands for a rule of the zone. It may change the request, and returns a truthy value if it has responded. */
+export type Rule = (incoming: IncomingMessage, response: ServerResponse) => unknown;
+
+export interface Zone {
+  /** For clients in this process. */
+  url: string;
+  ca: string;
+  /** Makes Node.js and kubectl use the zone and treat its CA as a public one. */
+  env: NodeJS.ProcessEnv;
+  rule?: Rule;
+  close(): void;
+}
+
+export async function openZone(folder: string, origin: () => Rig): Promise<Zone> {
+  const keys = await clusterKeys(folder, [WORKERS_HOST, CUSTOM_HOST, `*.${CUSTOM_HOST}`, '127.0.0.1']);
+  const server = createServer(keys.server, (incoming, response) => {
+    if (!zone.rule?.(incoming, response)) forward(origin(), incoming, response);
+  });
+  const proxy = createProxy().on('connect', (_, socket) => {
+    socket.on('error', () => {}).write('HTTP/1.1 200 OK\r\n\r\n');
+    server.emit('connection', socket);
+  });
+  const caFile = join(folder, 'ca.crt');
+  const zone: Zone = {
+    url: `https://127.0.0.1:${await listen(server)}`,
+    ca: keys.ca.cert,
+    env: {
+      HTTPS_PROXY: `http://127.0.0.1:${await listen(proxy)}`,
+      NO_PROXY: '127.0.0.1',
+      NODE_EXTRA_CA_CERTS: caFile,
+      SSL_CERT_FILE: caFile,
+    },
+    close: () => {
+      server.close().closeAllConnections();
+      proxy.close();
+    },
+  };
+  return zone;
+}
+
+function forward({ url, ca }: Rig, incoming: IncomingMessage, response: ServerResponse): void {
+  const { method, headers } = incoming;
+  const outgoing = request(
+    url + incoming.url,
+    { method, headers, ca, servername: 'localhost', agent: false },
+    (upstream) => {
+      response.writeHead(upstream.statusCode!, upstream.headers).flushHeaders();
+      pipeline(upstream, response, () => {});
+    },
+  );
+  incoming.pipe(outgoing.on('error', () => response.destroy()));
+}

@@ -1,0 +1,72 @@
+import { Command } from 'commander';
+import { expect, test } from 'vitest';
+import type { ClusterSpec } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import { declareRemovalFlags, declareSpecFlags } from '../../../src/cli/cluster/spec-flags.ts';
+import { clusterPath } from '../../../src/cli/management.ts';
+import { clusterUrl } from '../../../src/cli/target.ts';
+
+function specAfter(line: string, current: ClusterSpec = {}): ClusterSpec {
+  const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });
+  const change = declareSpecFlags(command);
+  declareRemovalFlags(command).parse(line.split(' ').filter(Boolean), { from: 'user' });
+  return change(current);
+}
+
+const full = specAfter(
+  '--ttl 2h --replicas 3 --locations weur,enam --storage-limit 1Gi --rate-limit 5 --allow-egress a.test,b.test ' +
+    '--allow-egress c.test --snapshot-interval 1h --snapshot-retain 3 --anonymous-auth=false --event-ttl 1m',
+);
+
+test('flags become fields, and no flag changes nothing', () => {
+  expect(full).toMatchObject({
+    ttl: '2h',
+    replicas: 3,
+    locations: ['weur', 'enam'],
+    limits: { storage: '1Gi', requestsPerSecond: 5 },
+    egress: { allow: ['a.test', 'b.test', 'c.test'] },
+    snapshots: { interval: '1h', retain: 3 },
+    settings: { eventTTLSeconds: 60 },
+  });
+  expect([specAfter(''), specAfter('', full)]).toEqual([{}, full]);
+});
+
+test.each([
+  ['--no-ttl', { ttl: undefined }],
+  ['--no-allow-egress', { egress: undefined }],
+  ['--no-snapshot-interval', { snapshots: undefined }],
+  ['--reset-settings', { settings: undefined }],
+  ['--snapshot-retain 9', { snapshots: { interval: '1h', retain: 9 } }],
+  ['--watch-limit 7', { limits: { ...full.limits, watches: 7 } }],
+  ['--watch-limit 7 --reset-limits', { limits: { watches: 7 } }],
+  [
+    '--reset-limits --controller-write-limit 9 --simulated-node-limit 0 --audit-limit 1Mi',
+    { limits: { controllerWritesPerHour: 9, simulatedNodes: 0, auditBytesPerHour: '1Mi' } },
+  ],
+  [
+    '--snapshot-storage-limit 2Gi --snapshot-rate-limit 4',
+    { limits: { ...full.limits, snapshotStorage: '2Gi', snapshotsPerDay: 4 } },
+  ],
+  ['--replicas 1', { replicas: 1, locations: ['weur'] }],
+  ['--no-client-certificates', { settings: { ...full.settings, edgeClientCertificates: false } }],
+])('%s keeps the rest', (line, changed) => {
+  expect(specAfter(line, full)).toEqual({ ...full, ...changed });
+});
+
+test.each([
+  ['--rate-limit 1.5', 'whole number'],
+  ['--snapshot-retain 2 --no-snapshot-interval', 'needs --snapshot-interval'],
+  ['--port 1', 'only to gunwale start'],
+  ['--token-auth-file missing.csv', 'cannot be read'],
+  ['--requestheader-allowed-names a', 'undo --anonymous-auth'],
+])('%s is refused', (line, message) => {
+  expect(() => specAfter(line, full)).toThrow(message);
+});
+
+test.each(['', '..', 'a/b', 'a?x', 'Upper', 'a'.repeat(64)])('%j is not put into a path', (name) => {
+  expect(() => clusterPath(name)).toThrow('is not a cluster name');
+});
+
+test.each(['', '/', '/clusters/system', '/clusters/a/'])('cluster URLs follow from a server path of %j', (path) => {
+  const urls = ['default', 'b'].map((name) => clusterUrl(`https://k8s.test${path}`, name));
+  expect(urls).toEqual(['https://k8s.test', 'https://k8s.test/clusters/b']);
+});

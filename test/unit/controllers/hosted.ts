@@ -1,0 +1,197 @@
+import { vi } from 'vitest';
+import { ControlLoopsObject } from '../../../durable-objects/control-loops/index.ts';
+import type { ClusterCondition } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import { isolateError } from '../../../src/apiserver/tenants/isolate-errors.ts';
+import { ApiClient, type LoopConnection, unlessMissing } from '../../../src/controllers/connection.ts';
+import { loopConnection } from '../../../src/deployment/objects.ts';
+import type { TenantUid } from '../../../src/machinery/api/identity.ts';
+import { CLUSTERS, Management, manifest } from '../apiserver/management/lifecycle/support.ts';
+
+const never = (): Promise<never> => new Promise(() => undefined);
+
+/** A tenant's ControlLoops object. A crash loses its memory, and the writes to storage that it had not synced. */
+export class HostedLoops {
+  /** A client that is not counted and never hangs. */
+  readonly api: ApiClient;
+  alarm: number | undefined;
+  readonly counts = { crashes: 0, writes: 0, rows: 0, alarms: 0, passes: 0 };
+  /** Gets `load`, or the method, path and body of an API call. True makes the isolate hang there. */
+  hangsAt: (action: string) => boolean = () => false;
+  /** As `hangsAt`, for a call that ends at the CPU limit of the cluster's own isolate. */
+  exceedsLimitAt: (action: string) => boolean = () => false;
+  readonly #host: Host;
+  readonly #connection: LoopConnection;
+  #disk = new Map<string, unknown>();
+  #instance:
+    | { object: ControlLoopsObject; pending: Promise<unknown>[]; crashed: Promise<void>; crash(): void }
+    | undefined;
+
+  constructor(host: Host, uid: TenantUid) {
+    this.#host = host;
+    this.#connection = loopConnection(host.management.deployment, uid);
+    this.api = new ApiClient(this.#connection);
+  }
+
+  // biome-ignore lint/suspicious/noExplicitAny: tests look into objects of every shape
+  find(path: string): Promise<any> {
+    return unlessMissing(this.api.get(path));
+  }
+
+  async count(path: string): Promise<number> {
+    return (await this.find(path)).items.length;
+  }
+
+  async outbox(): Promise<string[]> {
+    return (await this.#connection.keyspace.work(10_000)).map(({ item }) => item);
+  }
+
+  /** Drops what the object holds in memory. */
+  evict(): void {
+    this.#instance = undefined;
+  }
+
+  /** Ends the isolate now. The caller must not continue. */
+  crash(): Promise<never> {
+    this.#instance?.crash();
+    return never();
+  }
+
+  async fetch(url: string): Promise<Response> {
+    this.#instance ??= this.#start();
+    return this.#instance.object.fetch(new Request(url));
+  }
+
+  async poke(): Promise<void> {
+    await this.fetch('http://loops/poke');
+    await Promise.race([Promise.all(this.#instance!.pending.splice(0)), this.#instance!.crashed]);
+  }
+
+  /** Lets time pass, with alarms going off. The object hibernates between distant ones. */
+  async pass(milliseconds: number): Promise<void> {
+    const end = this.#host.now + milliseconds;
+    while (this.alarm !== undefined && this.alarm <= end) {
+      if (this.alarm > this.#host.now + 10_000) this.evict();
+      this.#host.now = Math.max(this.#host.now, this.alarm);
+      const { alarm, counts } = this;
+      const { crashes } = counts;
+      this.alarm = undefined;
+      this.#instance ??= this.#start();
+      await Promise.race([this.#instance.object.alarm(), this.#instance.crashed]);
+      // The platform repeats an alarm whose handler did not return.
+      if (counts.crashes > crashes) this.alarm ??= alarm;
+    }
+    this.#host.now = end;
+  }
+
+  async run(milliseconds = 0): Promise<void> {
+    await this.poke();
+    await this.pass(milliseconds);
+  }
+
+  #start(): { object: ControlLoopsObject; pending: Promise<unknown>[]; crashed: Promise<void>; crash(): void } {
+    const { promise: crashed, resolve } = Promise.withResolvers<void>();
+    const { counts } = this;
+    const cache = new Map(this.#disk);
+    let dead = false;
+    const crash = (): void => {
+      dead = true;
+      counts.crashes++;
+      this.evict();
+      resolve();
+    };
+    const live =
+      <A extends unknown[], T>(call: (...args: A) => T) =>
+      async (...args: A): Promise<Awaited<T>> => {
+        const result = dead ? await never() : await call(...args);
+        return dead ? never() : result;
+      };
+    const storage = {
+      get: live((key: string) => cache.get(key)),
+      put: live((key: string, value: unknown) => ++counts.rows && cache.set(key, value)),
+      delete: live((key: string) => ++counts.rows && cache.delete(key)),
+      sync: live(() => {
+        this.#disk = new Map(cache);
+      }),
+      setAlarm: live((at: number) => {
+        if (!(at < 2 ** 43)) throw new TypeError('setAlarm() cannot be called with a time so far away');
+        counts.alarms++;
+        this.alarm = at;
+      }),
+      deleteAlarm: live(() => {
+        this.alarm = undefined;
+      }),
+    };
+    const real = this.#connection;
+    const api = live(async (request: Request) => {
+      const action = `${request.method} ${new URL(request.url).pathname} ${await request.clone().text()}`;
+      if (dead) return never();
+      if (this.hangsAt(action)) return this.crash();
+      if (this.exceedsLimitAt(action)) throw isolateError('test', new Error('Worker exceeded CPU time limit.'));
+      if (request.method !== 'GET') counts.writes++;
+      return real.api(request);
+    });
+    const work = live((limit: number, notOlderThan?: number) => {
+      counts.passes++;
+      return this.hangsAt('load') ? this.crash() : real.keyspace.work(limit, notOlderThan);
+    });
+    const keyspace = { ...real.keyspace, work, propose: live(real.keyspace.propose) };
+    const connection = Object.create(real, { api: { value: api }, keyspace: { value: keyspace } });
+    const pending: Promise<unknown>[] = [];
+    const ctx = { storage, waitUntil: (promise: Promise<unknown>) => pending.push(promise) };
+    return { object: new ControlLoopsObject(ctx as never, connection), pending, crashed, crash };
+  }
+}
+
+/** A deployment in memory with real ControlLoops objects. It sets `Date`, so end with `vi.useRealTimers()`. */
+export class Host {
+  readonly management: Management;
+  readonly system: HostedLoops;
+  readonly #loops = new Map<string, HostedLoops>();
+
+  private constructor(management: Management) {
+    this.management = management;
+    const { deployment } = management;
+    vi.useFakeTimers({ toFake: ['Date'] });
+    deployment.now = () => new Date();
+    deployment.env.LOOPS = { getByName: (uid: TenantUid) => this.#loopsOf(uid) } as never;
+    this.system = this.#loopsOf(deployment.system.ref.uid);
+  }
+
+  static async start(): Promise<Host> {
+    return new Host(await Management.start());
+  }
+
+  get now(): number {
+    return Date.now();
+  }
+
+  set now(time: number) {
+    vi.setSystemTime(time);
+  }
+
+  #loopsOf(uid: TenantUid): HostedLoops {
+    if (!this.#loops.has(uid)) this.#loops.set(uid, new HostedLoops(this, uid));
+    return this.#loops.get(uid)!;
+  }
+
+  async create(name: string, spec: object): Promise<HostedLoops> {
+    await this.#change('POST', CLUSTERS, manifest(name, spec));
+    const loops = this.#loopsOf((await this.management.deployment.find(name))!.ref.uid);
+    await loops.run(60_000);
+    return loops;
+  }
+
+  update(name: string, spec: object): Promise<void> {
+    return this.#change('PATCH', `${CLUSTERS}/${name}`, { spec });
+  }
+
+  async #change(method: string, path: string, object: object): Promise<void> {
+    const { status, body } = await this.management.call(method, path, object);
+    if (status >= 300) throw new Error(body.message);
+    await this.system.poke();
+  }
+
+  condition(name: string, type: string): Promise<ClusterCondition | undefined> {
+    return this.management.condition(name, type);
+  }
+}

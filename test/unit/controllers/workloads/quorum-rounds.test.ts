@@ -1,0 +1,80 @@
+import { beforeEach, expect, test, vi } from 'vitest';
+import type { Keyspace } from '../../../../src/protocol/keyspace.ts';
+import { createPod, PODS } from '../objects.ts';
+import type { Cluster } from '../support.ts';
+import { APPS, template, workloadCluster } from './support.ts';
+
+const SET = `${APPS}/replicasets/web`;
+const spec = (replicas: number) => ({ replicas, selector: { matchLabels: { app: 'web' } }, template: template() });
+
+let cluster: Cluster;
+beforeEach(async () => {
+  cluster = await workloadCluster({ simulatedNodes: 2 });
+  await cluster.pass(2_000);
+});
+
+/** Makes unconfirmed reads of the ReplicaSet return it as it is now, as a deposed leader would. */
+async function freezeSet(endsWithQuorum: boolean): Promise<void> {
+  const { keyspace } = cluster;
+  const key = '/registry/replicasets/default/web';
+  const get = keyspace.get.bind(keyspace);
+  const { records } = await get([key], { type: 'linearizable' });
+  vi.spyOn(keyspace, 'get').mockImplementation(async (keys, consistency) => {
+    const result = await get(keys, consistency);
+    if (endsWithQuorum && keys[0] === key && consistency.type === 'linearizable') vi.restoreAllMocks();
+    return keys[0] === key && consistency.type === 'notOlderThan' ? { ...result, records } : result;
+  });
+}
+
+test('a Deployment becomes available with three confirmed reads', async () => {
+  await cluster.api.create(`${APPS}/deployments`, { metadata: { name: 'web' }, spec: spec(5) });
+  const { keyspace } = cluster;
+  const reads: string[] = [];
+  const counted = <T>(type: string, read: T): T => {
+    reads.push(type);
+    return read;
+  };
+  const counting: Partial<Keyspace> = {
+    get: (keys, consistency) => counted(consistency.type, keyspace.get(keys, consistency)),
+    list: (request) => counted(request.consistency.type, keyspace.list(request)),
+    work: (limit, from) => counted(from ? 'notOlderThan' : 'confirmed outbox', keyspace.work(limit)),
+    propose: (batch) => keyspace.propose(batch),
+  };
+  cluster.connection.keyspace = counting as Keyspace;
+  cluster.evict();
+  await cluster.settle();
+  expect(reads.length).toBeGreaterThan(40);
+  // The garbage collector looks for two owners, and the loops come to rest.
+  const confirmed = reads.filter((type) => type !== 'notOlderThan' && type !== 'leader');
+  expect(confirmed).toEqual(['linearizable', 'linearizable', 'confirmed outbox']);
+  expect((await cluster.find(`${APPS}/deployments/web`)).status.availableReplicas).toBe(5);
+});
+
+test('no pod is deleted on an unconfirmed read', async () => {
+  await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(3) });
+  await cluster.settle();
+  await cluster.api.mergePatch(SET, { spec: { replicas: 0 } });
+  await freezeSet(true);
+  await cluster.api.mergePatch(SET, { spec: { replicas: 3 } });
+  await cluster.settle();
+  expect(cluster.calls.filter(({ method }) => method === 'DELETE')).toEqual([]);
+  expect((await cluster.find(SET)).status.observedGeneration).toBe(3);
+});
+
+test('no pod is adopted on an unconfirmed read of its owner', async () => {
+  await createPod(cluster, 'orphan', {}, { labels: { app: 'web' } });
+  await cluster.settle();
+  await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(1) });
+  await freezeSet(false);
+  await cluster.api.delete(SET, {});
+  await cluster.settle();
+  expect((await cluster.find(`${PODS}/orphan`)).metadata.ownerReferences).toBeUndefined();
+});
+
+test('the loops do not rest on an unconfirmed read of the outbox', async () => {
+  const work = cluster.keyspace.work.bind(cluster.keyspace);
+  vi.spyOn(cluster.keyspace, 'work').mockImplementation(async (limit, from) => (from ? [] : work(limit)));
+  await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(2) });
+  await cluster.settle();
+  expect((await cluster.find(SET)).status.readyReplicas).toBe(2);
+});

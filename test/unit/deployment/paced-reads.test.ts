@@ -1,0 +1,44 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { PacedReads } from '../../../src/apiserver/tenants/paced-reads.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
+
+test('a flood causes two reads a second, and no result is older than its call', async () => {
+  const readAll = vi.fn(async (keys: number[]) => keys.map((calledAt) => Date.now() - calledAt));
+  const reads = new PacedReads(readAll);
+  const waits: Promise<number>[] = [];
+  for (const _ of range(1_000)) {
+    waits.push(reads.read(Date.now()));
+    await vi.advanceTimersByTimeAsync(10);
+  }
+  await vi.runAllTimersAsync();
+  expect((await Promise.all(waits)).filter((ms) => !(ms >= 0 && ms <= 550))).toEqual([]);
+  expect(readAll).toHaveBeenCalledTimes(10 + 20);
+});
+
+test('refunded reads never wait', async () => {
+  const reads = new PacedReads(async (keys: number[]) => keys);
+  for (const key of range(100)) {
+    const reading = reads.read(key);
+    expect(vi.getTimerCount()).toBe(0);
+    await reading;
+    reads.refund();
+  }
+});
+
+test('waiters share an error, and those beyond the queue get 429', async () => {
+  const reads = new PacedReads<number, never>(() => Promise.reject(new Error('down')));
+  const errors = Promise.all(range(512).map((key) => reads.read(key).catch((e) => e.status?.code ?? e.message)));
+  await vi.runAllTimersAsync();
+  expect(await errors).toEqual([...Array(510).fill('down'), 429, 429]);
+});
+
+test('a waiter reads for itself when the request that read for it was cancelled', async () => {
+  const reads = new PacedReads(async (keys: number[]) => (keys.includes(10) ? new Promise<never>(() => {}) : keys));
+  const last = range(12).map((key) => reads.read(key))[11];
+  await vi.runAllTimersAsync();
+  expect(await last).toBe(11);
+});

@@ -1,0 +1,93 @@
+import { copyFileSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { checks, formatter } from '../../runner/check.ts';
+import { CHECKOUT } from '../../runner/execute.ts';
+import { node, oneTest, runSuites, type Suite, select } from '../../runner/suite.ts';
+import { temporaryFolder } from '../../support/temporary.ts';
+
+const CONFIGURATION = [
+  'biome.json',
+  'tsconfig.json',
+  'vitest.config.ts',
+  '.dependency-cruiser.mjs',
+  '.gitignore',
+  'src/console/tsconfig.json',
+];
+const SOURCE = 'export const value = 1;\n';
+
+/** A small checkout with the project's real configuration, and without `.git`. */
+function checkout(files: Record<string, string>): string {
+  const root = temporaryFolder({
+    'src/util/a.ts': SOURCE,
+    'src/console/a.ts': SOURCE,
+    'durable-objects/raft/a.ts': SOURCE,
+    ...files,
+  });
+  for (const file of CONFIGURATION) copyFileSync(join(CHECKOUT, file), join(root, file));
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(root, 'node_modules'));
+  return root;
+}
+
+async function run(suites: Suite[]): Promise<{ passed: number; failed: number; output: string }> {
+  let output = '';
+  const { passed, failed } = await runSuites(suites, { print: (text) => (output += text) });
+  return { passed, failed, output };
+}
+
+describe('data folders of the first release', () => {
+  const KEY = '[{"privateJwk":{"d":"PRIVATE-KEY"}}]';
+  const FOLDERS = ['.gunwale', 'state', 'src/state [1] (a+b)', 'durable-objects/state', 'test/state/dev'];
+  const data = Object.fromEntries(
+    FOLDERS.flatMap((folder) => [
+      [`${folder}/cluster.json`, '{"format":1}'],
+      [`${folder}/pki/service-account.json`, KEY],
+      [`${folder}/run/worker.js`, 'no JavaScript: PRIVATE-KEY'],
+    ]),
+  );
+
+  test('are read by no check', async () => {
+    const cwd = checkout({ ...data, 'test/a.test.ts': SOURCE });
+    const listings = [
+      node('node_modules/typescript/bin/tsc', '--listFilesOnly'),
+      node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly'),
+    ].map((command) => ({ name: 'inputs', command, cwd, parse: oneTest }));
+    const { passed, output } = await run([...checks(cwd), ...listings]);
+    expect(passed, output).toBe(7);
+    expect(output).not.toMatch(/PRIVATE-KEY|service-account\.json|run\/worker\.js/);
+  });
+
+  test('are not formatted, while the source beside them is checked and formatted', async () => {
+    const files = { ...data, 'src/util/b.ts': 'export const value=1' };
+    expect((await run(select(checks(checkout(files)), ['lint']))).failed).toBe(1);
+    const root = checkout(files);
+    await run([formatter(root)]);
+    expect(readFileSync(join(root, 'src/util/b.ts'), 'utf8')).toBe(SOURCE);
+    for (const [path, text] of Object.entries(data)) expect(readFileSync(join(root, path), 'utf8')).toBe(text);
+  });
+});
+
+test.each<[string, Record<string, string>]>([
+  ['cycle', { 'src/util/a.ts': "import './b.ts';", 'src/util/b.ts': "import './a.ts';" }],
+  [
+    'upward-from-util',
+    { 'src/util/a.ts': "import type { B } from '../api/b.ts';", 'src/machinery/api/b.ts': 'export type B = string;' },
+  ],
+])('the layer check fails with %s', async (rule, files) => {
+  const { failed, output } = await run(select(checks(checkout(files)), ['layers']));
+  expect(failed).toBe(1);
+  expect(output).toContain(`${rule}:`);
+});
+
+test('the regex check names patterns that backtrack, and dynamic ones without a reason', async () => {
+  const files = {
+    'src/util/a.ts': "const END = ' +$';\nexport const a = new RegExp(END);",
+    'src/util/b.ts': '// regex-dynamic: the caller escapes it.\nexport const b = (text: string) => new RegExp(text);',
+    'durable-objects/raft/a.ts': 'export const a = (text: string) => new RegExp(text);',
+  };
+  const { failed, output } = await run(select(checks(checkout(files)), ['regex']));
+  expect(failed).toBe(1);
+  expect(output).toContain('src/util/a.ts:2: / +$/: 2nd degree polynomial');
+  expect(output).toContain('durable-objects/raft/a.ts:1: built at run time');
+  expect(output).toContain('Checked 3 regular expressions, 2 rejected.');
+});

@@ -1,0 +1,13 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { flagTable } from '../../../../src/local/flags/table.ts';
+
+/** Recorded from kube-apiserver 1.36.3: `--help`, and `/flagz`, which adds the hidden and deprecated flags. */
+const upstream = readFileSync(`${import.meta.dirname}/kube-apiserver-flags.txt`, 'utf8')
+  .trim()
+  .split('\n');
+
+test('every flag of kube-apiserver is implemented, ignored or refused', () => {
+  expect(upstream).toHaveLength(177);
+  expect(upstream.filter((name) => !flagTable.has(name) && name !== 'help')).toEqual([]);
+});

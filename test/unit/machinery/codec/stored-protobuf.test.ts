@@ -1,0 +1,93 @@
+import { createHash } from 'node:crypto';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import table from '#tables/protobuf';
+import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
+import { builtins } from '../../../../src/machinery/api/resource.ts';
+import { encodeProtobuf, encodeWatchFrame, messageOf } from '../../../../src/machinery/codec/protobuf.ts';
+import { encodeListFrame } from '../../../../src/machinery/codec/protobuf-list.ts';
+import { decodeStored, encodeStored } from '../../../../src/machinery/codec/stored.ts';
+import { recordEncoder, SIZES_FORMAT } from '../../../../src/machinery/codec/stored-protobuf.ts';
+import { PLAIN_META, type StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import { forAll, nested } from '../../../support/property.ts';
+import recorded from './testdata/protobuf.json';
+import { treeOf } from './trees.ts';
+
+const hex = (...parts: Uint8Array[]) => Buffer.concat(parts).toString('hex');
+
+function recordOf(apiVersion: string, kind: string, tree: JsonObject, modRevision = 7): StoredRecord {
+  const metadata = { ...(tree.metadata as JsonObject), name: 'a' };
+  const { value, tag } = encodeStored({ ...tree, apiVersion, kind, metadata });
+  return { key: '', value, meta: { ...PLAIN_META, tag }, createRevision: 1, modRevision };
+}
+
+function expectTreeEncoding(record: StoredRecord, groupVersion: string, kind: string): void {
+  const encoder = recordEncoder(groupVersion, kind);
+  const object = decodeStored(record);
+  const body = encodeProtobuf(object, groupVersion, kind);
+  expect(hex(encoder.object(record))).toBe(hex(body));
+  const types = ['ADDED', 'DELETED'];
+  expect(hex(encoder.watchFrames(types.map((type) => ({ type, record }))))).toBe(
+    hex(...types.map((type) => encodeWatchFrame(type, body))),
+  );
+  const empty = { metadata: { resourceVersion: '9' } };
+  const { head, tail } = encodeListFrame(empty, groupVersion, `${kind}List`, 2 * encoder.itemLength(record)!);
+  expect(hex(head, encoder.items([record, record]), tail)).toBe(
+    hex(encodeProtobuf({ ...empty, items: [object, object] }, groupVersion, `${kind}List`)),
+  );
+}
+
+const kinds = [...builtins.values()]
+  .flatMap((rows) => [...rows.values()])
+  .filter(({ storage }) => storage !== undefined);
+
+test.each(kinds)(
+  '$groupVersion $kind: bytes and stored sizes agree with the tree encoder',
+  ({ groupVersion, kind }) => {
+    const property = fc.property(treeOf(messageOf(groupVersion, kind), 4), fc.maxSafeNat(), (tree, revision) => {
+      const record = recordOf(groupVersion, kind, tree as JsonObject, revision);
+      expectTreeEncoding(record, groupVersion, kind);
+      expectTreeEncoding(record, 'meta.k8s.io/v1', 'PartialObjectMetadata');
+    });
+    fc.assert(property, { numRuns: 15 });
+  },
+);
+
+test('maps with escapes, integer keys and any characters', () => {
+  const text = fc.string({ unit: fc.constantFrom(...'019a!"\\\n<,}é\ufeff\uffff\u{1f600}'), maxLength: 3 });
+  forAll(fc.dictionary(text, text, { maxKeys: 4 }), (data) =>
+    expectTreeEncoding(recordOf('v1', 'ConfigMap', { data }), 'v1', 'ConfigMap'),
+  );
+});
+
+test.each<[string, JsonObject]>([
+  ['nulls', { metadata: { creationTimestamp: null }, spec: { containers: null, affinity: null } }],
+  ['more tokens than the tape holds', { metadata: { finalizers: Array(20_000).fill('f') } }],
+  ['more levels', { metadata: { managedFields: [{ fieldsV1: JSON.parse(nested('{"f:a":', '{}', '}', 100)) }] } }],
+])('a pod with %s', (_, tree) => expectTreeEncoding(recordOf('v1', 'Pod', tree), 'v1', 'Pod'));
+
+test('sizes of another format are ignored', () => {
+  const record = recordOf('v1', 'ConfigMap', {});
+  record.meta.tag.sizes![0] = SIZES_FORMAT + 1;
+  expect(recordEncoder('v1', 'ConfigMap').itemLength(record)).toBeUndefined();
+});
+
+test('the format of stored sizes changes whenever the encoding does', () => {
+  const hash = createHash('sha256').update(JSON.stringify(table));
+  for (const { groupVersion, kind } of kinds) hash.update(encodeProtobuf({ metadata: {} }, groupVersion, kind));
+  for (const { json } of recorded) {
+    const object = JSON.parse(json) as KubeObject;
+    hash.update(encodeProtobuf(object, object.apiVersion!, object.kind!));
+  }
+  const hint = 'raise SIZES_FORMAT with the fingerprint: lists of records with outdated sizes would be aborted';
+  expect(`${SIZES_FORMAT} ${hash.digest('hex').slice(0, 16)}`, hint).toBe('1 e9360728b7010115');
+});
+
+test('field sets are skipped whole, and a map key of that name is still read', () => {
+  const fieldsV1 = { 'k:{"name":"}\\"{"}': { '.': {}, 'f:\\': {} }, 'f:}': {} };
+  const metadata = { managedFields: [{ fieldsV1, subresource: 'status' }, { fieldsV1: {} }] };
+  expectTreeEncoding(recordOf('v1', 'ConfigMap', { metadata, data: { fieldsV1: '{' } }), 'v1', 'ConfigMap');
+  const [group, kind] = ['apiextensions.k8s.io/v1', 'CustomResourceDefinition'];
+  const openAPIV3Schema = { properties: { fieldsV1: { type: 'object', maxLength: 999_999_999_999_999 } } };
+  expectTreeEncoding(recordOf(group, kind, { spec: { versions: [{ schema: { openAPIV3Schema } }] } }), group, kind);
+});

@@ -1,0 +1,53 @@
+import type { Command } from '../runner/execute.ts';
+import { material, materialPath, program } from '../runner/requirements.ts';
+import { node, type Suite, withCluster } from '../runner/suite.ts';
+
+const E2E_PROGRAMS = ['e2e.test', 'ginkgo', 'kubectl', 'kube-controller-manager', 'kube-scheduler', 'fakenodes'];
+
+/** Programs that each of Kubernetes' own suites needs built from Go source. */
+const PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['kubectl', ['kubectl', 'kubectl-convert', 'tokenproxy', 'kube-controller-manager']],
+  ['e2e', E2E_PROGRAMS],
+  ['e2e-builtin', E2E_PROGRAMS],
+  ['e2e-beyond', E2E_PROGRAMS],
+]);
+
+/**
+ * The suite `manifests`, `kubectl` or `e2e`. With Gunwale's own controllers: `e2e-builtin`, and `e2e-beyond` for tests
+ * outside conformance. Throws for an unknown name.
+ */
+export function upstreamSuite(name: string, choice = ''): Suite {
+  if (name === 'manifests') {
+    const command = withCluster([], node('test/upstream/manifests.ts'));
+    return { name, command, isolate: true, requires: [material('manifests')] };
+  }
+  const command = node('test/upstream/driver.ts', name, choice);
+  const programs = PROGRAMS.get(name);
+  if (programs === undefined)
+    throw new Error(`Unknown suite ${name}. Choose from: manifests, kubectl, e2e, e2e-builtin, e2e-beyond.`);
+  const prepare: Command[] = [
+    ['go', '-C', materialPath('suites'), 'mod', 'download', 'k8s.io/kubernetes'],
+    ['bash', materialPath('suites/build.sh'), ...programs],
+  ];
+  const requires = [material('suites'), ...['go', 'curl', 'jq', 'openssl', 'script'].map(program)];
+  return { name: `upstream-${name}`, command, isolate: true, prepare, requires };
+}
+
+function comparison(name: string, command: Command): Suite {
+  const programs = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler'];
+  return {
+    name,
+    command,
+    isolate: true,
+    prepare: [['bash', materialPath('suites/build.sh'), ...programs]],
+    requires: [material('suites'), program('go')],
+  };
+}
+
+/** Gunwale's workload controllers against the real ones. */
+export const workloadComparison = (): Suite =>
+  comparison('workloads', node('test/upstream/workloads/main.ts', '--seeds', '200'));
+
+/** That the comparison detects known faults. */
+export const workloadMutations = (): Suite =>
+  comparison('workloads-mutations', node('test/upstream/workloads/mutations.ts'));
