@@ -77,7 +77,7 @@ function nodeSuite(name: string, { file, env = {}, programs = [], requires = [] 
     env,
     requires: [...nodeRequirements, networkNamespace, ...requires],
     prepare: [node('test/clients/nodes/prepare.ts', ...programs)],
-    command: vitest('--config', 'test/clients/nodes/vitest.config.ts', `${file}.e2e`),
+    command: vitest('node-clients', `${file}.e2e`),
     isolate: true,
   };
 }

@@ -52,7 +52,7 @@ const ISOLATED = '--isolate-clusters';
 const AGENT = 'test/edge/agent.edge.ts';
 
 export function edgeTests(filters: readonly string[] = []): Suite {
-  return { name: 'edge', command: vitest('--config', 'test/edge/vitest.config.ts', ...filters), isolate: true };
+  return { name: 'edge', command: vitest('edge', ...filters), isolate: true };
 }
 
 /** The files, with an isolate per cluster. */
@@ -69,7 +69,7 @@ export function edgeShort(): Suite[] {
     { ...isolated('edge-isolated', [ISOLATION]), alongside: 'upgrade' },
     {
       name: 'egress',
-      command: vitest('--config', 'test/e2e/egress/vitest.config.ts'),
+      command: vitest('egress'),
       isolate: true,
       requires: [networkNamespace],
     },
@@ -100,7 +100,7 @@ export function edgeFull(): Suite[] {
 }
 
 function clients(name: string, flags: string[], filter = `--exclude=${ROLLOUT}`): Suite {
-  const suite = onRig(name, flags, vitest('--config', 'test/edge/acceptance/vitest.config.ts', filter), helmSource);
+  const suite = onRig(name, flags, vitest('acceptance', filter), helmSource);
   return { ...suite, prepare: [node('test/edge/acceptance/install-helm.ts')] };
 }
 

@@ -15,6 +15,7 @@ const PARTS = ['durable-objects', 'src', 'test', 'migrations', 'package.json', '
 const RIG_PARTS = [...PARTS, 'wrangler.toml', 'package-lock.json'];
 const UNIT_TESTS = [
   'test/unit/durable-objects/raft',
+  'test/unit/durable-objects/keyspace',
   'test/unit/keyspace',
   'test/unit/durable-objects/replica',
   'test/unit/apiserver/tenants',
@@ -112,7 +113,6 @@ function fileOf(notice: Notice | undefined): string | undefined {
 
 function unitTests(folder: string, files: readonly string[]): Promise<Played> {
   const vitest = join(root, 'node_modules/vitest/vitest.mjs');
-  const config = values.rig ? ['--config', 'test/edge/vitest.config.ts'] : [];
   return run(folder, process.execPath, [
     vitest,
     'run',
@@ -120,7 +120,7 @@ function unitTests(folder: string, files: readonly string[]): Promise<Played> {
     folder,
     '--reporter=tap-flat',
     '--bail=1',
-    ...config,
+    `--project=${values.rig ? 'edge' : 'unit'}`,
     ...files,
   ]);
 }

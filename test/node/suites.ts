@@ -13,7 +13,7 @@ const base = {
 };
 
 export function nodeShort(args: readonly string[] = []): Suite {
-  return { ...base, name: 'node', command: vitest('--config', 'test/node/vitest.config.ts', ...args) };
+  return { ...base, name: 'node', command: vitest('node', ...args) };
 }
 
 const realControllers: Requirement = {

@@ -42,11 +42,11 @@ export function transcripts(name: string, args: readonly string[]): Suite {
 }
 
 export function endToEnd(name: string, args: readonly string[]): Suite {
-  return suite(name, withCluster([], vitest('--config', 'test/e2e/vitest.config.ts', ...args)));
+  return suite(name, withCluster([], vitest('e2e', ...args)));
 }
 
 export function webConsole(filters: readonly string[] = []): Suite {
-  const command = vitest('--config', 'test/console/vitest.config.ts', ...filters);
+  const command = vitest('console', ...filters);
   return dialing({ ...suite('console', command), requires: [chromium, program('script')] });
 }
 
@@ -54,7 +54,7 @@ export function webConsole(filters: readonly string[] = []): Suite {
 export function quickTier(): Suite[] {
   return withTimeout(30, [
     ...checks(),
-    suite('unit', vitest()),
+    suite('unit', vitest('unit')),
     transcripts('transcripts', QUICK_AREAS),
     endToEnd('kubectl', QUICK_E2E),
     { ...edgeSmoke(), alongside: 'kubectl' },
@@ -67,15 +67,15 @@ export function ciTier(): Suite[] {
   return withTimeout(25, [
     dialing(transcripts('transcripts-slow', areas)),
     dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
-    suite('upgrade', vitest('--config', 'test/upgrade/vitest.config.ts', ...excluding([SLOW_UPGRADE]))),
+    suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
     ...edgeShort(),
     ...previewSuites,
     webConsole(excluding(SLOW_CONSOLE)),
-    suite('wrangler-dev', vitest('--config', 'test/e2e/cli/vitest.config.ts', 'wrangler-dev.e2e')),
+    suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
     // Not isolated: it installs from the npm registry.
-    { name: 'package', command: vitest('--config', 'test/e2e/cli/vitest.config.ts', 'package.e2e') },
+    { name: 'package', command: vitest('cli', 'package.e2e') },
     {
-      ...suite('prometheus', vitest('--config', 'test/e2e/monitoring/vitest.config.ts')),
+      ...suite('prometheus', vitest('monitoring')),
       requires: [program('prometheus'), program('promtool')],
       alongside: 'auth',
     },
@@ -102,10 +102,10 @@ export function fullTier(): Suite[] {
     { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
     { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
     suite('node-outage', node('test/faults/node-outage.ts')),
-    suite('upgrade-lost-disks', vitest('--config', 'test/upgrade/vitest.config.ts', SLOW_UPGRADE)),
-    dialing(suite('recovery', vitest('--config', 'test/e2e/cli/vitest.config.ts', 'recovery.e2e'))),
+    suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
+    dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
     {
-      ...suite('operations', vitest('test/unit/apiserver/management/lifecycle/operations')),
+      ...suite('operations', vitest('unit', 'test/unit/apiserver/management/lifecycle/operations')),
       env: { OPERATION_POINTS: '5' },
     },
     mixed('mixed'),

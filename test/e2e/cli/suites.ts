@@ -8,7 +8,7 @@ import { node, type Suite, vitest, withCluster } from '../../runner/suite.ts';
 const ACTIONLINT_PREFIX = join(CHECKOUT, 'node_modules/.cache/gunwale/actionlint');
 export const ACTIONLINT = join(ACTIONLINT_PREFIX, 'bin/actionlint');
 
-const files = (...names: string[]): Command => vitest('--config', 'test/e2e/cli/vitest.config.ts', ...names);
+const files = (...names: string[]): Command => vitest('cli', ...names);
 
 export const previewSuites: readonly Suite[] = [
   {
@@ -20,7 +20,7 @@ export const previewSuites: readonly Suite[] = [
   },
   {
     name: 'rollout',
-    command: withCluster(['--simulated-nodes=3'], vitest('--config', 'test/edge/acceptance/vitest.config.ts', ROLLOUT)),
+    command: withCluster(['--simulated-nodes=3'], vitest('acceptance', ROLLOUT)),
     requires: [networkNamespace, helmSource],
     prepare: [node('test/edge/acceptance/install-helm.ts')],
     isolate: true,
