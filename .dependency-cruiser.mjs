@@ -1,22 +1,47 @@
 // The layers of the source tree, lowest first. A module may import only from entries before its own; type imports count.
-const layers = {
-  'storage client': ['util', 'protocol', 'keyspace'],
-  'API types': ['api', 'status', 'meta'],
-  'API machinery': ['codec', 'cel', 'certificates', 'extensions', 'apply', 'validation', 'printers'],
-  services: ['outbound', 'request', 'config', 'metrics', 'tenants'],
-  filters: ['policy', 'audit', 'flowcontrol', 'authz', 'authn'],
-  'object handling': ['context', 'resources', 'admission'],
-  handlers: ['nodes', 'proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'management', 'routes'],
-  entry: ['app', 'server', 'controllers', 'deployment', 'worker', 'isolating-worker'],
-  'local programs': ['egress', 'local', 'cli'],
-  browser: ['console'],
-};
+const within = (folder, names) => names.map((name) => `${folder}/${name}`);
+const order = [
+  'util',
+  'protocol',
+  'keyspace',
+  ...within('machinery', ['api', 'status', 'meta']),
+  ...within('machinery', ['codec', 'cel', 'certificates', 'extensions', 'apply', 'validation', 'printers']),
+  // Services, filters, object handling, handlers, and the pipeline that joins them.
+  ...within('apiserver', ['outbound', 'request', 'config', 'metrics', 'tenants']),
+  ...within('apiserver', ['policy', 'audit', 'flowcontrol', 'authz', 'authn']),
+  ...within('apiserver', ['context', 'resources', 'admission']),
+  ...within('apiserver', ['nodes', 'proxy', 'aggregation', 'discovery', 'registry', 'bootstrap', 'management']),
+  ...within('apiserver', ['routes', 'app', 'server']),
+  'controllers',
+  'deployment',
+  'worker',
+  'isolating-worker',
+  'egress',
+  'local',
+  'cli',
+  'console',
+];
 
-const order = Object.values(layers).flat();
 const src = (names) => `^src/(${names.join('|')})(/|\\.ts$)`;
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to });
 const upTo = (name) => order.slice(0, order.indexOf(name) + 1);
 const CONTROL_LOOPS = '^durable-objects/control-loops/';
+
+// Each module belongs to one runtime. Node.js and the browser may share the Worker's modules below the controllers.
+const LOCAL_WORKER = '^src/local/worker/';
+const WORKER = [src(upTo('isolating-worker')), LOCAL_WORKER, '^durable-objects/'];
+const WORKER_ONLY = [
+  src(['controllers', 'deployment', 'worker', 'isolating-worker']),
+  LOCAL_WORKER,
+  '^durable-objects/',
+];
+const NODE = { path: src(['egress', 'local', 'cli']), pathNot: LOCAL_WORKER };
+const BROWSER = src(['console']);
+/** The modules of Node.js that the Worker uses, all of which workerd provides. */
+const IN_WORKERD = '^(node:)?(async_hooks|buffer|crypto|net|util|zlib)$';
+const packages = (names) => `(^|/)node_modules/(${names.join('|')})/`;
+const NODE_PACKAGES = packages(['commander', 'esbuild', 'miniflare', 'workerd', 'wrangler', 'ws']);
+const BROWSER_PACKAGES = packages(['@preact', 'preact', 'uplot']);
 
 export default {
   forbidden: [
@@ -39,7 +64,23 @@ export default {
       { path: '^durable-objects/', pathNot: '^durable-objects/$1/' },
     ),
     forbid('upward-from-replica', { path: '^durable-objects/replica/' }, { path: '^durable-objects/[^/]+$' }),
+
+    forbid('worker-imports-node', { path: WORKER }, { dependencyTypes: ['core'], pathNot: IN_WORKERD }),
+    forbid('worker-imports-node', { path: WORKER }, NODE),
+    forbid('worker-imports-node', { path: WORKER }, { path: NODE_PACKAGES }),
+    forbid('node-imports-worker', NODE, { path: [...WORKER_ONLY, '^cloudflare:'] }),
+    forbid('shared-imports-worker', { path: src(upTo('apiserver/server')) }, { path: '^cloudflare:' }),
+    forbid('server-imports-browser', { pathNot: BROWSER }, { path: BROWSER_PACKAGES }),
+    forbid(
+      'browser-imports-server',
+      { path: BROWSER },
+      { path: [...WORKER_ONLY, NODE.path, NODE_PACKAGES, '^cloudflare:'] },
+    ),
+    forbid('browser-imports-node', { path: BROWSER }, { dependencyTypes: ['core'] }),
   ],
-  // The parser cannot read JSX. Biome checks the console for cycles, and tsc keeps other folders from importing its views.
-  options: { parser: 'swc', includeOnly: '^(src|durable-objects|test)/(?!.*\\.tsx$)' },
+  options: {
+    parser: 'swc',
+    doNotFollow: 'node_modules',
+    enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'node', 'default'] },
+  },
 };

@@ -22,7 +22,10 @@ export default defineConfig({
     ...defaultFlags,
     projects: [
       // The prototypes are frozen in the Worker too.
-      project('unit', ['test/unit/**/*.test.ts'], { setupFiles: ['src/util/freeze-prototypes.ts'], maxWorkers: '100%' }),
+      project('unit', ['test/unit/**/*.test.ts'], {
+        setupFiles: ['src/util/freeze-prototypes.ts'],
+        maxWorkers: '100%',
+      }),
       project('e2e', ['test/e2e/*.e2e.ts'], serial),
       project('cli', ['test/e2e/cli/*.e2e.ts'], { ...serial, setupFiles: [FIND_KUBECTL], testTimeout: 10 * MINUTE }),
       project('egress', ['test/e2e/egress/*.egress.ts'], {

@@ -14,16 +14,9 @@ import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
 import { badRequest } from '../machinery/status/status.ts';
 import { type Keyspace, SETTINGS_KEY } from '../protocol/keyspace.ts';
-import type { ReplicaView } from '../protocol/replica-view.ts';
+import type { ShardOrigin } from '../protocol/replica-view.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
-
-/** Where a shard's data comes from. */
-export interface ShardOrigin {
-  shard: string;
-  /** Absent if no replica of the shard has data, so that its objects are left out. */
-  replica?: ReplicaView & { id: number; mostAdvanced: number };
-}
 
 export interface ReplicaSource extends ObjectSource {
   origins: ShardOrigin[];

@@ -31,3 +31,10 @@ export function decodeViewList(bytes: Uint8Array): { end: LogPosition | undefine
   const [index, term] = [reader.varint(), reader.varint()];
   return { end: index === 0 ? undefined : { index, term }, query: decodeList(reader.rest()) };
 }
+
+/** Where a shard's data comes from. */
+export interface ShardOrigin {
+  shard: string;
+  /** Absent if no replica of the shard has data, so that its objects are left out. */
+  replica?: ReplicaView & { id: number; mostAdvanced: number };
+}

@@ -37,7 +37,14 @@ export function node(file: string, ...args: string[]): Command {
 /** Runs a project of vitest.config.ts so that it prints closing lines. A forgotten `.only` is an error. */
 export function vitest(project: string, ...args: string[]): Command {
   const reporters = ['--reporter=dot', `--reporter=${join(import.meta.dirname, 'vitest-reporter.ts')}`];
-  return node('node_modules/vitest/vitest.mjs', 'run', `--project=${project}`, '--allowOnly=false', ...reporters, ...args);
+  return node(
+    'node_modules/vitest/vitest.mjs',
+    'run',
+    `--project=${project}`,
+    '--allowOnly=false',
+    ...reporters,
+    ...args,
+  );
 }
 
 /** Runs a command against a new cluster, started with the given flags. */

@@ -1,9 +1,9 @@
 /** `gunwale snapshot save --from-replica`. */
 
 import { ORIGINS_HEADER } from '../../apiserver/management/snapshots/format.ts';
-import type { ShardOrigin } from '../../deployment/replica-source.ts';
 import { MAIN } from '../../keyspace/shards.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { ShardOrigin } from '../../protocol/replica-view.ts';
 import type { Client } from '../client.ts';
 import { clusterName } from '../management.ts';
 import { say } from '../output.ts';

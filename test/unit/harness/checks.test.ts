@@ -47,7 +47,7 @@ describe('data folders of the first release', () => {
   );
 
   test('are read by no check', async () => {
-    const cwd = checkout({ ...data, 'test/a.test.ts': SOURCE });
+    const cwd = checkout({ ...data, 'test/unit/a.test.ts': SOURCE });
     const listings = [
       node('node_modules/typescript/bin/tsc', '--listFilesOnly'),
       node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly'),
@@ -71,12 +71,34 @@ test.each<[string, Record<string, string>]>([
   ['cycle', { 'src/util/a.ts': "import './b.ts';", 'src/util/b.ts': "import './a.ts';" }],
   [
     'upward-from-util',
-    { 'src/util/a.ts': "import type { B } from '../api/b.ts';", 'src/machinery/api/b.ts': 'export type B = string;' },
+    {
+      'src/util/a.ts': "import type { B } from '../machinery/api/b.ts';",
+      'src/machinery/api/b.ts': 'export type B = string;',
+    },
   ],
-])('the layer check fails with %s', async (rule, files) => {
+  ['cycle', { 'src/console/a.tsx': "import './b.tsx';\n<p />;", 'src/console/b.tsx': "import './a.tsx';\n<p />;" }],
+  ['folder-without-layer', { 'src/apiserver/new/a.ts': "import '../../util/a.ts';" }],
+  ['worker-imports-node', { 'src/apiserver/registry/a.ts': "import 'node:child_process';" }],
+  ['worker-imports-node', { 'durable-objects/raft/a.ts': "import 'node:fs/promises';" }],
+  ['worker-imports-node', { 'src/deployment/a.ts': "import 'ws';" }],
+  ['worker-imports-node', { 'src/local/worker/a.ts': "import '../b.ts';", 'src/local/b.ts': SOURCE }],
+  ['node-imports-worker', { 'src/cli/a.ts': "import '../deployment/b.ts';", 'src/deployment/b.ts': SOURCE }],
+  ['node-imports-worker', { 'src/egress/a.ts': "import 'cloudflare:workers';" }],
+  ['shared-imports-worker', { 'src/protocol/a.ts': "import 'cloudflare:workers';" }],
+  ['server-imports-browser', { 'src/cli/a.ts': "import 'preact';" }],
+  ['browser-imports-server', { 'src/console/a.tsx': "import '../local/b.ts';\n<p />;", 'src/local/b.ts': SOURCE }],
+  ['browser-imports-node', { 'src/console/a.tsx': "import 'node:crypto';\n<p />;" }],
+])('the layer check fails with %s (%#)', async (rule, files) => {
   const { failed, output } = await run(select(checks(checkout(files)), ['layers']));
   expect(failed).toBe(1);
   expect(output).toContain(`${rule}:`);
+});
+
+test('vitest without a project runs only the unit tests, which need no network namespace', async () => {
+  const cwd = checkout({ 'test/unit/a.test.ts': SOURCE, 'test/e2e/b.e2e.ts': SOURCE });
+  const command = node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly');
+  const { output } = await run([{ name: 'files', command, cwd, parse: oneTest }]);
+  expect(output.match(/test\/\S+/g)).toEqual(['test/unit/a.test.ts']);
 });
 
 test('the regex check names patterns that backtrack, and dynamic ones without a reason', async () => {

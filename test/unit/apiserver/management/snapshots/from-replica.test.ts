@@ -8,9 +8,9 @@ import {
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { Client } from '../../../../../src/cli/client.ts';
 import { describeOrigin, fromReplica } from '../../../../../src/cli/snapshot/from-replica.ts';
-import type { ShardOrigin } from '../../../../../src/deployment/replica-source.ts';
 import { ReplicaReader } from '../../../../../src/keyspace/replica-reader.ts';
 import { builtins } from '../../../../../src/machinery/api/resource.ts';
+import type { ShardOrigin } from '../../../../../src/protocol/replica-view.ts';
 import { run, sleep } from '../../../durable-objects/replica/support/objects.ts';
 import { RepairedShard, useFakeWorld } from '../../../durable-objects/replica/support/repaired-shard.ts';
 import { ReplicatedDeployment } from './replicated-deployment.ts';
