@@ -1,7 +1,7 @@
 /** What an informer on a quiet custom resource needs. Runs against a cluster that keeps a few seconds of history. */
 import { expect } from 'vitest';
 import { type Api, type Event, until } from './api.ts';
-import { configMap, gizmoDefinition, gizmosOf } from './user-reports.ts';
+import { configMap, gizmoDefinition, gizmosOf } from './fixtures.ts';
 
 const GIZMOS = gizmosOf('default');
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';

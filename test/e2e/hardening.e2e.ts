@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import type { Tree } from './api.ts';
-import { bareCluster, configMap, definition, gizmo, gizmosOf } from './user-reports.ts';
+import { bareCluster, configMap, definition, gizmo, gizmosOf } from './fixtures.ts';
 
 const bare = bareCluster();
 const maps = '/api/v1/namespaces/default/configmaps';

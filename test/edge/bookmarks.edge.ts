@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { Api } from '../e2e/api.ts';
 import { expectBookmarksToAdvance } from '../e2e/bookmarks.ts';
-import { gizmosOf } from '../e2e/user-reports.ts';
+import { gizmosOf } from '../e2e/fixtures.ts';
 import { startRig } from './rig.ts';
 
 test('a quiet watch ends with a bookmark that outlasts compaction, and keeps no replica awake', async () => {

@@ -6,7 +6,7 @@ import { parse, stringify } from 'yaml';
 import { Api, type Tree, until } from '../e2e/api.ts';
 import { kubectlIn } from '../e2e/cli/checkout.ts';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
-import { gizmosOf } from '../e2e/user-reports.ts';
+import { gizmosOf } from '../e2e/fixtures.ts';
 import { findDataFolders } from '../support/data-folders.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { FIRST_RELEASE, releaseFolder } from '../support/release.ts';

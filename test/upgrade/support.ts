@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type Answer, Api, connectionOf, type Sent, type Tree, until, type Watch } from '../e2e/api.ts';
 import { launch, outputOf } from '../e2e/cli/run.ts';
-import { configMap, definition, gizmo, gizmosOf } from '../e2e/user-reports.ts';
+import { configMap, definition, gizmo, gizmosOf } from '../e2e/fixtures.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import type { StartedCluster } from '../support/local-cluster.ts';
 

@@ -20,7 +20,7 @@ function outcome(schema: Structural, object: JsonObject, old?: JsonObject): { fa
   return { faults: faults.map(({ field, message }) => `${field}: ${message}`), warnings };
 }
 
-describe('transition rules (user report B15)', () => {
+describe('transition rules', () => {
   const schema = withSpec(
     ruled('object', [{ rule: '!has(oldSelf.lock) || has(self.lock)', message: 'lock may not be removed' }], {
       properties: {

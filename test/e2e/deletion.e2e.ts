@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { pause, type Tree } from './api.ts';
-import { bareCluster, causeFields, configMap, gizmo, gizmoDefinition, gizmosOf, toldBefore } from './user-reports.ts';
+import { bareCluster, causeFields, configMap, gizmo, gizmoDefinition, gizmosOf, toldBefore } from './fixtures.ts';
 
 const bare = bareCluster();
 const path = '/api/v1/namespaces/deletes/configmaps';
@@ -12,7 +12,7 @@ beforeAll(async () => {
   await bare.api.define(gizmoDefinition);
 });
 
-describe('B20 finalizers', () => {
+describe('finalizers', () => {
   test('hold a deleted object, unchanged by further deletes, until the last is gone', async () => {
     const { metadata } = (await bare.api.post(gizmos, gizmo('d', { size: 1 }, held))).json;
     expect(metadata.generation).toBe(1);
@@ -55,7 +55,7 @@ describe('B20 finalizers', () => {
   });
 });
 
-describe('B21 propagation and the end of a namespace', () => {
+describe('deletion propagation and namespace finalization', () => {
   test.each([
     ['Foreground', 'foregroundDeletion'],
     ['Orphan', 'orphan'],
@@ -92,7 +92,7 @@ describe('B21 propagation and the end of a namespace', () => {
   });
 });
 
-describe('B22 preconditions of a delete', () => {
+describe('preconditions of a delete', () => {
   const zero = '00000000-0000-0000-0000-000000000000';
   const when = (preconditions: Tree) => ({ apiVersion: 'v1', kind: 'DeleteOptions', preconditions });
 
@@ -116,7 +116,7 @@ describe('B22 preconditions of a delete', () => {
   });
 });
 
-describe('B23 dry runs', () => {
+describe('dry runs', () => {
   test('store nothing, whatever the way', async () => {
     const dry = gizmosOf('dry');
     await bare.api.namespace('dry');
@@ -165,7 +165,7 @@ describe('B23 dry runs', () => {
   });
 });
 
-describe('B26 namespaces that end or are not there', () => {
+describe('terminating and missing namespaces', () => {
   test('refuse new objects with the cause, and let old ones change', async () => {
     const maps = `${await bare.api.namespace('hold')}/configmaps`;
     await bare.api.post(maps, configMap('x', {}, held));

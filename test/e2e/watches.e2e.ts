@@ -9,7 +9,7 @@ import {
   gizmoDefinition,
   gizmosOf,
   toldBefore,
-} from './user-reports.ts';
+} from './fixtures.ts';
 
 const bare = bareCluster();
 const gizmos = gizmosOf('watching');
@@ -24,7 +24,7 @@ beforeAll(async () => {
 const versionOf = async (path: string) => (await bare.api.get(path)).json.metadata.resourceVersion as string;
 const names = (list: Tree): string[] => list.items.map(({ metadata }: Tree) => metadata.name);
 
-describe('B01 the first object of a new definition', () => {
+describe('the first object of a new definition', () => {
   test.each(Array.from({ length: 12 }, (_, i) => i))('is seen by every reader, round %i', async (round) => {
     const plural = `fresh${round}s`;
     const path = `/apis/bug.test/v1/namespaces/watching/${plural}`;
@@ -50,7 +50,7 @@ describe('B01 the first object of a new definition', () => {
   });
 });
 
-describe('B02 a watch from the version of a list', () => {
+describe('a watch from the version of a list', () => {
   test('tells what came later and nothing of before, each time', async () => {
     const path = `${await bare.api.namespace('replays')}/configmaps`;
     for (const name of ['a', 'b']) await bare.api.post(path, configMap(name));
@@ -78,7 +78,7 @@ describe('B02 a watch from the version of a list', () => {
   });
 });
 
-describe('B03 DELETED events', () => {
+describe('DELETED events', () => {
   test('carry the version of the deletion, and come when a label stops matching', async () => {
     const path = `${await bare.api.namespace('unlabelled')}/configmaps`;
     const start = await versionOf(path);
@@ -122,7 +122,7 @@ describe('B03 DELETED events', () => {
   });
 });
 
-describe('B04 streaming lists', () => {
+describe('streaming lists', () => {
   const streaming = 'sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true';
 
   test.each([
@@ -162,7 +162,7 @@ describe('B04 streaming lists', () => {
   });
 });
 
-describe('B05 a version from the future', () => {
+describe('a version from the future', () => {
   const path = '/api/v1/namespaces/watching/configmaps';
   const future = async () => Number(await versionOf(path)) + 1e8;
 
@@ -228,7 +228,7 @@ describe('watches that many clients have in common', () => {
   });
 });
 
-describe('B08 tables on a watch of custom resources', () => {
+describe('tables on a watch of custom resources', () => {
   const play = async (name: string, query = '') => {
     const start = await versionOf(gizmos);
     const watch = await bare.api.watch(`${gizmos}?resourceVersion=${start}${query}`, { Accept: TABLE });
@@ -276,7 +276,7 @@ describe('B08 tables on a watch of custom resources', () => {
   });
 });
 
-describe('B06 a version that was compacted away', () => {
+describe('a version that was compacted away', () => {
   const HISTORY_BYTES = 256 << 20;
   const path = '/api/v1/namespaces/compacted/configmaps';
 

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Tree } from './api.ts';
-import { bareCluster, configMap, gizmoDefinition, gizmosOf } from './user-reports.ts';
+import { bareCluster, configMap, gizmoDefinition, gizmosOf } from './fixtures.ts';
 
 const bare = bareCluster();
 const path = '/api/v1/namespaces/pages/configmaps';
@@ -16,7 +16,7 @@ beforeAll(async () => {
 const list = async (query: string): Promise<Tree> => (await bare.api.get(`${path}?${query}`)).json;
 const names = ({ items }: Tree) => items.map(({ metadata }: Tree) => metadata.name);
 
-describe('B07 pages of a list', () => {
+describe('pages of a list', () => {
   test('count what remains and show one moment', async () => {
     const first = await list('limit=2');
     await bare.api.post(path, configMap('p25'));

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import type { Tree } from './api.ts';
 import { Api } from './api.ts';
-import { bareCluster, causeFields, configMap, gizmo, gizmoDefinition, gizmosOf } from './user-reports.ts';
+import { bareCluster, causeFields, configMap, gizmo, gizmoDefinition, gizmosOf } from './fixtures.ts';
 
 const bare = bareCluster();
 const root = '/api/v1/namespaces/http';
@@ -17,7 +17,7 @@ beforeAll(async () => {
   await bare.api.post(gizmos, gizmo('one'));
 });
 
-describe('B27 what a client accepts', () => {
+describe('content negotiation', () => {
   const start = (body: Buffer) => body.subarray(0, 4).toString('latin1');
 
   test.each([
@@ -57,7 +57,7 @@ describe('B27 what a client accepts', () => {
   });
 });
 
-describe('B28 sizes', () => {
+describe('size limits', () => {
   const MIB = 1 << 20;
   const letters = (n: number) => 'x'.repeat(n);
   const freeOf = (answer: Tree): string => answer.json.spec.free.k;
@@ -118,7 +118,7 @@ describe('B28 sizes', () => {
   });
 });
 
-describe('B28 lists of large objects', () => {
+describe('lists of large objects', () => {
   const other = bareCluster();
 
   test('are complete', async () => {

@@ -1,5 +1,4 @@
-// What the tests of user reports share. Each report is a fault that somebody met on some Kubernetes API; the right
-// answers were taken from kube-apiserver 1.36.3.
+// A cluster per file, and the objects that the API tests share. Their expected responses are kube-apiserver 1.36.3's.
 import { afterAll, beforeAll } from 'vitest';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { type Answer, Api, type Event, type Tree, until, type Watch } from './api.ts';

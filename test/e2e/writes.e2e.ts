@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { JSON_PATCH, MERGE, pause, STRATEGIC, type Tree } from './api.ts';
-import { bareCluster, causeFields, configMap, gizmo, gizmoDefinition, gizmosOf, toldBefore } from './user-reports.ts';
+import { bareCluster, causeFields, configMap, gizmo, gizmoDefinition, gizmosOf, toldBefore } from './fixtures.ts';
 
 const bare = bareCluster();
 const path = '/api/v1/namespaces/patches/configmaps';
@@ -11,7 +11,7 @@ beforeAll(async () => {
   await bare.api.define(gizmoDefinition);
 });
 
-describe('B18 bad patches', () => {
+describe('patch validation', () => {
   beforeAll(async () => {
     await bare.api.post(path, configMap('jp', { k: 'v' }, { annotations: { 'a/b': '1' } }));
     await bare.api.post(gizmos, gizmo('jp'));
@@ -59,7 +59,7 @@ describe('B18 bad patches', () => {
   });
 });
 
-describe('B19 writes', () => {
+describe('writes', () => {
   test('that change nothing leave version, times and watches alone', async () => {
     const one = `${gizmos}/n`;
     const applied = gizmo('n', { size: 5 });
@@ -106,7 +106,7 @@ describe('B19 writes', () => {
   });
 });
 
-describe('B24 generated names', () => {
+describe('generated names', () => {
   const CREATES = 1_000;
   const PARALLEL = 10;
 
@@ -134,7 +134,7 @@ describe('B24 generated names', () => {
   });
 });
 
-describe('B25 generation and status', () => {
+describe('generation and status', () => {
   test('each endpoint writes its part only', async () => {
     const one = `${gizmos}/gen`;
     const created = await bare.api.post(gizmos, { ...gizmo('gen', { size: 1 }), status: { ready: true } });

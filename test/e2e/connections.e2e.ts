@@ -1,7 +1,7 @@
 import { gunzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { Api, until, type Watch } from './api.ts';
-import { configMap } from './user-reports.ts';
+import { configMap } from './fixtures.ts';
 
 // Against the cluster with all control loops, so that the watches counted here are some among others.
 const namespace = `platform-${process.pid}`;
@@ -15,7 +15,7 @@ beforeAll(async () => {
   await api.post(path, configMap('first', {}, { labels: { mine: '1' } }));
 });
 
-describe('B29 compression', () => {
+describe('compression', () => {
   test('does not hold back the events of a watch until its end', async () => {
     const watch = await api.watch(`${path}?timeoutSeconds=600&labelSelector=mine=1`, gzip);
     await watch.count(1);
@@ -40,7 +40,7 @@ describe('B29 compression', () => {
   });
 });
 
-describe('B30 clients that are gone', () => {
+describe('disconnected clients', () => {
   const WATCHES = 100;
   const ROUNDS = 3;
 

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { APPLY, JSON_PATCH, MERGE, type Tree, YAML } from './api.ts';
-import { bareCluster, causeFields, configMap, definition, gizmo, gizmoDefinition, gizmosOf } from './user-reports.ts';
+import { bareCluster, causeFields, configMap, definition, gizmo, gizmoDefinition, gizmosOf } from './fixtures.ts';
 
 const bare = bareCluster();
 const root = '/api/v1/namespaces/values';
@@ -14,7 +14,7 @@ beforeAll(async () => {
 const container = { name: 'c', image: 'registry.example/c:1' };
 const podTemplate = { metadata: { labels: { app: 'x' } }, spec: { containers: [container] } };
 
-describe('B09 64-bit integers', () => {
+describe('64-bit integers', () => {
   const raw = (name: string, spec: string) =>
     `{"apiVersion":"bug.test/v1","kind":"Gizmo","metadata":{"name":"${name}"},"spec":${spec}}`;
   const spec =
@@ -86,7 +86,7 @@ describe('B09 64-bit integers', () => {
   });
 });
 
-describe('B10 quantities', () => {
+describe('quantities', () => {
   const create = (requests: Tree) =>
     bare.api.post('/apis/apps/v1/namespaces/values/statefulsets?dryRun=All', {
       metadata: { name: 'q' },
@@ -133,7 +133,7 @@ describe('B10 quantities', () => {
   });
 });
 
-describe('B11 times', () => {
+describe('timestamps', () => {
   test.each([
     ['2026-08-11T19:37:19.103Z', undefined],
     ['2026-08-11T19:37:19Z', undefined],
@@ -162,7 +162,7 @@ describe('B11 times', () => {
   });
 });
 
-describe('B12 keys given twice', () => {
+describe('duplicate keys', () => {
   const json =
     '{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"d","labels":{"a":"1","a":"2"}},"data":{"k":"x"},"data":{"k2":"w"}}';
   const yaml =
@@ -174,15 +174,15 @@ describe('B12 keys given twice', () => {
   const send = (body: string, type: string, validation: string) =>
     bare.api.post(`${root}/configmaps?dryRun=All${validation}`, body, { type });
 
-  test.each(forms)('%s', async (_, body, type, findings) => {
+  test.each(forms)('%s', async (_, body, type, messages) => {
     const strict = await send(body, type, '&fieldValidation=Strict');
     expect(strict.code).toBe(400);
-    for (const finding of findings) expect(strict.json.message).toContain(finding);
+    for (const message of messages) expect(strict.json.message).toContain(message);
     for (const validation of ['&fieldValidation=Warn', '']) {
       const { code, warnings, json } = await send(body, type, validation);
       expect(code).toBe(201);
-      expect(warnings).toHaveLength(findings.length);
-      for (const finding of findings) expect(warnings.join('\n')).toContain(finding.replaceAll('"', '\\"'));
+      expect(warnings).toHaveLength(messages.length);
+      for (const message of messages) expect(warnings.join('\n')).toContain(message.replaceAll('"', '\\"'));
       for (const warning of warnings) expect(warning).toMatch(/^299 - "/);
       expect(json.metadata.labels).toEqual({ a: '2' });
     }
@@ -204,7 +204,7 @@ describe('B12 keys given twice', () => {
   });
 });
 
-describe('B13 metadata inside a spec', () => {
+describe('metadata inside a spec', () => {
   const object = {
     ...gizmo('nested', {
       nope: { a: 1 },
@@ -246,7 +246,7 @@ describe('B13 metadata inside a spec', () => {
   });
 });
 
-describe('B14 a number or a text', () => {
+describe('int-or-string fields', () => {
   test.each([
     [8080, undefined],
     ['50%', undefined],
@@ -263,7 +263,7 @@ describe('B14 a number or a text', () => {
   });
 });
 
-describe('B15 transition rules of custom resources', () => {
+describe('transition rules of custom resources', () => {
   const guarded = definition('Guarded', {});
   const guardeds = '/apis/bug.test/v1/namespaces/values/guardeds';
   const rules = (spec: Tree) => ({ 'x-kubernetes-validations': [spec] });
@@ -315,7 +315,7 @@ describe('B15 transition rules of custom resources', () => {
   });
 });
 
-describe('B16 keyed lists under apply', () => {
+describe('keyed lists under apply', () => {
   test('a key given twice is refused by apply, and survives where a create stored it', async () => {
     const path = '/apis/apps/v1/namespaces/values/deployments';
     const twice = [
@@ -370,7 +370,7 @@ describe('B16 keyed lists under apply', () => {
   });
 });
 
-describe('B17 what an apply owns', () => {
+describe('what an apply owns', () => {
   const path = `${gizmos}/s`;
   const body = (rest: Tree) => ({ apiVersion: 'bug.test/v1', kind: 'Gizmo', metadata: { name: 's' }, ...rest });
 
