@@ -8,7 +8,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { program } from '../runner/requirements.ts';
 import { positive } from './arguments.ts';
 import { residentMiB, type Server } from './processes.ts';
-import { referenceBinaries, startReference } from './reference.ts';
+import { buildReference, startReference } from './reference.ts';
 import { ratioOf, summaryText } from './rounds.ts';
 import { startDeployed, startLocal } from './workerd.ts';
 
@@ -74,8 +74,8 @@ function workloadsOf(text: string): string[] {
 }
 
 async function start(): Promise<void> {
-  const missing = [program('go'), ...(options.alone ? [] : [referenceBinaries])].find(({ met }) => !met());
-  if (missing) throw new Error(`needs ${missing.name}; see docs/performance.md`);
+  if (!program('go').met()) throw new Error('needs go on PATH');
+  if (!options.alone) await buildReference();
   await execute('go', ['build', '-buildvcs=false', '-o', generator], { cwd: join(import.meta.dirname, 'load') });
   const [data, layout] = [join(folder, 'gunwale'), options.processes ? ['--processes', options.processes] : []];
   servers.push(await (local ? startLocal(data, layout) : startDeployed(data)));

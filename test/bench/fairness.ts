@@ -12,7 +12,7 @@ import { Api } from '../e2e/api.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import type { Answers, Flood } from './flood.ts';
 import type { Server } from './processes.ts';
-import { startReference } from './reference.ts';
+import { buildReference, startReference } from './reference.ts';
 
 const { values } = parseArgs({
   options: {
@@ -41,6 +41,7 @@ interface Measured {
   lists: Answers;
 }
 
+if (!values.alone) await buildReference();
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-bench-'));
 const cluster = await startLocalCluster(values.processes ? ['--processes', values.processes] : []);
 let reference: Server | undefined;

@@ -5,10 +5,9 @@ import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { integer } from '../edge/flags.ts';
 import { DEFAULT_REGIONS } from '../edge/platform/index.ts';
-import type { Requirement } from '../runner/requirements.ts';
 import { referenceSite, rigSite, type Site } from './latency/sites.ts';
 import { TASKS, type Task, Tools } from './latency/tasks.ts';
-import { workloadBinaries } from './preview-servers.ts';
+import { buildReferenceWithNodes } from './preview-servers.ts';
 import { summarize, summaryText } from './rounds.ts';
 
 const REFERENCE = 'reference';
@@ -36,21 +35,18 @@ process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetri
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
 
 try {
-  const tasks = options.task.map((name): Task => TASKS[name]).filter(({ title, needs }) => canRun(title, needs));
-  const clients = options.client.filter((name) => name !== REFERENCE || canRun('the reference', [workloadBinaries]));
-  if (tasks.length === 0 || clients.length === 0) throw new Error('nothing is left to run');
-  for (const rtt of options.rtt) await compare(rtt, tasks, clients);
+  const tasks = options.task.map((name): Task => TASKS[name]);
+  const compares = options.client.includes(REFERENCE) && tasks.some(({ hasReference }) => hasReference);
+  if (!compares && options.client.every((name) => name === REFERENCE))
+    throw new Error('the reference cannot run these tasks');
+  for (const { prepare } of tasks) await prepare?.();
+  if (compares) await buildReferenceWithNodes();
+  for (const rtt of options.rtt) await compare(rtt, tasks, options.client);
 } catch (error) {
   console.error(`bench: ${(error as Error).message}`);
   process.exitCode = 1;
 }
 process.exit();
-
-function canRun(name: string, needs: readonly Requirement[]): boolean {
-  const missing = needs.find(({ met }) => !met());
-  if (missing) console.log(`skipped ${name}: needs ${missing.name}`);
-  return missing === undefined;
-}
 
 /** One server runs at a time. */
 async function compare(rtt: number, tasks: readonly Task[], clients: readonly string[]): Promise<void> {

@@ -8,7 +8,7 @@ import { count } from './arguments.ts';
 import { type Measured, measure } from './lists/measure.ts';
 import { fill, type Read, readsOf } from './lists/pods.ts';
 import { residentMiB, type Server } from './processes.ts';
-import { referenceBinaries, startReference } from './reference.ts';
+import { buildReference, startReference } from './reference.ts';
 import { ratioOf, summarize, summaryText } from './rounds.ts';
 import { timed } from './tenants/figures.ts';
 import { startDeployed, startLocal } from './workerd.ts';
@@ -48,7 +48,7 @@ process.exit();
 async function start(): Promise<void> {
   const { local, alone } = options;
   if (process.platform !== 'linux') throw new Error('needs Linux');
-  if (!alone && !referenceBinaries.met()) throw new Error(`needs ${referenceBinaries.name}; see docs/performance.md`);
+  if (!alone) await buildReference();
   servers.push(await (local ? startLocal : startDeployed)(join(folder, 'gunwale')));
   if (!alone) servers.push(await startReference(join(folder, 'reference'), local ? 'certificate' : 'token'));
 }

@@ -1,28 +1,24 @@
 /** Control planes with nodes that run nothing. Each keeps one copy of its data. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { untilNodesReady } from '../../src/local/node-readiness.ts';
 import { projectFile } from '../../src/local/project.ts';
 import { Api } from '../e2e/api.ts';
-import type { Requirement } from '../runner/requirements.ts';
 import type { RunFile } from '../support/local-cluster.ts';
 import { Processes, type Server } from './processes.ts';
-import { BINARIES, startReference } from './reference.ts';
+import { BINARIES, buildReference, startReference } from './reference.ts';
 
 /** Resolves when the nodes accept pods. */
 export type StartWithNodes = (folder: string, nodes: number) => Promise<Server & { startMs: number }>;
 
-const NEEDED = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'fakenodes'];
 /** The default client rate limits would slow the reference down. */
 const CONTROLLER_FLAGS = ['--leader-elect=false', '--secure-port=0', '--kube-api-qps=1000', '--kube-api-burst=2000'];
 
-export const workloadBinaries: Requirement = {
-  name: `${NEEDED.join(', ')} in SUITES_BIN (${BINARIES})`,
-  met: () => NEEDED.every((name) => existsSync(join(BINARIES, name))),
-  external: true,
-};
+/** Builds what {@link referenceWithNodes} runs. */
+export const buildReferenceWithNodes = (): Promise<void> =>
+  buildReference(['kube-controller-manager', 'kube-scheduler', 'fakenodes']);
 
 export const runWithNodes: StartWithNodes = async (folder, nodes) => {
   const started = performance.now();

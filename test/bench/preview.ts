@@ -5,11 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Command, Option } from 'commander';
-import { findHelm } from '../edge/acceptance/helm.ts';
 import { integer } from '../edge/flags.ts';
-import { program } from '../runner/requirements.ts';
-import { referenceWithNodes, runWithNodes, type StartWithNodes, workloadBinaries } from './preview-servers.ts';
+import { buildReferenceWithNodes, referenceWithNodes, runWithNodes, type StartWithNodes } from './preview-servers.ts';
 import { residentMiB, totalCpuMs } from './processes.ts';
+import { provideHelm, provideKubectl } from './tools.ts';
 
 interface Figures {
   seconds: number;
@@ -52,8 +51,8 @@ process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetri
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
 
 try {
-  const missing = [program('kubectl'), ...(alone ? [] : [workloadBinaries])].find(({ met }) => !met());
-  if (missing) throw new Error(`needs ${missing.name}`);
+  provideKubectl();
+  if (!alone) await buildReferenceWithNodes();
   const scenarios = await Promise.all(scenario.map(prepare));
   printRow('scenario', 'server', ['seconds', 'MiB', 'CPU s']);
   for (const each of scenarios) await compare(each);
@@ -65,8 +64,7 @@ process.exit();
 
 async function prepare(name: ScenarioName): Promise<Scenario> {
   if (name === 'chart') {
-    const [helm, chart] = [findHelm(), join(folder, 'web')];
-    if (helm === undefined) throw new Error('needs helm on PATH');
+    const [helm, chart] = [await provideHelm(), join(folder, 'web')];
     await execute(helm, ['create', chart]);
     return { name, nodes: 3, fromNothing: true, commands: [[helm, 'install', 'web', chart, '--wait']] };
   }

@@ -7,18 +7,23 @@ import { writePrivately } from '../../src/local/files.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
 import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import { Api } from '../e2e/api.ts';
-import type { Requirement } from '../runner/requirements.ts';
+import { execute } from '../runner/execute.ts';
+import { program } from '../runner/requirements.ts';
+import { buildPrograms } from '../upstream/programs.ts';
 import { freePort } from './heap.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
 const CACHE = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
 export const BINARIES = resolve(process.env.SUITES_BIN || join(CACHE, 'gunwale-suites'));
 
-export const referenceBinaries: Requirement = {
-  name: `kube-apiserver and etcd in SUITES_BIN (${BINARIES})`,
-  met: () => ['kube-apiserver', 'etcd'].every((name) => existsSync(join(BINARIES, name))),
-  external: true,
-};
+/** Builds kube-apiserver, etcd and the other programs, where they are not cached. Building needs Go and the network. */
+export async function buildReference(others: readonly string[] = []): Promise<void> {
+  const missing = ['kube-apiserver', 'etcd', ...others].filter((name) => !existsSync(join(BINARIES, name)));
+  if (missing.length === 0) return;
+  if (!program('go').met()) throw new Error(`needs go on PATH to build ${missing.join(', ')}`);
+  const { error } = await execute(buildPrograms(missing), { env: { SUITES_BIN: BINARIES } });
+  if (error !== undefined) throw new Error(`could not build ${missing.join(', ')}: ${error}`);
+}
 
 const flags = (values: Record<string, string | number>): string[] =>
   Object.entries(values).map(([name, value]) => `--${name}=${value}`);
@@ -54,7 +59,7 @@ export async function startReference(
   fixedPort?: number,
   moreFlags: readonly string[] = [],
 ): Promise<Server & { startMs: number }> {
-  if (!referenceBinaries.met()) throw new Error(`The reference needs ${referenceBinaries.name}.`);
+  await buildReference();
   const { ca, admin } = await clusterKeys(join(folder, 'pki'), ['127.0.0.1']);
   const [port, token, file] = [fixedPort ?? (await freePort()), randomUUID(), join(folder, 'kubeconfig')];
   writePrivately(join(folder, 'tokens.csv'), `${token},admin,admin,system:masters\n`);

@@ -6,7 +6,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { printTable, say } from '../../src/cli/output.ts';
 import { integer } from '../edge/flags.ts';
 import { isolated, networkNamespace } from '../runner/requirements.ts';
-import { referenceBinaries } from './reference.ts';
+import { buildReference } from './reference.ts';
 import { activeMemory } from './tenants/active.ts';
 import { cloneSpeed, manifestsIn } from './tenants/clone.ts';
 import type { Figure } from './tenants/figures.ts';
@@ -20,6 +20,7 @@ import {
   referenceStartMs,
   wakeLatency,
 } from './tenants/population.ts';
+import { provideKubectl } from './tools.ts';
 
 interface Options {
   clusters: number;
@@ -68,9 +69,12 @@ function rowsOf(text: string): string[] {
 async function run(): Promise<void> {
   if (process.platform !== 'linux') throw new Error('needs Linux, for /proc');
   const compares = wanted('create') && !options.alone;
-  if (compares && !referenceBinaries.met()) throw new Error(`needs ${referenceBinaries.name}, or --alone`);
-  const manifests = wanted('clone') ? manifestsIn(options.manifests) : [];
-  if (wanted('clone')) enterNetworkNamespace();
+  if (compares) await buildReference();
+  const manifests = wanted('clone') ? await manifestsIn(options.manifests) : [];
+  if (wanted('clone')) {
+    provideKubectl();
+    enterNetworkNamespace();
+  }
   const folder = mkdtempSync(join(tmpdir(), 'gunwale-bench-'));
   process.on('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
   const referenceMs = compares ? await referenceStartMs(join(folder, 'reference')) : undefined;

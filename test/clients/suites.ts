@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { nodeRequirements } from '../node/requirements.ts';
 import { CHECKOUT, type Command } from '../runner/execute.ts';
-import { material, networkNamespace, program, python, type Requirement } from '../runner/requirements.ts';
+import { networkNamespace, program, python, type Requirement } from '../runner/requirements.ts';
 import { type Result, requireTests, result } from '../runner/result.ts';
 import { node, type Suite, vitest, withCluster } from '../runner/suite.ts';
 
@@ -95,7 +95,7 @@ export const nodeClientSuites: readonly Suite[] = [
     file: 'kubeadm',
     env: { KUBEADM_VERSION: '1.36' },
     programs: ['kubeadm-1.36'],
-    requires: [program('go'), material('suites')],
+    requires: [program('go')],
   }),
   nodeSuite('systemd', { file: 'systemd', requires: [program('systemd-analyze'), program('setpriv')] }),
   nodeSuite('software', software),

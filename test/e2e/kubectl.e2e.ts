@@ -1,10 +1,8 @@
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { materialPath } from '../runner/requirements.ts';
 import { authority } from '../support/authority.ts';
 import { follow, getJson, kubectl, tryKubectl, tryKubectlMeanwhile } from './kubectl.ts';
 
@@ -244,21 +242,6 @@ describe('delete', () => {
     kubectl(['create', 'configmap', 'inside', '-n', name]);
     kubectl(['delete', 'namespace', name, '--timeout=90s']);
     expect(tryKubectl(['get', 'namespace', name]).code).toBe(1);
-  });
-});
-
-const shared = materialPath('manifests');
-describe.skipIf(!existsSync(shared))('manifests of real projects', () => {
-  test.each(['guestbook.yaml', 'microservices-demo.yaml'])('%s', (file) => {
-    const name = `${namespace}-${file.replace(/\..*/, '')}`;
-    kubectl(['create', 'namespace', name]);
-    const path = join(shared, file);
-    expect(kubectl(['apply', '-n', name, '-f', path])).toContain('created');
-    const again = kubectl(['apply', '-n', name, '-f', path]).trim().split('\n');
-    expect(again.filter((line) => !line.endsWith('unchanged'))).toEqual([]);
-    expect(kubectl(['get', '-n', name, '-f', path, '-o', 'name']).trim().split('\n')).toHaveLength(again.length);
-    kubectl(['delete', '-n', name, '-f', path]);
-    kubectl(['delete', 'namespace', name, '--wait=false']);
   });
 });
 

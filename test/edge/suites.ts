@@ -1,7 +1,8 @@
 /** The suites that run on the edge rig. */
 import type { Command } from '../runner/execute.ts';
-import { material, networkNamespace, program, type Requirement } from '../runner/requirements.ts';
+import { networkNamespace, program, type Requirement } from '../runner/requirements.ts';
 import { node, type Suite, vitest } from '../runner/suite.ts';
+import { applyManifests, downloadManifests } from '../upstream/suites.ts';
 import { helmSource, ROLLOUT } from './acceptance/helm.ts';
 
 const SHORT_RTT = ['--rtt', '20'];
@@ -92,7 +93,7 @@ export function edgeFull(): Suite[] {
     transcripts('edge-transcripts-isolated', [...SHORT_RTT, ISOLATED], []),
     clients('edge-clients-isolated', [...SHORT_RTT, ISOLATED]),
     isolated('edge-isolated-streams', [AGENT, 'credentials.edge', 'suspension.edge', 'usage.edge']),
-    onRig('edge-manifests', FULL_RTT, node('test/upstream/manifests.ts'), material('manifests')),
+    { ...onRig('edge-manifests', FULL_RTT, applyManifests), prepare: [downloadManifests] },
     { ...edgeTests(['lists.edge']), name: 'edge-lists-large', env: { LIST_SECRETS: '1000' } },
     { ...edgeTests(['deletion.edge']), name: 'edge-deletion-pods', env: { COLLECTION: 'pods' } },
     { ...edgeTests(['deletion.edge']), name: 'edge-deletion-secrets', env: { COLLECTION: 'secrets' } },

@@ -2,11 +2,10 @@
 import { chmodSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { BINARIES } from '../bench/reference.ts';
-import { materialPath } from '../runner/requirements.ts';
+import { kubernetesSource } from '../upstream/programs.ts';
 import { type Image, type Layer, packImages } from './image-archive.ts';
 import { busybox } from './images.ts';
 import { cached, cachePath, goBuild, libraryFolder, sources, unpackDebian } from './programs.ts';
-import { run } from './run.ts';
 
 const REGISTRY = 'registry.k8s.io/e2e-test-images';
 const DEBIAN_PACKAGES = ['bind9-dnsutils', 'curl', 'netcat-openbsd', 'nginx'];
@@ -22,9 +21,6 @@ http {
   server { listen 80; root /usr/share/nginx/html; }
 }
 `;
-
-export const kubernetesSource = async (): Promise<string> =>
-  (await run(['go', 'list', '-m', '-f', '{{.Dir}}', 'k8s.io/kubernetes'], { cwd: materialPath('suites') })).trim();
 
 function images(upstream: string): Image[] {
   const tools =
@@ -99,7 +95,7 @@ export async function conformanceImages(): Promise<string> {
         GO_PACKAGES.map((name) => `k8s.io/${name}`),
       ),
     );
-    await packImages(join(into, 'images.tar'), images(join(await kubernetesSource(), 'test/images')));
+    await packImages(join(into, 'images.tar'), images(join(kubernetesSource(), 'test/images')));
   });
   return join(folder, 'images.tar');
 }

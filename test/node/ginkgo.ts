@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } fr
 import { join } from 'node:path';
 import { BINARIES } from '../bench/reference.ts';
 import { execute } from '../runner/execute.ts';
-import { kubernetesSource } from './conformance-images.ts';
+import { kubernetesSource } from '../upstream/programs.ts';
 import { run } from './run.ts';
 
 const E2E = join(BINARIES, 'e2e.test');
@@ -37,7 +37,7 @@ export async function runTests(
       ...['run', `--procs=${processes}`, '--no-color', '--silence-skips', '--timeout=6h', '--seed=1'],
       ...['--json-report=report.json', `--output-dir=${folder}`, '--focus=\\[Conformance\\]', '--label-filter=chosen'],
       ...[E2E, '--', `--only=${list}`, '--test-timeout=20m', '--provider=skeleton', `--kubeconfig=${kubeconfig}`],
-      ...[`--kubectl-path=${BINARIES}/kubectl`, `--repo-root=${await kubernetesSource()}`],
+      ...[`--kubectl-path=${BINARIES}/kubectl`, `--repo-root=${kubernetesSource()}`],
       ...['--disable-log-dump', `--e2e-output-dir=${folder}`],
     ],
     { env: { HOME: folder }, print: (text) => appendFileSync(log, text) },

@@ -13,7 +13,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { BINARIES } from '../bench/reference.ts';
-import { materialPath } from '../runner/requirements.ts';
+import { REFERENCE_MODULE } from '../upstream/programs.ts';
 import { run } from './run.ts';
 
 const CACHE = join(dirname(BINARIES), 'gunwale-node');
@@ -95,9 +95,9 @@ export async function fetchPrograms(): Promise<void> {
   ]);
 }
 
-/** Builds with a copy of the suites' go.mod, to which Go may add. */
+/** Builds with a copy of the reference's go.mod, to which Go may add. */
 export async function goBuild(folder: string, packages: readonly string[]): Promise<void> {
-  for (const file of ['go.mod', 'go.sum']) copyFileSync(materialPath(`suites/${file}`), join(folder, file));
+  for (const file of ['go.mod', 'go.sum']) copyFileSync(join(REFERENCE_MODULE, file), join(folder, file));
   const version = await run(['go', 'list', '-m', '-f', '{{.Version}}', 'k8s.io/kubernetes'], { cwd: folder });
   const ldflags = `-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=${version.trim()}`;
   await run(['go', 'build', '-mod=mod', ldflags, '-o', '.', ...packages], { cwd: folder });

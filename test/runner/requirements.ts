@@ -1,6 +1,5 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { CHECKOUT, type Command, succeeds } from './execute.ts';
+import { type Command, succeeds } from './execute.ts';
 
 /** Something that a suite cannot run without. */
 export interface Requirement {
@@ -28,16 +27,3 @@ export const python: Requirement = {
   name: 'python3 with venv',
   met: () => succeeds(['python3', '-c', 'import ensurepip, venv']),
 };
-
-/** Path of test material that is not in the repository; docs/contributing.md lists it. */
-export function materialPath(folder: string): string {
-  return join(process.env.GUNWALE_TEST_MATERIAL ?? join(CHECKOUT, '../shared'), folder);
-}
-
-export function material(folder: string): Requirement {
-  return {
-    name: `the folder "${folder}" in GUNWALE_TEST_MATERIAL`,
-    met: () => existsSync(materialPath(folder)),
-    external: true,
-  };
-}

@@ -1,6 +1,5 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { referenceBinaries } from '../bench/reference.ts';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
 import { edgeFull, edgeShort, edgeSmoke } from '../edge/suites.ts';
@@ -134,7 +133,7 @@ export function fullTier(): Suite[] {
     {
       name: 'bench',
       command: node('test/bench/compare.ts', '--seconds', '3'),
-      requires: [referenceBinaries, program('go')],
+      requires: [program('go')],
       parse: measurement,
     },
   ]);

@@ -1,18 +1,17 @@
 // Runs one upstream suite against a new cluster. run.ts builds what it needs and provides the network namespace.
 // usage: driver.ts kubectl|e2e|e2e-builtin|e2e-beyond [CHOICE]
-import { execFileSync } from 'node:child_process';
 import { createPrivateKey, type JsonWebKeyInput } from 'node:crypto';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execute } from '../runner/execute.ts';
-import { materialPath } from '../runner/requirements.ts';
 import { finish, type Result, result } from '../runner/result.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
+import { kubernetesSource } from './programs.ts';
 
-const suites = materialPath('suites');
+const here = import.meta.dirname;
 
-/** Functions of the kubectl suite that touch most of the API in little time; `kubectl=all` runs those of the ceiling. */
+/** Functions of the kubectl suite that touch most of the API in little time; `kubectl=all` runs every expected pass. */
 const BRIEF = [
   ...['run_clusterroles_tests', 'run_crd_tests', 'run_kubectl_server_side_apply_tests', 'run_kubectl_get_tests'],
   ...['run_secrets_test', 'run_service_tests', 'run_job_tests', 'run_rc_tests', 'run_persistent_volumes_tests'],
@@ -21,17 +20,16 @@ const BRIEF = [
 ];
 
 /** Runs a script whose output names what passed. Whatever it does not name has failed. */
-async function run(args: string[], env: NodeJS.ProcessEnv): Promise<string> {
+async function run(args: string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
   return (await execute(['bash', ...args], { env })).stdout;
 }
 
-const count = (output: string, line: RegExp) => output.match(line)?.length ?? 0;
-
 async function kubectlSuite(cluster: StartedCluster, chosen: string): Promise<Result> {
-  const ceiling = readFileSync(join(suites, 'kubectl-ceiling-rbac.txt'), 'utf8').trim().split('\n');
-  const functions = chosen === 'all' ? ceiling : chosen === '' ? BRIEF : chosen.split(',');
-  const args = [join(suites, 'kubectl-suite.sh'), '--with-controllers', cluster.run().kubeconfig, ...functions];
-  const passed = count(await run(args, process.env), /^pass /gm);
+  const listed = readFileSync(join(here, 'kubectl/expected-passes.txt'), 'utf8').trim().split('\n');
+  const expected = listed.filter((line) => !line.startsWith('#'));
+  const functions = chosen === 'all' ? expected : chosen === '' ? BRIEF : chosen.split(',');
+  const args = [join(here, 'kubectl/run.sh'), '--with-controllers', cluster.run().kubeconfig, ...functions];
+  const passed = (await run(args)).match(/^pass /gm)?.length ?? 0;
   return result({ passed, failed: functions.length - passed });
 }
 
@@ -46,22 +44,16 @@ function serviceAccountKey({ folder }: StartedCluster): string {
   return path;
 }
 
-async function endToEndSuite(
-  cluster: StartedCluster,
-  focus: string,
-  options: string[] = [],
-  env = {},
-): Promise<Result> {
-  const args = [join(suites, 'e2e-suite.sh'), ...options, cluster.run().kubeconfig, ...(focus === '' ? [] : [focus])];
-  const output = await run(args, { ...process.env, ...env, SERVICE_ACCOUNT_KEY: serviceAccountKey(cluster) });
+async function endToEndSuite(cluster: StartedCluster, focus: string, options: string[] = []): Promise<Result> {
+  const args = [join(here, 'e2e/run.sh'), ...options, cluster.run().kubeconfig, ...(focus === '' ? [] : [focus])];
+  const output = await run(args, { SERVICE_ACCOUNT_KEY: serviceAccountKey(cluster) });
   const [, passed, total] = /^passed (\d+) of (\d+) /m.exec(output) ?? ['', '0', '1'];
   return result({ passed: Number(passed), failed: Number(total) - Number(passed) });
 }
 
-/** What the suites expect of a server: the real controllers beside it, their token and their authority of clients. */
+/** What the suites expect of a server: the real controllers beside it, their token and their client CA. */
 function flagsOf(folder: string): string[] {
-  const go = (...args: string[]) => execFileSync('go', args, { cwd: suites, encoding: 'utf8' }).trim();
-  const authority = join(go('list', '-m', '-f', '{{.Dir}}', 'k8s.io/kubernetes'), 'hack/testdata/ca/ca.crt');
+  const authority = join(kubernetesSource(), 'hack/testdata/ca/ca.crt');
   const tokens = join(folder, 'tokens.csv');
   writeFileSync(tokens, 'admin-token,admin,,"system:masters"\n', { mode: 0o600 });
   return ['--control-loops', 'none', '--token-auth-file', tokens, '--client-ca-file', authority];
@@ -72,9 +64,12 @@ const known: Readonly<Record<string, typeof kubectlSuite>> = {
   e2e: endToEndSuite,
   'e2e-builtin': (cluster, focus) => endToEndSuite(cluster, focus, ['--no-controllers']),
   'e2e-beyond': (cluster, focus) =>
-    endToEndSuite(cluster, focus, ['--no-controllers', '--ceiling', join(suites, 'e2e-beyond.txt')], {
-      E2E_FOCUS: '.',
-    }),
+    endToEndSuite(cluster, focus, [
+      '--no-controllers',
+      '--beyond-conformance',
+      '--tests',
+      join(here, 'e2e/expected-passes-beyond.txt'),
+    ]),
 };
 
 const [name = '', choice = ''] = process.argv.slice(2);

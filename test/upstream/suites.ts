@@ -1,6 +1,11 @@
 import type { Command } from '../runner/execute.ts';
-import { material, materialPath, program } from '../runner/requirements.ts';
+import { program } from '../runner/requirements.ts';
 import { node, type Suite, withCluster } from '../runner/suite.ts';
+import { buildPrograms, downloadSource } from './programs.ts';
+
+export const downloadManifests = node('test/upstream/manifests/prepare.ts');
+/** Needs KUBECONFIG, and kubectl on PATH. */
+export const applyManifests = node('test/upstream/manifests/main.ts');
 
 const E2E_PROGRAMS = ['e2e.test', 'ginkgo', 'kubectl', 'kube-controller-manager', 'kube-scheduler', 'fakenodes'];
 
@@ -17,19 +22,14 @@ const PROGRAMS: ReadonlyMap<string, readonly string[]> = new Map([
  * outside conformance. Throws for an unknown name.
  */
 export function upstreamSuite(name: string, choice = ''): Suite {
-  if (name === 'manifests') {
-    const command = withCluster([], node('test/upstream/manifests.ts'));
-    return { name, command, isolate: true, requires: [material('manifests')] };
-  }
+  if (name === 'manifests')
+    return { name, command: withCluster([], applyManifests), isolate: true, prepare: [downloadManifests] };
   const command = node('test/upstream/driver.ts', name, choice);
   const programs = PROGRAMS.get(name);
   if (programs === undefined)
     throw new Error(`Unknown suite ${name}. Choose from: manifests, kubectl, e2e, e2e-builtin, e2e-beyond.`);
-  const prepare: Command[] = [
-    ['go', '-C', materialPath('suites'), 'mod', 'download', 'k8s.io/kubernetes'],
-    ['bash', materialPath('suites/build.sh'), ...programs],
-  ];
-  const requires = [material('suites'), ...['go', 'curl', 'jq', 'openssl', 'script'].map(program)];
+  const prepare = [downloadSource, buildPrograms(programs)];
+  const requires = ['go', 'curl', 'jq', 'openssl', 'script'].map(program);
   return { name: `upstream-${name}`, command, isolate: true, prepare, requires };
 }
 
@@ -39,8 +39,8 @@ function comparison(name: string, command: Command): Suite {
     name,
     command,
     isolate: true,
-    prepare: [['bash', materialPath('suites/build.sh'), ...programs]],
-    requires: [material('suites'), program('go')],
+    prepare: [buildPrograms(programs)],
+    requires: [program('go')],
   };
 }
 

@@ -6,7 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { projectFile } from '../../../src/local/project.ts';
 import { findHelm } from '../../edge/acceptance/helm.ts';
-import { material, materialPath, program, type Requirement } from '../../runner/requirements.ts';
+import { fetchManifests, manifestPath } from '../../upstream/manifests/cache.ts';
+import { provideHelm, provideKubectl } from '../tools.ts';
 import type { Site } from './sites.ts';
 
 const execute = promisify(execFile);
@@ -63,7 +64,8 @@ type Action = (tools: Tools) => Promise<unknown>;
 
 export interface Task {
   title: string;
-  needs: Requirement[];
+  /** Downloads what the task needs, once and before any server starts. */
+  prepare?: () => Promise<unknown>;
   hasReference: boolean;
   setUp?: Action;
   /** The part that is timed. */
@@ -71,36 +73,39 @@ export interface Task {
   cleanUp: Action;
 }
 
-const helm: Requirement = { name: 'helm on PATH', met: () => findHelm() !== undefined };
-const DEMO = join(materialPath('manifests'), 'microservices-demo.yaml');
-const demo: Requirement = {
-  name: `microservices-demo.yaml in ${material('manifests').name}`,
-  met: () => existsSync(DEMO),
-};
+const DEMO = 'microservices-demo.yaml';
 const workload = { hasReference: true, cleanUp: (tools: Tools) => tools.removeWorkloads() };
 const release = (verb: string, values: string): string[] => [verb, 'web', './web', '--wait', `--set=${values}`];
+
+async function provideClients(): Promise<void> {
+  provideKubectl();
+  await provideHelm();
+}
 
 export const TASKS = {
   install: {
     ...workload,
     title: 'helm install --wait',
-    needs: [helm, program('kubectl')],
+    prepare: provideClients,
     setUp: (tools) => tools.createChart(),
     run: (tools) => tools.helm(...release('install', 'replicaCount=1')),
   },
   apply: {
     ...workload,
     title: 'kubectl apply, until available',
-    needs: [demo, program('kubectl')],
+    prepare() {
+      provideKubectl();
+      return fetchManifests([DEMO]);
+    },
     async run(tools) {
-      await tools.kubectl('apply', '--filename', DEMO);
+      await tools.kubectl('apply', '--filename', manifestPath(DEMO));
       await untilAvailable(tools);
     },
   },
   rollout: {
     ...workload,
     title: 'helm upgrade --wait, 20 pods',
-    needs: [helm, program('kubectl')],
+    prepare: provideClients,
     async setUp(tools) {
       await tools.createChart();
       await tools.helm(...release('install', 'replicaCount=20,image.tag=v1'));
@@ -109,14 +114,12 @@ export const TASKS = {
   },
   create: {
     title: 'gunwale cluster create',
-    needs: [],
     hasReference: false,
     run: (tools) => tools.cluster('create', 'new'),
     cleanUp: (tools) => tools.cluster('delete', 'new'),
   },
   clone: {
     title: 'gunwale cluster create --from',
-    needs: [],
     hasReference: false,
     setUp: (tools) => tools.cluster('create', 'source'),
     run: (tools) => tools.cluster('create', 'copy', '--from=source'),

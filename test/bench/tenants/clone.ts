@@ -3,13 +3,17 @@ import { globSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Client } from '../../../src/cli/client.ts';
 import { launch, outputOf } from '../../e2e/cli/run.ts';
-import { materialPath } from '../../runner/requirements.ts';
+import { fetchManifests } from '../../upstream/manifests/cache.ts';
 import { type Figure, timed } from './figures.ts';
 import type { Fleet } from './fleet.ts';
 
-export function manifestsIn(folder: string = materialPath('manifests')): string[] {
-  const files = globSync('*.yaml', { cwd: folder }).map((name) => resolve(folder, name));
-  if (files.length === 0) throw new Error(`${folder} has no YAML file: pass --manifests, or leave out clone`);
+/** Without a folder, the files of the manifests suite. */
+export async function manifestsIn(folder: string | undefined): Promise<string[]> {
+  const files =
+    folder === undefined
+      ? await fetchManifests()
+      : globSync('*.yaml', { cwd: folder }).map((name) => resolve(folder, name));
+  if (files.length === 0) throw new Error(`${folder} has no YAML file`);
   // Gatekeeper's webhook, which nothing serves here, would reject the namespaces of later files.
   return files.sort().sort((a, b) => Number(a.endsWith('gatekeeper.yaml')) - Number(b.endsWith('gatekeeper.yaml')));
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parseGoTests } from '../../clients/suites.ts';
 import { CHECKOUT, type Command, execute } from '../../runner/execute.ts';
-import { material, networkNamespace, program } from '../../runner/requirements.ts';
+import { networkNamespace, program } from '../../runner/requirements.ts';
 import { closingLines, parseClosingLines, type Result, result } from '../../runner/result.ts';
 import { measurement, node, runSuites, type Suite, vitest } from '../../runner/suite.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
@@ -61,7 +61,7 @@ describe('a suite', () => {
     const reason = ['s: needs no-such-tool on PATH'];
     expect(await run({ requires })).toEqual(result({ skipped: reason }));
     expect(await run({ requires }, true)).toEqual(result({ failures: reason }));
-    expect((await run({ requires: [material('no-such-folder')] }, true)).skipped).toHaveLength(1);
+    expect((await run({ requires: [{ ...requires[0]!, external: true }] }, true)).skipped).toHaveLength(1);
   });
 
   test('leaves no process running', async () => {
