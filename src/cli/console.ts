@@ -65,7 +65,7 @@ async function printLink(flags: Flags): Promise<void> {
   );
   process.stdout.write(`${url}\n`);
   say(`The link signs in once, as ${link.user} in cluster ${link.cluster}, until ${withoutFraction(link.expiresAt)}.`);
-  if (isLoopback(url)) say("The browser will warn of the local server's certificate: see docs/console.md.");
+  if (isLoopback(url)) say("The browser will warn of the local server's certificate: see docs/operations.md#console.");
   if (flags.open && process.stdout.isTTY) openBrowser(url);
 }
 

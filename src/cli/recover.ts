@@ -1,6 +1,8 @@
 /** `gunwale replicas recover`: rebuilds a Raft group that has lost its quorum. */
+
 import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../keyspace/recovery.ts';
 import { UsageError } from '../local/usage.ts';
+import { RECOVERY_GUIDE } from '../protocol/keyspace.ts';
 import type { Client } from './client.ts';
 import { confirmByName } from './confirm.ts';
 
@@ -39,7 +41,7 @@ export async function recover(
   const plan = await operator.json<RecoveryPlan>('GET', path);
   for (const replica of plan.replicas) note(describe(replica));
   if (plan.action === 'restore')
-    throw new UsageError(`No replica of cluster ${name} has data: restore a snapshot or a backup (docs/recovery.md).`);
+    throw new UsageError(`No replica of cluster ${name} has data: restore a snapshot or a backup (${RECOVERY_GUIDE}).`);
   if (plan.action === 'none')
     throw new UsageError(`Cluster ${name} has a quorum. To repair one replica, run "gunwale replicas replace ID".`);
   if (plan.action === 'resume') note('An earlier recovery continues.');

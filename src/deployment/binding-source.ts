@@ -34,7 +34,7 @@ export function bindingSource(text: string): SettingsSource {
     // The generated keys stay unused. The cluster may have data already, so it is encrypted only on request.
     firstRecord: ({ placement }) => generateSettings(placement, 'ES256'),
     suppliesKey: () => true,
-    keysHint: '"gunwale start" takes them from the files in DATA/pki: see docs/credentials.md.',
+    keysHint: '"gunwale start" takes them from the files in DATA/pki: see docs/security.md.',
   };
   return {
     defaultTenant: tenant,

@@ -1,6 +1,7 @@
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { RECOVERY_GUIDE } from '../protocol/keyspace.ts';
 import type { LauncherMessage } from '../protocol/launcher.ts';
 import { UsageError } from './usage.ts';
 
@@ -43,7 +44,7 @@ export class WorkerClient {
     const options = { method: 'POST', timeout: READ_TIMEOUT_MS, signal };
     const response = await this.#request(options, LAUNCHER, JSON.stringify(message));
     const body = await bodyOf(response);
-    const isStorageLost = body.includes('docs/recovery.md');
+    const isStorageLost = body.includes(RECOVERY_GUIDE);
     if (isStorageLost || ([403, 404, 422].includes(response?.statusCode ?? 0) && body !== ''))
       throw new UsageError(`--suspend: ${JSON.parse(body).message}`);
     return response?.statusCode === 204;

@@ -368,6 +368,9 @@ export interface StorageLoss {
 export const isTotalLoss = ({ survivors, unreachable }: StorageLoss): boolean =>
   survivors.length + unreachable.length === 0;
 
+/** Ends the message of a StorageLostError. Commands recognize that error in a response by it. */
+export const RECOVERY_GUIDE = 'docs/operations.md#recovery';
+
 /** The shard existed, and so many replicas have lost their storage that waiting cannot bring a quorum back. */
 export class StorageLostError extends UnavailableError {
   readonly loss: StorageLoss;
@@ -382,7 +385,7 @@ export class StorageLostError extends UnavailableError {
     const subject = `shard ${shard}${cluster ? ` of cluster ${cluster}` : ''}`;
     const doubt = unreachable.length > 0 ? `, and there is no response from ${unreachable.join(', ')}` : '';
     super(
-      `${subject} has no quorum because the storage of ${replicas} is missing${doubt}: ${remedy} (docs/recovery.md)`,
+      `${subject} has no quorum because the storage of ${replicas} is missing${doubt}: ${remedy} (${RECOVERY_GUIDE})`,
     );
     this.loss = loss;
   }

@@ -1,4 +1,4 @@
-/** What Cloudflare would bill for a cluster, estimated from its counted requests. docs/console.md gives the method. */
+/** What Cloudflare would bill for a cluster, estimated from its counted requests. */
 import { type Activity, HISTORY_SECONDS, INTERVAL_SECONDS, type UsageTotals } from '../../protocol/activity.ts';
 
 interface Price {

@@ -16,6 +16,7 @@ import {
   NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
+  RECOVERY_GUIDE,
   StorageLostError,
   TooLargeError,
   UnavailableError,
@@ -30,7 +31,7 @@ import { WholeResponse } from './whole-response.ts';
 /** kubectl drops the message of a failed discovery, but prints a warning. */
 function storageLost({ message }: StorageLostError): StatusError {
   const error = plainError(message);
-  error.headers.Warning = '299 - "the storage of this cluster is missing: see docs/recovery.md"';
+  error.headers.Warning = `299 - "the storage of this cluster is missing: see ${RECOVERY_GUIDE}"`;
   return error;
 }
 

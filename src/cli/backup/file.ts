@@ -1,6 +1,13 @@
 /**
- * The backup file: a header line, one encrypted section per cluster, an encrypted manifest, and a line with the manifest's
- * offset. Sections and manifest have the envelope of an encrypted snapshot.
+ * The backup file, version 1: UTF-8 text. Every later release must read this version.
+ *
+ * - First line: `format`, `version` and `keyId`, the root key's fingerprint.
+ * - One section per cluster: a line with `ref` and `sealed` (a JWE of its settings and keys), lines of the server's records
+ *   (`key`, `value`, `fields`), bootstrap tokens as object lines, and a whole snapshot.
+ * - The manifest (`manifestSchema`), with each section's offsets and SHA-256.
+ * - Last line: `manifestAt`, the manifest's offset.
+ *
+ * Each section and the manifest have the envelope of an encrypted snapshot, with the key `root-key`.
  */
 import type { Buffer } from 'node:buffer';
 import { createHash, randomUUID } from 'node:crypto';

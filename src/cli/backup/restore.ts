@@ -1,4 +1,5 @@
 /** Drives a rebuild. The server records each step, so repeating the command continues it. */
+
 import type { Buffer } from 'node:buffer';
 import {
   BACKUP_PATH,
@@ -11,6 +12,7 @@ import {
 import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
+import { RECOVERY_GUIDE } from '../../protocol/keyspace.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { retry } from '../retry.ts';
 import { progressPrinter } from '../snapshot/source.ts';
@@ -31,7 +33,7 @@ export type Outcome = Map<string, 'Restored' | 'Unchanged' | 'Kept'>;
 const isTransient = (error: unknown): boolean =>
   error instanceof RequestError &&
   (error.status === undefined || hasStatus(error, 429, 500, 502, 503, 504)) &&
-  !error.message.includes('docs/recovery.md');
+  !error.message.includes(RECOVERY_GUIDE);
 
 export const deploymentInfo = (operator: Operator): Promise<DeploymentInfo> =>
   operator.json('GET', `${BACKUP_PATH}/info`);

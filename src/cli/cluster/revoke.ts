@@ -12,7 +12,7 @@ interface Flags extends TargetFlags {
 }
 
 const ORIGINAL_CREDENTIALS: ReadonlyMap<string, string> = new Map([
-  ['default', 'The kubeconfig that "start" or "deploy" wrote stays valid: docs/credentials.md says how to replace it.'],
+  ['default', 'The kubeconfig that "start" or "deploy" wrote stays valid: docs/security.md says how to replace it.'],
   ['system', 'The operator token stays valid: "gunwale root-key rotate" replaces it.'],
 ]);
 

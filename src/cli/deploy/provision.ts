@@ -3,6 +3,7 @@
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
+import { RECOVERY_GUIDE } from '../../protocol/keyspace.ts';
 import { ApiError, type Client, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
 import { retry } from '../retry.ts';
@@ -45,7 +46,7 @@ export async function untilLive<T>(
     return await retry(flags.timeoutMs, attempt, (error) => {
       if (!(error instanceof RequestError)) return false;
       if (hasStatus(error, 400, 401, 403, 409, 413) && !isTemporary(error)) return false;
-      if (error.message.includes('is not the root key') || error.message.includes('docs/recovery.md')) return false;
+      if (error.message.includes('is not the root key') || error.message.includes(RECOVERY_GUIDE)) return false;
       if (error.message !== shown) process.stderr.write(`Still waiting (${error.message})\n`);
       shown = error.message;
       return true;

@@ -1,4 +1,4 @@
-/** Causes each disaster of docs/recovery.md on a local server, and runs the commands of its runbook. */
+/** Causes each disaster of docs/operations.md#recovery on a local server, and runs the commands of its runbook. */
 import {
   copyFileSync,
   existsSync,
@@ -33,9 +33,13 @@ interface Metadata {
 const MAPS = '/api/v1/namespaces/default/configmaps';
 const DISKS = ['replica-1', 'replica-2', 'replica-3'];
 
-/** The command lines of each section that has some, by heading. */
+const recovery = readFileSync(projectFile('docs/operations.md'), 'utf8')
+  .split(/^## /m)
+  .find((section) => section.startsWith('Recovery\n'))!;
+
+/** The command lines of each subsection that has some, by heading. */
 const runbooks = new Map(
-  readFileSync(projectFile('docs/recovery.md'), 'utf8')
+  recovery
     .split(/^#+ /m)
     .map((section) => {
       const blocks = section.split('```').filter((block) => block.startsWith('sh\n'));
@@ -124,7 +128,7 @@ afterAll(async () => {
 });
 
 test('a backup', async () => {
-  await follow('Disaster recovery');
+  await follow('Back up a deployment');
   expect(statSync(path('gunwale.backup')).mode & 0o777).toBe(0o600);
 });
 
@@ -196,7 +200,7 @@ test('a lost deployment', async () => {
     { spec: {} },
   );
   await shell('gunwale cluster suspend rescue');
-  await follow('Disaster recovery');
+  await follow('Back up a deployment');
   const last = await put('dev', 'fifth');
   await servers.pop()!.stop();
   rmSync(path(data), { recursive: true });

@@ -1,6 +1,13 @@
 /**
  * An encrypted snapshot: a header that says how the key is derived, then the plain file in pieces, one JWE per line. The
  * plain file's checksum detects missing or reordered pieces.
+ *
+ * The header has `format`, `version` and `encryption: {key, salt}`. Each JWE is compact (`dir`, `A256GCM`) and holds up to
+ * 256 KiB. By `key`, the content key is:
+ *
+ * - `passphrase`: scrypt (N = 2^17, r = 8, p = 1) of the trimmed NFC text, with the text of `salt`. A key file that is not
+ *   UTF-8 counts as its base64.
+ * - `root-key`: HKDF-SHA256 of the root key, with the info `gunwale/v1/snapshot/SALT`.
  */
 import { Buffer } from 'node:buffer';
 import { scryptSync } from 'node:crypto';

@@ -1,4 +1,15 @@
-/** The snapshot file: a header, one line per object and a trailer, as JSON Lines. Runs in Node.js and in the Worker. */
+/**
+ * The snapshot file, version 1: UTF-8 JSON Lines. Runs in Node.js and in the Worker. Every later release must read this
+ * version; the samples are in `test/unit/apiserver/management/snapshots/testdata`.
+ *
+ * - Header: `format`, `version`, `cluster`, `createdAt`, `revision` and `settings.serviceClusterIPRange`.
+ * - One line per object. It starts with `{"resource":` and the plural name, and its `object` has no resourceVersion. A
+ *   custom resource also has `definition`: its CRD's `generation`, and the `selectableFields` when it was last written.
+ * - Trailer: `objects` (the count) and `checksum`. A download that fails ends with `error` instead.
+ *
+ * The checksum starts as the empty string. For each line before the trailer it becomes `hex(SHA-256(checksum + line))`.
+ * Line ends, trailing whitespace, blank lines and a byte order mark do not count. `envelope.ts` describes encrypted files.
+ */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
