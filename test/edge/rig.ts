@@ -1,4 +1,19 @@
-/** A cluster deployed on a model of Cloudflare. See docs/edge-rig.md. */
+/**
+ * A cluster deployed on a model of Cloudflare; see test/README.md#edge-rig. Each rule is implemented in platform/ or
+ * runtime/, beside the address of the page that documents it. rules.edge.ts and limit-rules.edge.ts show each firing.
+ *
+ * Cloudflare does not publish how it counts call depth. Here a Worker request and an alarm have depth 1, an object has
+ * the depth of its newest incoming call, and WebSocket messages change nothing.
+ *
+ * Where the model departs from Cloudflare, besides what test/README.md lists:
+ * - Memory is sampled, so a short peak can be missed. CPU time includes the rig's wrapper.
+ * - An injected error never reaches the object.
+ * - A cluster's own isolate is never evicted, has no limit on connections, and its CPU time is not billed.
+ * - Module state survives an object's restart. `redeploy` closes all sockets, even in a deferred update.
+ * - Namespaces offer only `getByName` and `jurisdiction`. Storage rules cover `storage.sql` and `storage.kv`.
+ * - R2 has no latency or billing.
+ */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -4,7 +4,7 @@ export interface Exception {
   cause: string;
 }
 
-/** The conformance tests that no server passes on test nodes. docs/limits.md names each. */
+/** The conformance tests that no server passes on test nodes. docs/compatibility.md names each. */
 export const EXCEPTIONS: readonly Exception[] = [
   {
     test: 'ImageVolume should succeed with pod and pull policy of Always',

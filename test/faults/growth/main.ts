@@ -1,4 +1,24 @@
-/** The growth search. See README.md. */
+/**
+ * The growth search finds requests whose cost outgrows their size. It grows one string, list, map or depth of a valid
+ * request tenfold at a time, up to the request limit. The server is the in-memory deployment of the unit tests, in a
+ * child process; control loops, Raft and workerd do not run.
+ *
+ * It reports a request that takes more than 1 s of CPU time or holds more than 48 MiB, and one where ten times the
+ * input costs more than 35 times as much (and at least 150 ms or 24 MiB). CEL expressions are programs, so only the
+ * first rule applies to them. A suspect is repeated and the lowest measurement counts. The CPU thresholds rise on a
+ * slow machine.
+ *
+ * A case is named `PLACE | FILLER | ROUTE`. Places come from the type tables and valid objects from the transcripts, so
+ * a new field or kind needs no change here, unless the run asks for an entry in seeds.ts. Alpha and beta versions are
+ * left out. After fixing a report, add its case to regressions.ts.
+ *
+ * - `--short` runs a sample, which `--seed S` chooses. All cases take about 90 minutes.
+ * - `--family F`, `--filter TEXT` and `--case NAME` select cases; `--list` prints their names.
+ * - `--part K/N` runs every Nth case, and `--from N` resumes a run.
+ * - `--max-bytes N` and `--hasty` give a faster first look; `--verbose` prints every measurement.
+ * - `--checkout DIR` tests the code of another checkout.
+ */
+
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { finish, result } from '../../runner/result.ts';

@@ -1,6 +1,17 @@
 // Clients use a created cluster and `default` of a real server, while the operator moves, repairs, saves, clones, rotates
 // and restores them. With --kill, a process gets SIGKILL during most operations.
 // usage: main.ts [--seconds N] [--seed N] [--processes 1|3] [--shards 1|2] [--kill]
+//
+// It checks that:
+// - every kind of operation happens and ends within 90 s, after which a list and a write succeed and watchers catch up;
+// - no acknowledged write is lost or applied twice, and no refused write is stored;
+// - each list, snapshot and clone is the state at one revision, with all writes acknowledged before it began;
+// - a restore brings back exactly its snapshot, and no write that began before it appears after it;
+// - watches skip and repeat nothing, and get 410 only at a restore or a data key rotation;
+// - without --kill, requests fail only during those two, and while a process restarts after a lost disk.
+//
+// Those two compact the history, so the checker rebuilds it from responses and watch events. A key that may have been
+// deleted while no watch was open is not compared until the next restore. A failed run keeps its data folder.
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';

@@ -3,6 +3,18 @@
 //   [--scenario storage|lifecycle] [--random] [--sqlite] [--bail]
 // --seed alone plays that one and tells its story; --seconds: no further seed is begun after so long;
 // --bail: nor after a failure; --random: begins at a new seed; --jobs: processes, one per core by default.
+//
+// The real replica and keyspace client run on a simulated clock, network, sockets, alarms and disks. A crash loses the
+// unsynced transactions. Calls are lost, delayed, reordered and duplicated. By default, seeds divisible by 3 play
+// `lifecycle`. Once 50 seeds of a scenario have run, a fault or operation that never happened fails the run.
+//
+// `storage` (run.ts) is one shard of 1, 3 or 5 replicas that never loses its quorum for good. observer.ts checks Raft's
+// safety properties at every step. history.ts checks linearizability, exactly-once writes, lists and watches at the
+// end. Cancelled requests are not modelled, except for watches.
+//
+// `lifecycle` saves, restores, clones, moves, purges and recovers clusters of one or two shards, and fills their quota,
+// while any party crashes after any message. It runs the storage and management code, but not the API server, the
+// cluster controller or encryption. Old members return after a recovery only while the network is reliable.
 import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';

@@ -1,4 +1,8 @@
-/** Starts the Jobs of a CronJob. A Job's name follows from its time, so no time gets two. */
+/**
+ * Starts the Jobs of a CronJob. A Job's name follows from its time, so no time gets two.
+ *
+ * Under `Replace`, if one active Job cannot be deleted, the others still are, and no new one starts.
+ */
 
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { at, objects, text } from '../../../machinery/api/fields.ts';

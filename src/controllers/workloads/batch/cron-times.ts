@@ -1,4 +1,10 @@
-/** The times at which a schedule fires. A local time that daylight saving skips never does, and a repeated one does twice. */
+/**
+ * The times at which a schedule fires. A local time that daylight saving skips never does, and a repeated one does
+ * twice.
+ *
+ * Unlike upstream, it neither skips nor adds a run when clocks change at midnight or by 30 minutes.
+ */
+
 import type { Calendar, Schedule } from '../../../machinery/validation/cron.ts';
 
 const MINUTE = 60_000;

@@ -1,4 +1,10 @@
-/** Keeps the status of PodDisruptionBudgets, and resets the DisruptionTarget condition of pods that were not deleted. */
+/**
+ * Keeps the status of PodDisruptionBudgets, and resets the DisruptionTarget condition of pods that were not deleted.
+ *
+ * Unlike upstream, a budget is recounted when a built-in owner's `replicas` changes, and the `NotDeleted` event names
+ * the budget.
+ */
+
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { setPodCondition } from '../../../apiserver/registry/subresources/binding.ts';

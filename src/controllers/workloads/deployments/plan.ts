@@ -1,4 +1,9 @@
-/** Decides the next step of a Deployment. Every write of a ReplicaSet wakes the controller for the step after it. */
+/**
+ * Decides the next step of a Deployment. Every write of a ReplicaSet wakes the controller for the step after it.
+ *
+ * Unlike upstream, a rollout continues after scaling to the size that the only active ReplicaSet already has, and after
+ * scaling a Recreate Deployment that has several active ones.
+ */
 
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { at, int } from '../../../machinery/api/fields.ts';

@@ -1,4 +1,10 @@
-/** Routing hints of endpoints: from `trafficDistribution`, or in proportion to each zone's CPU. */
+/**
+ * Routing hints of endpoints: from `trafficDistribution`, or in proportion to each zone's CPU.
+ *
+ * Unlike upstream, a change of a node's zone takes effect at once, and removing `topology-mode` records no
+ * `TopologyAwareHintsDisabled`.
+ */
+
 import { at } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 

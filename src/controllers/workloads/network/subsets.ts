@@ -1,4 +1,8 @@
-/** Decides the Endpoints object of a Service. */
+/**
+ * Decides the Endpoints object of a Service.
+ *
+ * Subsets and ports are sorted by port name. Upstream sorts them by a hash.
+ */
 
 import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
 import { ENDPOINTS_ACCOUNT, ENDPOINTS_MANAGED_BY } from '../../../apiserver/resources/workload-triggers/network.ts';

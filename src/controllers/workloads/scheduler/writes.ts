@@ -1,4 +1,8 @@
-/** Carries out a decision through the API. */
+/**
+ * Carries out a decision through the API.
+ *
+ * Unlike kube-scheduler's, its events have `count` and `source` instead of `series`, and no `related` object.
+ */
 
 import {
   awaitsScheduling,

@@ -1,4 +1,8 @@
-/** What a DaemonSet remembers of its nodes: the backoff of failing pods, and where writes were rejected. */
+/**
+ * What a DaemonSet remembers of its nodes: the backoff of failing pods, and where writes were rejected.
+ *
+ * Unlike upstream, the replacement of a failed pod also waits for the backoff under `maxSurge`.
+ */
 
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { phaseOf } from '../../../apiserver/resources/controlled.ts';

@@ -1,4 +1,8 @@
-/** The DaemonSet controller. */
+/**
+ * The DaemonSet controller.
+ *
+ * Unlike upstream, the status reflects a deleted node at once, not when the node's pod is collected.
+ */
 
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';

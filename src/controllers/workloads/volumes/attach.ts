@@ -1,4 +1,9 @@
-/** Attaches a CSI disk to the nodes of its pods, and detaches it from the others. An external attacher does the work. */
+/**
+ * Attaches a CSI disk to the nodes of its pods, and detaches it from the others. An external attacher does the work.
+ *
+ * Unlike upstream, a VolumeAttachment of this controller that no pod needs is deleted at once, not at the next start,
+ * and the wait for a forced detach survives a restart.
+ */
 
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { isReady } from '../../../apiserver/resources/controlled.ts';
