@@ -1,4 +1,4 @@
-/** Kubernetes' largest supported cluster on the edge rig. See docs/performance.md. */
+/** Kubernetes' largest supported cluster on the edge rig. See test/README.md#benchmarks. */
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';

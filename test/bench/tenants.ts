@@ -1,4 +1,4 @@
-// Many clusters of three replicas on one deployment. docs/performance.md explains the rows.
+// Many clusters of three replicas on one deployment. See test/README.md#benchmarks.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Applies seeded changes and trouble to Gunwale and to the reference, and compares them. See compare/README.md. */
+/** Applies seeded changes and trouble to Gunwale and to the reference, and compares them. See test/README.md#faults. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
