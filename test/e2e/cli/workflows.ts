@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { projectFile } from '../../../src/local/project.ts';
+import { codeBlocksOf, readPage } from '../../support/markdown.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { launch, outputOf } from './run.ts';
 
@@ -30,8 +30,8 @@ export interface Runner {
 export const INSTALL_STEP = 'Install Gunwale';
 
 export function codeBlocks(language: string): string[] {
-  const blocks = readFileSync(projectFile('docs/previews.md'), 'utf8').matchAll(/^```(\w+)\n(.*?)^```$/gms);
-  return [...blocks].filter((block) => block[1] === language).map((block) => block[2]!);
+  const blocks = codeBlocksOf(readPage('docs/previews.md'));
+  return blocks.filter((block) => block.language === language).map(({ text }) => text);
 }
 
 /** The job of a workflow, with the steps that `wanted` accepts. */
