@@ -1,4 +1,4 @@
-/** `gunwale doctor --full`: checks what Gunwale assumes of Cloudflare. See docs/doctor.md. */
+/** `gunwale doctor --full`: checks what Gunwale assumes of Cloudflare. See docs/deploy.md. */
 import { say } from '../../output.ts';
 import { interrupted, type Result, resultOf, skipped } from '../result.ts';
 import type { FullName } from '../selection.ts';
