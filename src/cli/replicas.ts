@@ -11,7 +11,7 @@ import { clusterUrl, findCluster, findTarget, type TargetFlags } from './target.
 import { oneLine } from './terminal.ts';
 
 const USAGE =
-  'Usage: npm run replicas -- [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes]]';
+  'Usage: gunwale replicas [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes]]';
 
 export interface ReplicasFlags extends TargetFlags {
   cluster?: string;

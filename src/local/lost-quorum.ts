@@ -23,8 +23,8 @@ export async function lostQuorum(
   const target = `${name === 'default' ? '' : ` --cluster ${name}`}${shard === MAIN ? '' : ` --shard ${shard}`}`;
   const remedy =
     plan.action === 'recover'
-      ? `While the server runs, rebuild it from replica ${plan.survivor}: npx gunwale replicas recover${target}${flags}`
-      : `No replica has its data: put the files back, or run "npx gunwale backup restore FILE --cluster ${name}${flags}".`;
+      ? `While the server runs, rebuild it from replica ${plan.survivor}: gunwale replicas recover${target}${flags}`
+      : `No replica has its data: put the files back, or run "gunwale backup restore FILE --cluster ${name}${flags}".`;
   const ids = failed.map(({ id }) => id).join(', ');
   return `Cluster ${name} does not serve: the storage of replicas ${ids} is missing or damaged. ${remedy}`;
 }

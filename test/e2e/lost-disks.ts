@@ -75,7 +75,7 @@ export async function expectMembers(members: number[]): Promise<void> {
 export async function recoverAndLoseAll(...extra: string[]): Promise<void> {
   await start(...extra);
   await lose('replica-1', 'replica-2');
-  expect(server.output()).toContain('rebuild it from replica 3: npx gunwale replicas recover --data');
+  expect(server.output()).toContain('rebuild it from replica 3: gunwale replicas recover --data');
   await expect.poll(server.output, POLL).toContain('recover --cluster system');
   await Promise.all(['default', 'system'].map((name) => run('replicas', 'recover', '--yes', '--cluster', name)));
   expect(await read('a')).toContain('"gunwale replicas recover --cluster a"');

@@ -10,7 +10,7 @@ const DEFAULT_PORT = '8790';
 /** A key that could be guessed would open the network to everyone. */
 const MIN_KEY_LENGTH = 32;
 export const USAGE =
-  'usage: npm run egress -- --key-file FILE [--host ADDRESS] [--port N] [--tls-cert-file FILE --tls-private-key-file FILE]';
+  'usage: gunwale egress --key-file FILE [--host ADDRESS] [--port N] [--tls-cert-file FILE --tls-private-key-file FILE]';
 const LOOPBACK = /^(localhost|(::ffff:)?127\.[\d.]+|::1)$/i;
 
 /**

@@ -17,7 +17,7 @@ test.each([
   [['deplyo'], 'Did you mean deploy?'],
   [['start', '--prot', '1'], 'gunwale: Unknown argument --prot'],
   [['doctor'], 'gunwale: No cluster runs on'],
-  [['replicas', 'replace'], 'gunwale: Usage: npm run replicas'],
+  [['replicas', 'replace'], 'gunwale: Usage: gunwale replicas'],
 ])('%j fails with a message on stderr', async (args, message) => {
   expect(await gunwale(args, temporaryFolder()).ended).toEqual({
     code: 1,
