@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openDataFolder } from '../../../src/local/data-folder.ts';
 import { parseOptions } from '../../../src/local/options.ts';
 import { clusterKeys } from '../../../src/local/pki/certificates.ts';
+import { brokenLinks } from '../../support/markdown.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { copyCheckout, kubectlIn, PATH } from './checkout.ts';
 import { launch, outputOf, type Running } from './run.ts';
@@ -38,7 +39,13 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 test('the package has its license and bundles, and no tests or data', () => {
   const paths = packed.files.map(({ path }) => path);
   expect(paths).toEqual(expect.arrayContaining(['LICENSE', 'build/worker.js', 'build/local.mjs']));
-  expect(paths.filter((path) => /my-data|^test\/|\.test\.|^\./.test(path))).toEqual([]);
+  expect(paths.filter((path) => /my-data|^test\/(?!README\.md$)|\.test\.|^\./.test(path))).toEqual([]);
+});
+
+test('every link of a shipped page resolves inside the package', () => {
+  const paths = packed.files.map(({ path }) => path);
+  expect(paths).toContain('docs/getting-started.md');
+  expect(brokenLinks(paths)).toEqual([]);
 });
 
 test('installed globally from the tarball, it starts and bundles', async () => {
