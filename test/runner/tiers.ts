@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
 import { edgeFull, edgeShort, edgeSmoke } from '../edge/suites.ts';
+import { tables } from '../generator/suite.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
 import { upstreamSuite, workloadComparison, workloadMutations } from '../upstream/suites.ts';
@@ -111,6 +112,7 @@ export function fullTier(): Suite[] {
     mixed('mixed-kill', '--kill'),
     mixed('mixed-processes', '--processes', '3', '--shards', '2'),
     mixed('mixed-processes-kill', '--processes', '3', '--kill'),
+    tables,
     suite('mutations', node('test/faults/mutations.ts')),
     { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
     ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),

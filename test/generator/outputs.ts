@@ -1,0 +1,23 @@
+const TABLES = 'src/machinery/api/tables';
+const CODEC = 'src/machinery/codec';
+
+/** Each generated file, and its folder in the checkout. */
+export const OUTPUTS = {
+  'bootstrap.json': TABLES,
+  'defaults.json': TABLES,
+  'features.json': TABLES,
+  'fieldselectors.json': TABLES,
+  'internal-types.json': TABLES,
+  'metadata-strategies.json': TABLES,
+  'operations.json': TABLES,
+  'protobuf.json': TABLES,
+  'resources.json': TABLES,
+  'tables.json': TABLES,
+  'types.json': TABLES,
+  'fieldorder.json': CODEC,
+  'gotypes.json': CODEC,
+  'parameter-names.json': 'src/apiserver/discovery/openapi',
+  'observed.json': 'test/unit/machinery/api/testdata',
+} as const;
+
+export type Output = keyof typeof OUTPUTS;
