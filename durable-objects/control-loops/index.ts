@@ -1,6 +1,6 @@
 import { ClusterScheduler } from '../../src/apiserver/management/lifecycle/scheduler.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
-import { handleRow, queueNames, rowOf } from '../../src/controllers/dispatch.ts';
+import { handleRow, rowOf } from '../../src/controllers/dispatch.ts';
 import { EventFilter } from '../../src/controllers/event-filter.ts';
 import { Notes } from '../../src/controllers/notes.ts';
 import { resultOf } from '../../src/controllers/outcome.ts';
@@ -10,6 +10,7 @@ import { type Job, STALL_MS, StepPool } from '../../src/controllers/step-pool.ts
 import { Task } from '../../src/controllers/task.ts';
 import { ViewCache } from '../../src/controllers/view-cache.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/work-queue.ts';
+import { QUEUES } from '../../src/protocol/control-loops.ts';
 import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
@@ -142,7 +143,7 @@ export class ControlLoopsObject {
   /** For a scrape. Reporting only then costs a cluster that nobody monitors nothing. */
   async #stats(): Promise<Response> {
     await this.#connection.reportMetrics?.();
-    return Response.json(this.#meter.stats(queueNames, this.#queue.due(this.#now())));
+    return Response.json(this.#meter.stats(QUEUES, this.#queue.due(this.#now())));
   }
 
   /** The work starts from an alarm, because the caller is already deep in a chain of invocations. */

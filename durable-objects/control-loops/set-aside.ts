@@ -1,7 +1,8 @@
 import { builtinRow } from '../../src/apiserver/admission/lookup.ts';
 import type { Cluster } from '../../src/controllers/cluster.ts';
 import type { Row } from '../../src/controllers/work-queue.ts';
-import { CONTROLLERS, controllerWork } from '../../src/protocol/controller-work.ts';
+import { CONTROLLERS } from '../../src/protocol/control-loops.ts';
+import { controllerWork } from '../../src/protocol/controller-work.ts';
 import type { WorkItem } from '../../src/protocol/keyspace.ts';
 import { type Attempts, attemptKey } from './attempts.ts';
 import type { StoredState } from './stored-state.ts';

@@ -1,5 +1,5 @@
 import type { Row } from '../../src/controllers/work-queue.ts';
-import { WORKLOAD_QUEUES } from '../../src/protocol/controller-work.ts';
+import { WORKLOAD_QUEUES } from '../../src/protocol/control-loops.ts';
 import type { StoredState } from './stored-state.ts';
 
 const HOUR_MS = 3_600_000;

@@ -1,5 +1,5 @@
 /** How long an item waits after a run that did not finish it. */
-import type { Controller } from '../protocol/controller-work.ts';
+import type { Controller } from '../protocol/control-loops.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
 
 type Queue = Controller | WorkItem['loop'];

@@ -1,8 +1,15 @@
-/** Which loops handle each kind of outbox row. */
-import { isLoopOn, type LoopName } from '../apiserver/config/control-loops.ts';
+/** The handlers of the control loops, and how an outbox row reaches them. */
+
 import { runsWorkloads } from '../apiserver/config/fields/workloads.ts';
 import type { Config } from '../apiserver/config/index.ts';
-import { parseControllerWork, WORKLOAD_QUEUES, type WorkloadQueue } from '../protocol/controller-work.ts';
+import {
+  CONTROL_LOOPS,
+  type ControlLoop,
+  isLoopOn,
+  type Queue,
+  type WorkloadQueue,
+} from '../protocol/control-loops.ts';
+import { parseControllerWork } from '../protocol/controller-work.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { repairAddress } from './address-repair.ts';
@@ -36,78 +43,55 @@ import type { Row } from './work-queue.ts';
 import { runWorkloadController } from './workloads/index.ts';
 
 type Step = (item: string, connection: LoopConnection, pause: Pause) => Promise<Outcome>;
-/** A loop of the API server itself is never off. */
-type Loop = ({ loop: LoopName; own?: false } | { loop: string; own: true }) & { run: Step };
 
 function stepOf(handler: Handler, caller?: Caller): Step {
   return async (item, connection, pause) => (await handler(new Cluster(connection, pause, caller), item)) ?? 'done';
 }
 
-const controller = (loop: LoopName, handler: Handler): Loop => ({ loop, run: stepOf(handler) });
-const serverLoop = (loop: string, handler: Handler): Loop => ({ loop, own: true, run: stepOf(handler, SERVER) });
-
-const recountQuotas: Loop = {
-  loop: 'resourcequota',
-  run: (item, connection, pause) => new QuotaRecount(connection, pause).handle(item),
+/** Loops that share a queue run in this order. Workload controllers have their handlers in `workloads/index.ts`. */
+const handlers: Record<Exclude<ControlLoop['name'], WorkloadQueue>, Step> = {
+  customresourcedefinition: settleDefinition,
+  flowschema: markDangling,
+  apiservice: (item, connection) => new ApiServices(connection).handle(item),
+  'server-objects': stepOf((cluster) => repairServerObjects(cluster, 'edit'), SERVER),
+  resync: stepOf(resync, SERVER),
+  'ipaddress-repair': stepOf(repairAddress, SERVER),
+  namespace: (item, connection, pause) => new NamespaceTermination(connection, pause).handle(item),
+  serviceaccount: (item, connection) => fillNamespace('serviceaccount', item, connection),
+  'root-ca-cert-publisher': (item, connection) => fillNamespace('root-ca-cert-publisher', item, connection),
+  'garbage-collector': async (item, connection, pause) => (await GarbageCollector.open(connection, pause)).handle(item),
+  'clusterrole-aggregation': (_item, connection) => new ClusterRoleAggregation(connection).handle(),
+  resourcequota: (item, connection, pause) => new QuotaRecount(connection, pause).handle(item),
+  'validatingadmissionpolicy-status': checkPolicyTypes,
+  csr: (item, connection) => new CertificateRequests(connection).handle(item),
+  tokencleaner: cleanBootstrapToken,
+  bootstrapsigner: stepOf(signClusterInfo),
+  'serviceaccount-token': stepOf(syncTokenSecrets),
+  'legacy-service-account-token-cleaner': stepOf(cleanLegacyTokens),
+  'pvc-protection': stepOf(protectClaim),
+  'persistentvolume-phase': stepOf(updateVolumePhase),
+  'pv-protection': stepOf(protectVolume),
+  'volumeattributesclass-protection': stepOf(protectAttributesClass),
+  'ephemeral-volume': stepOf(createEphemeralClaims),
+  'resource-claim': stepOf(syncResourceClaims),
+  'service-cidr': stepOf(syncServiceCidrs),
+  podgc: stepOf(collectPods),
+  ttl: stepOf(annotateNodeTtl),
 };
+const RUN_ORDER = Object.keys(handlers);
 
-/** What each kind of work is for: the loops that take it, in order. */
-const steps: Record<Exclude<Row['loop'], WorkloadQueue>, readonly Loop[]> = {
-  namespace: [
-    { loop: 'namespace', run: (item, connection, pause) => new NamespaceTermination(connection, pause).handle(item) },
-    { loop: 'serviceaccount', run: (item, connection) => fillNamespace('serviceaccount', item, connection) },
-    {
-      loop: 'root-ca-cert-publisher',
-      run: (item, connection) => fillNamespace('root-ca-cert-publisher', item, connection),
-    },
-  ],
-  'garbage-collector': [
-    {
-      loop: 'garbage-collector',
-      run: async (item, connection, pause) => (await GarbageCollector.open(connection, pause)).handle(item),
-    },
-  ],
-  'clusterrole-aggregation': [
-    { loop: 'clusterrole-aggregation', run: (_item, connection) => new ClusterRoleAggregation(connection).handle() },
-  ],
-  resourcequota: [recountQuotas],
-  'resourcequota-status': [recountQuotas],
-  customresourcedefinition: [{ loop: 'customresourcedefinition', own: true, run: settleDefinition }],
-  'validatingadmissionpolicy-status': [{ loop: 'validatingadmissionpolicy-status', run: checkPolicyTypes }],
-  certificatesigningrequest: [
-    { loop: 'csr', run: (item, connection) => new CertificateRequests(connection).handle(item) },
-  ],
-  bootstraptoken: [{ loop: 'tokencleaner', run: cleanBootstrapToken }],
-  flowschema: [{ loop: 'flowschema', own: true, run: markDangling }],
-  apiservice: [{ loop: 'apiservice', own: true, run: (item, connection) => new ApiServices(connection).handle(item) }],
-  'server-objects': [serverLoop('server-objects', (cluster) => repairServerObjects(cluster, 'edit'))],
-  resync: [serverLoop('resync', resync)],
-  'ipaddress-repair': [serverLoop('ipaddress-repair', repairAddress)],
-  'serviceaccount-token': [
-    controller('serviceaccount-token', syncTokenSecrets),
-    controller('legacy-service-account-token-cleaner', cleanLegacyTokens),
-  ],
-  bootstrapsigner: [controller('bootstrapsigner', signClusterInfo)],
-  'pvc-protection': [controller('pvc-protection', protectClaim)],
-  persistentvolume: [
-    controller('persistentvolume-phase', updateVolumePhase),
-    controller('pv-protection', protectVolume),
-  ],
-  'volumeattributesclass-protection': [controller('volumeattributesclass-protection', protectAttributesClass)],
-  'ephemeral-volume': [controller('ephemeral-volume', createEphemeralClaims)],
-  'resource-claim': [controller('resource-claim', syncResourceClaims)],
-  'service-cidr': [controller('service-cidr', syncServiceCidrs)],
-  podgc: [controller('podgc', collectPods)],
-  ttl: [controller('ttl', annotateNodeTtl)],
-};
+function isOn(loop: ControlLoop, config: Config): boolean {
+  if (loop.kind === 'workload') return runsWorkloads(config);
+  return loop.kind === 'server' || isLoopOn(config.controlLoops, loop.name);
+}
 
-export const queueNames: readonly string[] = [...Object.keys(steps), ...WORKLOAD_QUEUES];
+function enabledLoops(queue: Queue, config: Config): ControlLoop[] {
+  const loops = CONTROL_LOOPS.filter((loop) => loop.queues.some((name) => name === queue) && isOn(loop, config));
+  return loops.sort((a, b) => RUN_ORDER.indexOf(a.name) - RUN_ORDER.indexOf(b.name));
+}
 
-const isWorkload = (queue: Row['loop']): queue is WorkloadQueue => WORKLOAD_QUEUES.some((name) => name === queue);
-
-function enabledSteps(queue: Row['loop'], config: Config): readonly { loop: string; run: Step }[] {
-  if (!isWorkload(queue)) return steps[queue].filter((step) => step.own || isLoopOn(config.controlLoops, step.loop));
-  return runsWorkloads(config) ? [{ loop: queue, run: (...args) => runWorkloadController(queue, ...args) }] : [];
+function run(loop: ControlLoop, ...args: Parameters<Step>): Promise<Outcome> {
+  return loop.kind === 'workload' ? runWorkloadController(loop.name, ...args) : handlers[loop.name](...args);
 }
 
 /** None for the rows of Clusters, which have their own scheduler. */
@@ -122,16 +106,16 @@ export async function handleRow(
   connection: LoopConnection,
   pause: Pause,
 ): Promise<Result> {
-  const enabled = enabledSteps(loop, connection.config);
+  const enabled = enabledLoops(loop, connection.config);
   const wait = at - connection.now().getTime();
   if (wait > 0 && enabled.length > 0) return resultOf([{ again: wait }]);
   const outcomes: Outcome[] = [];
   for (const step of enabled) {
     try {
-      outcomes.push(await step.run(item, connection, pause));
+      outcomes.push(await run(step, item, connection, pause));
     } catch (error) {
       if (!isConflict(error))
-        logLimited('control loop', `${step.loop}: ${item}: ${error instanceof Error ? error.message : error}`);
+        logLimited('control loop', `${step.name}: ${item}: ${error instanceof Error ? error.message : error}`);
       outcomes.push('failed');
     }
   }

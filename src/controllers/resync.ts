@@ -10,42 +10,16 @@ import {
   type Synced,
   syncedFor,
 } from '../apiserver/bootstrap/marker.ts';
-import type { LoopName } from '../apiserver/config/control-loops.ts';
 import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { keyOf } from '../apiserver/resources/keys.ts';
 import { workOfPut } from '../apiserver/resources/meta.ts';
+import { CONTROL_LOOPS, type LoopName } from '../protocol/control-loops.ts';
 import { controllerWork, parseControllerWork } from '../protocol/controller-work.ts';
 import type { Cluster } from './cluster.ts';
 import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';
 import { repairServerObjects } from './server-objects.ts';
-import type { Row } from './work-queue.ts';
 import { catchUpWorkloads } from './workloads/standby.ts';
-
-/** Each loop's queue, and the resources whose objects make work for it. */
-const inputs: Record<LoopName, [queue: Row['loop'], ...resources: string[]]> = {
-  namespace: ['namespace', 'namespaces'],
-  serviceaccount: ['namespace', 'namespaces'],
-  'root-ca-cert-publisher': ['namespace', 'namespaces'],
-  'garbage-collector': ['garbage-collector', '*'],
-  'clusterrole-aggregation': ['clusterrole-aggregation', 'clusterroles'],
-  resourcequota: ['resourcequota', 'resourcequotas'],
-  'validatingadmissionpolicy-status': ['validatingadmissionpolicy-status', 'validatingadmissionpolicies'],
-  csr: ['certificatesigningrequest', 'certificatesigningrequests'],
-  tokencleaner: ['bootstraptoken', 'secrets'],
-  bootstrapsigner: ['bootstrapsigner', 'secrets'],
-  'serviceaccount-token': ['serviceaccount-token', 'secrets'],
-  'legacy-service-account-token-cleaner': ['serviceaccount-token', 'secrets'],
-  'pvc-protection': ['pvc-protection', 'persistentvolumeclaims'],
-  'pv-protection': ['persistentvolume', 'persistentvolumes'],
-  'persistentvolume-phase': ['persistentvolume', 'persistentvolumes'],
-  'volumeattributesclass-protection': ['volumeattributesclass-protection', 'volumeattributesclasses'],
-  'ephemeral-volume': ['ephemeral-volume', 'pods'],
-  'resource-claim': ['resource-claim', 'pods', 'resourceclaims'],
-  'service-cidr': ['service-cidr', 'servicecidrs'],
-  podgc: ['podgc', 'pods', 'nodes'],
-  ttl: ['ttl', 'nodes'],
-};
 
 /** The first release did not record its loops. These are assumed to have run, which spares reading every object. */
 const RELEASED_LOOPS: readonly LoopName[] = ['garbage-collector', 'clusterrole-aggregation', 'resourcequota', 'csr'];
@@ -64,11 +38,11 @@ function loopsBehind(before: Synced | undefined, now: Synced): LoopName[] {
 }
 
 async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<void> {
-  const behind = loops.map((loop) => inputs[loop]);
+  const behind = CONTROL_LOOPS.filter((loop) => loop.kind === 'optional' && loops.includes(loop.name));
   for (const resource of behind.length > 0 ? (await Resources.load(cluster.connection)).all() : []) {
     const name = resource.custom === undefined ? resource.resource : '*';
-    const readers = behind.filter(([, ...resources]) => resources.includes(name) || resources.includes('*'));
-    const queues = new Set<string>(readers.map(([queue]) => queue));
+    const readers = behind.filter(({ inputs }) => inputs.includes(name) || inputs.includes('*'));
+    const queues = new Set<string>(readers.flatMap<string>((loop) => loop.queues));
     if (queues.size === 0) continue;
     const filter = name === 'secrets' && !queues.has('garbage-collector') ? { selector: SECRETS } : {};
     await cluster.enqueueFor(resource, filter, (object) =>

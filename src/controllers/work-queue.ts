@@ -1,5 +1,4 @@
-import type { Controller } from '../protocol/controller-work.ts';
-import type { WorkItem } from '../protocol/keyspace.ts';
+import type { Queue } from '../protocol/control-loops.ts';
 import { type Retry, retryOf } from './backoff.ts';
 import type { Result } from './outcome.ts';
 import type { Task } from './task.ts';
@@ -19,7 +18,7 @@ const MAX_STORED = 10_000;
 
 export interface Row {
   id: number;
-  loop: Exclude<WorkItem['loop'], 'cluster'> | Controller;
+  loop: Queue;
   item: string;
   /** The time before which the handler must not run. */
   at?: number;

@@ -8,6 +8,7 @@
  */
 
 import { latin1, Reader, Writer } from './bytes.ts';
+import { LOOPS } from './control-loops.ts';
 import type { Batch, Compaction, Condition, Operation, Revision, WorkItem } from './keyspace.ts';
 import { encodeBody } from './records.ts';
 
@@ -82,21 +83,6 @@ export interface Format {
 
 const CONDITIONS = ['absent', 'exists', 'revision', 'field'] as const;
 const OPERATIONS = ['put', 'delete', 'done', 'compact'] as const;
-/** The control loops that work may be for, by their number on the wire. */
-export const LOOPS = [
-  'namespace',
-  'garbage-collector',
-  'clusterrole-aggregation',
-  'customresourcedefinition',
-  'resourcequota',
-  'validatingadmissionpolicy-status',
-  'apiservice',
-  'certificatesigningrequest',
-  'bootstraptoken',
-  'flowschema',
-  'cluster',
-] as const;
-
 /** The id of a proposal made at a time in ms; `random` has 8 bytes. */
 export function proposalId(time: number, random: Uint8Array): Uint8Array {
   const id = new Uint8Array(PROPOSAL_ID_LENGTH);

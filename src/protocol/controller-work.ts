@@ -2,62 +2,8 @@
  * Outbox rows of the controllers that have no number in the log. Released replicas reject unknown numbers, so these rows are
  * stored as garbage collector items with a prefix. Released control loops discard them.
  */
+import { CONTROLLERS, type Controller } from './control-loops.ts';
 import type { Operation, WorkItem } from './keyspace.ts';
-
-/** The queues of `--workload-controllers`. */
-export const WORKLOAD_QUEUES = [
-  'standby',
-  'adoption',
-  'replicaset',
-  'replicationcontroller',
-  'deployment',
-  'disruption',
-  'horizontalpodautoscaler',
-  'statefulset',
-  'daemonset',
-  'job',
-  'cronjob',
-  'ttl-after-finished',
-  'finished-pods',
-  'endpoints',
-  'endpointslice',
-  'endpointslice-mirroring',
-  'persistentvolume-binder',
-  'persistentvolume-expander',
-  'attach-detach',
-  'scheduler',
-  'node-lifecycle',
-  'pod-readiness',
-  'taint-eviction',
-  'pod-eviction',
-  'node-ipam',
-  'simulated-nodes',
-  'simulated-pod',
-  'simulated-volume',
-  'simulated-load-balancer',
-] as const;
-
-export type WorkloadQueue = (typeof WORKLOAD_QUEUES)[number];
-
-export const CONTROLLERS = [
-  'server-objects',
-  'resync',
-  'ipaddress-repair',
-  'serviceaccount-token',
-  'bootstrapsigner',
-  'pvc-protection',
-  'persistentvolume',
-  'volumeattributesclass-protection',
-  'ephemeral-volume',
-  'resource-claim',
-  'service-cidr',
-  'podgc',
-  'ttl',
-  'resourcequota-status',
-  ...WORKLOAD_QUEUES,
-] as const;
-
-export type Controller = (typeof CONTROLLERS)[number];
 
 export interface ControllerItem {
   controller: Controller;

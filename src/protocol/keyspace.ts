@@ -2,6 +2,7 @@
  * What the Worker may ask of a shard. The implementation (`client.ts`) talks to the Durable Objects; tests use the
  * in-memory twin in `test/support/memory-keyspace.ts`.
  */
+import type { LOOPS } from './control-loops.ts';
 
 /** A shard's revision: an integer below 2^53, one for each put or delete; it is the resourceVersion. */
 export type Revision = number;
@@ -71,19 +72,7 @@ export interface Compaction {
 
 /** An outbox row for the control loops, written in the same apply as its cause. */
 export interface WorkItem {
-  loop:
-    | 'namespace'
-    | 'garbage-collector'
-    | 'clusterrole-aggregation'
-    | 'customresourcedefinition'
-    | 'resourcequota'
-    | 'validatingadmissionpolicy-status'
-    | 'apiservice'
-    | 'certificatesigningrequest'
-    | 'bootstraptoken'
-    | 'flowschema'
-    /** Only in `system`. */
-    | 'cluster';
+  loop: (typeof LOOPS)[number];
   /** What to look at, for example a key or a uid; meaning is the loop's. */
   item: string;
   /** Only written when some record carries this index term at that moment (a deleted owner without dependents makes no work). */

@@ -4,7 +4,7 @@
  */
 
 import { Reader, Writer } from './bytes.ts';
-import { LOOPS } from './commands.ts';
+import { LOOPS } from './control-loops.ts';
 import type {
   Consistency,
   GetResult,

@@ -1,10 +1,10 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 import { createHash } from 'node:crypto';
 import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
-import { resyncOperation, WORKLOAD_QUEUES } from '../../protocol/controller-work.ts';
+import { isLoopOn, type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
+import { resyncOperation } from '../../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
 import { rootCA } from '../config/agents.ts';
-import { isLoopOn, type LoopName, loopNames } from '../config/control-loops.ts';
 import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
 import { authenticationData } from './objects.ts';

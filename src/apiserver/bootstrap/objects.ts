@@ -1,9 +1,9 @@
 import table from '#tables/bootstrap';
 import { mapOf, objects } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject, type ManagedFieldsEntry } from '../../machinery/api/object.ts';
+import { isLoopOn } from '../../protocol/control-loops.ts';
 import { kubernetesEndpoint } from '../config/agents.ts';
 import { bootstrapTable } from '../config/bootstrap-table.ts';
-import { isLoopOn } from '../config/control-loops.ts';
 import { endpointAddress, hostPort, kubernetesServiceAddress, serviceRanges } from '../config/fields/network.ts';
 import type { Config } from '../config/index.ts';
 import { danglingCondition } from '../flowcontrol/dangling.ts';

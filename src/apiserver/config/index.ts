@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { shardsFault } from '../../keyspace/shards.ts';
+import { loopNames } from '../../protocol/control-loops.ts';
 import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { bounded } from '../../util/work-meter.ts';
 import { settingsFault, settingsSchema } from './admission/configuration.ts';
@@ -11,7 +12,6 @@ import { authenticationSchema } from './authn/configuration.ts';
 import { authenticationFaults } from './authn/jwt.ts';
 import { parseTokenFile } from './authn/token-file.ts';
 import { authorizationFaults, authorizationSchema } from './authz/configuration.ts';
-import { loopNames } from './control-loops.ts';
 import { gateFields } from './fields/gates.ts';
 import { keyFields } from './fields/keys.ts';
 import { lifecycleFields } from './fields/lifecycle.ts';

@@ -1,5 +1,5 @@
 /** The controllers of `--workload-controllers`, by queue. */
-import type { WorkloadQueue } from '../../protocol/controller-work.ts';
+import type { WorkloadQueue } from '../../protocol/control-loops.ts';
 import { Cluster } from '../cluster.ts';
 import type { LoopConnection } from '../connection.ts';
 import type { Outcome } from '../outcome.ts';
@@ -7,7 +7,7 @@ import type { Pause } from '../task.ts';
 import { wakeAdopters } from './adoption.ts';
 import { autoscalingControllers } from './autoscaling/index.ts';
 import { batchControllers } from './batch/index.ts';
-import { type Controllers, managed, optimistic } from './controller.ts';
+import { managed, optimistic, type WorkloadController } from './controller.ts';
 import { deploymentControllers } from './deployments/index.ts';
 import { collectFinishedPods } from './finished-pods.ts';
 import { networkControllers } from './network/index.ts';
@@ -18,7 +18,7 @@ import { setControllers } from './sets/index.ts';
 import { awaitLease, isHeld } from './standby.ts';
 import { volumeControllers } from './volumes/index.ts';
 
-const controllers: Controllers = {
+const controllers: Record<WorkloadQueue, WorkloadController> = {
   standby: { run: awaitLease },
   adoption: { lease: 'kube-controller-manager', run: wakeAdopters },
   replicaset: optimistic(managed('replicaset-controller', syncReplicaSet)),
@@ -41,7 +41,6 @@ export async function runWorkloadController(
   pause: Pause,
 ): Promise<Outcome> {
   const controller = controllers[queue];
-  if (controller === undefined) return 'done';
   const cluster = new Cluster(connection, pause, controller);
   if (controller.lease !== undefined && (await isHeld(cluster, controller.lease))) return 'done';
   const run = async (): Promise<Outcome> => (await controller.run(cluster, item)) ?? 'done';

@@ -1,5 +1,5 @@
-import { type LoopName, loopNames } from '../../apiserver/config/control-loops.ts';
 import { unitsOf } from '../../machinery/api/quantity.ts';
+import { type LoopName, loopNames } from '../../protocol/control-loops.ts';
 import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { names } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle } from './group.ts';

@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Reader, Writer } from '../../../src/protocol/bytes.ts';
 import * as commands from '../../../src/protocol/commands.ts';
+import { LOOPS } from '../../../src/protocol/control-loops.ts';
 import type { Batch, RecordMeta, Selector } from '../../../src/protocol/keyspace.ts';
 import * as messages from '../../../src/protocol/messages.ts';
 import { encodeBody, metaOf, stampRecord } from '../../../src/protocol/records.ts';
@@ -40,10 +41,7 @@ const FORMATS: [decode: (bytes: Uint8Array) => unknown, valid: Uint8Array][] = [
     messages.decodeProposeAnswer,
     payload(messages.encodeProposeAnswer(1, 2, { type: 'done', revisions: [3], previous: [record] })),
   ],
-  [
-    messages.decodeWorkAnswer,
-    payload(messages.encodeWorkAnswer(1, [{ id: 1, loop: commands.LOOPS[0], item: key }], 2)),
-  ],
+  [messages.decodeWorkAnswer, payload(messages.encodeWorkAnswer(1, [{ id: 1, loop: LOOPS[0], item: key }], 2))],
   [messages.decodeWork, messages.encodeWork(10, { type: 'notOlderThan', revision: 2 })],
   [watch.decodeSpec, watch.encodeSpec({ prefix: key, selector, start: { type: 'state', revision: 3, after: key } })],
   [watch.decodeFrame, watch.encodeEvents('events', 3, [{ type: 'deleted', record }])],

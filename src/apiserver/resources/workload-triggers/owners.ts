@@ -1,6 +1,7 @@
 /** Wakes the controller of a workload when the workload, or something that it controls or could adopt, is written. */
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { type WorkloadQueue, controllerWork as work } from '../../../protocol/controller-work.ts';
+import type { WorkloadQueue } from '../../../protocol/control-loops.ts';
+import { controllerWork as work } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';

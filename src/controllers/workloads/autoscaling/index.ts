@@ -31,4 +31,6 @@ async function handle(cluster: Cluster, item: string): Promise<Outcome> {
   return 'done';
 }
 
-export const autoscalingControllers: Controllers = { horizontalpodautoscaler: managed(AUTOSCALER_ACCOUNT, handle) };
+export const autoscalingControllers = {
+  horizontalpodautoscaler: managed(AUTOSCALER_ACCOUNT, handle),
+} satisfies Controllers;

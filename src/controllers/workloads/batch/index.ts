@@ -13,8 +13,8 @@ const ifServed =
       ? handler(cluster, item)
       : Promise.resolve();
 
-export const batchControllers: Controllers = {
+export const batchControllers = {
   job: managed('job-controller', ifServed(['jobs'], syncJob)),
   cronjob: managed(CRON_JOB_ACCOUNT, ifServed(['jobs', 'cronjobs'], syncCronJob)),
   'ttl-after-finished': managed(TTL_ACCOUNT, ifServed(['jobs'], expireJob)),
-};
+} satisfies Controllers;

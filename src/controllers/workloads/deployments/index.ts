@@ -2,7 +2,7 @@ import { type Controllers, managed, optimistic } from '../controller.ts';
 import { syncDeployment } from './deployment.ts';
 import { syncDisruption } from './disruption.ts';
 
-export const deploymentControllers: Controllers = {
+export const deploymentControllers = {
   deployment: optimistic(managed('deployment-controller', syncDeployment)),
   disruption: managed('disruption-controller', syncDisruption),
-};
+} satisfies Controllers;

@@ -8,9 +8,9 @@ import { type Controllers, managed, optimistic } from '../controller.ts';
 import { mirrorEndpoints, syncEndpointSlices, syncEndpoints } from './endpoints.ts';
 import { assignLoadBalancers } from './load-balancers.ts';
 
-export const networkControllers: Controllers = {
+export const networkControllers = {
   endpoints: optimistic(managed(ENDPOINTS_ACCOUNT, syncEndpoints)),
   endpointslice: optimistic(managed(SLICE_ACCOUNT, syncEndpointSlices)),
   'endpointslice-mirroring': managed(MIRRORING_ACCOUNT, mirrorEndpoints),
   'simulated-load-balancer': { user: controllerUser('service-controller'), run: assignLoadBalancers },
-};
+} satisfies Controllers;

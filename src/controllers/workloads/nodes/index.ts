@@ -12,7 +12,7 @@ import { syncEvictionTimers } from './taint-eviction.ts';
 /** For the handlers that read the leader lease themselves, as part of a check that may fail, and drop their notes. */
 const user = controllerUser('node-controller');
 
-export const nodeControllers: Controllers = {
+export const nodeControllers = {
   'node-lifecycle': { user, run: syncNodeLifecycle },
   'pod-readiness': managed('node-controller', markPodNotReady),
   'taint-eviction': { user, run: syncEvictionTimers },
@@ -20,4 +20,4 @@ export const nodeControllers: Controllers = {
   'node-ipam': managed('node-controller', allocatePodRanges),
   'simulated-nodes': { agent: KUBELET, run: syncSimulatedNodes },
   'simulated-pod': optimistic({ agent: KUBELET, run: syncSimulatedPods }),
-};
+} satisfies Controllers;

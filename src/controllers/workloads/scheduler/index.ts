@@ -73,6 +73,6 @@ async function run(cluster: Cluster, item: string): Promise<Outcome> {
   return 'done';
 }
 
-export const schedulerControllers: Controllers = {
+export const schedulerControllers = {
   scheduler: { ...CALLER, lease: 'kube-scheduler', isOptimistic: true, run },
-};
+} satisfies Controllers;

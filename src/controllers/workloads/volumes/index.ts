@@ -54,9 +54,9 @@ const simulator = bySubject({
   volume: deleteSpentVolume,
 });
 
-export const volumeControllers: Controllers = {
+export const volumeControllers = {
   'persistentvolume-binder': managed(BINDER_ACCOUNT, retrying(binder)),
   'persistentvolume-expander': managed('expand-controller', announceExpansion),
   'attach-detach': managed(ATTACHER_ACCOUNT, attacher),
   'simulated-volume': { run: retrying(simulator) },
-};
+} satisfies Controllers;
