@@ -63,19 +63,22 @@ function isolated(name: string, files: readonly string[]): Suite {
 
 export const edgeSmoke = (): Suite => ({ ...edgeTests([SMOKE]), name: 'deploy-bundle' });
 
+export const edgeIsolated = (): Suite => isolated('edge-isolated', [ISOLATION]);
+
+export const edgeRollout = (): Suite => clients('edge-rollout', [...SHORT_RTT, '--simulated-nodes=3'], ROLLOUT);
+
 export function edgeShort(): Suite[] {
   return [
     edgeTests([SMOKE, DEPLOY, DELETION, AGENT, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`)),
     { ...edgeTests([DEPLOY]), name: 'edge-deploy', alongside: 'edge' },
-    { ...isolated('edge-isolated', [ISOLATION]), alongside: 'upgrade' },
     {
       name: 'egress',
       command: vitest('egress'),
       isolate: true,
       requires: [networkNamespace],
+      alongside: 'edge',
     },
     { ...clients('edge-clients', SHORT_RTT), alongside: 'edge-transcripts' },
-    { ...clients('edge-rollout', [...SHORT_RTT, '--simulated-nodes=3'], ROLLOUT), alongside: 'previews' },
     transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS),
   ];
 }

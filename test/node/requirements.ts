@@ -21,7 +21,4 @@ const containers: Requirement = {
     process.arch === 'x64' && process.getuid?.() === 0 && hasWritableCgroups() && succeeds(['sh', '-c', MOUNT_OVERLAY]),
 };
 
-/** `.ci/run` can provide none of these. */
-export const nodeRequirements: readonly Requirement[] = [containers, program('apt-get'), program('micromamba')].map(
-  (requirement) => ({ ...requirement, external: true }),
-);
+export const nodeRequirements: readonly Requirement[] = [containers, program('apt-get'), program('micromamba')];

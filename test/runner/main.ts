@@ -1,16 +1,28 @@
 // usage: main.ts check|test|ci|full [--list] [SUITE...]
+//        main.ts ci|full [--list] --group NAME
 //        main.ts conformance|e2e|console|node|bench-cp|format [ARGUMENT...]
 import { copyBenchmark, nodeShort } from '../node/suites.ts';
 import { checks, formatter } from './check.ts';
 import { finish } from './result.ts';
 import { runSuites, type Suite, select } from './suite.ts';
-import { ciTier, endToEnd, fullTier, quickTier, transcripts, webConsole } from './tiers.ts';
+import { ciTier, endToEnd, fullTier, type Groups, quickTier, transcripts, webConsole } from './tiers.ts';
+
+const NPM_TEST: Suite = { name: 'npm-test', command: ['npm', 'test'] };
+
+/** The suites of `tier` that the arguments name, or a group of any tier. */
+function choose(tier: Groups, args: readonly string[]): Suite[] {
+  if (args[0] !== '--group') return select(Object.values(tier).flat(), args);
+  const groups = new Map(Object.entries({ ...fullTier(), ...tier }));
+  const group = groups.get(args[1] ?? '');
+  if (group === undefined) throw new Error(`--group takes one of: ${[...groups.keys()].join(', ')}.`);
+  return select(group, args.slice(2));
+}
 
 const commands: Record<string, (args: string[]) => Suite[]> = {
   check: (names) => select(checks(), names),
   test: (names) => select(quickTier(), names),
-  ci: (names) => select([{ name: 'npm-test', command: ['npm', 'test'] }, ...ciTier()], names),
-  full: (names) => select([...quickTier(), ...ciTier(), ...fullTier()], names),
+  ci: (args) => choose({ unit: [NPM_TEST], ...ciTier() }, args),
+  full: (args) => choose({ unit: quickTier(), ...ciTier(), ...fullTier() }, args),
   conformance: (args) => [transcripts('transcripts', args)],
   e2e: (args) => [endToEnd('e2e', args)],
   console: (args) => [webConsole(args)],

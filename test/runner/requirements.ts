@@ -5,8 +5,6 @@ import { type Command, succeeds } from './execute.ts';
 export interface Requirement {
   name: string;
   met(): boolean;
-  /** No machine can install it, so its absence is a skip even in a strict run. */
-  external?: boolean;
 }
 
 /** The command, run in a network namespace of its own. */

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { rejectUnlistedSkips } from './allowed-skips.ts';
 import { CHECKOUT, type Command, type ExecuteOptions, execute } from './execute.ts';
 import { isolated, networkNamespace, type Requirement } from './requirements.ts';
 import { inSuite, parseClosingLines, type Result, result, sum } from './result.ts';
@@ -12,14 +13,14 @@ export interface Suite extends Omit<ExecuteOptions, 'print'> {
   requires?: readonly Requirement[];
   /** Runs in a network namespace where the machine allows one. */
   isolate?: boolean;
-  /** Runs concurrently with the suite of this name, if that is selected too and runs alongside no other. */
+  /** Runs while the suite of this name does, if that is selected and runs alongside no other. Several take turns. */
   alongside?: string;
   /** Reads the result from stdout. Default: the closing lines. */
   parse?: (stdout: string, succeeded: boolean) => Result;
 }
 
 export interface RunOptions extends Pick<ExecuteOptions, 'print'> {
-  /** A missing tool is a failure instead of a skip. */
+  /** A skip, such as for a missing tool, is a failure unless `allowed-skips.ts` lists it. */
   strict?: boolean;
 }
 
@@ -67,16 +68,13 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions = 
   const partnerOf = ({ alongside }: Suite) => suites.find((other) => other.name === alongside && !other.alongside);
   for (const suite of suites.filter((other) => partnerOf(other) === undefined)) {
     const first = runTimed(suite, options, print);
-    const others = suites
-      .filter((other) => partnerOf(other) === suite)
-      .map(async (other) => {
-        let output = '';
-        const buffer = (text: string) => (output += text);
-        const [run] = await Promise.all([runTimed(other, { ...options, print: buffer }, buffer), first]);
-        print(output);
-        return run;
-      });
-    runs.push(...(await Promise.all([first, ...others])));
+    let output = '';
+    const buffer = (text: string) => (output += text);
+    const others: TimedResult[] = [];
+    for (const other of suites.filter((candidate) => partnerOf(candidate) === suite))
+      others.push(await runTimed(other, { ...options, print: buffer }, buffer));
+    runs.push(await first, ...others);
+    print(output);
   }
   print(`\n${runs.map(({ row }) => row).join('')}`);
   return sum(runs.map(({ outcome }) => outcome));
@@ -90,7 +88,8 @@ interface TimedResult {
 async function runTimed(suite: Suite, options: RunOptions, print: (text: string) => void): Promise<TimedResult> {
   print(`== ${suite.name}\n`);
   const started = performance.now();
-  const outcome = unmetRequirements(suite, options) ?? (await runSuite(suite, options));
+  const reported = unmetRequirements(suite) ?? (await runSuite(suite, options));
+  const outcome = options.strict ? rejectUnlistedSkips(reported) : reported;
   const seconds = ((performance.now() - started) / 1000).toFixed(0);
   const counts = `passed ${outcome.passed}, failed ${outcome.failed}, skipped ${outcome.skipped.length}`;
   return {
@@ -99,11 +98,9 @@ async function runTimed(suite: Suite, options: RunOptions, print: (text: string)
   };
 }
 
-function unmetRequirements({ requires = [] }: Suite, { strict }: RunOptions): Result | undefined {
+function unmetRequirements({ requires = [] }: Suite): Result | undefined {
   const unmet = requires.filter((requirement) => !requirement.met());
-  if (unmet.length === 0) return undefined;
-  const reason = [`needs ${unmet.map(({ name }) => name).join(' and ')}`];
-  return result(strict && !unmet.some(({ external }) => external) ? { failures: reason } : { skipped: reason });
+  return unmet.length === 0 ? undefined : result({ skipped: [`needs ${unmet.map(({ name }) => name).join(' and ')}`] });
 }
 
 async function runSuite(suite: Suite, { print }: RunOptions): Promise<Result> {

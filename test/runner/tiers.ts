@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
-import { edgeFull, edgeShort, edgeSmoke } from '../edge/suites.ts';
+import { edgeFull, edgeIsolated, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { tables } from '../generator/suite.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
@@ -61,82 +61,109 @@ export function quickTier(): Suite[] {
   ]);
 }
 
+/** Suites by group. A group needs no other, so the workflow in `.github` gives each a machine of its own. */
+export type Groups = Record<string, Suite[]>;
+
+const alongside = (name: string, ...suites: Suite[]): Suite[] => suites.map((base) => ({ ...base, alongside: name }));
+
 /** What `.ci/run` adds to `npm test`. */
-export function ciTier(): Suite[] {
+export function ciTier(): Groups {
   const areas = readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !QUICK_AREAS.includes(area));
-  return withTimeout(25, [
-    dialing(transcripts('transcripts-slow', areas)),
-    dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
-    suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
-    ...edgeShort(),
-    ...previewSuites,
-    webConsole(excluding(SLOW_CONSOLE)),
-    suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
-    // Not isolated: it installs from the npm registry.
-    { name: 'package', command: vitest('cli', 'package.e2e') },
-    {
-      ...suite('prometheus', vitest('monitoring')),
-      requires: [program('prometheus'), program('promtool')],
-      alongside: 'auth',
-    },
-    suite('auth', node('test/e2e/auth/run.ts')),
-    { ...suite('growth', node('test/faults/growth/main.ts', '--short')), alongside: 'kill-storage' },
-    suite('kill', node('test/faults/kill.ts', '--seconds', '40')),
-    suite('kill-storage', node('test/faults/kill-storage.ts')),
-    { ...suite('sleep', node('test/faults/sleep.ts')), alongside: 'e2e' },
-    nodeShort(),
-    suite('replace', node('test/faults/replace.ts')),
-    { ...suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150')), alongside: 'transcripts-slow' },
-    suite(
-      'simulation-sqlite',
-      node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
-    ),
-    ...select(clientSuites, ['client-node', 'python']),
-  ]);
+  return {
+    api: withTimeout(25, [
+      dialing(transcripts('transcripts-slow', areas)),
+      ...alongside(
+        'transcripts-slow',
+        suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150')),
+        suite(
+          'simulation-sqlite',
+          node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
+        ),
+        suite('auth', node('test/e2e/auth/run.ts')),
+        ...select(clientSuites, ['client-node', 'python']),
+      ),
+      dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
+      ...alongside(
+        'e2e',
+        suite('sleep', node('test/faults/sleep.ts')),
+        suite('replace', node('test/faults/replace.ts')),
+      ),
+    ]),
+    edge: withTimeout(25, [
+      ...edgeShort(),
+      ...alongside(
+        'edge',
+        suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
+        // Not isolated: it installs from the npm registry.
+        { name: 'package', command: vitest('cli', 'package.e2e') },
+      ),
+    ]),
+    tools: withTimeout(25, [
+      suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
+      ...alongside('upgrade', edgeIsolated()),
+      ...previewSuites,
+      ...alongside('previews', edgeRollout()),
+      webConsole(excluding(SLOW_CONSOLE)),
+      ...alongside('console', {
+        ...suite('prometheus', vitest('monitoring')),
+        requires: [program('prometheus'), program('promtool')],
+      }),
+      suite('kill-storage', node('test/faults/kill-storage.ts')),
+      ...alongside('kill-storage', suite('growth', node('test/faults/growth/main.ts', '--short'))),
+      nodeShort(),
+    ]),
+  };
 }
 
 /** What `npm run test:full` adds to the other two tiers. */
-export function fullTier(): Suite[] {
-  return withTimeout(120, [
-    dialing(endToEnd('e2e-slow', SLOW_E2E)),
-    { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
-    { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
-    suite('node-outage', node('test/faults/node-outage.ts')),
-    suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
-    dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
-    {
-      ...suite('operations', vitest('unit', 'test/unit/apiserver/management/lifecycle/operations')),
-      env: { OPERATION_POINTS: '5' },
-    },
-    mixed('mixed'),
-    mixed('mixed-kill', '--kill'),
-    mixed('mixed-processes', '--processes', '3', '--shards', '2'),
-    mixed('mixed-processes-kill', '--processes', '3', '--kill'),
-    tables,
-    suite('mutations', node('test/faults/mutations.ts')),
-    { ...dialing(upstreamSuite('manifests')), alongside: 'mutations' },
-    ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
-    ...nodeClientSuites,
-    ...autoscalerSuites(),
-    ...edgeFull(),
-    suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
-    { ...suite('growth-long', node('test/faults/growth/main.ts')), timeoutSeconds: 6 * 3600 },
-    suite('kill-long', node('test/faults/kill.ts', '--seconds', '120')),
-    suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
-    suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
-    dialing(workloadComparison()),
-    dialing(workloadMutations()),
-    dialing(upstreamSuite('kubectl', 'all')),
-    dialing(upstreamSuite('e2e')),
-    dialing(upstreamSuite('e2e-builtin')),
-    dialing(upstreamSuite('e2e-beyond')),
-    ...nodeConformance(),
-    copyBenchmark(),
-    {
-      name: 'bench',
-      command: node('test/bench/compare.ts', '--seconds', '3'),
-      requires: [program('go')],
-      parse: measurement,
-    },
-  ]);
+export function fullTier(): Groups {
+  return {
+    slow: withTimeout(120, [
+      dialing(endToEnd('e2e-slow', SLOW_E2E)),
+      { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
+      suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
+      dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
+      ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
+    ]),
+    faults: withTimeout(120, [
+      suite('kill', node('test/faults/kill.ts', '--seconds', '40')),
+      suite('kill-long', node('test/faults/kill.ts', '--seconds', '120')),
+      { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
+      suite('node-outage', node('test/faults/node-outage.ts')),
+      {
+        ...suite('operations', vitest('unit', 'test/unit/apiserver/management/lifecycle/operations')),
+        env: { OPERATION_POINTS: '5' },
+      },
+      mixed('mixed'),
+      mixed('mixed-kill', '--kill'),
+      mixed('mixed-processes', '--processes', '3', '--shards', '2'),
+      mixed('mixed-processes-kill', '--processes', '3', '--kill'),
+      suite('mutations', node('test/faults/mutations.ts')),
+      suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
+      suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
+      suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
+    ]),
+    'edge-full': withTimeout(120, edgeFull()),
+    search: withTimeout(360, [suite('growth-long', node('test/faults/growth/main.ts'))]),
+    reference: withTimeout(120, [
+      tables,
+      dialing(upstreamSuite('manifests')),
+      ...autoscalerSuites(),
+      dialing(workloadComparison()),
+      dialing(workloadMutations()),
+      {
+        name: 'bench',
+        command: node('test/bench/compare.ts', '--seconds', '3'),
+        requires: [program('go')],
+        parse: measurement,
+      },
+    ]),
+    upstream: withTimeout(120, [
+      dialing(upstreamSuite('kubectl', 'all')),
+      dialing(upstreamSuite('e2e')),
+      dialing(upstreamSuite('e2e-builtin')),
+      dialing(upstreamSuite('e2e-beyond')),
+    ]),
+    nodes: withTimeout(120, [...nodeClientSuites, ...nodeConformance(), copyBenchmark()]),
+  };
 }

@@ -1,4 +1,6 @@
+import { globSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { projectFolder } from '../../../src/local/project.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { launch } from './run.ts';
 import { ACTIONLINT } from './suites.ts';
@@ -11,4 +13,10 @@ test('actionlint accepts the documented workflows, and rejects a branch name in 
   const lint = (...files: string[]): Promise<unknown> => launch([ACTIONLINT, ...files], folder).ended;
   expect(await lint('local.yaml', 'hosted.yaml')).toEqual({ code: 0, stdout: '', stderr: '' });
   expect(await lint('injected.yaml')).toMatchObject({ code: 1, stdout: expect.stringContaining('untrusted') });
+});
+
+test("actionlint accepts the project's own workflows", async () => {
+  const files = globSync('.github/workflows/*.yml', { cwd: projectFolder });
+  expect(files).toContain('.github/workflows/ci.yml');
+  expect(await launch([ACTIONLINT, ...files], projectFolder).ended).toEqual({ code: 0, stdout: '', stderr: '' });
 });

@@ -28,8 +28,7 @@ export const previewSuites: readonly Suite[] = [
   {
     name: 'actionlint',
     command: files('actionlint.e2e'),
-    // `.ci/run` cannot install micromamba.
-    requires: [{ ...program('micromamba'), external: true }],
+    requires: [program('micromamba')],
     prepare: [['micromamba', 'create', '-qy', '-p', ACTIONLINT_PREFIX, '-c', 'conda-forge', 'actionlint=1.7']],
     alongside: 'rollout',
   },

@@ -4,7 +4,7 @@ import { identifier, repeated, textFillers } from '../../faults/growth/fillers.t
 import { BODY_LIMIT, type Case, grow, ladder, sizeOf } from '../../faults/growth/search.ts';
 import { OWN_CHECKOUT, Subject } from '../../faults/growth/subject.ts';
 
-const subject = await Subject.build(OWN_CHECKOUT, join(import.meta.dirname, 'child/planted.ts'));
+const subject = await Subject.build(OWN_CHECKOUT, join(import.meta.dirname, '../../faults/growth/child/planted.ts'));
 afterAll(() => subject[Symbol.dispose]());
 
 const planted = (path: string, most?: number): Case => ({

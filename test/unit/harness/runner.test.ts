@@ -10,6 +10,7 @@ import { temporaryFolder } from '../../support/temporary.ts';
 
 const print = (): void => {};
 const script = (source: string): Command => [process.execPath, '-e', source];
+const UNLISTED = '(a skip that test/runner/allowed-skips.ts does not list)';
 const PASS = 'console.log("2 passed, 0 failed");';
 const run = (suite: Partial<Suite>, strict = false): Promise<Result> =>
   runSuites([{ name: 's', command: script(PASS), ...suite }], { print, strict });
@@ -52,6 +53,14 @@ describe('a suite', () => {
     expect((await runSuites([second], { print })).passed).toBe(1);
   });
 
+  test('takes turns with the others that run alongside the same one', async () => {
+    const cwd = temporaryFolder();
+    const command: Command = ['sh', '-c', 'mkdir lock && sleep 0.2 && rmdir lock && echo 1 passed, 0 failed'];
+    const others = ['b', 'c'].map((name): Suite => ({ name, cwd, command, alongside: 'a' }));
+    const outcome = await runSuites([{ name: 'a', command: script(PASS) }, ...others], { print });
+    expect(outcome).toEqual(result({ passed: 4 }));
+  });
+
   test('does not count as a pass when it is a benchmark', async () => {
     expect(await run({ parse: measurement })).toMatchObject({ passed: 0, failed: 0 });
   });
@@ -60,8 +69,19 @@ describe('a suite', () => {
     const requires = [program('no-such-tool')];
     const reason = ['s: needs no-such-tool on PATH'];
     expect(await run({ requires })).toEqual(result({ skipped: reason }));
-    expect(await run({ requires }, true)).toEqual(result({ failures: reason }));
-    expect((await run({ requires: [{ ...requires[0]!, external: true }] }, true)).skipped).toHaveLength(1);
+    expect(await run({ requires }, true)).toEqual(result({ failures: [`${reason} ${UNLISTED}`] }));
+  });
+
+  test('may skip a test in a strict run only if the skip is listed', async () => {
+    const listed = 'rest/written-paths · GET /.. (known disagreement)';
+    const command: Command = ['echo', `skipped: ${listed}\nskipped: other\n5 passed, 0 failed, 2 skipped`];
+    expect(await run({ command }, true)).toEqual(
+      result({
+        passed: 5,
+        skipped: [`s: ${listed}: the runtime handles this request before the Worker runs`],
+        failures: [`s: other ${UNLISTED}`],
+      }),
+    );
   });
 
   test('leaves no process running', async () => {
@@ -88,9 +108,10 @@ describe('a suite', () => {
 
 describe('vitest', () => {
   function runVitest(files: Record<string, string>): Promise<Result> {
-    const cwd = temporaryFolder(files);
+    const config = 'export default { test: { projects: [{ test: { name: "p", globals: true } }] } }';
+    const cwd = temporaryFolder({ ...files, 'vitest.config.mjs': config });
     symlinkSync(join(CHECKOUT, 'node_modules'), join(cwd, 'node_modules'));
-    return run({ cwd, command: vitest('--globals', '--no-cache') });
+    return run({ cwd, command: vitest('p', '--no-cache') });
   }
 
   test('fails on an unhandled rejection, and names skips and retries', async () => {
@@ -143,5 +164,5 @@ test('the runner rejects an unknown suite', async () => {
 test('the runner exits with 1 after a failure, and ends with the counts', async () => {
   const { error, stdout } = await execute(node('test/runner/main.ts', 'ci', 'python'), { print, env: { PATH: '' } });
   expect(error).toBe('exit code 1');
-  expect(stdout).toMatch(/\nfailed: python: needs python3 with venv\n0 passed, 1 failed\n$/);
+  expect(stdout).toMatch(/\nfailed: python: needs python3 with venv \(.*\)\n0 passed, 1 failed\n$/);
 });
