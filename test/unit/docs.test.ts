@@ -1,13 +1,10 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { globSync, statSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { projectFile } from '../../src/local/project.ts';
 import { brokenLinks, readPage, resolves } from '../support/markdown.ts';
 
-const list = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
-const files = execFileSync('git', list, { cwd: projectFile(), encoding: 'utf8' })
-  .split('\0')
-  .filter((file) => file !== '' && existsSync(projectFile(file)));
+const PATTERNS = ['*', '{.ci,.github,docs,durable-objects,migrations,src,test}/**'];
+const files = globSync(PATTERNS, { cwd: projectFile() }).filter((file) => statSync(projectFile(file)).isFile());
 const pages = files.filter((file) => file.endsWith('.md'));
 const sources = files.filter((file) => /\.(tsx?|mjs|sh|toml)$|^docs\/examples\/|^\.ci\//.test(file));
 
