@@ -1,3 +1,5 @@
+import { deepEqual, type ManagedFieldsEntry } from '../../machinery/api/object.ts';
+import { managedFieldsProblem } from '../../machinery/apply/managed-fields.ts';
 import { forbidden, type StatusCause, type StatusError } from '../../machinery/status/status.ts';
 import type { Attributes, Charge, Plugin } from '../context/context.ts';
 import type { Half } from '../metrics/admission-metrics.ts';
@@ -51,11 +53,27 @@ async function observed({ ctx, operation }: Attributes, half: Half, act: () => P
   }
 }
 
+/** Stored managedFields are trusted, so those that a webhook or policy has broken must not reach storage. */
+function resetInvalidManagedFields({ object, ctx }: Attributes, before: ManagedFieldsEntry[] | undefined): void {
+  const after = object?.metadata.managedFields;
+  if (object === undefined || after === undefined || deepEqual(after, before)) return;
+  const problem = managedFieldsProblem(after);
+  if (problem === undefined) return;
+  if (before === undefined) delete object.metadata.managedFields;
+  else object.metadata.managedFields = before;
+  ctx.warnings.push(
+    '.metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating ' +
+      `admission controller; please fix your requests: ${problem}`,
+  );
+}
+
 /** Runs the mutating halves in order, and once more where one of them wants that; the first refusal ends it. */
 export const admit = (plugins: readonly Plugin[], attributes: Attributes): Promise<void> =>
   observed(attributes, 'admit', async () => {
+    const managedFields = attributes.object?.metadata.managedFields;
     await run(plugins, attributes, 'admit');
     if (attributes.reinvocation?.begins()) await run(plugins, attributes, 'admit');
+    resetInvalidManagedFields(attributes, managedFields);
   });
 
 /** Runs the validating halves in order; the first refusal ends it. */
