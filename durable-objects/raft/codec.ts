@@ -1,8 +1,6 @@
 import { ByteReader, ByteWriter, CodecError } from './bytes.ts';
 import type { Entry, EntryType, Membership, Message, MessageType } from './types.ts';
 
-export { CodecError } from './bytes.ts';
-
 /**
  * The version of every frame, stored entry and membership. A group runs mixed versions during a deployment: a
  * higher one is written only once all members are known to read it.

@@ -12,14 +12,14 @@ export interface VoterSets {
  * The highest number that a majority of `voters` has reached, given what each has reached (0 if unknown). An empty
  * set agrees to everything: Infinity. This lets it be the absent half of a joint quorum.
  */
-export function majorityReached(voters: readonly NodeId[], reached: (id: NodeId) => number): number {
+function majorityReached(voters: readonly NodeId[], reached: (id: NodeId) => number): number {
   if (voters.length === 0) return Number.POSITIVE_INFINITY;
   const ascending = voters.map(reached).sort((a, b) => a - b);
   return ascending[ascending.length - majoritySize(voters)]!;
 }
 
 /** The outcome of an election among `voters`, given each vote (undefined: not cast yet). Won if there is nobody to ask. */
-export function majorityVote(voters: readonly NodeId[], vote: (id: NodeId) => boolean | undefined): VoteResult {
+function majorityVote(voters: readonly NodeId[], vote: (id: NodeId) => boolean | undefined): VoteResult {
   if (voters.length === 0) return 'won';
   let yes = 0;
   let missing = 0;

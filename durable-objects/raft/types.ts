@@ -82,7 +82,7 @@ export interface PreVote extends Header {
   lastTerm: Term;
 }
 
-export interface PreVoteResponse extends Header {
+interface PreVoteResponse extends Header {
   type: 'pre-vote-response';
   granted: boolean;
 }
@@ -95,7 +95,7 @@ export interface Vote extends Header {
   transfer: boolean;
 }
 
-export interface VoteResponse extends Header {
+interface VoteResponse extends Header {
   type: 'vote-response';
   granted: boolean;
 }
@@ -149,17 +149,17 @@ export interface Snapshot extends Header {
 }
 
 /** Leadership transfer: campaign now. */
-export interface TimeoutNow extends Header {
+interface TimeoutNow extends Header {
   type: 'timeout-now';
 }
 
 /** A follower's read, passed on to the leader. */
-export interface ReadIndex extends Header {
+interface ReadIndex extends Header {
   type: 'read-index';
   context: number;
 }
 
-export interface ReadIndexResponse extends Header {
+interface ReadIndexResponse extends Header {
   type: 'read-index-response';
   context: number;
   index: Index;

@@ -5,12 +5,12 @@
 export type Outcome = 'done' | 'later' | 'failed' | Again | Unblocks;
 
 /** All is well, but to be looked at again after so many milliseconds: nothing tells when it no longer is. */
-export interface Again {
+interface Again {
   again: number;
 }
 
 /** Finished. These items of the same loop may have been waiting for that. */
-export interface Unblocks {
+interface Unblocks {
   unblocks: string[];
 }
 

@@ -4,7 +4,7 @@ import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
 /** `parameter` is what the route's pattern has captured. */
-export type OperatorHandler = (
+type OperatorHandler = (
   request: ClientRequest,
   deployment: IsolateDeployment,
   runtime: TenantRuntime,

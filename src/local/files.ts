@@ -64,7 +64,7 @@ function readBounded(path: string): Buffer {
 }
 
 /** Drops a byte order mark, reads the UTF-16 that Windows tools write, and turns CR-only line ends into LF. */
-export function decodeText(bytes: Buffer): string {
+function decodeText(bytes: Buffer): string {
   const encodings: Record<string, string> = { fffe: 'utf-16le', feff: 'utf-16be' };
   const text = new TextDecoder(encodings[bytes.toString('hex', 0, 2)]).decode(bytes);
   return text.includes('\n') ? text : text.replaceAll('\r', '\n');

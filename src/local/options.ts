@@ -9,7 +9,6 @@ import { type AuthorizationFlags, authorizationFlags } from './flags/readers/aut
 import { positiveDuration } from './flags/values.ts';
 import { UsageError } from './usage.ts';
 
-export { usage } from './flags/describe.ts';
 export { UsageError } from './usage.ts';
 
 /** What `npm start` was asked for; absent values fall back to the data folder's record, then to the defaults. */

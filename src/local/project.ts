@@ -7,7 +7,6 @@ const packageRoot = (folder: string): string =>
 
 /** Folder of the checkout or installed package, whether this module runs bundled or from source. */
 export const projectFolder = packageRoot(dirname(fileURLToPath(import.meta.url)));
-export const nodeModules = join(projectFolder, 'node_modules');
 /** Folder of the bundles. */
 export const buildFolder = join(projectFolder, 'build');
 

@@ -3,8 +3,6 @@ import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../protocol/compatibili
 import type { ProcessPlan } from './layout.ts';
 import { LOOPS_NAMESPACE_KEY, REPLICA_NAMESPACE_KEY } from './object-files.ts';
 
-export { COMPATIBILITY_DATE };
-
 /** In the build folder, and beside the configuration. */
 export const CLUSTER_SCRIPT = 'cluster.txt';
 /**

@@ -55,7 +55,7 @@ export interface ExpireCommand {
 }
 
 /** Drops history up to a revision; log entries up to `logFloor` are held by every member. */
-export interface CompactCommand {
+interface CompactCommand {
   kind: 'compact';
   time: number;
   revision: Revision;
@@ -63,7 +63,7 @@ export interface CompactCommand {
 }
 
 /** Raises the feature level: all members read entries of that level. */
-export interface LevelCommand {
+interface LevelCommand {
   kind: 'level';
   time: number;
   level: number;

@@ -6,7 +6,7 @@
 import { Buffer } from 'node:buffer';
 
 /** Values below this prefix are encrypted like Secrets. Their first byte must not be {@link FORMAT}. */
-export const ENCRYPTED_PREFIX = '/gunwale/encrypted/';
+const ENCRYPTED_PREFIX = '/gunwale/encrypted/';
 
 export const ENCRYPTED_PREFIXES: readonly string[] = [
   '/registry/secrets/',

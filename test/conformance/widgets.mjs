@@ -7,7 +7,7 @@ export const applyType = { 'content-type': 'application/apply-patch+yaml' };
 export const jsonp = { 'content-type': 'application/json-patch+json' };
 
 /** What a refusal says, or that there was none: the code is compared anyway. */
-export const told = (body) => (body.code ? body.message : 'ok');
+const told = (body) => (body.code ? body.message : 'ok');
 
 /** A definition: `spec` and `version` go over what is usual there, `schema` is that of version v1. */
 export const crd = (spec = {}, version = {}, schema = { type: 'object' }, metadata = {}) => ({

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import axe from 'axe-core';
 import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core';
 import { afterAll, expect, onTestFinished } from 'vitest';
-import { nodeModules } from '../../src/local/project.ts';
+import { projectFile } from '../../src/local/project.ts';
 import { chromiumPath } from '../runner/chromium.ts';
 
-const SCREENSHOTS = join(nodeModules, '.cache/gunwale/console');
+const SCREENSHOTS = projectFile('node_modules/.cache/gunwale/console');
 const DESKTOP = { width: 1280, height: 860 };
 const PHONE = { width: 360, height: 740 };
 

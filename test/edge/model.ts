@@ -21,7 +21,7 @@ export interface Fault {
 }
 
 /** Affects the alarms that the objects whose names match the pattern `to` set from now on. */
-export interface AlarmFault {
+interface AlarmFault {
   to: string;
   /** Absent: the alarm never fires. */
   lateMs?: number;

@@ -9,7 +9,7 @@ export const isObject = (value: unknown): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** By code unit, so that the locale cannot change the output. */
-export const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
+const compare = (a: string, b: string): number => (a < b ? -1 : Number(a > b));
 
 export const sortBy = <T>(items: Iterable<T>, key: (item: T) => string): T[] =>
   [...items].sort((a, b) => compare(key(a), key(b)));

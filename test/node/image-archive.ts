@@ -15,7 +15,7 @@ import { dirname, join } from 'node:path';
 import { run } from './run.ts';
 
 /** The files of one layer, while it is being filled. */
-export class LayerFiles {
+class LayerFiles {
   readonly root: string;
 
   constructor(root: string) {

@@ -5,6 +5,7 @@ import { CHECKOUT } from './execute.ts';
 import { node, oneTest, type Suite } from './suite.ts';
 
 const BIOME = 'node_modules/@biomejs/biome/bin/biome';
+const KNIP = 'node_modules/knip/bin/knip.js';
 
 /**
  * Data folders hold private keys, which Biome would print in a diff. It skips folders with the `.gitignore` marker, so
@@ -21,10 +22,12 @@ export function checks(root: string = CHECKOUT): Suite[] {
   const patterns = hideDataFolders(root).map((folder) => `^${RegExp.escape(folder)}/`);
   const exclude = patterns.length > 0 ? ['--exclude', patterns.join('|')] : [];
   return [
-    { name: 'lint', command: node(BIOME, 'check', '.') },
+    { name: 'lint', command: node(BIOME, 'check', '--error-on-warnings', '.') },
     { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.') },
     { name: 'types-console', command: node('node_modules/typescript/bin/tsc', '-p', 'src/console') },
     { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
+    { name: 'unused', command: node(KNIP) },
+    { name: 'used-only-by-tests', command: node(KNIP, '--production') },
     { name: 'regex', command: node('test/runner/regex/main.ts') },
   ].map((suite) => ({ ...suite, cwd: root, parse: oneTest }));
 }

@@ -37,7 +37,7 @@ function unpackedKubectl(nodeModules: string, cache: string): string {
 }
 
 /** Unpacks one deflated entry of a zip archive (APPNOTE 4.3.12, 4.3.16). Throws when it is not there. */
-export function readZipEntry(zip: Buffer, name: string): Buffer {
+function readZipEntry(zip: Buffer, name: string): Buffer {
   let end = zip.length - 22;
   while (end >= 0 && zip.readUInt32LE(end) !== END_OF_DIRECTORY) end--;
   if (end < 0) throw new Error('no zip archive');

@@ -16,7 +16,7 @@ export function codeBlocksOf(markdown: string): CodeBlock[] {
   return [...markdown.matchAll(FENCED)].map(([, language, text]) => ({ language: language!, text: text! }));
 }
 
-export const withoutCodeBlocks = (markdown: string): string => markdown.replace(FENCED, '');
+const withoutCodeBlocks = (markdown: string): string => markdown.replace(FENCED, '');
 
 /** The anchors that GitHub gives to the headings. */
 function anchorsOf(markdown: string): string[] {

@@ -36,7 +36,7 @@ export function acceptSpdy(socket: Duplex, protocol: string): void {
   );
 }
 
-export function spdyFrame(first: number, flags: number, body: Buffer): Buffer {
+function spdyFrame(first: number, flags: number, body: Buffer): Buffer {
   const header = Buffer.alloc(8);
   header.writeUInt32BE(first);
   header.writeUInt32BE(body.length, 4);

@@ -9,7 +9,7 @@ import type { StartedCluster } from '../support/local-cluster.ts';
 
 export const CORE = '/api/v1/namespaces/kept';
 const RBAC = '/apis/rbac.authorization.k8s.io/v1/namespaces/kept';
-export const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kept/leases';
+const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kept/leases';
 /** One collection of each shard, when there are two. */
 export const COLLECTIONS = [`${CORE}/configmaps`, LEASES];
 
@@ -87,7 +87,7 @@ export function command({ folder }: StartedCluster, args: string[], root: string
   return outputOf(launch([process.execPath, join(root, 'src/cli/gunwale.mjs'), ...args, '--data=data'], folder));
 }
 
-export const replicasPath = (shard: string): string => `/gunwale/shards/${shard}/replicas`;
+const replicasPath = (shard: string): string => `/gunwale/shards/${shard}/replicas`;
 
 /** Uses the route, because the command also notes the new ids in the data folder. */
 export async function replaceReplica(api: Api, shard: string, id: number): Promise<void> {

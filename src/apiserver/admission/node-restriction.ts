@@ -10,7 +10,7 @@ import { restrictPod } from './node-restriction/pods.ts';
 import { restrictToken } from './node-restriction/tokens.ts';
 
 /** Decides what the kubelet of a node asks for. */
-export type Restriction = (attributes: Attributes, node: string) => Promise<void> | void;
+type Restriction = (attributes: Attributes, node: string) => Promise<void> | void;
 
 const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
 const LEASE_NAMESPACE = 'kube-node-lease';

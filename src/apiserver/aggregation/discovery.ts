@@ -36,7 +36,7 @@ function resourceOf(entry: JsonObject): JsonObject {
 }
 
 /** The resources of an APIResourceList in the form of aggregated discovery, subresources below theirs. */
-export function resourcesOf(list: readonly JsonObject[]): JsonObject[] {
+function resourcesOf(list: readonly JsonObject[]): JsonObject[] {
   const isSub = ({ name }: JsonObject) => text(name).includes('/');
   const made = new Map<string, JsonObject>();
   for (const entry of list) if (!isSub(entry)) made.set(text(entry.name), resourceOf(entry));

@@ -10,7 +10,7 @@ export function withAuthenticated(user: UserInfo): UserInfo {
   return { ...user, groups: [...user.groups, AUTHENTICATED] };
 }
 
-export const anonymousUser = (): UserInfo => ({ name: ANONYMOUS, groups: [UNAUTHENTICATED], extra: {} });
+const anonymousUser = (): UserInfo => ({ name: ANONYMOUS, groups: [UNAUTHENTICATED], extra: {} });
 
 /**
  * The user of requests without credentials; what it may see is up to authorization. Throws Unauthorized where the

@@ -19,7 +19,7 @@ const ownAudiences =
     apiAudiences(deps).some((own) => audiences.includes(own)) ? authenticator(token, audiences, deps) : undefined;
 
 /** In the order that they are asked. */
-export const tokenAuthenticators: readonly TokenAuthenticator[] = [
+const tokenAuthenticators: readonly TokenAuthenticator[] = [
   ownAudiences(staticToken),
   ownAudiences(issuedToken),
   serviceAccountToken,

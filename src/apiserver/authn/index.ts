@@ -8,12 +8,7 @@ import { websocketProtocol } from './websocket-protocol.ts';
 import { clientCertificate } from './x509.ts';
 
 /** In the order that they are asked: the first that knows the request decides. */
-export const authenticators: readonly Authenticator[] = [
-  requestHeader,
-  clientCertificate,
-  bearerToken,
-  websocketProtocol,
-];
+const authenticators: readonly Authenticator[] = [requestHeader, clientCertificate, bearerToken, websocketProtocol];
 
 /**
  * The authentication stage: who a request comes from. A bad credential is only forgiven when another one is good;

@@ -53,7 +53,7 @@ export interface Authenticated {
 }
 
 /** What an authenticator found: who it is, or only what is to be warned of. */
-export type Finding = Authenticated | { user?: undefined; warnings: string[] };
+type Finding = Authenticated | { user?: undefined; warnings: string[] };
 
 /** Answers undefined where the request carries no credential of its kind; throws Unauthorized for a bad one. */
 export type Authenticator = (

@@ -26,7 +26,7 @@ export function attributesOf(user: UserInfo, info: RequestInfo, query?: URLSearc
 }
 
 /** Reads a label selector leniently: a malformed one is answered later, when the list is decoded. */
-export function labelRequirements(selector: string): Requirement[] {
+function labelRequirements(selector: string): Requirement[] {
   try {
     return parseLabelSelector(selector);
   } catch (error) {

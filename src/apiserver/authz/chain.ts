@@ -2,7 +2,6 @@ import type { FeatureGates } from '../../machinery/api/features.ts';
 import { parseAbacPolicy } from '../config/authz/abac.ts';
 import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
 import type { Config } from '../config/index.ts';
-import { unreachable } from '../outbound/index.ts';
 import type { ReviewRuntime } from '../outbound/review-client.ts';
 import type { Authorizer, AuthorizerChain } from '../policy/authorizer.ts';
 import { authorizeByAbac } from './abac.ts';
@@ -52,16 +51,3 @@ export function authorizerChain(
     abac,
   };
 }
-
-/** Upstream's usual authorizers in the configurations of its own tools: Node and RBAC. */
-export const usualChain: AuthorizerChain = authorizerChain(
-  {
-    authorizers: [
-      { type: 'Node', name: 'node' },
-      { type: 'RBAC', name: 'rbac' },
-    ],
-    abacPolicy: '',
-  },
-  { outbound: unreachable, sleep: async () => undefined },
-  () => new Date(),
-);

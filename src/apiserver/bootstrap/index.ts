@@ -7,8 +7,6 @@ import { MARKER, markerOperation, parseMarker, syncedFor, VERSION } from './mark
 import { type BootstrapInput, bootstrapObjects } from './objects.ts';
 import { createdFrom, identityOf, keyOfEntry, putObject } from './records.ts';
 
-export { MARKER } from './marker.ts';
-
 const ATTEMPTS = 20;
 
 const isCurrent = (marker: StoredRecord | undefined): boolean => (parseMarker(marker)?.version ?? 0) >= VERSION;

@@ -146,9 +146,6 @@ export function kubernetesService(config: Config, ranges: string): KubeObject {
   return { ...object, spec: { ...mapOf(object.spec), ...exposure, ...addresses } };
 }
 
-/** The first usable address of a range. */
-export const firstAddress = (range: string): string => kubernetesServiceAddress(range);
-
 /** What the server fills into a spec itself, and its creator has not sent. */
 const allocated: Record<string, readonly string[]> = {
   services: ['clusterIPs', 'ipFamilies'],

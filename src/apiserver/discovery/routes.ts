@@ -31,7 +31,7 @@ type Answer = Promise<Response> | undefined;
 const ROUTED_GROUP = 'apiregistration.k8s.io';
 
 /** The plain 404 of every path that nothing is known of. */
-export const pageNotFound = (): Response => plainText('404 page not found', 404);
+const pageNotFound = (): Response => plainText('404 page not found', 404);
 
 /**
  * The answer for a path that leads to no served resource: a Status below `/api/`, `/version/` and the built-in groups

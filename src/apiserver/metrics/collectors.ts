@@ -12,7 +12,7 @@ export interface ShardReport {
   counts: ObjectCount[];
 }
 
-export interface ObjectCount {
+interface ObjectCount {
   group: string;
   resource: string;
   /** -1 if it could not be read, as in kube-apiserver. */

@@ -1,7 +1,7 @@
 import { Histogram, Series } from './prometheus.ts';
 
 /** Why priority and fairness refused a request. */
-export type Refusal = 'queue-full' | 'concurrency-limit' | 'time-out';
+type Refusal = 'queue-full' | 'concurrency-limit' | 'time-out';
 
 /** Seats of a priority level: those that it has by its shares, the bounds that lending and borrowing set, and now. */
 export interface LevelSeats {

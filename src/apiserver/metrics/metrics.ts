@@ -4,10 +4,9 @@ import { AUDIT_ERRORS, type Sample } from '../../protocol/telemetry.ts';
 import type { AuditLevel } from '../config/audit/policy.ts';
 import { ActivityLog } from './activity.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
-import { healthFamilies } from './collectors.ts';
 import { FlowMetrics } from './flow-metrics.ts';
 import { LoopMetrics } from './loop-metrics.ts';
-import { type Family, Histogram, type Kind, renderFamilies, Series } from './prometheus.ts';
+import { type Family, Histogram, type Kind, Series } from './prometheus.ts';
 import { RequestMetrics, type RequestOutcome } from './request-metrics.ts';
 import { UsageLog } from './usage-log.ts';
 
@@ -161,12 +160,4 @@ export class Metrics {
       ...this.loops.families(),
     ];
   }
-}
-
-/** The state of health checks in the text format. `outcomes`: by endpoint and check, why it fails. */
-export function renderHealth(outcomes: ReadonlyMap<string, ReadonlyMap<string, string | undefined>>): string {
-  const checks = [...outcomes].flatMap(([type, reasons]) =>
-    [...reasons].map(([name, reason]) => ({ name, type, passed: reason === undefined })),
-  );
-  return renderFamilies(healthFamilies(checks));
 }

@@ -263,7 +263,3 @@ export function* textOf(snapshot: Snapshot): Generator<string> {
     for (const sample of samples) yield `${family.lines(sample).join('\n')}\n`;
   }
 }
-
-export function renderFamilies(families: readonly Family[], totals?: readonly Sample[]): string {
-  return [...textOf(snapshotOf(families, totals))].join('');
-}

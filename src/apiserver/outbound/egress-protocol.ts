@@ -55,7 +55,7 @@ export interface BridgedRequest extends OutboundRequest {
 }
 
 /** Asks for a response that survives proxies and can be told from theirs. An older service ignores it. */
-export interface EgressCall {
+interface EgressCall {
   /** Random, so that a cached response has another. */
   id: string;
   /** Request headers that are not meant for the peer. */

@@ -4,7 +4,7 @@ import type { Batch, Condition, Consistency, Keyspace, Revision } from '../../pr
 const NEARBY: Consistency = { type: 'leader', nearby: true };
 
 /** A follower's data was out of date. */
-export class StaleReadError extends Error {}
+class StaleReadError extends Error {}
 
 /**
  * Lets a write read what it depends on from a nearby follower. The leader checks those reads when it gets the proposal, or

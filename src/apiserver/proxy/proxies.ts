@@ -102,7 +102,7 @@ const kinds = {
 } as const;
 
 /** The resources that requests are passed on to. */
-export const isProxied = (resource: string): resource is keyof typeof kinds => Object.hasOwn(kinds, resource);
+const isProxied = (resource: string): resource is keyof typeof kinds => Object.hasOwn(kinds, resource);
 
 const PATH = /\/api\/v1\/(?:namespaces\/[^/]+\/)?(?:pods|services|nodes)\/[^/]+\/proxy(\/.*|$)/s;
 

@@ -30,7 +30,7 @@ async function readDefaulted(ctx: RequestContext, resource: Resource, subresourc
 }
 
 /** Answers with what a write left, from the stored bytes where its form allows that. */
-export function answerWritten(
+function answerWritten(
   ctx: RequestContext,
   resource: Resource,
   form: Negotiated,

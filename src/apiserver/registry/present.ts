@@ -8,9 +8,12 @@ import { stringifyJson } from '../../machinery/codec/json.ts';
 import { encodeProtobuf, encodeWatchFrame } from '../../machinery/codec/protobuf.ts';
 import { decodeStored, type ListMetadata, listMetadata, objectJson } from '../../machinery/codec/stored.ts';
 import { recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
-import { toPartialObjectMetadata, toPartialObjectMetadataList, toTable } from '../../machinery/printers/index.ts';
-import { checkTransform } from '../../machinery/printers/partial.ts';
-import { badRequest } from '../../machinery/status/status.ts';
+import {
+  checkTransform,
+  toPartialObjectMetadata,
+  toPartialObjectMetadataList,
+} from '../../machinery/printers/partial.ts';
+import { parseIncludeObject, toTable } from '../../machinery/printers/table.ts';
 import type { EncodedAnswer, StoredRecord } from '../../protocol/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { bufferedResponse } from '../request/buffered-response.ts';
@@ -71,16 +74,12 @@ export interface Presenter {
 
 /** A presenter for one request. It keeps state: a watched Table names its columns in the first event only. */
 export function presenterOf(ctx: Pick<RequestContext, 'url' | 'now'>, resource: Resource, form: Negotiated): Presenter {
-  const includeObject = ctx.url.searchParams.get('includeObject') ?? '';
-  if (form.as?.kind === 'Table' && !['', 'None', 'Metadata', 'Object'].includes(includeObject)) {
-    const why = `Invalid value: ${JSON.stringify(includeObject)}: must be 'Metadata', 'Object', 'None', or empty`;
-    throw badRequest(`Unable to convert to Table as requested: includeObject: ${why}`);
-  }
+  const includeObject = form.as?.kind === 'Table' ? parseIncludeObject(ctx.url.searchParams) : 'Metadata';
   const version = form.as?.version === 'v1beta1' ? 'v1beta1' : 'v1';
   const metaVersion = `meta.k8s.io/${version}`;
   const table = (objects: KubeObject[], listMeta: JsonObject, columns: boolean, now = ctx.now()) =>
     toTable(objects, resource, {
-      includeObject: (includeObject || 'Metadata') as 'None' | 'Metadata' | 'Object',
+      includeObject,
       version,
       listMeta,
       now,

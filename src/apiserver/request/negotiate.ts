@@ -14,7 +14,7 @@ export interface Transform {
 export interface Endpoint {
   /**
    * Media types of the routing table, which compares them literally before negotiation begins: there `application/*`
-   * matches nothing. Absent for custom resources, which are served behind no routing table. `*` takes everything.
+   * matches nothing. Absent for custom resources, which are served behind no routing table.
    */
   routed?: readonly string[];
   /** Media types of an answer that is not transformed. */
@@ -69,14 +69,6 @@ export const endpoints = {
   groups: { plain: mediaTypes, transforms: noTransforms },
 } satisfies Record<string, Endpoint>;
 
-/**
- * An endpoint that has media types of its own in the routing table, before the usual ones: `text/plain` for logs,
- * `*` alone for connections.
- */
-export function withRouted(endpoint: Endpoint, ...types: string[]): Endpoint {
-  return { ...endpoint, routed: types.includes('*') ? types : [...types, ...(endpoint.routed ?? [])] };
-}
-
 interface Clause {
   type: string;
   subtype: string;
@@ -130,7 +122,6 @@ function parseAccept(header: string): Clause[] {
 }
 
 function routeMatches(header: string, routed: readonly string[]): boolean {
-  if (routed.includes('*')) return true;
   return header.split(',').some((part) => {
     const type = trimSpaces(part.split(';', 1)[0] ?? '');
     return type === '*/*' || routed.includes(type);

@@ -25,7 +25,7 @@ export function kindTypeOf(resource: Resource): KindType {
 }
 
 /** Who writes: the manager that the request names, else what its user agent is called. */
-export function managerName(scope: Scope, options: Pick<WriteOptions, 'fieldManager'>): string {
+function managerName(scope: Scope, options: Pick<WriteOptions, 'fieldManager'>): string {
   return options.fieldManager || managerOf(scope.ctx.request.headers.get('user-agent') ?? '');
 }
 

@@ -12,7 +12,7 @@ import { reportsResize } from './resize-reports.ts';
 import { triggeredWork, triggerTerms } from './triggers.ts';
 
 /** Seconds that an event lives after its last write. */
-export const EVENT_TTL = 3600;
+const EVENT_TTL = 3600;
 
 type FieldsOf = (object: KubeObject) => Record<string, string>;
 

@@ -65,7 +65,7 @@ export function setPath(object: JsonObject, path: TablePath, value: JsonValue): 
 }
 
 /** The value at a path without lists, if all of it exists. */
-export function valueAt(object: JsonObject, path: TablePath): JsonValue | undefined {
+function valueAt(object: JsonObject, path: TablePath): JsonValue | undefined {
   let current: JsonValue | undefined = object;
   for (const { key } of path) current = isObject(current) ? current[key] : undefined;
   return current;

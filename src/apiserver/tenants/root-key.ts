@@ -12,7 +12,7 @@ export function randomSecret(): string {
   return base64url.encode(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
 }
 
-export const generateRootKey: () => string = randomSecret;
+export const generateRootKey = (): string => randomSecret();
 
 export function isRootKey(text: string): boolean {
   return /^[\w-]{43}$/.test(text);

@@ -36,7 +36,7 @@ interface Outcome {
   last: OutputEntry | undefined;
 }
 
-export class WranglerError extends UsageError {
+class WranglerError extends UsageError {
   readonly code: number | undefined;
 
   constructor(code: number | undefined, message: string) {

@@ -2,7 +2,7 @@ import { isLasting, requestInfo, UnreadablePathError } from '../../apiserver/req
 import { decodedPath, requestUrl, writtenPath } from '../../apiserver/request/url.ts';
 import { pathPrefixOf } from '../../apiserver/tenants/resolve.ts';
 
-export const ORDINARY_CPU_MS = 10_000;
+const ORDINARY_CPU_MS = 10_000;
 
 /** Undefined for requests whose work grows with a collection or with time. They keep the Worker's own limit. */
 export function cpuLimitOf({ method, url }: { method: string; url: string }): number | undefined {

@@ -12,7 +12,7 @@ export interface Outlet extends Sink {
   backlog(): number;
 }
 
-export interface Sides<T> {
+interface Sides<T> {
   client: T;
   peer: T;
 }

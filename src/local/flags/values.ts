@@ -149,7 +149,7 @@ export const repeated = <T>(item: ValueType<T>): ValueType<T[]> => ({
 });
 
 /** `KEY=VALUE` with spaces trimmed. `missing`: the value of a key without `=`, which is otherwise an error. */
-export const pair = <T>(value: ValueType<T>, missing?: string): ValueType<[string, T]> => ({
+const pair = <T>(value: ValueType<T>, missing?: string): ValueType<[string, T]> => ({
   placeholder: `KEY=${value.placeholder}`,
   read(text) {
     const [, key = '', given = missing] = /^([^=]*)(?:=(.*))?$/s.exec(text) ?? [];

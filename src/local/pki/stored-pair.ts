@@ -37,7 +37,7 @@ const GENERATED_LIFETIMES: ReadonlyMap<string, number> = new Map([
 const BACKDATED_MS = 5 * 60_000;
 
 /** Decides by content, because older data folders have no list of what was generated. */
-export const isGenerated = ({ subject, validFrom, validTo, publicKey, serialNumber }: X509Certificate): boolean =>
+const isGenerated = ({ subject, validFrom, validTo, publicKey, serialNumber }: X509Certificate): boolean =>
   GENERATED_LIFETIMES.get(subject) === Date.parse(validTo) - Date.parse(validFrom) - BACKDATED_MS &&
   publicKey.asymmetricKeyDetails?.namedCurve === 'prime256v1' &&
   // kubeadm has the same subjects and lifetimes, but serial numbers of 8 bytes instead of 16.

@@ -47,12 +47,6 @@ export function definitionName(groupVersion: string, kind: string): string | und
   return kinds().get(`${groupVersion} ${kind}`);
 }
 
-/** The definition that describes a kind; lists, Status, DeleteOptions and WatchEvent included. */
-export function definitionFor(groupVersion: string, kind: string): Schema | undefined {
-  const name = definitionName(groupVersion, kind);
-  return name === undefined ? undefined : definitions[name];
-}
-
 /** The node itself, or what its `$ref` names. A reference to nothing gives the empty schema. */
 export function resolve(node: Schema): Schema {
   return node.$ref === undefined ? node : (definition(node.$ref) ?? {});

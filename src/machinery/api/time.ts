@@ -49,11 +49,6 @@ export function formatTime(date: Date): string {
   return latest.text;
 }
 
-/** A metav1.MicroTime of a moment. */
-export function formatMicroTime(date: Date): string {
-  return `${date.toISOString().slice(0, -1)}000Z`;
-}
-
 /** A metav1.Time from whole seconds since 1970. */
 export const timeFromUnix = (seconds: number): string => `${goDateTime(seconds)}Z`;
 

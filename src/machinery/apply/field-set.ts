@@ -18,7 +18,10 @@ export interface MutableFieldSet {
 }
 
 export const EMPTY_SET: FieldSet = Object.freeze({});
-/** A member with nothing below. The same value as {@link EMPTY_SET}, under the name of its other role. */
+/**
+ * A member with nothing below. The same value as {@link EMPTY_SET}, under the name of its other role.
+ * @alias
+ */
 export const LEAF = EMPTY_SET;
 
 /** `for…in` lists all the keys of a large object before its first turn, so the answer is kept for those. */

@@ -9,7 +9,7 @@ import { jsonTypeName } from './json-type.ts';
 import { Work } from './work.ts';
 
 /** Operations that one JSON patch may hold. */
-export const MAX_JSON_PATCH_OPERATIONS = 10_000;
+const MAX_JSON_PATCH_OPERATIONS = 10_000;
 /** Bytes of JSON that the copy operations of one patch may add up to. */
 const MAX_COPIED_BYTES = MAX_BODY_BYTES;
 /** Enough for 10,000 insertions at the front of a list of 5,000 items. */

@@ -13,7 +13,7 @@ export interface ListType {
 }
 
 /** A declared field of a struct. `default` completes the keys of list elements. */
-export interface StructField {
+interface StructField {
   type: FieldType;
   /** `f:NAME`. A key that is built anew has to be hashed and interned at each use. */
   pathElement: string;

@@ -10,7 +10,7 @@ import type { Versions } from './ownership.ts';
 import { ownersAfterUpdate } from './ownership.ts';
 import { trackingProblem } from './tracking-limits.ts';
 
-export type { OtherVersion, Versions } from './ownership.ts';
+export type { OtherVersion } from './ownership.ts';
 
 export interface FieldManagerOptions extends Versions {
   /** `fieldManager` of the request, or {@link managerOf} its user agent. */

@@ -7,7 +7,7 @@ import type { Versions } from './ownership.ts';
 import { typeOfKey } from './typed.ts';
 
 /** With about this many, an object and its managedFields no longer fit in etcd's 1.5 MiB. */
-export const MAX_TRACKED_FIELDS = 65_000;
+const MAX_TRACKED_FIELDS = 65_000;
 
 /** Why the owners of a change cannot be tracked; undefined if they can. */
 export function trackingProblem(

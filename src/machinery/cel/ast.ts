@@ -16,7 +16,7 @@ export interface Literal extends Node {
   kind: 'literal';
   value: Constant;
 }
-export interface Ident extends Node {
+interface Ident extends Node {
   kind: 'ident';
   name: string;
 }

@@ -67,9 +67,6 @@ function environment(functions: Functions, types: readonly CelType[]): Environme
 
 const standard = [operators, conversions, times, regexes, optionals, mapInserts] as const;
 
-/** CEL with optional values and two-variable comprehensions, and nothing of Kubernetes. */
-export const standardEnvironment: Environment = environment(defineFunctions(...standard), standardTypes);
-
 /** What every expression in the Kubernetes API may use. */
 export const kubernetesEnvironment: Environment = environment(
   defineFunctions(...standard, strings, lists, sets, urls, quantities, addresses, formats, semvers, authorizers),

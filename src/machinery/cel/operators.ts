@@ -74,7 +74,7 @@ export function negate(value: Value): Value {
   throw noOverload();
 }
 
-export function contains(value: Value, container: Value): boolean {
+function contains(value: Value, container: Value): boolean {
   if (container instanceof CelList) {
     for (const item of container) if (equal(item, value)) return true;
     return false;

@@ -21,7 +21,7 @@ const MAX_NODES = 200_000;
 const MAX_SOURCE = 100_000;
 
 /** Which macros an environment has. */
-export type MacroFilter = (name: string, args: number, member: boolean) => boolean;
+type MacroFilter = (name: string, args: number, member: boolean) => boolean;
 
 /** What an environment's expressions may be written with. */
 export interface Syntax {

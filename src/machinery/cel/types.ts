@@ -2,7 +2,7 @@ import { allocate, spend } from '../../util/work-meter.ts';
 
 /** Types of CEL expressions, and which value of one may stand where another is asked for (cel-spec, "Type checking"). */
 
-export type TypeKind =
+type TypeKind =
   | 'bool'
   | 'bytes'
   | 'double'

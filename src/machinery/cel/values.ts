@@ -24,7 +24,7 @@ export type Value =
 /** Steps of one `throw`. */
 export const THROW_STEPS = 300;
 /** Bytes of a list's slot, and of a slot with a value that is made for it. */
-export const SLOT_BYTES = 8;
+const SLOT_BYTES = 8;
 export const ITEM_BYTES = 32;
 const ENTRY_BYTES = 120;
 

@@ -8,9 +8,9 @@ const ORGANIZATION = '2.5.4.10';
 const NODES = 'system:nodes';
 const NODE_PREFIX = 'system:node:';
 
-export const CLIENT_SIGNER = 'kubernetes.io/kube-apiserver-client';
+const CLIENT_SIGNER = 'kubernetes.io/kube-apiserver-client';
 export const KUBELET_CLIENT_SIGNER = 'kubernetes.io/kube-apiserver-client-kubelet';
-export const KUBELET_SERVING_SIGNER = 'kubernetes.io/kubelet-serving';
+const KUBELET_SERVING_SIGNER = 'kubernetes.io/kubelet-serving';
 const LEGACY_SIGNER = 'kubernetes.io/legacy-unknown';
 
 /** Reads the base64 of a PEM request. Throws for what is none. */

@@ -8,7 +8,7 @@ import { LiteralCursor } from './literals.ts';
 import { replaceMany } from './text-builder.ts';
 import { decodeUtf8 } from './utf8.ts';
 
-export { type Entry, JsonSyntaxError, type ParsedValue };
+export { JsonSyntaxError, type ParsedValue };
 
 const NO_DUPLICATES: readonly string[] = [];
 const NO_LITERALS: ReadonlyMap<string, string> = new Map();

@@ -281,7 +281,7 @@ const CUSTOM_ZEROES: ReadonlyMap<string, JsonValue> = new Map<string, JsonValue>
 ]);
 
 /** JSON of a field's Go zero value. */
-export function zero(f: Field, budget?: ValueBudget): JsonValue {
+function zero(f: Field, budget?: ValueBudget): JsonValue {
   budget?.spend();
   if (f.pointer || f.label !== 'one' || f.scalar === 'bytes') return null;
   return zeroElement(f, budget);

@@ -6,15 +6,15 @@ const decoder = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });
 /** Strings up to this length are written by character. */
 const SHORT = 48;
 
-export const VARINT = 0;
-export const FIXED64 = 1;
+const VARINT = 0;
+const FIXED64 = 1;
 export const BYTES = 2;
 const GROUP_START = 3;
 export const GROUP_END = 4;
 const FIXED32 = 5;
 
 /** Deepest nesting of messages. Each becomes at most two levels of JSON. */
-export const MAX_MESSAGE_DEPTH = 500;
+const MAX_MESSAGE_DEPTH = 500;
 
 const INITIAL_BYTES = 1024;
 /** A writer that is reused drops a larger buffer. */

@@ -139,7 +139,7 @@ export function blockScalar(cursor: Cursor, indent: number): string {
 }
 
 /** Consumes the rest of a line that may hold only a comment. */
-export function endOfLine(cursor: Cursor): void {
+function endOfLine(cursor: Cursor): void {
   cursor.skipBlanks();
   if (cursor.peek() === '#') cursor.restOfLine();
   if (cursor.lineBreak() === '' && cursor.peek() !== END)

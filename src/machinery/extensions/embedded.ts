@@ -39,7 +39,7 @@ function visitEmbedded(
 const embeds = new WeakMap<object, boolean>();
 
 /** Whether a schema has embedded objects anywhere. */
-export function hasEmbedded(schema: Structural): boolean {
+function hasEmbedded(schema: Structural): boolean {
   const known = embeds.get(schema);
   if (known !== undefined) return known;
   const values = isObject(schema.additionalProperties) ? [schema.additionalProperties as Structural] : [];

@@ -1,7 +1,7 @@
 import { isNumeric } from '../../util/go-numbers.ts';
 import { hasMatch } from '../../util/user-regex.ts';
 import { spend } from '../../util/work-meter.ts';
-import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { sizeOf } from '../cel/values.ts';
 import { isFloatAt } from '../codec/floats.ts';
 import { stringifyJson } from '../codec/json.ts';
@@ -243,18 +243,4 @@ export function validateSchema(object: JsonValue, schema: Structural, old?: Json
   const found = memberFaults([object], 0, schema, '', undefined);
   // Pairing list items with their old versions is worth its cost only for an invalid object.
   return found.length === 0 || old === undefined ? found : memberFaults([object], 0, schema, '', old);
-}
-
-/** Drops the errors of fields that an update leaves as they were. {@link validateSchema} also pairs list items. */
-export function ratchet(faults: StatusCause[], object: JsonValue, old: JsonValue): StatusCause[] {
-  return faults.filter(({ field = '' }) => {
-    let [now, before]: (JsonValue | undefined)[] = [object, old];
-    for (const key of field.split(/[.[]/)) {
-      if (!isObject(now) || !isObject(before)) break;
-      if (!Object.hasOwn(now, key)) break;
-      [now, before] = [now[key], before[key]];
-      if (now !== undefined && deepEqual(now, before)) return false;
-    }
-    return true;
-  });
 }

@@ -49,11 +49,6 @@ export const byName = (items: readonly JsonObject[]): Map<JsonValue | undefined,
 export const textsAt = (items: readonly JsonObject[], key: string): Set<string> =>
   new Set(items.map((item) => text(item[key])));
 
-/** A cause for each name that comes twice. */
-export function repeated(names: readonly string[], at: (index: number) => string): StatusCause[] {
-  return [...repeatedIndexes(names)].filter((i) => names[i] !== '').map((i) => causes.duplicate(at(i), names[i]));
-}
-
 /** The texts of the list at a key. */
 export const texts = (object: JsonObject, key: string): string[] => {
   const value = object[key];

@@ -14,7 +14,7 @@ import { labelValueErrors, qualifiedNameErrors } from './labels.ts';
 import { dnsLabelErrors, type NameRule, nameRule, pathSegment, trustBundleName } from './names.ts';
 
 /** Most bytes that the keys and values of all annotations of an object may have together. */
-export const ANNOTATIONS_LIMIT = 262144;
+const ANNOTATIONS_LIMIT = 262144;
 const MANAGER_LIMIT = 128;
 const SUBRESOURCE_LIMIT = 256;
 const TRUST_BUNDLES = 'certificates.k8s.io/clustertrustbundles';
@@ -310,9 +310,4 @@ function validateUpdated(resource: Resource, object: KubeObject, old: KubeObject
     else out.push(...validateChange(meta, old.metadata), ...validateFinalizerForms(resource, meta));
   }
   return out;
-}
-
-/** The metadata of any object, whose parts a decoder has already given their types. */
-export function metadataOf(object: JsonObject): ObjectMeta {
-  return (isObject(object.metadata) ? object.metadata : {}) as ObjectMeta;
 }

@@ -46,7 +46,7 @@ const builtinColumns: ReadonlyMap<string, Column[]> = new Map(
 );
 
 /** Columns of resources that have no printer of their own. */
-export const defaultColumns: Column[] = [
+const defaultColumns: Column[] = [
   nameColumn,
   { ...ageColumn, name: 'Created At', type: 'date', description: 'When the server created the object.' },
 ];

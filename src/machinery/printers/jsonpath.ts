@@ -9,7 +9,7 @@ type Step = (values: JsonValue[]) => JsonValue[];
 export type Path = (data: JsonValue, visit?: Visit) => JsonValue[];
 
 /** Is told how many values a step visits, and may throw to stop: unions and descents multiply them. */
-export type Visit = (count: number) => void;
+type Visit = (count: number) => void;
 
 const MAX_LENGTH = 4096;
 

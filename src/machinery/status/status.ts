@@ -133,7 +133,6 @@ export const conflict = (s: Subject, name: string, why: string, causes?: StatusC
 export const applyConflict = (message: string, causes: StatusCause[]) => make(409, 'Conflict', message, { causes });
 /** The revision asked for is compacted, or a continue token is too old. */
 export const expired = (message: string) => make(410, 'Expired', message);
-export const gone = (message: string) => make(410, 'Gone', message);
 export const requestEntityTooLarge = (message: string) => make(413, 'RequestEntityTooLarge', message);
 export const unsupportedMediaType = (message: string) => make(415, 'UnsupportedMediaType', message, {});
 /** 415 of a body in no accepted format. */

@@ -1,6 +1,6 @@
 import { parseDuration } from '../cel/library/time.ts';
 
-export interface CronField {
+interface CronField {
   values: ReadonlySet<number>;
   /** Written as `*` or `?`, which matters for how the two day fields combine. */
   star: boolean;

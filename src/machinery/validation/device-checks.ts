@@ -68,7 +68,7 @@ export function mapFaults(
   ]);
 }
 
-export const labelNameFaults: Rule<string> = (name, at) => each(at, name, qualifiedNameErrors(name));
+const labelNameFaults: Rule<string> = (name, at) => each(at, name, qualifiedNameErrors(name));
 export const dnsLabelFaults: Rule<string> = (name, at) => each(at, name, dnsLabelErrors(name));
 
 /** Causes in the name of a pool of devices. */

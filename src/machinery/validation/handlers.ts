@@ -10,7 +10,7 @@ const headerPattern = new RegExp(`^${HEADER}$`);
 const HEADER_RULE = `a valid HTTP header must consist of alphanumeric characters or '-' (e.g. 'X-Header-Name', regex used for validation is '${HEADER}')`;
 
 /** Causes where a value is neither a port nor the name of one. */
-export function portOrNameFaults(port: JsonValue | undefined, at: string): StatusCause[] {
+function portOrNameFaults(port: JsonValue | undefined, at: string): StatusCause[] {
   return typeof port === 'string' ? each(at, port, portNameErrors(port)) : portFaults(integer(port), at);
 }
 

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { nodeModules, projectFile } from '../../../src/local/project.ts';
+import { projectFile } from '../../../src/local/project.ts';
 import { launch, outputOf } from './run.ts';
 
 /** PATH as in the user's shell: `node` is the machine's own, not the Node.js 24 of node_modules. */
@@ -20,7 +20,7 @@ export function copyCheckout(target: string): void {
   git('init', '--quiet');
   git('add', '.');
   git('-c', 'user.name=test', '-c', 'user.email=test@example.test', 'commit', '--quiet', '--message=copy');
-  symlinkSync(nodeModules, join(target, 'node_modules'));
+  symlinkSync(projectFile('node_modules'), join(target, 'node_modules'));
 }
 
 export function kubectlIn(folder: string, kubeconfig: string, ...args: string[]): Promise<string> {

@@ -7,7 +7,7 @@ import type { TLSSocket } from 'node:tls';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { authority } from '../../support/authority.ts';
 
-export interface BackendCall {
+interface BackendCall {
   path: string;
   /** The Authorization header. */
   caller: string;

@@ -16,7 +16,7 @@ import {
 import { OBJECT_ISOLATES } from './directory.ts';
 import { TAIL_WORKER, type TailEvent } from './workers-logs.ts';
 
-export interface Version extends Bundle {
+interface Version extends Bundle {
   /** Default: the version's name. */
   id?: string | undefined;
   /** Replaces those of the deployment. */

@@ -29,7 +29,7 @@ import type { Actor, World } from './world.ts';
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const TAG = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
-export const PODS = '/registry/pods/';
+const PODS = '/registry/pods/';
 /** A record's node is named after its colour. Selectors for this prefix use the node, the others the label. */
 const BY_NODE = `${PODS}a/`;
 const NAMESPACES = ['a', 'b'];
@@ -485,7 +485,7 @@ export function asked(prefix: string, color: string | undefined): { prefix: stri
 }
 
 /** A record as the checks compare it. */
-export function shown(record: StoredRecord | undefined): Shown | undefined {
+function shown(record: StoredRecord | undefined): Shown | undefined {
   return record && { value: decoder.decode(record.value), revision: record.modRevision };
 }
 

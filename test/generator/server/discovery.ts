@@ -10,7 +10,7 @@ export interface Gvk extends JsonObject {
   kind: string;
 }
 
-export interface AggregatedResource {
+interface AggregatedResource {
   resource: string;
   responseKind: Gvk;
   scope: 'Cluster' | 'Namespaced';
@@ -27,7 +27,7 @@ interface AggregatedGroup {
 }
 
 /** An entry of the older discovery document of one version. */
-export interface LegacyResource {
+interface LegacyResource {
   name: string;
   kind: string;
   group?: string;
@@ -35,7 +35,7 @@ export interface LegacyResource {
   storageVersionHash?: string;
 }
 
-export interface ApiVersion {
+interface ApiVersion {
   group: string;
   version: string;
   /** `v1` or `apps/v1`. */

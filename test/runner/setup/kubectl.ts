@@ -1,6 +1,5 @@
 // Lets a test file run `kubectl` and `$KUBECTL` on a machine that has none.
-import { join } from 'node:path';
-import { nodeModules } from '../../../src/local/project.ts';
+import { projectFile } from '../../../src/local/project.ts';
 import { kubectlEnvironment } from '../kubectl.ts';
 
-Object.assign(process.env, kubectlEnvironment(nodeModules, join(nodeModules, '.cache/gunwale')));
+Object.assign(process.env, kubectlEnvironment(projectFile('node_modules'), projectFile('node_modules/.cache/gunwale')));

@@ -11,7 +11,7 @@ export const WORKERS_HOST = 'gunwale.workers.test';
 export const CUSTOM_HOST = 'k8s.example.test';
 
 /** Stands for a rule of the zone. It may change the request, and returns a truthy value if it has responded. */
-export type Rule = (incoming: IncomingMessage, response: ServerResponse) => unknown;
+type Rule = (incoming: IncomingMessage, response: ServerResponse) => unknown;
 
 export interface Zone {
   /** For clients in this process. */

@@ -15,7 +15,7 @@ interface Parts {
 }
 
 /** The guarantees of a watch, each with its validator. */
-export const WATCH_GUARANTEES: Readonly<Record<string, Validator>> = {
+const WATCH_GUARANTEES: Readonly<Record<string, Validator>> = {
   /** Revisions rise: the initial state comes in key order, events in the order in which they were committed. */
   ordered(watch) {
     const { state, from, events } = parts(watch);

@@ -11,6 +11,7 @@ const CONFIGURATION = [
   'tsconfig.json',
   'vitest.config.ts',
   '.dependency-cruiser.mjs',
+  'knip.config.js',
   '.gitignore',
   'src/console/tsconfig.json',
 ];
@@ -19,9 +20,13 @@ const SOURCE = 'export const value = 1;\n';
 /** A small checkout with the project's real configuration, and without `.git`. */
 function checkout(files: Record<string, string>): string {
   const root = temporaryFolder({
-    'src/util/a.ts': SOURCE,
-    'src/console/a.ts': SOURCE,
-    'durable-objects/raft/a.ts': SOURCE,
+    'package.json': `${JSON.stringify({ type: 'module', devDependencies: { vitest: '*' } }, null, 2)}\n`,
+    'src/worker.ts': "import './util/freeze-prototypes.ts';\n",
+    'src/util/freeze-prototypes.ts': '',
+    'test/runner/setup/kubectl.ts': '',
+    'test/runner/setup/require-namespace.ts': '',
+    'src/console/main.tsx': SOURCE,
+    'durable-objects/main.ts': SOURCE,
     ...files,
   });
   for (const file of CONFIGURATION) copyFileSync(join(CHECKOUT, file), join(root, file));
@@ -53,7 +58,7 @@ describe('data folders of the first release', () => {
       node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly'),
     ].map((command) => ({ name: 'inputs', command, cwd, parse: oneTest }));
     const { passed, output } = await run([...checks(cwd), ...listings]);
-    expect(passed, output).toBe(7);
+    expect(passed, output).toBe(9);
     expect(output).not.toMatch(/PRIVATE-KEY|service-account\.json|run\/worker\.js/);
   });
 
@@ -77,7 +82,7 @@ test.each<[string, Record<string, string>]>([
     },
   ],
   ['cycle', { 'src/console/a.tsx': "import './b.tsx';\n<p />;", 'src/console/b.tsx': "import './a.tsx';\n<p />;" }],
-  ['folder-without-layer', { 'src/apiserver/new/a.ts': "import '../../util/a.ts';" }],
+  ['folder-without-layer', { 'src/apiserver/new/a.ts': "import 'node:buffer';" }],
   ['worker-imports-node', { 'src/apiserver/registry/a.ts': "import 'node:child_process';" }],
   ['worker-imports-node', { 'durable-objects/raft/a.ts': "import 'node:fs/promises';" }],
   ['worker-imports-node', { 'src/deployment/a.ts': "import 'ws';" }],
@@ -92,6 +97,24 @@ test.each<[string, Record<string, string>]>([
   const { failed, output } = await run(select(checks(checkout(files)), ['layers']));
   expect(failed).toBe(1);
   expect(output).toContain(`${rule}:`);
+});
+
+test.each<[string, string, Record<string, string>]>([
+  ['unused', 'src/util/a.ts', { 'src/util/a.ts': SOURCE }],
+  ['unused', 'value', { 'src/worker.ts': "import './util/a.ts';", 'src/util/a.ts': SOURCE }],
+  [
+    'used-only-by-tests',
+    'src/util/a.ts',
+    {
+      'src/util/a.ts': SOURCE,
+      'test/unit/a.test.ts': "import { value } from '../../src/util/a.ts';\nconsole.log(value);",
+    },
+  ],
+  ['lint', 'noUnusedVariables', { 'src/util/a.ts': 'function value() {}\nexport const other = 1;\n' }],
+])('the check %s names %s', async (check, name, files) => {
+  const { failed, output } = await run(select(checks(checkout(files)), [check]));
+  expect(failed).toBe(1);
+  expect(output).toContain(name);
 });
 
 test('vitest without a project runs only the unit tests, which need no network namespace', async () => {

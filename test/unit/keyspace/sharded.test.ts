@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { usualChain } from '../../../src/apiserver/authz/chain.ts';
 import { RequestPolicy } from '../../../src/apiserver/policy/guard.ts';
 import { ShardedKeyspace } from '../../../src/keyspace/sharded.ts';
 import { SHARDABLE, shardsFault } from '../../../src/keyspace/shards.ts';
@@ -8,6 +7,7 @@ import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { builtins } from '../../../src/machinery/api/resource.ts';
 import { forbidden, StatusError } from '../../../src/machinery/status/status.ts';
 import type { Batch, Operation, WorkItem } from '../../../src/protocol/keyspace.ts';
+import { usualChain } from '../../support/authorizers.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const SHARDS = [{ name: 'volatile', resources: ['events', 'leases'], replicas: [1] }];

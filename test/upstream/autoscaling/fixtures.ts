@@ -7,7 +7,7 @@ import { type Api, MERGE, type Tree, until } from '../../e2e/api.ts';
 
 export const HPAS = '/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers';
 export const SETS = '/apis/apps/v1/namespaces/default/replicasets';
-export const PODS = '/api/v1/namespaces/default/pods';
+const PODS = '/api/v1/namespaces/default/pods';
 const LONG_AGO = '2020-01-01T00:00:00Z';
 
 export async function send(api: Api, method: string, path: string, body: object): Promise<Tree> {

@@ -33,7 +33,7 @@ const byPrefix: ReadonlyMap<string, readonly Resource[]> = Map.groupBy(
 );
 
 /** Rows of all versions and groups in which the objects of a resource are served. */
-export function equivalentRows({ ctx, resource }: Attributes): readonly Resource[] {
+function equivalentRows({ ctx, resource }: Attributes): readonly Resource[] {
   if (resource.custom === undefined) {
     const known = byPrefix.get(resource.storage?.prefix ?? '') ?? [];
     return known.filter((row) => isServed(ctx.config, row.groupVersion, row.resource));

@@ -41,7 +41,7 @@ function hasScope({ scope }: Rule, resource: Resource, namespace: string): boole
 }
 
 /** Whether a rule asks for a request, when its resource is taken for `row`. */
-export function ruleMatches(rule: Rule, attributes: Attributes, row: Resource): boolean {
+function ruleMatches(rule: Rule, attributes: Attributes, row: Resource): boolean {
   const { operation, subresource, namespace, name } = attributes;
   return (
     isIn(rule.operations, operation) &&

@@ -15,7 +15,7 @@ import { firstByKey } from '../../../util/lists.ts';
 import type { Evaluator, ScopeRequirement, Write } from './evaluator.ts';
 
 /** The requirements that a quota's scopes are. */
-export function scopesOf({ spec }: KubeObject): ScopeRequirement[] {
+function scopesOf({ spec }: KubeObject): ScopeRequirement[] {
   const { scopes, scopeSelector } = mapOf(spec);
   return [
     ...texts(scopes).map((scopeName) => ({ scopeName, operator: 'Exists', values: [] })),

@@ -5,7 +5,7 @@ import { resourceClaims } from './resource-claims.ts';
 import { services } from './services.ts';
 
 /** The entry of a quota that counts objects of a resource. */
-export const countName = (group: string, resource: string): string =>
+const countName = (group: string, resource: string): string =>
   group === '' ? `count/${resource}` : `count/${resource}.${group}`;
 
 /** Resources that quotas counted by their bare name before there were `count/` entries. */

@@ -50,7 +50,7 @@ function resourceAttributes(a: Attributes): JsonObject {
 }
 
 /** The spec of the SubjectAccessReview (v1) that asks for a decision. */
-export function reviewSpec(a: Attributes): JsonObject {
+function reviewSpec(a: Attributes): JsonObject {
   const { name, groups, extra, uid } = a.user;
   return {
     ...(a.isResourceRequest

@@ -6,7 +6,7 @@ import { lenientObject, parseLenientFile } from '../text.ts';
 export const LEVELS = ['None', 'Metadata', 'Request', 'RequestResponse'] as const;
 export type AuditLevel = (typeof LEVELS)[number];
 
-export const STAGES = ['RequestReceived', 'ResponseStarted', 'ResponseComplete', 'Panic'] as const;
+const STAGES = ['RequestReceived', 'ResponseStarted', 'ResponseComplete', 'Panic'] as const;
 export type AuditStage = (typeof STAGES)[number];
 
 const listOf = <T extends v.GenericSchema>(item: T) => v.optional(v.array(item), []);

@@ -59,7 +59,7 @@ export const definitionInV2 = (name: string): Definition | undefined =>
   Object.hasOwn(types.asInV2, name) ? types.asInV2[name] : undefined;
 
 /** `/apis/apps/v1/namespaces/…` → `apis/apps/v1`: which document of OpenAPI 3 a path is in. */
-export function documentOf(path: string): string {
+function documentOf(path: string): string {
   const parts = path.split('/').filter((part) => part !== '');
   const depth: Record<string, number> = { api: 2, apis: 3, version: 1, '.well-known': 2, openid: 3 };
   return parts.slice(0, depth[parts[0] ?? ''] ?? 1).join('/');

@@ -10,7 +10,7 @@ import { shardKeys } from '../snapshots/reader.ts';
 import type { Condition } from './status.ts';
 import { closeStreams } from './streams.ts';
 
-export const SUSPENDED: Condition = {
+const SUSPENDED: Condition = {
   type: 'Suspended',
   status: 'True',
   reason: 'Suspended',

@@ -15,7 +15,7 @@ const HEADERS = { 'content-type': 'application/jsonl', 'cache-control': 'no-stor
 type Source = AsyncGenerator<Uint8Array, void>;
 
 /** The status line has left by the time of an error, so an error line takes the trailer's place. */
-export function streamOf(source: Source, signal: AbortSignal): ReadableStream<Uint8Array> {
+function streamOf(source: Source, signal: AbortSignal): ReadableStream<Uint8Array> {
   const memory = isolateMemory.charge(0, 'page');
   const release = endsOnce(signal, memory.release);
   /** Undefined once its memory was reclaimed. */

@@ -4,7 +4,7 @@ import { trimRight } from '../../../util/go-strings.ts';
 import type { PolicyRule } from '../../policy/rbac-index.ts';
 
 /** A rule grants the product of its lists, so a small one can stand for billions of permissions. */
-export const MAX_COMPARISONS = 10_000_000;
+const MAX_COMPARISONS = 10_000_000;
 export const MAX_UNCOVERED = 1_000;
 
 export interface Coverage {

@@ -89,7 +89,7 @@ async function allocateAddresses(
   spec.clusterIPs = addresses;
 }
 
-export const clusterIPsOf = (spec: ServiceSpec): string[] =>
+const clusterIPsOf = (spec: ServiceSpec): string[] =>
   needsClusterIP(spec) && !isHeadless(spec) ? (spec.clusterIPs ?? []).filter((ip) => ip !== '') : [];
 
 /** The operations that give back all that a service was given. */

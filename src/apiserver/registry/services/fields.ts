@@ -82,7 +82,7 @@ export function normalizeClusterIPs(spec: ServiceSpec, old: ServiceSpec | undefi
 const POLICIES = ['PreferDualStack', 'RequireDualStack', 'SingleStack'];
 
 /** Causes in the fields that say which addresses a service gets. */
-export function validateClusterIPs(spec: ServiceSpec): StatusCause[] {
+function validateClusterIPs(spec: ServiceSpec): StatusCause[] {
   return limitingCauses(() => clusterIPErrors(spec));
 }
 

@@ -15,7 +15,7 @@ export interface Range {
 export const familyOf = (address: string): Family => (address.includes(':') ? 'IPv6' : 'IPv4');
 
 /** An address as a number; undefined for other text. */
-export const parseAddress = (text: string): bigint | undefined => parseLeniently(text)?.address;
+const parseAddress = (text: string): bigint | undefined => parseLeniently(text)?.address;
 
 /** A number as an address in canonical form (RFC 5952). */
 export const formatAddress = (value: bigint, family: Family): string => addressText(family === 'IPv4' ? 4 : 6, value);

@@ -21,7 +21,7 @@ export function addressWarnings(at: string, value: string): string[] {
 }
 
 /** What is unusual about a range of addresses that old fields accept. */
-export function rangeWarnings(at: string, value: string): string[] {
+function rangeWarnings(at: string, value: string): string[] {
   const range = parseCidr(value);
   if (range === undefined) return [];
   const mappedBits = range.mapped ? 96 : 0;

@@ -5,7 +5,7 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import { type Change, edited, nameOf } from '../change.ts';
 import type { Triggers } from './types.ts';
 
-export const LEADER_LEASES = ['kube-controller-manager', 'kube-scheduler'] as const;
+const LEADER_LEASES = ['kube-controller-manager', 'kube-scheduler'] as const;
 export type LeaderLease = (typeof LEADER_LEASES)[number];
 
 const renewedAt = (lease: KubeObject): number => Date.parse(text(at(lease, 'spec', 'renewTime'))) || 0;

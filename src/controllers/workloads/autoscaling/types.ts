@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../machinery/api/object.ts';
 
 export type Reference = { apiVersion?: string; kind: string; name: string };
 export type MetricId = { name: string; selector?: JsonObject };
-export type Target = { type: string; value?: string; averageValue?: string; averageUtilization?: number };
+type Target = { type: string; value?: string; averageValue?: string; averageUtilization?: number };
 export type ResourceSource = { name: string; container?: string; target: Target };
 export type CustomSource = { metric: MetricId; target: Target; describedObject?: Reference };
 

@@ -63,7 +63,7 @@ function firstMatch(calendar: Calendar, offset: number, from: number, until: num
 }
 
 /** The first time after `after`; Infinity if there is none. */
-export function nextTime(calendar: Calendar, zone: Zone, after: number): number {
+function nextTime(calendar: Calendar, zone: Zone, after: number): number {
   const horizon = Date.UTC(new Date(after).getUTCFullYear() + HORIZON_YEARS + 1, 0);
   for (let from = floor(after, MINUTE) + MINUTE; from < horizon; ) {
     const offset = zone(from);

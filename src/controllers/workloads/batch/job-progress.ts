@@ -12,7 +12,7 @@ export interface Verdict {
   message: string;
 }
 
-export interface Tally {
+interface Tally {
   job: KubeObject;
   pods: readonly JobPod[];
   /** Pods that may count and that the status does not list as uncounted. */

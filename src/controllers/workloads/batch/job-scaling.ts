@@ -18,7 +18,7 @@ export interface Scaling {
   due: number;
 }
 
-export const UNCHANGED: Scaling = { create: [], remove: [], stop: [], due: Infinity };
+const UNCHANGED: Scaling = { create: [], remove: [], stop: [], due: Infinity };
 
 const byRank = (a: JobPod, b: JobPod): number =>
   a.rank.map((value, i) => value - b.rank[i]!).find((difference) => difference !== 0) ?? 0;

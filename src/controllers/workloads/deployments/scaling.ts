@@ -51,7 +51,7 @@ export const totalReplicas = (sets: readonly SetSummary[]): number => sum(sets, 
 
 const available = (set: SetSummary): number => int(set.status.availableReplicas);
 
-export const hasReplicas = (set: SetSummary): boolean => set.replicas > 0;
+const hasReplicas = (set: SetSummary): boolean => set.replicas > 0;
 
 export const toZero = (sets: readonly SetSummary[]): Resize[] =>
   sets.filter(hasReplicas).map((set) => ({ set, replicas: 0 }));

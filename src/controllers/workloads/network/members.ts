@@ -5,8 +5,8 @@ import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.
 import { at, condition, int, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 
-export const HEADLESS = 'service.kubernetes.io/headless';
-export const TRIGGER_TIME = 'endpoints.kubernetes.io/last-change-trigger-time';
+const HEADLESS = 'service.kubernetes.io/headless';
+const TRIGGER_TIME = 'endpoints.kubernetes.io/last-change-trigger-time';
 
 export type Port = { name: string; port: number; protocol: string; appProtocol?: string | undefined };
 

@@ -51,7 +51,7 @@ export function isInRange(set: KubeObject, ordinal: number): boolean {
 export const claimTemplates = (set: KubeObject): Map<string, JsonObject> =>
   new Map(objects(at(set, 'spec', 'volumeClaimTemplates')).map((one) => [text(at(one, 'metadata', 'name')), one]));
 
-export const claimName = (set: KubeObject, template: string, ordinal: number): string =>
+const claimName = (set: KubeObject, template: string, ordinal: number): string =>
   `${template}-${podName(set, ordinal)}`;
 
 /** In the order of {@link claimTemplates}. */

@@ -31,11 +31,11 @@ export interface Observed {
   hasMaxUnavailable: boolean;
 }
 
-export type ClaimWrite =
+type ClaimWrite =
   | { type: 'createClaim' | 'claimIsDeleting' | 'claimIsContested'; claim: KubeObject }
   | { type: 'setClaimOwners'; claim: KubeObject; owners: OwnerReference[] };
 
-export type PodWrite = { type: 'createPod'; revision: string } | { type: 'updatePod' | 'deletePod'; member: Member };
+type PodWrite = { type: 'createPod'; revision: string } | { type: 'updatePod' | 'deletePod'; member: Member };
 
 export type Write = ClaimWrite | PodWrite;
 

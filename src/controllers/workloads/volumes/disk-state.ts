@@ -23,7 +23,7 @@ interface Volume {
   claim: { namespace: string; name: string; uid: string };
 }
 
-export interface Attachment {
+interface Attachment {
   /** Enough to delete it. */
   object: KubeObject;
   driver: string;

@@ -52,7 +52,7 @@ export const wantsAuditLog = ({ values }: ParsedFlags): boolean =>
   values['audit-log-path'] !== undefined || values['audit-webhook-config-file'] === undefined;
 
 /** Empty without a webhook. Throws UsageError. */
-export function auditWebhookOf(values: FlagValues): Settings {
+function auditWebhookOf(values: FlagValues): Settings {
   const path = values['audit-webhook-config-file'];
   if (typeof path !== 'string') return {};
   const auditWebhook = {

@@ -4,35 +4,17 @@ import type { Config } from '../../../apiserver/config/index.ts';
 import type { KeyPair } from '../../../apiserver/tenants/pki.ts';
 import type { ClusterKeys } from '../../pki/certificates.ts';
 import { readKeyPair } from '../../pki/pem.ts';
-import { type Flag, UsageError } from '../../usage.ts';
+import { UsageError } from '../../usage.ts';
 
-const texts = {
-  'proxy-client-cert-file': ['FILE', 'PEM certificate by which aggregated API servers know this one (its own)'],
-  'proxy-client-key-file': ['FILE', 'its key'],
-  'cluster-signing-cert-file': [
-    'FILE',
-    'PEM certificate of who signs requests for certificates (the authority of the cluster)',
-  ],
-  'cluster-signing-key-file': ['FILE', 'its key'],
-  'cluster-signing-duration': ['DURATION', 'how long the certificates live at most (8760h0m0s)'],
-} as const satisfies Record<string, readonly [string, string]>;
-
-type IdentityFlag = keyof typeof texts;
+type IdentityFlag =
+  | 'proxy-client-cert-file'
+  | 'proxy-client-key-file'
+  | 'cluster-signing-cert-file'
+  | 'cluster-signing-key-file'
+  | 'cluster-signing-duration';
 
 /** What these flags were given, by name; those that were not are absent. */
 export type IdentityFlags = Partial<Record<IdentityFlag, string>>;
-
-/** For programs written against 4803aff. The flags are declared in flags/keys.ts. */
-export const identityFlags: Flag<{ identity: IdentityFlags }>[] = Object.entries(texts).map(
-  ([name, [value, help]]) => ({
-    name,
-    value,
-    help,
-    set: (options, text) => {
-      options.identity = { ...options.identity, [name]: value === 'FILE' ? resolve(text) : text };
-    },
-  }),
-);
 
 /** The pair of files that two flags name together; undefined without them. Throws UsageError. */
 export function pairOf(flags: Partial<Record<string, string>>, certFlag: string, keyFlag: string): KeyPair | undefined {

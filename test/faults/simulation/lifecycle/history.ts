@@ -36,7 +36,7 @@ export const objectsOf = (records: readonly Pick<StoredRecord, 'key' | 'value'>[
 
 const shareOf = (key: string, checksum: number): number => crc32(key, checksum) * 31 + checksum;
 
-export const digestOf = (objects: Objects): number =>
+const digestOf = (objects: Objects): number =>
   [...objects].reduce((sum, [key, checksum]) => sum + shareOf(key, checksum), 0);
 
 /** Empty if they are equal. */

@@ -3,7 +3,7 @@ import type { Ledger } from './ledger.ts';
 import type { Process, Task } from './process.ts';
 import type { Installation } from './worker.ts';
 
-export interface Snapshot {
+interface Snapshot {
   lines: Buffer[];
   objects: Objects;
 }

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins, type Resource } from '../../../../src/machinery/api/resource.ts';
-import { definitionFor, resolve, type Schema } from '../../../../src/machinery/api/schema.ts';
+import { definition, definitionName, resolve, type Schema } from '../../../../src/machinery/api/schema.ts';
 import { toTable } from '../../../../src/machinery/printers/table.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';
 import { samples } from './fuzz-samples.ts';
@@ -52,7 +52,10 @@ describe.each(KEYS)('%s', (inherited, ordinary) => {
   compare('in every string and map of every kind', async (key, send, note) => {
     for (const resource of [...builtins.values()].flatMap((version) => [...version.values()])) {
       const { groupVersion, kind, verbs } = resource;
-      const { metadata: _, ...fields } = filled(definitionFor(groupVersion, kind) ?? {}, key) as JsonObject;
+      const { metadata: _, ...fields } = filled(
+        definition(definitionName(groupVersion, kind) ?? '') ?? {},
+        key,
+      ) as JsonObject;
       const metadata = { name: key, labels: { [key]: 'a' }, annotations: { [key]: 'a' } };
       const object = { ...fields, apiVersion: groupVersion, kind, metadata };
       // A 400 would mean that the object never reached defaulting and validation.

@@ -1,6 +1,5 @@
 import { exportJWK, generateKeyPair } from 'jose';
 import type { AuthenticationDeps } from '../../../../src/apiserver/authn/types.ts';
-import { usualChain } from '../../../../src/apiserver/authz/chain.ts';
 import { type Config, parseConfig } from '../../../../src/apiserver/config/index.ts';
 import type { RequestContext } from '../../../../src/apiserver/context/context.ts';
 import { unreachable } from '../../../../src/apiserver/outbound/index.ts';
@@ -8,9 +7,10 @@ import { RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../../../src/machinery/api/identity.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
 import type { RecordMeta } from '../../../../src/protocol/keyspace.ts';
+import { usualChain } from '../../../support/authorizers.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
 
-export const tenant = 'tenant-1' as TenantUid;
+const tenant = 'tenant-1' as TenantUid;
 export const now = new Date('2026-11-29T12:00:00Z');
 
 const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };

@@ -21,7 +21,7 @@ export interface Profile {
 
 export type Send = (step: Step) => Promise<{ status: number; headers: Headers; body: Body }>;
 
-export const TABLE = { accept: 'application/json;as=Table;g=meta.k8s.io;v=v1' };
+const TABLE = { accept: 'application/json;as=Table;g=meta.k8s.io;v=v1' };
 export const AGGREGATED = { accept: 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList' };
 
 const spec = (body: Body): unknown => body.spec;

@@ -2,7 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { QueueMeter } from '../../../../durable-objects/control-loops/queue-meter.ts';
 import { FlowControl } from '../../../../src/apiserver/flowcontrol/index.ts';
 import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
-import { Histogram, renderFamilies as render, Series } from '../../../../src/apiserver/metrics/prometheus.ts';
+import { Histogram, Series } from '../../../../src/apiserver/metrics/prometheus.ts';
 import { metricSources } from '../../../../src/apiserver/metrics/sources.ts';
 import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
 import { requestInfo } from '../../../../src/apiserver/request/info.ts';
@@ -10,6 +10,7 @@ import { resultOf } from '../../../../src/controllers/outcome.ts';
 import { ProcessMeter, parsePs } from '../../../../src/local/process-stats.ts';
 import { valuesOf } from '../../../e2e/monitoring/series.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';
+import { renderFamilies as render } from '../../../support/metrics.ts';
 import { Cluster } from '../../controllers/support.ts';
 
 const MAPS = '/api/v1/namespaces/default/configmaps';

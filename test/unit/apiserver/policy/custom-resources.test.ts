@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { usualChain } from '../../../../src/apiserver/authz/chain.ts';
 import { RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
+import { usualChain } from '../../../support/authorizers.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { store } from '../authz/support.ts';
 

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { attributesOf } from '../../../../src/apiserver/authz/attributes.ts';
-import { usualChain } from '../../../../src/apiserver/authz/chain.ts';
 import { requireAllowed } from '../../../../src/apiserver/authz/index.ts';
 import { policyFor } from '../../../../src/apiserver/policy/bundle.ts';
 import { byPolicy, RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import type { Batch, Keyspace } from '../../../../src/protocol/keyspace.ts';
+import { usualChain } from '../../../support/authorizers.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { infoOf } from '../authn/support.ts';
 import { binding, byKey, role, statusOf, store, userOf } from '../authz/support.ts';

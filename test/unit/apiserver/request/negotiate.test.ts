@@ -6,7 +6,6 @@ import {
   negotiateError,
   negotiateWatch,
   wantsPretty,
-  withRouted,
 } from '../../../../src/apiserver/request/negotiate.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
 
@@ -90,13 +89,6 @@ describe('other endpoints', () => {
   });
   it('discovery is not turned into anything', () => {
     expect(outcome(J + meta('Table'), endpoints.discovery)).toBe(only406);
-  });
-  it('a route may produce more', () => {
-    expect(outcome('text/plain', withRouted(endpoints.object, 'text/plain'))).toBe(only406);
-    expect(outcome('text/html', withRouted(endpoints.object, 'text/plain'))).toContain(
-      `representations: text/plain, ${J}`,
-    );
-    expect(outcome('application/*', withRouted(endpoints.object, '*'))).toBe(J);
   });
 });
 

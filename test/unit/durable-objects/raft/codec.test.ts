@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { CodecError } from '../../../../durable-objects/raft/bytes.ts';
 import {
-  CodecError,
   decodeEntry,
   decodeFrame,
   decodeMembership,

@@ -14,7 +14,6 @@ const IMPORTS: Record<string, string[]> = {
   'config.ts': ['types'],
   'membership.ts': ['types'],
   'codec.ts': ['bytes', 'types'],
-  'describe.ts': ['codec', 'types'],
   'tracker.ts': ['inflights', 'quorum', 'types'],
   'log.ts': ['invariant', 'types'],
   'state.ts': ['config', 'invariant', 'log', 'tracker', 'types'],

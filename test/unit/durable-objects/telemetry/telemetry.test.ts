@@ -3,10 +3,10 @@ import { AuditQueue } from '../../../../durable-objects/telemetry/audit-queue.ts
 import { Documents } from '../../../../durable-objects/telemetry/documents.ts';
 import { MetricsStore } from '../../../../durable-objects/telemetry/metrics-store.ts';
 import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
-import { renderFamilies } from '../../../../src/apiserver/metrics/prometheus.ts';
 import { MetricsReporter } from '../../../../src/apiserver/metrics/reporter.ts';
 import { MAX_METRICS_BYTES } from '../../../../src/protocol/series-limit.ts';
 import { MAX_SERIES, type MetricsReport } from '../../../../src/protocol/telemetry.ts';
+import { renderFamilies } from '../../../support/metrics.ts';
 import { infoOf } from '../../apiserver/authn/support.ts';
 
 function documentsOver(rows = new Map<string, unknown>()): Documents {

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
-import { definition, definitionFor, definitionName, resolve } from '../../../../src/machinery/api/schema.ts';
+import { definition, definitionName, resolve } from '../../../../src/machinery/api/schema.ts';
+
+const definitionFor = (groupVersion: string, kind: string) => definition(definitionName(groupVersion, kind) ?? '');
 
 test('a kind leads to its definition, lists and meta kinds included', () => {
   expect(definitionName('v1', 'Pod')).toBe('io.k8s.api.core.v1.Pod');

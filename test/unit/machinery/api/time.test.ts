@@ -1,11 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import {
-  canonicalMicroTime,
-  canonicalTime,
-  formatMicroTime,
-  formatTime,
-  TimeError,
-} from '../../../../src/machinery/api/time.ts';
+import { canonicalMicroTime, canonicalTime, formatTime, TimeError } from '../../../../src/machinery/api/time.ts';
 
 describe('metav1.Time', () => {
   test.each([
@@ -55,5 +49,4 @@ describe('metav1.MicroTime takes exactly six digits', () => {
 test('moments are written in whole seconds and in microseconds', () => {
   const moment = new Date(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
   expect(formatTime(moment)).toBe('2026-01-02T03:04:05Z');
-  expect(formatMicroTime(moment)).toBe('2026-01-02T03:04:05.678000Z');
 });

@@ -3,12 +3,10 @@ import type { JsonValue, KubeObject } from '../../../../src/machinery/api/object
 import { builtins, type Resource } from '../../../../src/machinery/api/resource.ts';
 import {
   checkTransform,
-  parseIncludeObject,
-  type TableOptions,
   toPartialObjectMetadata,
   toPartialObjectMetadataList,
-  toTable,
-} from '../../../../src/machinery/printers/index.ts';
+} from '../../../../src/machinery/printers/partial.ts';
+import { parseIncludeObject, type TableOptions, toTable } from '../../../../src/machinery/printers/table.ts';
 import recorded from './testdata/tables.json';
 
 const now = new Date('2026-11-29T20:00:00Z');

@@ -1,3 +1,5 @@
+import type { MembershipStep, Message, NodeId } from '../../../../../durable-objects/raft/types.ts';
+import { Cluster } from './cluster.ts';
 import {
   describeEntries,
   describeHardState,
@@ -6,9 +8,7 @@ import {
   describePeer,
   describeReady,
   describeStatus,
-} from '../../../../../durable-objects/raft/describe.ts';
-import type { MembershipStep, Message, NodeId } from '../../../../../durable-objects/raft/types.ts';
-import { Cluster } from './cluster.ts';
+} from './describe.ts';
 import { Arguments } from './script.ts';
 
 /** The cluster that a transcript talks to. Election timeouts are 1000 ms, and 100 ms more for each id above 1. */

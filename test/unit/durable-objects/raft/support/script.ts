@@ -1,5 +1,5 @@
 /** One command of a transcript with the output that was recorded for it. */
-export interface Stanza {
+interface Stanza {
   line: number;
   command: string;
   expected: string[];

@@ -1,7 +1,7 @@
-import { describeEntry, describeStatus } from '../../../../../durable-objects/raft/describe.ts';
 import type { Entry, Index, Message, NodeId, Ready, Term } from '../../../../../durable-objects/raft/types.ts';
 import { seededRandom } from '../../../../support/seeded-random.ts';
 import { Cluster, type Replica } from './cluster.ts';
+import { describeEntry, describeStatus } from './describe.ts';
 
 interface PendingRead {
   context: number;

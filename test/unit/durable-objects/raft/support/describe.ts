@@ -1,4 +1,4 @@
-import { decodeMembership } from './codec.ts';
+import { decodeMembership } from '../../../../../durable-objects/raft/codec.ts';
 import type {
   Entry,
   HardState,
@@ -11,7 +11,7 @@ import type {
   SnapshotMetadata,
   SoftState,
   Status,
-} from './types.ts';
+} from '../../../../../durable-objects/raft/types.ts';
 
 /** The one place that renders the core's types, for logs, transcripts and failures. Output is stable. */
 
@@ -37,7 +37,7 @@ export function describeHardState({ term, vote, commit }: HardState): string {
   return `term=${term} vote=${vote} commit=${commit}`;
 }
 
-export function describeSoftState({ role, leader }: SoftState): string {
+function describeSoftState({ role, leader }: SoftState): string {
   return `${role} leader=${leader}`;
 }
 
@@ -55,7 +55,7 @@ function describeIds(ids: readonly number[]): string {
   return `(${ids.join(' ')})`;
 }
 
-export function describeSnapshot({ index, term, membership }: SnapshotMetadata): string {
+function describeSnapshot({ index, term, membership }: SnapshotMetadata): string {
   return `${index}/${term} ${describeMembership(membership)}`;
 }
 
