@@ -1,4 +1,12 @@
-/** The operator's routes for backups: `[/clusters/NAME]/gunwale/backup/ACTION`. */
+/**
+ * The operator's routes for backups: `[/clusters/NAME]/gunwale/backup/ACTION`.
+ *
+ * - GET `info`: the root key's fingerprint. GET `names?after=NAME`: a page of the directory.
+ * - GET `section`: streams the cluster's section.
+ * - POST `begin?cluster=NAME`: creates the storage and stores the keys. Returns the `phase` and the `lines` written.
+ * - POST `part?cluster=NAME&id=ID&from=LINE`: writes whole lines, and may be repeated.
+ * - POST `finish?cluster=NAME`: lets the cluster serve.
+ */
 import * as v from 'valibot';
 import { beginRebuild } from '../apiserver/management/backup/begin.ts';
 import { type DeploymentInfo, headSchema } from '../apiserver/management/backup/protocol.ts';
