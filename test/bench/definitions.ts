@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Api, type Tree } from '../e2e/api.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
-import { freePort, heapOf } from './heap.ts';
+import { freePort } from '../support/ports.ts';
+import { heapOf } from './heap.ts';
 
 // 1,000 custom resource definitions in one tenant: what discovery, OpenAPI and a request to a process that has seen none
 // of them cost, and the heap of the isolate with all of them. npm run bench:definitions -- [--count N] [--starts N]

@@ -1,15 +1,4 @@
 import { once } from 'node:events';
-import { createServer } from 'node:net';
-
-/** A port that nobody listens on. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  server.close();
-  if (address === null || typeof address === 'string') throw new Error('no port');
-  return address.port;
-}
 
 /** MiB that an isolate has in use after a collection, by the debugger at a port (`npm start -- --inspect PORT`). */
 export async function heapOf(port: number): Promise<{ heap: number; buffers: number }> {

@@ -1,4 +1,5 @@
 /** The reference of the benchmarks: kube-apiserver over three etcd members with synced writes. */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -9,8 +10,8 @@ import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import { Api } from '../e2e/api.ts';
 import { execute } from '../runner/execute.ts';
 import { program } from '../runner/requirements.ts';
+import { freePort } from '../support/ports.ts';
 import { buildPrograms } from '../upstream/programs.ts';
-import { freePort } from './heap.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
 const CACHE = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');

@@ -1,4 +1,5 @@
 /** The deploy bundle on bare workerd: no TLS proxy, no rig, default V8 flags. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, join } from 'node:path';
@@ -10,7 +11,7 @@ import type { Placement } from '../../src/protocol/placement.ts';
 import { Api } from '../e2e/api.ts';
 import { type Bundle, buildBundle } from '../edge/bundle.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
-import { freePort } from './heap.ts';
+import { freePort } from '../support/ports.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
 export const WORKERD: string = createRequire(import.meta.url)('workerd').default;

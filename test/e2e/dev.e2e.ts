@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startLocalCluster } from '../support/local-cluster.ts';
+import { freePort } from '../support/ports.ts';
 import { follow, kubectl, tryKubectl } from './kubectl.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-dev-'));
@@ -14,11 +14,11 @@ const kubeconfig = `--kubeconfig=${join(data, 'dev/kubeconfig')}`;
 let stop: () => Promise<unknown>;
 
 beforeAll(async () => {
-  const port = await freePort();
+  const port = await freePort(3);
   const root = join(import.meta.dirname, '../..');
   const npm = spawn('npm', ['run', 'dev', '--', '--port', String(port), '--data', data], {
     cwd: root,
-    stdio: 'ignore',
+    stdio: ['ignore', 'ignore', 'inherit'],
   });
   const ended = once(npm, 'exit');
   stop = () => {
@@ -31,15 +31,6 @@ afterAll(async () => {
   await stop();
   rmSync(folder, { recursive: true, force: true });
 });
-
-/** A port that is free, as the two above it most likely are. */
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as { port: number };
-  server.close();
-  return port;
-}
 
 test('it answers kubectl', async () => {
   const answers = () => existsSync(join(data, 'dev/kubeconfig')) && tryKubectl(['get', 'namespaces', kubeconfig]).code;

@@ -1,11 +1,13 @@
 /** Drives the launchers as envtest does. test/clients runs the real one, which takes minutes to compile. */
+
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../../support/ports.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { Api } from '../api.ts';
 import { expectNoTrace } from './leftovers.ts';
-import { freePort, gunwale, launch, outputOf, type Running } from './run.ts';
+import { gunwale, launch, outputOf, type Running } from './run.ts';
 
 const WAIT = { timeout: 60_000 };
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';

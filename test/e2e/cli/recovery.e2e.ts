@@ -1,4 +1,5 @@
 /** Causes each disaster of docs/operations.md#recovery on a local server, and runs the commands of its runbook. */
+
 import {
   copyFileSync,
   existsSync,
@@ -24,7 +25,8 @@ import { WorkerClient } from '../../../src/local/worker-client.ts';
 import { replicaName } from '../../../src/protocol/address.ts';
 import { tenantUidOf } from '../../../src/protocol/placement.ts';
 import type { RunFile } from '../../support/local-cluster.ts';
-import { freePort, gunwale, launch, outputOf, type Running } from './run.ts';
+import { freePort } from '../../support/ports.ts';
+import { gunwale, launch, outputOf, type Running } from './run.ts';
 
 interface Metadata {
   metadata: { uid: string; resourceVersion: string };

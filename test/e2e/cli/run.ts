@@ -1,7 +1,7 @@
 /** Runs programs as a user would, without the developer's Cloudflare login and without wrangler's own network calls. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import type { AddressInfo, Server } from 'node:net';
 import { join } from 'node:path';
 import { projectFile } from '../../../src/local/project.ts';
 
@@ -71,11 +71,4 @@ export async function outputOf({ ended }: Running): Promise<string> {
 export async function listen(server: Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return (server.address() as AddressInfo).port;
-}
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  const port = await listen(server);
-  server.close();
-  return port;
 }

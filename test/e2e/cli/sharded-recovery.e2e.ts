@@ -1,4 +1,5 @@
 /** Backups with two shards and an isolate per cluster, rebuilt in a deployment that already serves, as after a deploy. */
+
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -7,8 +8,9 @@ import { readRecord } from '../../../src/local/data-folder.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../../src/local/object-files.ts';
 import { connectionOf } from '../../../src/local/webhook-kubeconfig.ts';
 import { replicaName } from '../../../src/protocol/address.ts';
+import { freePort } from '../../support/ports.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
-import { freePort, gunwale, outputOf, type Running } from './run.ts';
+import { gunwale, outputOf, type Running } from './run.ts';
 
 const MAPS = '/api/v1/namespaces/default/configmaps';
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/default/leases';

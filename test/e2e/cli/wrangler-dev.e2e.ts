@@ -1,10 +1,12 @@
 /** Plain `npx wrangler dev` in a fresh clone. The tests build on each other. */
+
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../../support/ports.ts';
 import { copyCheckout, kubectlIn, PATH } from './checkout.ts';
-import { freePort, gunwale, launch, outputOf } from './run.ts';
+import { gunwale, launch, outputOf } from './run.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale dev '));
 const read = (path: string): string => readFileSync(join(folder, path), 'utf8');
@@ -36,7 +38,7 @@ test('the first run names a kubeconfig that works, watches stream, and clusters 
 test('npm run dev shares the keys, keeps its own objects and passes text through unchanged', async () => {
   const token = read('.gunwale/dev/token');
   writeFileSync(join(folder, '.gunwale/tokens.csv'), "secret,o'brien #$HOME,1\n");
-  await serve('npm', 'run', 'dev', '--', `--port=${await freePort()}`, '--token-auth-file=.gunwale/tokens.csv');
+  await serve('npm', 'run', 'dev', '--', `--port=${await freePort(3)}`, '--token-auth-file=.gunwale/tokens.csv');
   expect(await kubectl('get', 'configmaps', `--token=${token}`)).not.toContain('plain');
   expect(await kubectl('auth', 'whoami', '--token=secret')).toContain("o'brien #$HOME");
   expect(await cluster('create', 'second')).toContain('is ready');

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
+import { freePort } from '../../support/ports.ts';
 
 export interface Prometheus {
   /** The values of an instant query; NaN is left out, as a dashboard does. */
@@ -11,14 +11,6 @@ export interface Prometheus {
 }
 
 type QueryResponse = { error?: string; data: { result: { value: [number, string] }[] } };
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
-}
 
 /** Starts the Prometheus on PATH, with its files in `folder`. */
 export async function startPrometheus(folder: string, config: object): Promise<Prometheus> {

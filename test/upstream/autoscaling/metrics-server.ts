@@ -1,13 +1,14 @@
 /** Scales on the CPU usage that the real metrics-server computes from a stand-in for a kubelet. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort } from '../../bench/heap.ts';
 import { Processes } from '../../bench/processes.ts';
 import { METRICS_SERVER } from '../../clients/nodes/programs.ts';
 import { Api, pause } from '../../e2e/api.ts';
 import { Tally } from '../../faults/tally.ts';
 import { startLocalCluster } from '../../support/local-cluster.ts';
+import { freePort } from '../../support/ports.ts';
 import { awaitAccount, createAutoscaler, createTarget, HPAS, register, SETS, send, serve } from './fixtures.ts';
 
 const WAIT_MS = 120_000;

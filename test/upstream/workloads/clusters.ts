@@ -1,12 +1,13 @@
 /** The two control planes, and their outages. */
+
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePort } from '../../bench/heap.ts';
 import { Processes, type Server } from '../../bench/processes.ts';
 import { BINARIES, startReference } from '../../bench/reference.ts';
 import { Api, pause } from '../../e2e/api.ts';
 import { type StartedCluster, startLocalCluster } from '../../support/local-cluster.ts';
+import { freePort } from '../../support/ports.ts';
 import { Clock } from './clock.ts';
 import { Mirror } from './mirror.ts';
 import { GRACE_SECONDS, Nodes } from './nodes.ts';

@@ -10,6 +10,7 @@ import { KEY_HEADER } from '../../../../src/apiserver/outbound/egress-protocol.t
 import { type Outbound, type OutboundRequest, outboundOf } from '../../../../src/apiserver/outbound/index.ts';
 import { type Egress, openEgress } from '../../../../src/egress/index.ts';
 import { type Authority, authority } from '../../../support/authority.ts';
+import { freePort } from '../../../support/ports.ts';
 
 let folder: string;
 let egress: Egress;
@@ -67,15 +68,6 @@ function overSocket(socketPath: string, key: string): Pick<Fetcher, 'fetch'> {
       out.end(init.body);
     });
   return { fetch: call as unknown as Fetcher['fetch'] };
-}
-
-/** A port that nothing listens on by now. */
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port: free } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return free;
 }
 
 const post = (path: string, more: Partial<OutboundRequest> = {}): OutboundRequest => ({

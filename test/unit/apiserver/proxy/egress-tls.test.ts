@@ -9,8 +9,9 @@ import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { encodeTarget, KEY_HEADER, TARGET_HEADER } from '../../../../src/apiserver/outbound/egress-protocol.ts';
 import { clearTextEgressWarning } from '../../../../src/cli/deploy/bindings.ts';
 import type { WranglerConfig } from '../../../../src/local/wrangler.ts';
-import { freePort, gunwale, listen, type Running } from '../../../e2e/cli/run.ts';
+import { gunwale, listen, type Running } from '../../../e2e/cli/run.ts';
 import { authority } from '../../../support/authority.ts';
+import { freePort } from '../../../support/ports.ts';
 
 const KEY = 'k'.repeat(32);
 const TLS = ['--tls-cert-file', 'cert', '--tls-private-key-file', 'key'];
