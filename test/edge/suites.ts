@@ -34,15 +34,18 @@ const SLOW = [
   'write-memory',
 ].map((name) => `test/edge/${name}.edge.ts`);
 const SMOKE = 'test/edge/smoke.edge.ts';
-/** Also for the full tier: features that unit tests cover too. */
+/** Also for the full tier: features that unit tests cover too, and tests of the rig itself. */
 const FEATURES = [
   'aborted-lists',
   'bookmarks',
+  'command',
   'credentials',
   'encryption',
+  'limit-rules',
   'placement',
   'quota',
   'repair',
+  'rules',
   'snapshots',
   'suspension',
   'telemetry',

@@ -17,9 +17,18 @@ import { measurement, node, type Suite, select, vitest, withCluster } from './su
 const QUICK_AREAS = ['authn', 'bootstrap', 'builtin', 'discovery', 'negotiation', 'patch', 'rest'];
 const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
-const SLOW_E2E = ['agent', 'defrag', 'hang', 'lost-storage', 'slow-binding', 'slow-webhook', 'watches'].map(
-  (name) => `test/e2e/${name}.e2e.ts`,
-);
+const SLOW_E2E = [
+  'agent',
+  'defrag',
+  'hang',
+  'lost-quorum',
+  'lost-storage',
+  'node-commands',
+  'shards',
+  'slow-binding',
+  'slow-webhook',
+  'watches',
+].map((name) => `test/e2e/${name}.e2e.ts`);
 const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/console/${name}.browser.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 

@@ -1,5 +1,5 @@
 # For `promtool test rules`. Shard `main` is in trouble; shard `events` is idle and has lost only a learner.
-rule_files: [../../docs/examples/alerts.yaml]
+rule_files: [../../../docs/examples/alerts.yaml]
 tests:
   - interval: 1m
     input_series:
