@@ -21,7 +21,9 @@ export async function start(args: string[]): Promise<number> {
       `Ready after ${((performance.now() - startedAt) / 1000).toFixed(2)} s on ${cluster.url}. Ctrl-C ends it.\n\n` +
         `${firstCommands(cluster.kubeconfig)}\n`,
     );
-    say(`For the web console, run: gunwale console${dataFlag(options.data)}`);
+    // After `npm start`, the command may not be on PATH.
+    const command = process.env.npm_lifecycle_event === 'start' ? 'node src/cli/gunwale.mjs' : 'gunwale';
+    say(`For the web console, run: ${command} console${dataFlag(options.data)}`);
     if (!options.values['simulated-nodes']) say(NODES_HINT);
     await once(stopping, 'abort');
     await cluster.drain(force);
