@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Command, Option } from 'commander';
 import { integer } from '../edge/flags.ts';
+import { provideKubectl } from '../runner/kubectl.ts';
 import { buildReferenceWithNodes, referenceWithNodes, runWithNodes, type StartWithNodes } from './preview-servers.ts';
 import { residentMiB, totalCpuMs } from './processes.ts';
-import { provideHelm, provideKubectl } from './tools.ts';
+import { provideHelm } from './tools.ts';
 
 interface Figures {
   seconds: number;

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { printTable, say } from '../../src/cli/output.ts';
 import { integer } from '../edge/flags.ts';
+import { provideKubectl } from '../runner/kubectl.ts';
 import { isolated, networkNamespace } from '../runner/requirements.ts';
 import { buildReference } from './reference.ts';
 import { activeMemory } from './tenants/active.ts';
@@ -20,7 +21,6 @@ import {
   referenceStartMs,
   wakeLatency,
 } from './tenants/population.ts';
-import { provideKubectl } from './tools.ts';
 
 interface Options {
   clusters: number;

@@ -4,9 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { CHECKOUT } from '../runner/execute.ts';
 import { findKubectl } from '../runner/kubectl.ts';
-import { CACHE } from './bundle.ts';
 
 const MAIN = join(import.meta.dirname, 'main.ts');
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-edge-command-'));
@@ -19,7 +17,7 @@ const run = (...flags: string[]) =>
 
 function kubectl(file: string, ...args: string[]): string {
   const flags = ['--kubeconfig', join(data, file), '--cache-dir', join(folder, 'cache')];
-  const { stdout, stderr } = spawnSync(findKubectl(join(CHECKOUT, 'node_modules'), CACHE), [...flags, ...args]);
+  const { stdout, stderr } = spawnSync(findKubectl(), [...flags, ...args]);
   return `${stdout}${stderr}`;
 }
 

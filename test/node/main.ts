@@ -1,10 +1,9 @@
 // `npm run testbed`: runs a command beside a control plane with real nodes.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { Option, Command as Program } from 'commander';
 import { integer } from '../edge/flags.ts';
-import { CHECKOUT } from '../runner/execute.ts';
 import { kubectlEnvironment } from '../runner/kubectl.ts';
 import { isolated } from '../runner/requirements.ts';
 import { isIsolated } from './network.ts';
@@ -46,7 +45,7 @@ if (isIsolated()) {
   await using testbed = await startTestbed({ ...options, flags: flag, images: image.map((file) => resolve(file)) });
   console.error(`Ready after ${process.uptime().toFixed(0)} s. Logs: ${testbed.folder}`);
   await runAttached(program.args, {
-    ...kubectlEnvironment(join(CHECKOUT, 'node_modules'), join(CHECKOUT, 'node_modules/.cache/gunwale')),
+    ...kubectlEnvironment(),
     KUBECONFIG: testbed.server.kubeconfig,
     TESTBED: testbed.folder,
   });

@@ -3,7 +3,6 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CHECKOUT } from '../runner/execute.ts';
 import { findKubectl } from '../runner/kubectl.ts';
 import { installAddons } from './addons.ts';
 import { baseImages } from './images.ts';
@@ -42,7 +41,7 @@ export interface Testbed extends AsyncDisposable {
 
 /** An absolute path. */
 export function kubectlProgram(): string {
-  const found = findKubectl(join(CHECKOUT, 'node_modules'), join(CHECKOUT, 'node_modules/.cache/gunwale'));
+  const found = findKubectl();
   return execFileSync('sh', ['-c', 'command -v "$1"', 'sh', found], { encoding: 'utf8' }).trim();
 }
 

@@ -6,8 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { projectFile } from '../../../src/local/project.ts';
 import { findHelm } from '../../edge/acceptance/helm.ts';
+import { provideKubectl } from '../../runner/kubectl.ts';
 import { fetchManifests, manifestPath } from '../../upstream/manifests/cache.ts';
-import { provideHelm, provideKubectl } from '../tools.ts';
+import { provideHelm } from '../tools.ts';
 import type { Site } from './sites.ts';
 
 const execute = promisify(execFile);

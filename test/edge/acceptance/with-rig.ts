@@ -4,9 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { writePrivately } from '../../../src/local/files.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig.ts';
-import { CHECKOUT, execute } from '../../runner/execute.ts';
+import { execute } from '../../runner/execute.ts';
 import { kubectlEnvironment } from '../../runner/kubectl.ts';
-import { CACHE } from '../bundle.ts';
 import { parseRigFlags } from '../flags.ts';
 import { Monitor } from '../monitor.ts';
 import { startRig } from '../rig.ts';
@@ -15,7 +14,7 @@ const separator = process.argv.indexOf('--');
 const [program, ...args] = process.argv.slice(separator + 1);
 if (separator < 0 || program === undefined) throw new Error('usage: with-rig.ts [FLAG]... -- COMMAND...');
 
-const kubectl = kubectlEnvironment(join(CHECKOUT, 'node_modules'), CACHE);
+const kubectl = kubectlEnvironment();
 const flags = parseRigFlags(process.argv.slice(2, separator));
 /** Half of Cloudflare's limit, since its exact accounting is not public. An isolate and its gateway add two. */
 const DEPTH_BUDGET = flags.isolateClusters ? 10 : 8;
