@@ -6,6 +6,7 @@ import {
   CONTROL_LOOPS,
   type ControlLoop,
   isLoopOn,
+  QUEUES,
   type Queue,
   type WorkloadQueue,
 } from '../protocol/control-loops.ts';
@@ -80,14 +81,18 @@ const handlers: Record<Exclude<ControlLoop['name'], WorkloadQueue>, Step> = {
 };
 const RUN_ORDER = Object.keys(handlers);
 
+const IN_RUN_ORDER = CONTROL_LOOPS.toSorted((a, b) => RUN_ORDER.indexOf(a.name) - RUN_ORDER.indexOf(b.name));
+const LOOPS_BY_QUEUE: ReadonlyMap<Queue, readonly ControlLoop[]> = new Map(
+  QUEUES.map((queue) => [queue, IN_RUN_ORDER.filter((loop) => loop.queues.some((name) => name === queue))]),
+);
+
 function isOn(loop: ControlLoop, config: Config): boolean {
   if (loop.kind === 'workload') return runsWorkloads(config);
   return loop.kind === 'server' || isLoopOn(config.controlLoops, loop.name);
 }
 
 function enabledLoops(queue: Queue, config: Config): ControlLoop[] {
-  const loops = CONTROL_LOOPS.filter((loop) => loop.queues.some((name) => name === queue) && isOn(loop, config));
-  return loops.sort((a, b) => RUN_ORDER.indexOf(a.name) - RUN_ORDER.indexOf(b.name));
+  return LOOPS_BY_QUEUE.get(queue)!.filter((loop) => isOn(loop, config));
 }
 
 function run(loop: ControlLoop, ...args: Parameters<Step>): Promise<Outcome> {
