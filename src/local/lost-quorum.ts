@@ -1,6 +1,8 @@
 /** Tells at a start whether a shard of `default` or `system` has lost its quorum, which waiting does not repair. */
+
 import type { RecoveryPlan } from '../keyspace/recovery.ts';
 import { MAIN } from '../keyspace/shards.ts';
+import { commandName } from './usage.ts';
 
 /** A replica that does not respond may be starting, or damaged. */
 const DAMAGED_AFTER_MS = 15_000;
@@ -23,8 +25,8 @@ export async function lostQuorum(
   const target = `${name === 'default' ? '' : ` --cluster ${name}`}${shard === MAIN ? '' : ` --shard ${shard}`}`;
   const remedy =
     plan.action === 'recover'
-      ? `While the server runs, rebuild it from replica ${plan.survivor}: gunwale replicas recover${target}${flags}`
-      : `No replica has its data: put the files back, or run "gunwale backup restore FILE --cluster ${name}${flags}".`;
+      ? `While the server runs, rebuild it from replica ${plan.survivor}: ${commandName()} replicas recover${target}${flags}`
+      : `No replica has its data: put the files back, or run "${commandName()} backup restore FILE --cluster ${name}${flags}".`;
   const ids = failed.map(({ id }) => id).join(', ');
   return `Cluster ${name} does not serve: the storage of replicas ${ids} is missing or damaged. ${remedy}`;
 }

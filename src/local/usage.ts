@@ -5,3 +5,7 @@ export class UsageError extends Error {
 
 /** The members of a list with commas. */
 export const names = (text: string): string[] => text.split(',').filter((name) => name !== '');
+
+/** How a hint spells the command. After `npm start`, it may not be on PATH. */
+export const commandName = (): string =>
+  process.env.npm_lifecycle_event === 'start' ? 'node src/cli/gunwale.mjs' : 'gunwale';

@@ -4,6 +4,7 @@ import { startCluster } from '../cluster.ts';
 import { dataFlag, firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { SAME_SIGNAL_MS } from '../signals.ts';
+import { commandName } from '../usage.ts';
 
 const NODES_HINT = 'Pods stay Pending without nodes. To roll them out on simulated ones, add --simulated-nodes 3.';
 
@@ -21,9 +22,7 @@ export async function start(args: string[]): Promise<number> {
       `Ready after ${((performance.now() - startedAt) / 1000).toFixed(2)} s on ${cluster.url}. Ctrl-C ends it.\n\n` +
         `${firstCommands(cluster.kubeconfig)}\n`,
     );
-    // After `npm start`, the command may not be on PATH.
-    const command = process.env.npm_lifecycle_event === 'start' ? 'node src/cli/gunwale.mjs' : 'gunwale';
-    say(`For the web console, run: ${command} console${dataFlag(options.data)}`);
+    say(`For the web console, run: ${commandName()} console${dataFlag(options.data)}`);
     if (!options.values['simulated-nodes']) say(NODES_HINT);
     await once(stopping, 'abort');
     await cluster.drain(force);
