@@ -7,6 +7,7 @@ import type { LoopHealth } from '../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../apiserver/tenants/tenant.ts';
 import type { AggregatedVersion } from '../machinery/api/api-service.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import { PATCH_VERSIONS, releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { parseTree, stringifyJson } from '../machinery/codec/json.ts';
 import type { Keyspace, Revision } from '../protocol/keyspace.ts';
@@ -64,7 +65,9 @@ export class ApiError extends Error {
   }
 }
 
-const USER_AGENT = 'kube-controller-manager/v1.36.3';
+/** The User-Agent of a component in a cluster's release. */
+export const userAgent = ({ config }: LoopConnection, component = 'kube-controller-manager'): string =>
+  `${component}/v${PATCH_VERSIONS[releaseOf(config)]}`;
 
 export interface Caller {
   /** The component, by which managed fields name it. */
@@ -74,7 +77,7 @@ export interface Caller {
 }
 
 /** The caller of the loops that kube-apiserver runs itself. */
-export const SERVER: Caller = { agent: 'kube-apiserver/v1.36.3' };
+export const SERVER: Caller = { agent: 'kube-apiserver' };
 
 /** The path of an object, or of a collection without a name, with an optional subresource. */
 export function pathOf(
@@ -94,9 +97,12 @@ export class ApiClient {
   readonly #connection: LoopConnection;
   readonly #identity: Record<string, string>;
 
-  constructor(connection: LoopConnection, { agent = USER_AGENT, user }: Caller = {}) {
+  constructor(connection: LoopConnection, { agent, user }: Caller = {}) {
     this.#connection = connection;
-    this.#identity = { 'User-Agent': agent, ...(user !== undefined && { [CONTROLLER_HEADER]: user }) };
+    this.#identity = {
+      'User-Agent': userAgent(connection, agent),
+      ...(user !== undefined && { [CONTROLLER_HEADER]: user }),
+    };
   }
 
   async #send(method: string, path: string, body?: JsonObject, more: Record<string, string> = {}): Promise<Response> {

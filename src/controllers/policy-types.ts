@@ -1,22 +1,23 @@
 import { type Served, typeWarnings } from '../apiserver/admission/policies/type-checking.ts';
+import { type ApiSettings, servedApis } from '../apiserver/config/served-apis.ts';
 import { resolvedSchema } from '../apiserver/discovery/openapi/resolved.ts';
 import { at, int } from '../machinery/api/fields.ts';
-import { builtins, type Resource } from '../machinery/api/resource.ts';
+import type { Resource } from '../machinery/api/resource.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 const PATH = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies';
 const MANAGER = 'validatingadmissionpolicy-status-controller';
 
-function served(custom: readonly Resource[]): Served {
-  const rows = [...[...builtins.values()].flatMap((resources) => [...resources.values()]), ...custom];
+function served(config: ApiSettings, custom: readonly Resource[]): Served {
+  const rows = [...[...servedApis(config).values()].flatMap((resources) => [...resources.values()]), ...custom];
   return {
     kindsOf: (group, version, name) =>
       rows
         .filter((row) => row.version === version && (group === '' || row.group === group))
         .filter(({ resource, singular }) => resource === name || singular === name)
         .map((row) => ({ group: row.group, version: row.version, kind: row.kind })),
-    schemaOf: (kind) => resolvedSchema(kind, custom),
+    schemaOf: (kind) => resolvedSchema(kind, custom, config.kubernetesVersion),
   };
 }
 
@@ -29,7 +30,11 @@ export async function checkPolicyTypes(name: string, connection: LoopConnection)
   const { generation } = policy.metadata;
   if (int(generation) <= int(at(policy.status, 'observedGeneration'))) return 'done';
   const suffix = String((connection.now().getTime() % 1000) * 1_000_000);
-  const expressionWarnings = typeWarnings(policy, served(await connection.customResources()), suffix);
+  const expressionWarnings = typeWarnings(
+    policy,
+    served(connection.config, await connection.customResources()),
+    suffix,
+  );
   await unlessMissing(
     api.apply(`${path}/status?fieldManager=${MANAGER}&force=true`, {
       apiVersion: 'admissionregistration.k8s.io/v1',

@@ -44,7 +44,7 @@ async function inspectFields(...args: string[]): Promise<unknown> {
 }
 
 async function fromSource(gates: Gates): Promise<void> {
-  save('features.json', format(featuresTable(gates), 1));
+  save('features.json', format(featuresTable(gates, version), 1));
   save('protobuf.json', formatSorted(await inspect(release, 'protobuf'), 2));
   save('gotypes.json', format(await inspectFields('go-types'), 1, { spaced: true }));
   save('internal-types.json', format(await inspectFields('internal-types', ...INTERNAL_TYPE_ROOTS), 1));

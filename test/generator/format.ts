@@ -19,3 +19,18 @@ export function format(value: unknown, depth: number, { spaced = false } = {}): 
 
 /** For a table in which the order of keys has no meaning. */
 export const formatSorted = (value: unknown, depth: number): string => format(sortKeysDeep(value), depth);
+
+const CHANGES_LINE_LENGTH = 200;
+
+/** Changes by release, with each added member and each short edit on a line of its own. */
+export function formatChanges(changes: unknown): string {
+  const write = (node: unknown, indent: string): string => {
+    const compact = JSON.stringify(node);
+    if (!isObject(node) || compact.length <= CHANGES_LINE_LENGTH) return compact;
+    const members = Object.entries(node)
+      .filter(([, item]) => item !== undefined)
+      .map(([key, item]) => `${indent} ${JSON.stringify(key)}:${write(item, `${indent} `)}`);
+    return `{\n${members.join(',\n')}\n${indent}}`;
+  };
+  return `${write(changes, '')}\n`;
+}

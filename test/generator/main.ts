@@ -3,11 +3,13 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { PATCH_VERSIONS, RELEASES } from '../../src/machinery/api/releases.ts';
 import { CHECKOUT, execute } from '../runner/execute.ts';
 import { isolated, networkNamespace, program } from '../runner/requirements.ts';
 import { finish, result } from '../runner/result.ts';
 import { node } from '../runner/suite.ts';
-import { OUTPUTS } from './outputs.ts';
+import { filesWith } from './checkout.ts';
+import { OUTPUTS, type Output } from './outputs.ts';
 import { buildRelease } from './release.ts';
 
 const USAGE = 'npm run generate -- VERSION [--check] [--out DIR]';
@@ -19,7 +21,7 @@ function parseCommandLine(): { version: string; check?: boolean; out?: string } 
   });
   const [version, ...extra] = positionals;
   if (version === undefined || extra.length > 0) throw new Error(`Name one Kubernetes release: ${USAGE}.`);
-  if (!/^v?1\.\d+\.\d+$/.test(version)) throw new Error(`"${version}" is not a Kubernetes release such as 1.36.3.`);
+  if (!/^v?1\.\d+\.\d+$/.test(version)) throw new Error(`"${version}" is not a Kubernetes release such as 1.37.3.`);
   return { version: version.replace('v', ''), ...values };
 }
 
@@ -37,13 +39,20 @@ async function generate(version: string): Promise<string> {
 
 async function main(): Promise<void> {
   const { version, check, out } = parseCommandLine();
+  const release = RELEASES.find((one) => PATCH_VERSIONS[one] === version);
+  if (release === undefined && out === undefined) {
+    const served = Object.values(PATCH_VERSIONS).join(' and ');
+    throw new Error(`Gunwale follows ${served}. Add ${version} to src/machinery/api/releases.ts, or use --out.`);
+  }
   const generated = await generate(version);
   // npm runs scripts in the checkout, and records in INIT_CWD where the user was.
   const root = out === undefined ? CHECKOUT : resolve(process.env.INIT_CWD ?? '.', out);
-  const files = Object.entries(OUTPUTS).map(([name, folder]) => {
-    const path = out === undefined ? join(folder, name) : name;
-    return { path, target: join(root, path), content: readFileSync(join(generated, name)) };
-  });
+  const files = (Object.keys(OUTPUTS) as Output[])
+    .flatMap((name): [string, string][] => {
+      const text = readFileSync(join(generated, name), 'utf8');
+      return out === undefined ? filesWith(name, release!, text) : [[name, text]];
+    })
+    .map(([path, text]) => ({ path, target: join(root, path), content: Buffer.from(text) }));
   const stale = files.filter(({ target, content }) => !existsSync(target) || !content.equals(readFileSync(target)));
   if (check) {
     const failures = stale.map(({ path }) => `${path} differs from what Kubernetes ${version} generates`);

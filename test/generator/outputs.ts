@@ -1,5 +1,4 @@
 const TABLES = 'src/machinery/api/tables';
-const CODEC = 'src/machinery/codec';
 
 /** Each generated file, and its folder in the checkout. */
 export const OUTPUTS = {
@@ -14,9 +13,9 @@ export const OUTPUTS = {
   'resources.json': TABLES,
   'tables.json': TABLES,
   'types.json': TABLES,
-  'fieldorder.json': CODEC,
-  'gotypes.json': CODEC,
-  'parameter-names.json': 'src/apiserver/discovery/openapi',
+  'fieldorder.json': TABLES,
+  'gotypes.json': TABLES,
+  'parameter-names.json': TABLES,
   'observed.json': 'test/unit/machinery/api/testdata',
 } as const;
 

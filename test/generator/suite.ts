@@ -1,12 +1,10 @@
-import { versionInfo } from '../../src/machinery/api/version.ts';
+import { PATCH_VERSIONS, RELEASES } from '../../src/machinery/api/releases.ts';
 import { networkNamespace, program } from '../runner/requirements.ts';
 import { node, type Suite } from '../runner/suite.ts';
 
-const servedRelease = String(versionInfo.gitVersion).split('+')[0]!;
-
-/** Checks the committed tables against the release that Gunwale serves. The generator isolates its own servers. */
-export const tables: Suite = {
-  name: 'tables',
-  command: node('test/generator/main.ts', servedRelease, '--check'),
+/** Check the committed tables against each release that Gunwale serves. The generator isolates its own servers. */
+export const tables: Suite[] = RELEASES.map((release) => ({
+  name: `tables-${release}`,
+  command: node('test/generator/main.ts', PATCH_VERSIONS[release], '--check'),
   requires: [program('go'), networkNamespace],
-};
+}));

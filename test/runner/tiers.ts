@@ -46,8 +46,15 @@ function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
   return suites.map((base) => ({ timeoutSeconds: minutes * 60, ...base }));
 }
 
+/** `--kubernetes-version=RELEASE` among the arguments is for the server. */
 export function transcripts(name: string, args: readonly string[]): Suite {
-  return suite(name, withCluster(['--control-loops', 'none'], node('test/conformance/as-admin.ts', ...args)));
+  const { server = [], replay = [] } = Object.groupBy(args, (arg) =>
+    arg.startsWith('--kubernetes-version=') ? 'server' : 'replay',
+  );
+  return suite(
+    name,
+    withCluster(['--control-loops', 'none', ...server], node('test/conformance/as-admin.ts', ...replay)),
+  );
 }
 
 export function endToEnd(name: string, args: readonly string[]): Suite {
@@ -155,7 +162,7 @@ export function fullTier(): Groups {
     'edge-full': withTimeout(120, edgeFull()),
     search: withTimeout(360, [suite('growth-long', node('test/faults/growth/main.ts'))]),
     reference: withTimeout(120, [
-      tables,
+      ...tables,
       dialing(upstreamSuite('manifests')),
       ...autoscalerSuites(),
       dialing(workloadComparison()),

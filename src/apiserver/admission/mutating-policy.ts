@@ -64,7 +64,7 @@ function refuse(attributes: Attributes, refusals: readonly Refusal[]): StatusErr
 function mergeTypeOf(row: Resource, subresource: string): KindType {
   const { group, version, kind, custom } = expectedOf(row, subresource);
   const groupVersion = group === '' ? version : `${group}/${version}`;
-  return custom ? kindTypeOf(row) : (builtinKind(groupVersion, kind) ?? kindTypeOf(row));
+  return custom ? kindTypeOf(row) : (builtinKind(groupVersion, kind, row.release) ?? kindTypeOf(row));
 }
 
 /** Lets policies change the object of one request. */

@@ -67,7 +67,7 @@ const KUBELET_SIGNERS: readonly string[] = [
 
 const restrictRequest: Restriction = (attributes, node) => {
   if (attributes.operation !== 'CREATE') return;
-  if (isEnabled(attributes.ctx.config?.featureGates, 'AllowInsecureKubeletCertificateSigningRequests')) return;
+  if (isEnabled(attributes.ctx.config, 'AllowInsecureKubeletCertificateSigningRequests')) return;
   const { signerName, request } = mapOf(attributes.object?.spec);
   if (!KUBELET_SIGNERS.includes(text(signerName))) return;
   const expected = `system:node:${node}`;

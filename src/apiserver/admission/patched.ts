@@ -7,6 +7,7 @@ import {
   type JsonValue,
   type KubeObject,
 } from '../../machinery/api/object.ts';
+import type { Release } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { builtinKind } from '../../machinery/apply/kind-type.ts';
 import { plainValue } from '../../machinery/codec/json.ts';
@@ -74,11 +75,14 @@ function decodeCustom(row: Resource, value: JsonObject): KubeObject {
 }
 
 /** Refuses a kind that upstream's scheme has not; one that is left out is the one expected. */
-function checkBuiltinType(expected: { groupVersion: string; kind: string }, value: JsonObject): void {
+function checkBuiltinType(
+  expected: { groupVersion: string; kind: string; release: Release | undefined },
+  value: JsonObject,
+): void {
   const groupVersion = text(value.apiVersion) || expected.groupVersion;
   const kind = text(value.kind) || expected.kind;
   if (groupVersion === expected.groupVersion && kind === expected.kind) return;
-  if (builtinKind(groupVersion, kind) !== undefined) return;
+  if (builtinKind(groupVersion, kind, expected.release) !== undefined) return;
   const [asked, version] = [kind, groupVersion].map((name) => JSON.stringify(name));
   throw internalError(`no kind ${asked} is registered for version ${version} in scheme "pkg/runtime/scheme.go:111"`);
 }
@@ -94,12 +98,12 @@ function decode({ subresource }: Attributes, row: Resource, value: JsonObject): 
       defaultCustom(row, object);
       return object;
     }
-    checkBuiltinType({ groupVersion, kind: expected.kind }, value);
-    const { object } = decodeTyped(plainValue(value), groupVersion, expected.kind);
+    checkBuiltinType({ groupVersion, kind: expected.kind, release: row.release }, value);
+    const { object } = decodeTyped(plainValue(value), groupVersion, expected.kind, row.release);
     object.kind = expected.kind;
     object.apiVersion = groupVersion;
     object.metadata ??= {};
-    applyDefaults(object, groupVersion, expected.kind);
+    applyDefaults(object, groupVersion, expected.kind, new Date(), row.release);
     return object;
   } catch (error) {
     throw error instanceof DecodeError ? internalError(error.message) : error;

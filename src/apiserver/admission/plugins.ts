@@ -100,7 +100,7 @@ const PLUGIN_GATES: Readonly<Record<string, Gate>> = {
 export const enabledPlugins = (config: Config): readonly Plugin[] =>
   run(config.admissionPlugins, settingsOf(config)).filter(({ name }) => {
     const gate = PLUGIN_GATES[name];
-    return gate === undefined || isEnabled(config.featureGates, gate);
+    return gate === undefined || isEnabled(config, gate);
   });
 
 /** The plugins that look at a request. */

@@ -59,7 +59,7 @@ export const impersonation: Filter =
   ({ config }) =>
   async (c, next) => {
     const [user, record] = [c.get('user'), c.get('audit')];
-    const withConstraints = isEnabled(config.featureGates, 'ConstrainedImpersonation');
+    const withConstraints = isEnabled(config, 'ConstrainedImpersonation');
     const work = impersonate(c.req.raw.headers, user, c.get('info'), c.get('policy'), withConstraints).catch(refuse);
     const effective = await timed(record, 'impersonation', work);
     if (effective !== user)

@@ -1,4 +1,4 @@
-import type { FeatureGates } from '../../machinery/api/features.ts';
+import type { Features } from '../../machinery/api/features.ts';
 import { parseAbacPolicy } from '../config/authz/abac.ts';
 import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
 import type { Config } from '../config/index.ts';
@@ -16,7 +16,7 @@ function authorizerOf(
   abacPolicies: ReturnType<typeof parseAbacPolicy>,
   runtime: ReviewRuntime,
   now: () => Date,
-  gates?: FeatureGates,
+  gates?: Features,
 ): Authorizer {
   switch (type) {
     case 'Node':
@@ -42,7 +42,7 @@ export function authorizerChain(
   { authorizers, abacPolicy }: Config['authorization'],
   runtime: ReviewRuntime,
   now: () => Date,
-  gates?: FeatureGates,
+  gates?: Features,
 ): AuthorizerChain {
   const abac = parseAbacPolicy(abacPolicy);
   return {

@@ -1,9 +1,7 @@
-import bootstrap from '#tables/bootstrap';
-import type { FeatureGates } from '../../machinery/api/features.ts';
+import type { Features } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import type { JsonValue } from '../../machinery/api/object.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
-import { gatedRules } from '../config/bootstrap-table.ts';
+import { defaultRules } from '../config/bootstrap-table.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { policyRules } from '../policy/rbac-index.ts';
 import { isRelated, type RelatedKind } from './node-relations.ts';
@@ -15,9 +13,15 @@ const LEASE_NAMESPACE = 'kube-node-lease';
 const allow: Verdict = { decision: 'allow', reason: '' };
 const noOpinion = (reason: string): Verdict => ({ decision: 'noOpinion', reason });
 
-const roles = bootstrap.clusterroles as unknown as { metadata: { name: string }; rules: JsonValue }[];
+const DEFAULT_FEATURES: Features = {};
+const rulesByFeatures = new WeakMap<Features, ReturnType<typeof policyRules>>();
+
 /** What every node may do, whichever objects it is related to: the rules of the bootstrap role. */
-const nodeRules = policyRules(roles.find((r) => r.metadata.name === 'system:node')?.rules);
+function nodeRules(features: Features): ReturnType<typeof policyRules> {
+  const known = rulesByFeatures.get(features) ?? policyRules(defaultRules(features, 'system:node'));
+  rulesByFeatures.set(features, known);
+  return known;
+}
 
 /** The node that a user is, empty where its name says none; undefined for users who are no nodes. */
 export function nodeOf(user: UserInfo): string | undefined {
@@ -154,16 +158,12 @@ const rules: ReadonlyMap<string, Rule> = new Map([
  * The Node authorizer: users `system:node:NAME` in `system:nodes` reach their own Node and what the pods bound to it
  * refer to, and the rest by the rules of the bootstrap role. No opinion on anyone else.
  */
-export async function authorizeByNode(
-  attributes: Attributes,
-  keyspace: Keyspace,
-  gates?: FeatureGates,
-): Promise<Verdict> {
+export async function authorizeByNode(attributes: Attributes, keyspace: Keyspace, gates?: Features): Promise<Verdict> {
   const node = nodeOf(attributes.user);
   if (node === undefined) return noOpinion('');
   if (node === '') return noOpinion(`unknown node for user ${JSON.stringify(attributes.user.name)}`);
   const rule = attributes.isResourceRequest ? rules.get(`${attributes.group}/${attributes.resource}`) : undefined;
   if (rule !== undefined) return rule({ node, attributes, keyspace });
-  const all = [...nodeRules, ...policyRules(gatedRules(gates, 'system:node'))];
+  const all = nodeRules(gates ?? DEFAULT_FEATURES);
   return all.some((r) => ruleAllows(r, attributes)) ? allow : noOpinion('');
 }

@@ -24,7 +24,7 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
   outbound = unreachable,
   sleep = pause,
 }) => {
-  const chain = authorizerChain(config.authorization, { outbound, sleep }, now, config.featureGates);
+  const chain = authorizerChain(config.authorization, { outbound, sleep }, now, config);
   const anonymousBudget = unauthenticatedBudget();
   return async (c, next) => {
     const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;

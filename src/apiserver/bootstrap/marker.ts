@@ -1,6 +1,8 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
+
 import { createHash } from 'node:crypto';
 import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
+import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { isLoopOn, type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
@@ -46,7 +48,12 @@ export function syncedFor(config: Config): Synced {
   return {
     server: digest(network, authenticationData({ config })),
     serverCA: digest(rootCA(config)),
-    apis: digest(config.runtimeConfig, config.featureGates),
+    // The default release adds nothing, so that code from before the setting computes the same digest.
+    apis: digest(
+      config.runtimeConfig,
+      config.featureGates,
+      ...[config.kubernetesVersion].filter((one) => one !== DEFAULT_RELEASE),
+    ),
     loops: loopNames.filter((loop) => isLoopOn(config.controlLoops, loop)),
     ...(runsWorkloads(config) && {
       workloads: digest(

@@ -1,4 +1,4 @@
-import table from '#tables/bootstrap';
+import { defaultObjects } from '../../machinery/api/default-objects.ts';
 import { mapOf, objects } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject, type ManagedFieldsEntry } from '../../machinery/api/object.ts';
 import { isLoopOn } from '../../protocol/control-loops.ts';
@@ -134,7 +134,7 @@ const fills: Record<string, Fill> = {
 
 /** The `kubernetes` Service at the first address of these ranges. */
 export function kubernetesService(config: Config, ranges: string): KubeObject {
-  const object = table.services[0] as KubeObject;
+  const object = defaultObjects(config.kubernetesVersion).services[0] as KubeObject;
   const address = kubernetesServiceAddress(ranges);
   const nodePort = config.kubernetesServiceNodePort;
   const port = { name: 'https', protocol: 'TCP', port: 443, targetPort: kubernetesEndpoint(config).port };
@@ -259,7 +259,7 @@ function identityLease({ config, now, identity }: BootstrapInput): BootstrapObje
 
 function namespaceContents({ config }: BootstrapInput): BootstrapObject[] {
   const loops = CONTENT_LOOPS.filter((loop) => isLoopOn(config.controlLoops, loop));
-  return table.namespaces.flatMap(({ metadata }) =>
+  return defaultObjects(config.kubernetesVersion).namespaces.flatMap(({ metadata }) =>
     loops.map((loop) => ({
       groupVersion: 'v1',
       manager: 'kube-controller-manager',

@@ -49,7 +49,7 @@ function statusEntry(resource: Resource, now: Date): ManagedFieldsEntry[] {
 }
 
 function managerOptions(resource: Resource, manager: string, now: Date): FieldManagerOptions {
-  const kind = builtinKind(resource.groupVersion, resource.kind)!;
+  const kind = builtinKind(resource.groupVersion, resource.kind, resource.release)!;
   const resetFields = {
     [resource.groupVersion]: ['status', ...(resource.strategy.resetFields[resource.groupVersion] ?? [])],
   };

@@ -1,7 +1,8 @@
 /** The default objects of a cluster, as its APIs and feature gates change them. */
-import table from '#tables/bootstrap';
-import { type FeatureGates, type Gate, isEnabled, isPathDisabled } from '../../machinery/api/features.ts';
-import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import { type DefaultObjects, defaultObjects } from '../../machinery/api/default-objects.ts';
+import { type Features, type Gate, isEnabled, isPathDisabled } from '../../machinery/api/features.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { type ApiSettings, servedApis } from './served-apis.ts';
 
 const RBAC = 'rbac.authorization.k8s.io';
@@ -21,16 +22,19 @@ const VERSION_PRIORITIES: ReadonlyMap<string, number> = new Map([
   ['resource.k8s.io/v1beta1', 9],
   ['resource.k8s.io/v1alpha3', 1],
   ['storage.k8s.io/v1beta1', 9],
+  ['storagemigration.k8s.io/v1beta1', 9],
 ]);
 
-type ApiService = (typeof table.apiservices)[number];
+type ApiService = DefaultObjects['apiservices'][number];
 
 /** The local APIService of a built-in version. The group of APIServices itself has none. */
-export function localApiService(groupVersion: string): ApiService | undefined {
+export function localApiService(groupVersion: string, release: Release): ApiService | undefined {
   const [version = '', group = ''] = groupVersion.split('/').reverse();
   const versionPriority = VERSION_PRIORITIES.get(groupVersion);
   const name = `${version}.${group}`;
-  const found = table.apiservices.find(({ metadata }) => metadata.name === (versionPriority ? `v1.${group}` : name));
+  const found = defaultObjects(release).apiservices.find(
+    ({ metadata }) => metadata.name === (versionPriority ? `v1.${group}` : name),
+  );
   if (found === undefined || versionPriority === undefined) return found;
   return {
     ...found,
@@ -67,6 +71,11 @@ const GATED_ROLES: readonly GatedRole[] = [
   },
   { gate: 'ClusterTrustBundle', name: 'system:node', rules: [trustBundles(READ)] },
   {
+    gate: 'PodCertificateRequest',
+    name: 'system:node',
+    rules: [rule('certificates.k8s.io', 'podcertificaterequests', ['create', ...READ])],
+  },
+  {
     gate: 'ClusterTrustBundle',
     name: 'system:cluster-trust-bundle-discovery',
     rules: [trustBundles(READ)],
@@ -87,6 +96,14 @@ const GATED_ROLES: readonly GatedRole[] = [
   },
 ];
 
+/** Default roles that exist, with their bindings, only while a gate is on. */
+const ROLE_GATES: ReadonlyMap<string, Gate> = new Map([
+  [TAINT_EVICTION, 'DRADeviceTaints'],
+  ['system:controller:podcertificaterequestcleaner', 'PodCertificateRequest'],
+  ['system:controller:storage-version-migrator-controller', 'StorageVersionMigrator'],
+  ...GATED_ROLES.filter(({ subject }) => subject !== undefined).map(({ name, gate }): [string, Gate] => [name, gate]),
+]);
+
 const rbacObject = (kind: string, name: string, content: JsonObject): KubeObject => ({
   apiVersion: `${RBAC}/v1`,
   kind,
@@ -98,36 +115,57 @@ const rbacObject = (kind: string, name: string, content: JsonObject): KubeObject
   ...content,
 });
 
-/** The rules that gates add to a default role. */
-export const gatedRules = (gates: FeatureGates | undefined, role: string): JsonObject[] =>
-  GATED_ROLES.filter(({ gate, name }) => name === role && isEnabled(gates, gate)).flatMap(({ rules }) => rules);
-
 interface DefaultRole {
   metadata: { name: string };
-  rules?: { nonResourceURLs?: string[] }[] | null;
+  rules?: (JsonObject & { nonResourceURLs?: string[] })[] | null;
 }
 
-function withGatedRules(role: DefaultRole, gates: FeatureGates): object {
+const has = (rules: readonly JsonObject[], one: JsonObject): boolean => rules.some((other) => deepEqual(one, other));
+
+/** A release's table has the rules of the gates that are on by default. */
+function withGatedRules(role: DefaultRole, gates: Features): DefaultRole {
   if (!role.rules) return role;
-  const own = role.rules.map((one) =>
+  let rules = role.rules.map((one) =>
     one.nonResourceURLs
       ? { ...one, nonResourceURLs: one.nonResourceURLs.filter((path) => !isPathDisabled(gates, path)) }
       : one,
   );
-  return { ...role, rules: [...own, ...gatedRules(gates, role.metadata.name)] };
+  for (const { gate, rules: gated } of GATED_ROLES.filter(({ name }) => name === role.metadata.name)) {
+    const own = rules;
+    rules = isEnabled(gates, gate)
+      ? [...own, ...gated.filter((one) => !has(own, one))]
+      : own.filter((one) => !has(gated, one));
+  }
+  return { ...role, rules };
 }
 
-/** `#tables/bootstrap` with the APIServices of the served versions, and with RBAC objects as the gates have them. */
-export function bootstrapTable(config: ApiSettings): typeof table {
-  const { featureGates: gates } = config;
-  const added = GATED_ROLES.filter(({ gate, subject }) => subject !== undefined && isEnabled(gates, gate));
-  const exists = ({ metadata }: DefaultRole): boolean =>
-    metadata.name !== TAINT_EVICTION || isEnabled(gates, 'DRADeviceTaints');
+/** The rules of a default role that exists whatever the gates are. */
+export function defaultRules(gates: Features | undefined, name: string): JsonObject[] {
+  const role = (defaultObjects(releaseOf(gates)).clusterroles as DefaultRole[]).find(
+    (one) => one.metadata.name === name,
+  );
+  return (role && withGatedRules(role, gates ?? {}).rules) ?? [];
+}
+
+/** A release's default objects with the APIServices of the served versions, and with RBAC objects as the gates have them. */
+export function bootstrapTable(config: ApiSettings): DefaultObjects {
+  const release = releaseOf(config);
+  const table = defaultObjects(release);
+  const added = GATED_ROLES.filter(
+    ({ gate, name, subject }) =>
+      subject !== undefined &&
+      isEnabled(config, gate) &&
+      !table.clusterroles.some(({ metadata }) => metadata.name === name),
+  );
+  const exists = ({ metadata }: DefaultRole): boolean => {
+    const gate = ROLE_GATES.get(metadata.name);
+    return gate === undefined || isEnabled(config, gate);
+  };
   return {
     ...table,
-    apiservices: [...servedApis(config).keys()].flatMap((groupVersion) => localApiService(groupVersion) ?? []),
+    apiservices: [...servedApis(config).keys()].flatMap((groupVersion) => localApiService(groupVersion, release) ?? []),
     clusterroles: [
-      ...(table.clusterroles as DefaultRole[]).filter(exists).map((role) => withGatedRules(role, gates)),
+      ...(table.clusterroles as DefaultRole[]).filter(exists).map((role) => withGatedRules(role, config)),
       ...added.map(({ name, rules }) => rbacObject('ClusterRole', name, { rules })),
     ],
     clusterrolebindings: [
@@ -139,5 +177,5 @@ export function bootstrapTable(config: ApiSettings): typeof table {
         }),
       ),
     ],
-  } as typeof table;
+  } as DefaultObjects;
 }

@@ -12,7 +12,7 @@ import { authenticationSchema } from './authn/configuration.ts';
 import { authenticationFaults } from './authn/jwt.ts';
 import { parseTokenFile } from './authn/token-file.ts';
 import { authorizationFaults, authorizationSchema } from './authz/configuration.ts';
-import { gateFields } from './fields/gates.ts';
+import { gateFields, gateFieldsError } from './fields/gates.ts';
 import { keyFields } from './fields/keys.ts';
 import { lifecycleFields } from './fields/lifecycle.ts';
 import { metricFields } from './fields/metrics.ts';
@@ -122,6 +122,8 @@ const schema = v.pipe(
   fields,
   v.rawCheck(({ dataset, addIssue }) => {
     if (!dataset.typed) return;
+    const gateError = gateFieldsError(dataset.value);
+    if (gateError !== undefined) addIssue({ message: gateError });
     const { admission, admissionPlugins, authentication, authorization } = dataset.value;
     const fault = settingsFault(admission, admissionPlugins.enable);
     if (fault !== undefined) addIssue({ message: `admission: ${fault}` });

@@ -1,3 +1,4 @@
+import { perRelease, type Release, releasesUpTo } from '../../machinery/api/releases.ts';
 /** Which APIs `--runtime-config` asks for, and whether they can be served. */
 
 /** Values by `api/all`, `api/ga`, `api/beta`, `api/alpha`, `GROUP/VERSION` or `GROUP/VERSION/RESOURCE`. */
@@ -34,6 +35,20 @@ const REGISTERED: ReadonlyMap<string, string> = new Map([
   ['storage.k8s.io', 'v1 v1beta1 v1alpha1'],
   ['storagemigration.k8s.io', 'v1beta1'],
 ]);
+
+/** Where a release's versions differ from those of the release before it. */
+const REGISTERED_SINCE: Readonly<Partial<Record<Release, Readonly<Record<string, string>>>>> = {
+  '1.37': {
+    'lifecycle.k8s.io': 'v1alpha1',
+    'scheduling.k8s.io': 'v1 v1beta1 v1alpha3',
+    'storagemigration.k8s.io': 'v1 v1beta1',
+  },
+};
+
+const registered = perRelease(
+  (release): ReadonlyMap<string, string> =>
+    new Map([...REGISTERED, ...releasesUpTo(release).flatMap((one) => Object.entries(REGISTERED_SINCE[one] ?? {}))]),
+);
 
 type Resources = readonly [groupVersion: string, resources: string];
 
@@ -97,11 +112,11 @@ const keysWhere = (config: RuntimeConfig, groupVersion: string, resources: strin
 export const unimplementedKeys = (config: RuntimeConfig): string[] =>
   UNIMPLEMENTED.flatMap(([groupVersion, resources]) => keysWhere(config, groupVersion, resources, true));
 
-function keyError(key: string): string | undefined {
+function keyError(key: string, release: Release): string | undefined {
   const [group = '', version, resource = '', ...rest] = key.split('/');
   if (version === undefined || rest.length > 0) return `runtime-config invalid key ${key}`;
   const groupVersion = group === '' ? version : `${group}/${version}`;
-  const versions = REGISTERED.get(group)?.split(' ');
+  const versions = registered(release).get(group)?.split(' ');
   if (versions === undefined) return `unknown api groups ${groupVersion}`;
   if (!versions.includes(version)) return `group version ${groupVersion} that has not been registered`;
   if (resource === resource.toLowerCase()) return undefined;
@@ -109,10 +124,10 @@ function keyError(key: string): string | undefined {
 }
 
 /** Why the APIs cannot be served like this: first as kube-apiserver would say, then Gunwale's own limits. */
-export function runtimeConfigError(config: RuntimeConfig): string | undefined {
+export function runtimeConfigError(config: RuntimeConfig, release: Release): string | undefined {
   const keys = Object.keys(config);
   if (keys.length === 1 && config['api/all'] === false) return 'invalid runtime-config with only api/all=false';
-  const invalid = keys.filter((key) => !WILDCARDS.has(key)).flatMap((key) => keyError(key) ?? []);
+  const invalid = keys.filter((key) => !WILDCARDS.has(key)).flatMap((key) => keyError(key, release) ?? []);
   if (invalid.length > 0) return invalid.join('; ');
   const missing = REQUIRED.flatMap(([groupVersion, resources, reason]) => {
     const disabled = keysWhere(config, groupVersion, resources, false);

@@ -1,40 +1,48 @@
 /** The built-in resources that one cluster serves. */
+
 import { type Gate, isEnabled } from '../../machinery/api/features.ts';
+import { DEFAULT_RELEASE, perRelease, type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { type Apis, knownApis } from '../../machinery/api/resource.ts';
 import type { Config } from './index.ts';
 import { isRequested } from './runtime-config.ts';
 
-export type ApiSettings = Pick<Config, 'runtimeConfig' | 'featureGates'>;
+export type ApiSettings = Pick<Config, 'kubernetesVersion' | 'runtimeConfig' | 'featureGates'>;
 
 /** Resources that also need a feature gate. */
-const GATED: ReadonlyMap<string, Gate> = new Map([['clustertrustbundles', 'ClusterTrustBundle']]);
+const GATED: ReadonlyMap<string, Gate> = new Map([
+  ['clustertrustbundles', 'ClusterTrustBundle'],
+  ['podcertificaterequests', 'PodCertificateRequest'],
+  ['storageversionmigrations', 'StorageVersionMigrator'],
+]);
 
 /** A version with all its resources is the very map of `knownApis`, so that caches can tell by identity. */
-function select({ runtimeConfig, featureGates }: ApiSettings): Apis {
+function select(config: ApiSettings): Apis {
   const isOn = (groupVersion: string, resource: string): boolean => {
     const gate = GATED.get(resource);
-    return isRequested(runtimeConfig, groupVersion, resource) && (gate === undefined || isEnabled(featureGates, gate));
+    return isRequested(config.runtimeConfig, groupVersion, resource) && (gate === undefined || isEnabled(config, gate));
   };
   return new Map(
-    [...knownApis].flatMap(([groupVersion, rows]) => {
+    [...knownApis(releaseOf(config))].flatMap(([groupVersion, rows]) => {
       const served = [...rows].filter(([resource]) => isOn(groupVersion, resource));
       return served.length === 0 ? [] : [[groupVersion, served.length === rows.size ? rows : new Map(served)] as const];
     }),
   );
 }
 
-export const defaultApis: Apis = select({ runtimeConfig: {}, featureGates: {} });
+export const defaultApis: (release: Release) => Apis = perRelease((kubernetesVersion) =>
+  select({ kubernetesVersion, runtimeConfig: {}, featureGates: {} }),
+);
 
 const cache = new WeakMap<ApiSettings, Apis>();
 
 /** Clusters that serve the default set share {@link defaultApis}, and with it the cached discovery documents. */
 export function servedApis(config: ApiSettings | undefined): Apis {
-  if (config === undefined) return defaultApis;
+  if (config === undefined) return defaultApis(DEFAULT_RELEASE);
   let apis = cache.get(config);
   if (apis === undefined) {
     apis = select(config);
-    const isDefault = apis.size === defaultApis.size && [...apis].every(([key, rows]) => defaultApis.get(key) === rows);
-    if (isDefault) apis = defaultApis;
+    const usual = defaultApis(releaseOf(config));
+    if (apis.size === usual.size && [...apis].every(([key, rows]) => usual.get(key) === rows)) apis = usual;
     cache.set(config, apis);
   }
   return apis;
@@ -45,3 +53,6 @@ export function isServed(config: ApiSettings | undefined, groupVersion: string, 
   const rows = servedApis(config).get(groupVersion);
   return rows !== undefined && (resource === undefined || rows.has(resource));
 }
+
+/** The release whose rows these are. Every cluster serves namespaces. */
+export const releaseOfApis = (apis: Apis): Release => apis.get('v1')?.get('namespaces')?.release ?? DEFAULT_RELEASE;

@@ -1,9 +1,9 @@
-import tables from '#tables/resources';
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
-import type { Apis, Resource } from '../../machinery/api/resource.ts';
+import { DEFAULT_RELEASE, type Release } from '../../machinery/api/releases.ts';
+import { type Apis, type Resource, resourceTable } from '../../machinery/api/resource.ts';
 import { compareVersions } from '../../machinery/api/version.ts';
 import { localApiService } from '../config/bootstrap-table.ts';
-import { defaultApis } from '../config/served-apis.ts';
+import { defaultApis, releaseOfApis } from '../config/served-apis.ts';
 
 /** The rows of one group version, in the order in which aggregated discovery lists them. */
 export interface GroupVersionRows {
@@ -37,6 +37,7 @@ export interface Catalog {
   legacyGroups: readonly GroupRows[];
   /** Rows of every group version. */
   byGroupVersion: ReadonlyMap<string, GroupVersionRows>;
+  release: Release;
   /** The built-in resources. */
   apis: Apis;
   custom: CustomRows;
@@ -45,15 +46,10 @@ export interface Catalog {
   memo: Map<string, unknown>;
 }
 
-interface Orders {
-  groupOrder: { aggregated: [string, ...string[]][]; legacyApis: string[] };
-  groupVersions: Record<string, { discoveryOrder: string[]; legacyOrder: string[] }>;
-}
-const orders = tables as unknown as Orders;
-
 const groupVersionName = (group: string, version: string) => (group === '' ? version : `${group}/${version}`);
 
 function builtinGroups(apis: Apis): GroupRows[] {
+  const orders = resourceTable(releaseOfApis(apis));
   const versionsOf = (group: string, version: string): GroupVersionRows[] => {
     const groupVersion = groupVersionName(group, version);
     const served = apis.get(groupVersion);
@@ -67,14 +63,14 @@ function builtinGroups(apis: Apis): GroupRows[] {
 }
 
 /** Whether a group is served without any custom resource. */
-export const isBuiltinGroup = (group: string, apis: Apis = defaultApis): boolean =>
-  orders.groupOrder.aggregated.some(
+export const isBuiltinGroup = (group: string, apis: Apis = defaultApis(DEFAULT_RELEASE)): boolean =>
+  resourceTable(releaseOfApis(apis)).groupOrder.aggregated.some(
     ([name, ...versions]) => name === group && versions.some((version) => apis.has(groupVersionName(group, version))),
   );
 
 /** Order of resources and subresources in a built-in version's own list, as `pods/log`; custom ones have none. */
-export const legacyOrder = (groupVersion: string): readonly string[] | undefined =>
-  orders.groupVersions[groupVersion]?.legacyOrder;
+export const legacyOrder = ({ groupVersion, rows }: GroupVersionRows): readonly string[] | undefined =>
+  rows[0]?.release && resourceTable(rows[0].release).groupVersions[groupVersion]?.legacyOrder;
 
 /** Custom groups by name, their versions by kube-aware order, their resources by name. */
 function customGroups(custom: CustomRows, apis: Apis): GroupRows[] {
@@ -105,7 +101,7 @@ const OWN_PRIORITY = { group: 20_001, version: 0 };
 function priorityOf({ groupVersion, rows, aggregated }: GroupVersionRows): typeof CUSTOM_PRIORITY {
   if (aggregated !== undefined) return { group: aggregated.groupPriority, version: aggregated.versionPriority };
   if (rows[0]?.custom !== undefined) return CUSTOM_PRIORITY;
-  const spec = localApiService(groupVersion)?.spec;
+  const spec = localApiService(groupVersion, rows[0]?.release ?? DEFAULT_RELEASE)?.spec;
   return spec === undefined ? OWN_PRIORITY : { group: spec.groupPriorityMinimum, version: spec.versionPriority };
 }
 
@@ -128,25 +124,35 @@ function withAggregated(groups: readonly GroupRows[], aggregated: readonly Aggre
 const groupPriority = ({ versions }: GroupRows) => Math.max(...versions.map((one) => priorityOf(one).group));
 
 /** Groups by priority; those of one priority by `tie`, built-in ones as they come. */
-function inOrder(groups: readonly GroupRows[], tie: (a: GroupRows, b: GroupRows) => number): GroupRows[] {
-  const isBuiltin = ({ name }: GroupRows) => isBuiltinGroup(name);
+function inOrder(
+  groups: readonly GroupRows[],
+  release: Release,
+  tie: (a: GroupRows, b: GroupRows) => number,
+): GroupRows[] {
+  const isBuiltin = ({ name }: GroupRows) => isBuiltinGroup(name, defaultApis(release));
   return groups.toSorted(
     (a, b) => groupPriority(b) - groupPriority(a) || (isBuiltin(a) && isBuiltin(b) ? 0 : tie(a, b)),
   );
 }
 
 function makeCatalog(custom: CustomRows, aggregated: readonly AggregatedVersion[], apis: Apis): Catalog {
+  const release = releaseOfApis(apis);
   const builtin = builtinGroups(apis);
   const extra = customGroups(custom, apis);
   const own = [...builtin, ...extra];
-  const legacy = orders.groupOrder.legacyApis.flatMap((name) => builtin.find((g) => g.name === name) ?? []);
+  const legacy = resourceTable(release).groupOrder.legacyApis.flatMap(
+    (name) => builtin.find((g) => g.name === name) ?? [],
+  );
   const ownLegacy = [...legacy, ...extra.toSorted(byServiceName)];
   const isAlone = aggregated.length === 0;
-  const groups = isAlone ? own : inOrder(withAggregated(own, aggregated), (a, b) => (a.name < b.name ? -1 : 1));
+  const groups = isAlone
+    ? own
+    : inOrder(withAggregated(own, aggregated), release, (a, b) => (a.name < b.name ? -1 : 1));
   return {
     groups,
-    legacyGroups: isAlone ? ownLegacy : inOrder(withAggregated(ownLegacy, aggregated), byServiceName),
+    legacyGroups: isAlone ? ownLegacy : inOrder(withAggregated(ownLegacy, aggregated), release, byServiceName),
     byGroupVersion: new Map(groups.flatMap((g) => g.versions).map((v) => [v.groupVersion, v])),
+    release,
     apis,
     custom,
     aggregated,
@@ -168,7 +174,7 @@ const NO_OTHERS: AggregatedVersions = new Map();
 export function catalogOf(
   custom: CustomRows,
   aggregated: AggregatedVersions = NO_OTHERS,
-  apis: Apis = defaultApis,
+  apis: Apis = defaultApis(DEFAULT_RELEASE),
 ): Catalog {
   const known = byRows.get(custom);
   if (known?.aggregated === aggregated && known.catalog.apis === apis) return known.catalog;

@@ -66,12 +66,13 @@ function subresourceEntry(row: Resource, sub: Subresource): JsonObject {
 }
 
 /** `/api/v1`, which has no apiVersion of its own for the sake of old clients, and `/apis/GROUP/VERSION`. */
-export function apiResourceList({ groupVersion, rows }: GroupVersionRows): JsonObject {
+export function apiResourceList(served: GroupVersionRows): JsonObject {
+  const { groupVersion, rows } = served;
   const entries = rows.flatMap((row) => [
     resourceEntry(row),
     ...[...row.subresources.values()].map((sub) => subresourceEntry(row, sub)),
   ]);
-  const order = legacyOrder(groupVersion);
+  const order = legacyOrder(served);
   if (order !== undefined) entries.sort((a, b) => order.indexOf(a.name as string) - order.indexOf(b.name as string));
   const typed = groupVersion === 'v1' ? { kind: 'APIResourceList' } : { kind: 'APIResourceList', apiVersion: 'v1' };
   return { ...typed, groupVersion, resources: entries };

@@ -1,4 +1,5 @@
 import type { JsonObject } from '../../machinery/api/object.ts';
+import { releaseOf } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import { noAcceptedRepresentation } from '../../machinery/status/status.ts';
 import { encodeTree } from '../request/encode.ts';
@@ -57,9 +58,10 @@ export function answerStatusz(request: DiscoveryRequest, deps: DiscoveryDeps, pa
   const up = Math.max(0, Math.floor(((deps.now?.() ?? new Date()).getTime() - startedAt.getTime()) / 1000));
   const folders = paths.map((path) => path.split('/')[1] ?? '').filter((folder) => !OF_THE_API.has(folder));
   const shown = [...new Set(folders)].sort().map((folder) => `/${folder}`);
-  const goVersion = String(versionInfo.goVersion);
-  const emulationVersion = `${versionInfo.emulationMajor}.${versionInfo.emulationMinor}`;
-  const binaryVersion = /^v(\d+\.\d+\.\d+)/.exec(String(versionInfo.gitVersion))?.[1] ?? '';
+  const version = versionInfo(releaseOf(deps.config));
+  const goVersion = String(version.goVersion);
+  const emulationVersion = `${version.emulationMajor}.${version.emulationMinor}`;
+  const binaryVersion = /^v(\d+\.\d+\.\d+)/.exec(String(version.gitVersion))?.[1] ?? '';
   const startTime = startedAt.toISOString().replace(/\.\d+/, '');
   return answerPage(request, 'statusz', {
     fields: { startTime, uptimeSeconds: up, goVersion, binaryVersion, emulationVersion, paths: shown },

@@ -1,4 +1,5 @@
 import { isPathDisabled } from '../../machinery/api/features.ts';
+import { releaseOf } from '../../machinery/api/releases.ts';
 import type { Apis } from '../../machinery/api/resource.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import { methodNotAllowed, noSuchResource } from '../../machinery/status/status.ts';
@@ -51,9 +52,7 @@ export function unknownPath(path: string, served?: Apis): Response {
 export function answerDiscovery(request: DiscoveryRequest, deps: DiscoveryDeps): Answer {
   const parts = request.path.split('/').slice(1);
   while (parts.length > 1 && parts.at(-1) === '') parts.pop();
-  return isPathDisabled(deps.config?.featureGates, request.path)
-    ? undefined
-    : sections.get(parts[0] ?? '')?.(request, deps, parts);
+  return isPathDisabled(deps.config, request.path) ? undefined : sections.get(parts[0] ?? '')?.(request, deps, parts);
 }
 
 const catalogFor = ({ custom, aggregated, config }: DiscoveryDeps): Catalog =>
@@ -72,11 +71,11 @@ const health: Section = ({ path, query }, deps, parts) => {
 const root: Section = ({ path }, deps) =>
   path === '/' || path === '/index.html' ? rawJson({ paths: rootPaths(deps) }) : undefined;
 
-const version: Section = (request, _, parts) => {
+const version: Section = (request, { config }, parts) => {
   if (parts.length > 1) return undefined;
   onlyGet(request);
   negotiate(request.headers.get('accept'), { routed: [JSON_TYPE], plain: mediaTypes, transforms: () => true });
-  return rawJson(versionInfo);
+  return rawJson(versionInfo(releaseOf(config)));
 };
 
 const api: Section = (request, deps, parts) => {
@@ -235,5 +234,5 @@ function rootPaths(deps: DiscoveryDeps): string[] {
     `/apis/${name}`,
     ...versions.map(({ groupVersion }) => `/apis/${groupVersion}`),
   ]);
-  return [...fixedPaths.filter((path) => !isPathDisabled(deps.config?.featureGates, path)), ...ofGroups].sort();
+  return [...fixedPaths.filter((path) => !isPathDisabled(deps.config, path)), ...ofGroups].sort();
 }

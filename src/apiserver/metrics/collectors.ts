@@ -1,7 +1,8 @@
 /** Families that are built from current state at each scrape. */
 
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
-import { type FeatureGates, gateSpecs, isEnabled } from '../../machinery/api/features.ts';
+import { type Features, gateSpecs, isEnabled } from '../../machinery/api/features.ts';
+import { type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import type { ProcessStats, QueueStats, ReplicaStats } from '../../protocol/stats.ts';
 import { type Family, Series } from './prometheus.ts';
@@ -130,21 +131,21 @@ const BUILD_FIELDS = [
   'platform',
 ];
 
-export function buildFamilies(): Family[] {
+export function buildFamilies(release: Release): Family[] {
   const labels = BUILD_FIELDS.map((field) => field.replace(/[A-Z]/g, '_$&').toLowerCase());
   const series = new Series('gauge', 'kubernetes_build_info', 'Always 1; the labels are those of /version.', labels);
   series.set(
-    BUILD_FIELDS.map((field) => String(versionInfo[field])),
+    BUILD_FIELDS.map((field) => String(versionInfo(release)[field])),
     1,
   );
   return [series];
 }
 
-export function featureFamilies(gates: FeatureGates | undefined): Family[] {
+export function featureFamilies(gates: Features | undefined): Family[] {
   const rows = [
-    { name: 'AllAlpha', stage: 'ALPHA', enabled: gates?.AllAlpha ?? false },
-    { name: 'AllBeta', stage: 'BETA', enabled: gates?.AllBeta ?? false },
-    ...[...gateSpecs].map(([name, { stage }]) => ({ name, stage, enabled: isEnabled(gates, name) })),
+    { name: 'AllAlpha', stage: 'ALPHA', enabled: gates?.featureGates?.AllAlpha ?? false },
+    { name: 'AllBeta', stage: 'BETA', enabled: gates?.featureGates?.AllBeta ?? false },
+    ...[...gateSpecs(releaseOf(gates))].map(([name, { stage }]) => ({ name, stage, enabled: isEnabled(gates, name) })),
   ];
   return table(rows, { name: ({ name }) => name, stage: ({ stage }) => (stage === 'GA' ? '' : stage) }, [
     'kubernetes_feature_enabled',

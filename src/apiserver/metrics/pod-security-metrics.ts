@@ -1,3 +1,4 @@
+import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import { Series } from './prometheus.ts';
 
@@ -28,7 +29,7 @@ const valuesOf = ({ operation, resource, subresource }: Examined) => [
 
 function versionLabel(version: Evaluation['version']): string {
   if (version === 'latest') return version;
-  return version > Number(versionInfo.minor) ? 'future' : `v1.${version}`;
+  return version > Number(versionInfo(DEFAULT_RELEASE).minor) ? 'future' : `v1.${version}`;
 }
 
 /** Metrics of Pod Security, under upstream's names and labels (k8s.io/pod-security-admission, metrics). */

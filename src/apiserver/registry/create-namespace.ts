@@ -1,3 +1,5 @@
+import { releaseOf } from '../../machinery/api/releases.ts';
+import { inRelease } from '../../machinery/api/resource.ts';
 import { StatusError } from '../../machinery/status/status.ts';
 import { builtinRow } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -11,7 +13,7 @@ const namespaces = builtinRow('v1', 'namespaces');
 export async function createNamespace(ctx: RequestContext, namespace: string): Promise<void> {
   const scope = {
     ctx,
-    resource: namespaces,
+    resource: inRelease(namespaces, releaseOf(ctx.config)),
     subresource: '',
     namespace: '',
     name: namespace,
@@ -19,7 +21,7 @@ export async function createNamespace(ctx: RequestContext, namespace: string): P
   };
   const made = { kind: 'Namespace', apiVersion: 'v1', metadata: { name: namespace } };
   try {
-    await createObject(scope, defaulted(namespaces, '', made), {
+    await createObject(scope, defaulted(scope.resource, '', made, ctx.config), {
       manage: (object) => managed(scope, { fieldManager: 'kube-apiserver' }, undefined, object),
     });
   } catch (error) {

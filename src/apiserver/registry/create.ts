@@ -132,7 +132,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   object.metadata.uid = crypto.randomUUID();
   object.metadata.creationTimestamp = formatTime(now);
   ensureNamespace(scope, object);
-  const gates = ctx.config?.featureGates;
+  const gates = ctx.config;
   prepareForCreate(resource, object, { now, gates, user: ctx.user, warnings: ctx.warnings });
   const own = [
     ...(await deviceAccessFaults(ctx, resource, '', object)),

@@ -24,7 +24,7 @@ async function readDefaulted(ctx: RequestContext, resource: Resource, subresourc
   const expected = expectedOf(resource, subresource);
   const object = (await readObject(ctx, expected, options.fieldValidation, onDecoded)) as KubeObject;
   object.metadata ??= {};
-  const whole = defaulted(resource, subresource, object, ctx.config?.featureGates);
+  const whole = defaulted(resource, subresource, object, ctx.config);
   ctx.audit?.requestObject(whole);
   return whole;
 }

@@ -123,10 +123,12 @@ function decodeResult(scope: Scope, tree: JsonValue, shown: () => string): Decod
       return { object, strict: [...strict, ...pruneCustom(resource, object)] };
     }
     // The patch may have put it into another version of its kind.
-    const version = isTyped(text(apiVersion), resource.kind) ? text(apiVersion) : resource.groupVersion;
+    const version = isTyped(text(apiVersion), resource.kind, resource.release)
+      ? text(apiVersion)
+      : resource.groupVersion;
     const parsed = plainValue(tree);
     parsed.literals = scope.ctx.literals ?? parsed.literals;
-    const { object, strict } = decodeTyped(parsed, version, resource.kind);
+    const { object, strict } = decodeTyped(parsed, version, resource.kind, resource.release);
     return { object: convert({ ...object, kind: resource.kind, apiVersion: version }, resource), strict };
   } catch (error) {
     throw badResult(shown(), message(error));
@@ -181,7 +183,7 @@ function strategicMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptio
 function restored({ resource }: Scope, patched: JsonObject, shown: () => string): Decoded {
   let decoded: Decoded;
   try {
-    decoded = restoreTyped(patched, resource.groupVersion, resource.kind);
+    decoded = restoreTyped(patched, resource.groupVersion, resource.kind, resource.release);
   } catch (error) {
     throw badResult(shown(), message(error));
   }
@@ -204,19 +206,19 @@ function settle(
 ): KubeObject {
   report(scope, options, [...own, ...strict], shown);
   object.metadata ??= {};
-  return defaulted(scope.resource, scope.subresource, object, scope.ctx.config?.featureGates);
+  return defaulted(scope.resource, scope.subresource, object, scope.ctx.config);
 }
 
 /** What an apply made of an object, as its kind. Only numbers that do not fit tell the two decoders apart. */
 function applied(resource: Resource, merged: KubeObject, config: JsonObject): Decoded {
-  const { groupVersion, kind } = resource;
+  const { groupVersion, kind, release } = resource;
   try {
-    return decodeTyped(plainValue(merged), groupVersion, kind);
+    return decodeTyped(plainValue(merged), groupVersion, kind, release);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
   }
   try {
-    const decoded = restoreTyped(merged, groupVersion, kind);
+    const decoded = restoreTyped(merged, groupVersion, kind, release);
     const fault = numberFault(groupVersion, kind, decoded.object);
     if (fault === undefined) return decoded;
     throw plainError(`failed to convert to unversioned (${nameText(config)}): ${fault}`);
@@ -237,7 +239,7 @@ function applyTransform(scope: Scope, bytes: Uint8Array, options: WriteOptions):
         ? applied(scope.resource, merged, config as JsonObject)
         : decodeUntyped(plainValue(deepCopy(merged)));
     object.metadata ??= {};
-    return defaulted(scope.resource, scope.subresource, object, scope.ctx.config?.featureGates);
+    return defaulted(scope.resource, scope.subresource, object, scope.ctx.config);
   };
   return (existing) => {
     if (existing === undefined && scope.subresource !== '') throw notFound(subject(scope), scope.name);

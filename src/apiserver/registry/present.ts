@@ -147,7 +147,7 @@ export function encodeRecord(resource: Resource, form: Negotiated, record: Store
 }
 
 const mayCompress = ({ request, config }: RequestContext): boolean =>
-  acceptsGzip(request) && isEnabled(config?.featureGates, 'APIResponseCompression');
+  acceptsGzip(request) && isEnabled(config, 'APIResponseCompression');
 
 /** A large response, compressed if the client accepts that. */
 export function respondStreamed(ctx: RequestContext, body: BodySource, contentType: string): StreamedResponse {

@@ -268,7 +268,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   const { metadata } = object;
   if (old.metadata.generation === undefined) delete metadata.generation;
   else metadata.generation = old.metadata.generation;
-  const gates = ctx.config?.featureGates;
+  const gates = ctx.config;
   prepareForUpdate(resource, subresource, object, old, {
     now: ctx.now(),
     gates,

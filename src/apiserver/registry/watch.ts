@@ -52,12 +52,7 @@ export async function serveWatch(ctx: RequestContext, resource: Resource, forceW
   );
   const protocols = offeredProtocols(ctx.request.headers);
   if (protocols.length > 1) throw badRequest('a watch chooses no subprotocol: offer one at most');
-  const options = parseListOptions(
-    ctx.url.searchParams,
-    resource,
-    forceWatch,
-    isEnabled(ctx.config?.featureGates, 'WatchList'),
-  );
+  const options = parseListOptions(ctx.url.searchParams, resource, forceWatch, isEnabled(ctx.config, 'WatchList'));
   const request = watchRequest(ctx, resource, options, forceWatch);
   const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
   const { stream, lease } = await openWithinQuota(withCustomFields(ctx, resource), request, idleBytes(ctx, resource));

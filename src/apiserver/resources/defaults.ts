@@ -1,8 +1,11 @@
 import defaults from '#tables/defaults';
+import changes from '#tables/defaults.changes';
 import { changeAsV1 } from '../../machinery/api/conversions/devices.ts';
 import { objects, size } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
 import { deepCopy, EmptyMap, isObject, setKey } from '../../machinery/api/object.ts';
+import { DEFAULT_RELEASE, perRelease, type Release } from '../../machinery/api/releases.ts';
+import { releaseTable } from '../../machinery/api/table-changes.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import type { Field, Message } from '../../machinery/codec/plan.ts';
 import { message, messageName } from '../../machinery/codec/plan.ts';
@@ -15,7 +18,7 @@ interface RawDefault {
   only?: string;
   sameAs?: string;
 }
-const table = defaults as unknown as Record<string, Record<string, RawDefault>>;
+const tableOf = releaseTable<Record<string, Record<string, RawDefault>>>(defaults, changes);
 
 /** Defaults below one value: `members` of an object, or of each object in a list. */
 interface Node {
@@ -29,23 +32,29 @@ interface Node {
 const PRERELEASE = /(alpha|beta)\d+$/;
 
 /** Isolate cache, constant once built: compiled defaults by kind. */
-const compiled = new Map<string, Node>();
+const compiled = perRelease(() => new Map<string, Node>());
 
 /**
  * Fills in the defaults of a built-in kind, in place, as upstream does after decoding: by defaulting, and by conversion
  * to and from its internal version (a Secret's stringData becomes data). The object must be one that `decodeTyped`
  * gave. `now` dates device taints.
  */
-export function applyDefaults(object: KubeObject, groupVersion: string, kind: string, now: Date = new Date()): void {
+export function applyDefaults(
+  object: KubeObject,
+  groupVersion: string,
+  kind: string,
+  now: Date = new Date(),
+  release: Release = DEFAULT_RELEASE,
+): void {
   const key = `${groupVersion} ${kind}`;
   if (PRERELEASE.test(groupVersion))
-    changeAsV1(object, (v1) => applyDefaults(v1, groupVersion.replace(PRERELEASE, ''), kind, now));
+    changeAsV1(object, (v1) => applyDefaults(v1, groupVersion.replace(PRERELEASE, ''), kind, now, release));
   functions.get(key)?.(object, now);
-  if (!Object.hasOwn(table, key)) return;
-  let root = compiled.get(key);
+  if (!Object.hasOwn(tableOf(release), key)) return;
+  let root = compiled(release).get(key);
   if (root === undefined) {
-    root = compile(key, messageName(groupVersion, kind));
-    compiled.set(key, root);
+    root = compile(key, messageName(groupVersion, kind), release);
+    compiled(release).set(key, root);
   }
   applyNode(root, object);
 }
@@ -70,13 +79,13 @@ function isPlain(path: string, raw: RawDefault): boolean {
   return raw.only === undefined || (isObject(raw.default) && Object.keys(raw.default).length === 0);
 }
 
-function compile(key: string, root: string | undefined): Node {
+function compile(key: string, root: string | undefined, release: Release): Node {
   const node = newNode();
-  for (const [path, raw] of Object.entries(table[key] ?? {})) {
+  for (const [path, raw] of Object.entries(tableOf(release)[key] ?? {})) {
     const steps = path.replaceAll('[]', '').split('.');
     if (raw.sameAs !== undefined) {
       const [groupVersion = '', kind = '', at = ''] = raw.sameAs.split(' ');
-      const source = compile(`${groupVersion} ${kind}`, messageName(groupVersion, kind));
+      const source = compile(`${groupVersion} ${kind}`, messageName(groupVersion, kind), release);
       graft(
         node,
         steps,
@@ -85,7 +94,7 @@ function compile(key: string, root: string | undefined): Node {
     } else if (isPlain(path, raw)) {
       const leaf = descend(node, steps);
       leaf.value = raw.default;
-      leaf.pointer = root !== undefined && isPointer(message(root), steps);
+      leaf.pointer = root !== undefined && isPointer(message(root, release), steps);
     }
   }
   return node;
@@ -115,7 +124,7 @@ function isPointer(plan: Message, steps: readonly string[]): boolean {
   for (const step of steps) {
     found = at.fields[at.positions.get(step) ?? -1];
     if (found === undefined) return false;
-    if (found.scalar === undefined) at = message(found.type);
+    if (found.scalar === undefined) at = message(found.type, found.release);
   }
   return found?.pointer ?? false;
 }

@@ -1,4 +1,4 @@
-import type { FeatureGates } from '../../machinery/api/features.ts';
+import type { Features } from '../../machinery/api/features.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import type { Expected } from '../../machinery/codec/body.ts';
@@ -19,18 +19,13 @@ export function expectedOf(resource: Resource, subresource = ''): Expected {
   const { group, version, kind } = part ?? resource;
   const isScale = part?.kind === 'Scale';
   const isCustom = resource.custom !== undefined;
-  return { group, version, kind, custom: isCustom && !isScale, alone: isCustom && isScale };
+  return { group, version, kind, custom: isCustom && !isScale, alone: isCustom && isScale, release: resource.release };
 }
 
 /** Fills in the defaults of a decoded object, in place. */
-export function defaulted(
-  resource: Resource,
-  subresource: string,
-  object: KubeObject,
-  gates?: FeatureGates,
-): KubeObject {
+export function defaulted(resource: Resource, subresource: string, object: KubeObject, gates?: Features): KubeObject {
   if (resource.custom === undefined) {
-    applyDefaults(object, resource.groupVersion, resource.kind);
+    applyDefaults(object, resource.groupVersion, resource.kind, new Date(), resource.release);
     applyGatedDefaults(resource, object, gates);
   } else defaultCustom(resource, object);
   applyStrategyDefaults(resource, subresource, object);

@@ -1,6 +1,6 @@
 /** Fields that exist only while a feature gate is on. */
 import { changeAsV1, devicesToV1 } from '../../machinery/api/conversions/devices.ts';
-import { type FeatureGates, type Gate, isEnabled } from '../../machinery/api/features.ts';
+import { type Features, type Gate, isEnabled } from '../../machinery/api/features.ts';
 import { objectAt } from '../../machinery/api/fields.ts';
 import { isObject, type KubeObject } from '../../machinery/api/object.ts';
 import { POD_SPEC_PATHS } from '../../machinery/api/pod-spec-paths.ts';
@@ -97,7 +97,7 @@ export function dropGatedFields(
   { group, resource }: Resource,
   object: KubeObject,
   old: KubeObject | undefined,
-  gates: FeatureGates | undefined,
+  gates: Features | undefined,
 ): void {
   const features = byResource.get(`${group}/${resource}`);
   if (features === undefined) return;
@@ -111,7 +111,7 @@ export function dropGatedFields(
 }
 
 /** Defaults that only an enabled gate gives a built-in kind, in place. */
-export function applyGatedDefaults({ kind }: Resource, object: KubeObject, gates: FeatureGates | undefined): void {
+export function applyGatedDefaults({ kind }: Resource, object: KubeObject, gates: Features | undefined): void {
   if (kind === 'CSIDriver' && isEnabled(gates, 'VolumeLimitScaling'))
     objectAt(object, 'spec').preventPodSchedulingIfMissing ??= false;
   if (kind === 'StatefulSet' && isEnabled(gates, 'MaxUnavailableStatefulSet')) {

@@ -19,7 +19,7 @@ export function kindTypeOf(resource: Resource): KindType {
   if (resource.custom !== undefined) {
     return customKind(resource.custom.schema, resource.custom.preserveUnknownFields);
   }
-  const kind = builtinKind(resource.groupVersion, resource.kind);
+  const kind = builtinKind(resource.groupVersion, resource.kind, resource.release);
   if (kind === undefined) throw new TypeError(`${resource.groupVersion} ${resource.kind} has no schema`);
   return kind;
 }
@@ -42,7 +42,7 @@ function otherVersion(resource: Resource): FieldManagerOptions['otherVersion'] {
   const { custom } = resource;
   if (custom !== undefined) return (groupVersion) => otherCustomVersion(resource, custom, groupVersion);
   return (groupVersion): OtherVersion | undefined => {
-    const row = knownApis.get(groupVersion)?.get(resource.resource);
+    const row = knownApis(resource.release!).get(groupVersion)?.get(resource.resource);
     // upstream's managers know no versions of another group: who wrote an event there owns nothing here
     if (row === undefined || row.group !== resource.group) return undefined;
     return {

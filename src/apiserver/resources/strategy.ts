@@ -7,7 +7,7 @@ import {
   type KubeObject,
   omitEmpty,
 } from '../../machinery/api/object.ts';
-import { knownApis, type Resource, type Strategy } from '../../machinery/api/resource.ts';
+import type { Resource, Strategy } from '../../machinery/api/resource.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { plainValue } from '../../machinery/codec/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
@@ -55,15 +55,15 @@ function compile(strategy: Strategy, key: string): Compiled {
   };
 }
 
-/** Every built-in strategy, compiled once. */
-const compiled: ReadonlyMap<Strategy, Compiled> = new Map(
-  [...knownApis.values()].flatMap((rows) =>
-    [...rows.values()].flatMap((row): [Strategy, Compiled][] => [
-      [row.strategy, compile(row.strategy, rowKey(row, ''))],
-      ...[...row.subresourceStrategies].map(([name, s]): [Strategy, Compiled] => [s, compile(s, rowKey(row, name))]),
-    ]),
-  ),
-);
+/** Isolate cache of the built-in strategies. */
+const cache = new Map<Strategy, Compiled>();
+
+function compiledOf(resource: Resource, subresource = ''): Compiled {
+  const strategy = strategyOf(resource, subresource);
+  if (!cache.has(strategy))
+    cache.set(strategy, compile(strategy, rowKey(resource, strategy === resource.strategy ? '' : subresource)));
+  return cache.get(strategy)!;
+}
 
 /** The strategy of an endpoint: of the resource, or of its subresource. */
 export function strategyOf(resource: Resource, subresource: string): Strategy {
@@ -81,7 +81,7 @@ export function applyStrategyDefaults(resource: Resource, subresource: string, o
 /** The status of an object that nothing has been said about yet, as the kind always shows it. */
 function emptyStatus(resource: Resource): JsonValue | undefined {
   const value = { kind: resource.kind, apiVersion: resource.groupVersion, metadata: {} };
-  return decodeTyped(plainValue(value), resource.groupVersion, resource.kind).object.status;
+  return decodeTyped(plainValue(value), resource.groupVersion, resource.kind, resource.release).object.status;
 }
 
 /** The name that an object of the resource gets which was sent without any; undefined where it must have one. */
@@ -95,7 +95,7 @@ export function prepareForCreate(resource: Resource, object: KubeObject, context
     object.metadata.generation = 1;
     return;
   }
-  const table = compiled.get(resource.strategy)!;
+  const table = compiledOf(resource);
   for (const path of table.removes) removePath(object, path);
   if (table.clearsStatus && !isEmptyStatus(object.status)) {
     const status = emptyStatus(resource);
@@ -136,11 +136,11 @@ export function prepareForUpdate(
   const hooks = hooksOf(resource, subresource);
   const partOfPod = subresource === 'ephemeralcontainers' || subresource === 'resize';
   if (!partOfPod) {
-    for (const path of compiled.get(strategy)!.keeps) {
+    for (const path of compiledOf(resource, subresource).keeps) {
       if (!keepsMetadata(object, old, path)) keepPath(object, old, path);
     }
   }
-  if (subresource !== 'status') for (const path of compiled.get(resource.strategy)!.disabled) removePath(object, path);
+  if (subresource !== 'status') for (const path of compiledOf(resource).disabled) removePath(object, path);
   dropGatedFields(resource, object, old, context.gates);
   hooks.prepareForUpdate?.(object, old, context);
   if (strategy.generationRises.some((part) => hasChanged(resource, part, object, old))) {

@@ -45,8 +45,8 @@ async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Famil
   return [
     ...queueFamilies(queues),
     ...storage,
-    ...buildFamilies(),
-    ...featureFamilies(config.featureGates),
+    ...buildFamilies(config.kubernetesVersion),
+    ...featureFamilies(config),
     ...processFamilies(process),
   ];
 }

@@ -1,4 +1,5 @@
 /** What `kubeadm init` leaves in a cluster for `kubeadm join` to read. */
+import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import type { ServiceNetwork } from './cluster-network.ts';
 
@@ -53,7 +54,7 @@ export async function kubeadmObjects(address: string, { ranges, dnsAddress }: Se
     configMap('kubeadm-config', 'ClusterConfiguration', {
       apiVersion: 'kubeadm.k8s.io/v1beta4',
       kind: 'ClusterConfiguration',
-      kubernetesVersion: versionInfo.gitVersion,
+      kubernetesVersion: versionInfo(DEFAULT_RELEASE).gitVersion,
       controlPlaneEndpoint: address,
       networking: { dnsDomain: 'cluster.local', serviceSubnet: ranges },
     }),

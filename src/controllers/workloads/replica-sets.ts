@@ -127,8 +127,7 @@ const replicating =
     if (failure !== undefined) await backOff(cluster, set, failure);
     const active = owned.filter((one) => one.isActive);
     const countsTerminating =
-      set.kind === 'ReplicaSet' &&
-      isEnabled(cluster.connection.config.featureGates, 'DeploymentReplicaSetTerminatingReplicas');
+      set.kind === 'ReplicaSet' && isEnabled(cluster.connection.config, 'DeploymentReplicaSetTerminatingReplicas');
     const status = {
       replicas: active.length,
       fullyLabeledReplicas: count(active, (one) => one.isFullyLabeled),

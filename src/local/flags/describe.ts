@@ -1,4 +1,5 @@
 /** `--help`, `--version` and `/flagz`. */
+import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import type { Flag, ParsedFlags } from './group.ts';
 import { canonicalName, flagTable, sections } from './table.ts';
@@ -41,8 +42,8 @@ export function usage(): string {
 }
 
 export function versionText(raw: boolean): string {
-  if (!raw) return `Kubernetes ${versionInfo.gitVersion}`;
-  const fields = Object.entries(versionInfo).map(
+  if (!raw) return `Kubernetes ${versionInfo(DEFAULT_RELEASE).gitVersion}`;
+  const fields = Object.entries(versionInfo(DEFAULT_RELEASE)).map(
     ([name, value]) => `${name[0]!.toUpperCase()}${name.slice(1)}:"${value}"`,
   );
   return `version.Info{${fields.join(', ')}}`;

@@ -8,11 +8,12 @@ import {
   WILDCARDS,
 } from '../../apiserver/config/runtime-config.ts';
 import { changedGates, type FeatureGates, type GateSpec } from '../../machinery/api/features.ts';
+import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { UsageError } from '../usage.ts';
-import { type FlagGroup, flagGroup, refused } from './group.ts';
-import { bool, list, map, reject, string, type ValueType } from './values.ts';
+import { type FlagGroup, flagGroup, refused, setting } from './group.ts';
+import { bool, list, map, oneOf, reject, string, type ValueType } from './values.ts';
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -48,7 +49,7 @@ const runtimeConfigFlag = flagGroup(
   ({ 'runtime-config': texts = {} }) => {
     const requested = requestedApis(texts);
     const runtimeConfig = { ...requested, ...Object.fromEntries(leftOut(requested).map((key) => [key, false])) };
-    const error = runtimeConfigError(runtimeConfig);
+    const error = runtimeConfigError(runtimeConfig, DEFAULT_RELEASE);
     if (error !== undefined) throw new UsageError(`--runtime-config: ${error}.`);
     return { runtimeConfig };
   },
@@ -88,7 +89,7 @@ const IGNORED_REASONS: Readonly<Record<NonNullable<GateSpec['ignored']>, string>
 };
 
 function ignoredNotice({ gates }: GivenGates): string {
-  const changed = changedGates(gates);
+  const changed = changedGates({ featureGates: gates });
   return Object.entries(IGNORED_REASONS)
     .flatMap(([kind, reason]) => {
       const names = changed.filter(([, { ignored }]) => ignored === kind).map(([gate]) => gate);
@@ -100,7 +101,7 @@ function ignoredNotice({ gates }: GivenGates): string {
 const featureGatesFlag = flagGroup(
   { 'feature-gates': { type: gateList, help: 'features to switch; see docs/features.md', notice: ignoredNotice } },
   ({ 'feature-gates': { gates } = { gates: {} } }) => {
-    const error = featureGatesError(gates);
+    const error = featureGatesError({ featureGates: gates });
     if (error !== undefined) throw new UsageError(`--feature-gates: ${error}.`);
     return { featureGates: gates };
   },
@@ -118,10 +119,15 @@ const componentVersions = list({
   },
 });
 
-const { major, minor, minCompatibilityMinor } = versionInfo;
+const { major, minor, minCompatibilityMinor } = versionInfo(DEFAULT_RELEASE);
 const NOT_EMULATING = 'it needs an emulated version, and no earlier release is emulated';
 
 export const gateFlags: readonly FlagGroup[] = [
+  setting('kubernetes-version', 'kubernetesVersion', {
+    type: oneOf(...RELEASES),
+    default: DEFAULT_RELEASE,
+    help: 'the Kubernetes release to serve',
+  }),
   runtimeConfigFlag,
   featureGatesFlag,
   flagGroup({

@@ -14,19 +14,12 @@ const conversions: ReadonlyMap<string, Conversion> = new Map([
   ['HorizontalPodAutoscaler autoscaling/v1 autoscaling/v2', autoscalerToV2],
 ]);
 
-/** Storage versions of upstream that are not served here: their records are kept in the served one. */
-const served: ReadonlyMap<string, string> = new Map([
-  ['admissionregistration.k8s.io/v1beta1', 'admissionregistration.k8s.io/v1'],
-  ['apiextensions.k8s.io/v1beta1', 'apiextensions.k8s.io/v1'],
-]);
-
 /**
  * The version that records of a resource are stored in. Resources that share a key prefix share it: events of both
  * groups are kept as `v1`, autoscalers of both versions as `autoscaling/v2`.
  */
 export function storageVersion(resource: Resource): string {
-  const version = resource.storage?.apiVersion ?? resource.groupVersion;
-  return served.get(version) ?? version;
+  return resource.storage?.apiVersion ?? resource.groupVersion;
 }
 
 /**

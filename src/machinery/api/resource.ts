@@ -1,7 +1,12 @@
 import fieldSelectors from '#tables/fieldselectors';
+import fieldSelectorsChanges from '#tables/fieldselectors.changes';
 import metadataStrategies from '#tables/metadata-strategies';
+import metadataStrategiesChanges from '#tables/metadata-strategies.changes';
 import resources from '#tables/resources';
+import resourcesChanges from '#tables/resources.changes';
 import type { ClientConfig } from './client-config.ts';
+import { perRelease, RELEASES, type Release, releasesUpTo } from './releases.ts';
+import { releaseTable } from './table-changes.ts';
 
 export type Verb = 'create' | 'delete' | 'deletecollection' | 'get' | 'list' | 'patch' | 'update' | 'watch';
 
@@ -14,7 +19,7 @@ export interface Subresource {
   verbs: ReadonlySet<Verb>;
 }
 
-/** What create and update do to an object before validation, and which resources may be created by PUT. Facts of 1.36.3. */
+/** What create and update do to an object before validation, and which resources may be created by PUT. */
 export interface Strategy {
   allowCreateOnUpdate: boolean;
   allowUnconditionalUpdate: boolean;
@@ -60,6 +65,8 @@ export interface Resource {
   /** Selectable fields, and the message for any other with `<field>` in it. */
   fields: readonly string[];
   unknownFieldMessage: string;
+  /** Set for built-in resources: the release whose fields, defaults and strategy the row has. */
+  release?: Release;
   /** Set for resources that a CustomResourceDefinition made. */
   custom?: CustomResource;
 }
@@ -115,14 +122,44 @@ interface RawStrategy {
   resetFields?: Record<string, string[]>;
 }
 
-const rawStrategies = metadataStrategies as unknown as Record<string, RawStrategy>;
-const rawFields = fieldSelectors as unknown as Record<string, { fields: Record<string, unknown>; otherwise: string }>;
-const rawGroupVersions = (
-  resources as unknown as { groupVersions: Record<string, { resources: Record<string, RawResource> }> }
-).groupVersions;
+interface ResourceTable {
+  groupOrder: { aggregated: [string, ...string[]][]; legacyApis: string[] };
+  groupVersions: Record<
+    string,
+    { discoveryOrder: string[]; legacyOrder: string[]; resources: Record<string, RawResource> }
+  >;
+}
 
-function strategy(key: string): Strategy {
-  const raw = rawStrategies[key] ?? {};
+export const resourceTable: (release: Release) => ResourceTable = releaseTable(resources, resourcesChanges);
+const strategyTable = releaseTable<Record<string, RawStrategy>>(metadataStrategies, metadataStrategiesChanges);
+const fieldTable = releaseTable<Record<string, { fields: Record<string, unknown>; otherwise: string }>>(
+  fieldSelectors,
+  fieldSelectorsChanges,
+);
+
+const isPrerelease = (version: string): boolean => /alpha|beta/.test(version);
+
+/**
+ * Storage versions by key prefix. The first release that serves a resource decides for good, so that no upgrade or
+ * rollback has to convert records. Where upstream stores a beta version of a stable resource, the stable one is stored.
+ */
+const storageVersions = perRelease((release): ReadonlyMap<string, string> => {
+  const versions = new Map<string, string>();
+  for (const one of releasesUpTo(release)) {
+    // Stable versions come first.
+    for (const [groupVersion, { resources: rows }] of Object.entries(resourceTable(one).groupVersions)) {
+      for (const { storage } of Object.values(rows)) {
+        if (storage === undefined || versions.has(storage.prefix)) continue;
+        const isStable = isPrerelease(storage.apiVersion) && !isPrerelease(groupVersion);
+        versions.set(storage.prefix, isStable ? groupVersion : storage.apiVersion);
+      }
+    }
+  }
+  return versions;
+});
+
+function strategy(release: Release, key: string): Strategy {
+  const raw = strategyTable(release)[key] ?? {};
   return {
     allowCreateOnUpdate: raw.allowCreateOnUpdate ?? false,
     allowUnconditionalUpdate: raw.allowUnconditionalUpdate ?? false,
@@ -140,7 +177,7 @@ function strategy(key: string): Strategy {
   };
 }
 
-function row(groupVersion: string, resource: string, raw: RawResource): Resource {
+function row(release: Release, groupVersion: string, resource: string, raw: RawResource): Resource {
   const slash = groupVersion.indexOf('/');
   const group = slash < 0 ? '' : groupVersion.slice(0, slash);
   const version = groupVersion.slice(slash + 1);
@@ -155,9 +192,11 @@ function row(groupVersion: string, resource: string, raw: RawResource): Resource
       kind: s.kind,
       verbs: new Set(s.verbs as Verb[]),
     });
-    subresourceStrategies.set(name, strategy(`${key}/${name}`));
+    subresourceStrategies.set(name, strategy(release, `${key}/${name}`));
   }
+  const rawFields = fieldTable(release);
   return {
+    release,
     group,
     version,
     groupVersion,
@@ -172,9 +211,9 @@ function row(groupVersion: string, resource: string, raw: RawResource): Resource
     subresources,
     ...(raw.storage === undefined
       ? {}
-      : { storage: { apiVersion: raw.storage.apiVersion, prefix: raw.storage.prefix } }),
+      : { storage: { apiVersion: storageVersions(release).get(raw.storage.prefix)!, prefix: raw.storage.prefix } }),
     storageVersionHash: raw.storageVersionHash ?? '',
-    strategy: strategy(key),
+    strategy: strategy(release, key),
     subresourceStrategies,
     fields: Object.keys(rawFields[key]?.fields ?? { 'metadata.name': {}, 'metadata.namespace': {} }),
     unknownFieldMessage:
@@ -186,23 +225,41 @@ function row(groupVersion: string, resource: string, raw: RawResource): Resource
 /** Rows by `groupVersion` and then plural name. */
 export type Apis = ReadonlyMap<string, ReadonlyMap<string, Resource>>;
 
-/** Every built-in resource in every version that a cluster can serve. `servedApis` tells which of them it does. */
-export const knownApis: Apis = new Map(
-  Object.entries(rawGroupVersions).map(([gv, { resources: rows }]) => [
-    gv,
-    new Map(Object.entries(rows).map(([name, raw]) => [name, row(gv, name, raw)])),
-  ]),
+/** Every built-in resource in every version that a cluster of a release can serve. `servedApis` tells which it does. */
+export const knownApis: (release: Release) => Apis = perRelease(
+  (release) =>
+    new Map(
+      Object.entries(resourceTable(release).groupVersions).map(([gv, { resources: rows }]) => [
+        gv,
+        new Map(Object.entries(rows).map(([name, raw]) => [name, row(release, gv, name, raw)])),
+      ]),
+    ),
 );
 
-const isPrerelease = (version: string): boolean => /alpha|beta/.test(version);
+function oldestRows(): Apis {
+  const apis = new Map<string, Map<string, Resource>>();
+  for (const release of RELEASES) {
+    for (const [gv, { resources: rows }] of Object.entries(resourceTable(release).groupVersions)) {
+      for (const [name, { storage }] of Object.entries(rows)) {
+        const isOwn =
+          !isPrerelease(gv) || (storage !== undefined && storageVersions(release).get(storage.prefix) === gv);
+        if (!isOwn || apis.get(gv)?.has(name)) continue;
+        apis.set(gv, (apis.get(gv) ?? new Map<string, Resource>()).set(name, knownApis(release).get(gv)!.get(name)!));
+      }
+    }
+  }
+  return apis;
+}
 
-/** Every built-in resource, served or not, without the alpha and beta versions that only convert from another. */
-export const builtins: Apis = new Map(
-  [...knownApis].flatMap(([gv, rows]) => {
-    const own = [...rows].filter(([, { storage }]) => !isPrerelease(gv) || storage?.apiVersion === gv);
-    return own.length === 0 ? [] : [[gv, new Map(own)] as const];
-  }),
-);
+/**
+ * Every built-in resource of any release, without the alpha and beta versions that only convert from another. These rows
+ * are for finding and reading records. A write through the registry takes the row of the cluster's release.
+ */
+export const builtins: Apis = oldestRows();
+
+/** The same built-in resource in another release. */
+export const inRelease = (resource: Resource, release: Release): Resource =>
+  knownApis(release).get(resource.groupVersion)?.get(resource.resource) ?? resource;
 
 /** Where the parent keeps its replicas, for example `spec.replicas`, by the parent's apiVersion; versions without scale have none. */
 export type ReplicasPaths = Readonly<Record<string, string | undefined>>;

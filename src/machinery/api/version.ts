@@ -1,21 +1,25 @@
 import type { JsonObject } from './object.ts';
+import { PATCH_VERSIONS, perRelease, type Release } from './releases.ts';
 
-/** Answer of `/version` (apimachinery version.Info): the API of Kubernetes 1.36.3, served by this server. */
-export const versionInfo: JsonObject = {
-  major: '1',
-  minor: '36',
-  emulationMajor: '1',
-  emulationMinor: '36',
-  minCompatibilityMajor: '1',
-  minCompatibilityMinor: '35',
-  gitVersion: 'v1.36.3+gunwale',
-  gitCommit: 'unknown',
-  gitTreeState: 'clean',
-  buildDate: '1970-01-01T00:00:00Z',
-  goVersion: 'none',
-  compiler: 'esbuild',
-  platform: 'cloudflare/workers',
-};
+/** The response of `/version` (apimachinery version.Info). */
+export const versionInfo: (release: Release) => JsonObject = perRelease((release) => {
+  const [major, minor] = release.split('.') as [string, string];
+  return {
+    major,
+    minor,
+    emulationMajor: major,
+    emulationMinor: minor,
+    minCompatibilityMajor: major,
+    minCompatibilityMinor: String(Number(minor) - 1),
+    gitVersion: `v${PATCH_VERSIONS[release]}+gunwale`,
+    gitCommit: 'unknown',
+    gitTreeState: 'clean',
+    buildDate: '1970-01-01T00:00:00Z',
+    goVersion: 'none',
+    compiler: 'esbuild',
+    platform: 'cloudflare/workers',
+  };
+});
 
 const kubeVersion = /^v(\d+)(?:(alpha|beta)(\d+))?$/;
 const stability: Record<string, number> = { alpha: 0, beta: 1 };

@@ -1,7 +1,8 @@
-import protobuf from '#tables/protobuf';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, setKey } from '../api/object.ts';
+import { DEFAULT_RELEASE, perRelease, type Release } from '../api/releases.ts';
 import { definition, definitionName } from '../api/schema.ts';
+import { type RawField, wireMessage } from '../codec/wire-table.ts';
 
 export type ScalarType = 'numeric' | 'string' | 'boolean' | 'untyped';
 
@@ -41,6 +42,8 @@ export interface KindType {
   empty: JsonObject;
   /** Name of the definition in the type table; absent for custom resources. */
   definition?: string;
+  /** Whose type table that is. */
+  release?: Release;
 }
 
 /** A node of either schema: of a built-in definition or of an openAPIV3Schema. */
@@ -77,22 +80,34 @@ const QUANTITY = 'io.k8s.apimachinery.pkg.api.resource.Quantity';
 const RAW_EXTENSION = 'io.k8s.apimachinery.pkg.runtime.RawExtension';
 
 /** Isolate caches, constant once filled: types of definitions, kinds by `groupVersion kind`, and kinds of CRD schemas. */
-const byDefinition = new Map<string, FieldType>([
-  [QUANTITY, { scalar: 'untyped' }],
-  [RAW_EXTENSION, untyped],
-]);
-const byKind = new Map<string, KindType>();
+const byDefinition = perRelease(
+  () =>
+    new Map<string, FieldType>([
+      [QUANTITY, { scalar: 'untyped' }],
+      [RAW_EXTENSION, untyped],
+    ]),
+);
+const byKind = perRelease(() => new Map<string, KindType>());
 const bySchema = new WeakMap<object, KindType>();
 
 /** The merge type of a built-in kind, for example `apps/v1` `Deployment`. Undefined when the kind is unknown. */
-export function builtinKind(groupVersion: string, kind: string): KindType | undefined {
+export function builtinKind(
+  groupVersion: string,
+  kind: string,
+  release: Release = DEFAULT_RELEASE,
+): KindType | undefined {
   const key = `${groupVersion} ${kind}`;
-  const known = byKind.get(key);
+  const known = byKind(release).get(key);
   if (known !== undefined) return known;
-  const name = definitionName(groupVersion, kind);
+  const name = definitionName(groupVersion, kind, release);
   if (name === undefined) return undefined;
-  const made: KindType = { type: typeOfDefinition(name), empty: emptyMessage(messageName(name)), definition: name };
-  byKind.set(key, made);
+  const made: KindType = {
+    type: typeOfDefinition(name, release),
+    empty: emptyMessage(messageName(name), release),
+    definition: name,
+    release,
+  };
+  byKind(release).set(key, made);
   return made;
 }
 
@@ -106,7 +121,7 @@ export function customKind(schema: unknown, preserveUnknownFields = false): Kind
   const known = bySchema.get(schema);
   if (known !== undefined) return known;
   const root = embed(schema as Node);
-  const made: KindType = { type: convert(root, preserveUnknownFields), empty: {} };
+  const made: KindType = { type: convert(root, preserveUnknownFields ? PRESERVING : PRUNING), empty: {} };
   bySchema.set(schema, made);
   return made;
 }
@@ -121,43 +136,54 @@ function embed(node: Node): Node {
   return { ...node, properties: { ...node.properties, ...meta } };
 }
 
-function typeOfDefinition(name: string): FieldType {
-  const known = byDefinition.get(name);
+function typeOfDefinition(name: string, release: Release): FieldType {
+  const known = byDefinition(release).get(name);
   if (known !== undefined) return known;
   const made: FieldType = {};
-  byDefinition.set(name, made);
-  return Object.assign(made, convert((definition(name) ?? {}) as Node, false));
+  byDefinition(release).set(name, made);
+  return Object.assign(made, convert((definition(name, release) ?? {}) as Node, builtinContext(release)));
 }
 
-/** Equal parts of a definition's schemas are one object (policy/schema-pool.ts), and get one type. */
-const converted = { preserving: new WeakMap<Node, FieldType>(), pruning: new WeakMap<Node, FieldType>() };
+/** What a node's type depends on besides the node. */
+interface Context {
+  preservesUnknown: boolean;
+  release: Release;
+  /** Equal parts of a definition's schemas are one object (policy/schema-pool.ts), and get one type. */
+  converted: WeakMap<Node, FieldType>;
+}
 
-function convert(node: Node, preserveUnknown: boolean): FieldType {
-  const known = preserveUnknown ? converted.preserving : converted.pruning;
-  const type = known.get(node) ?? typeOfNode(node, preserveUnknown);
-  known.set(node, type);
+const builtinContext = perRelease(
+  (release): Context => ({ preservesUnknown: false, release, converted: new WeakMap() }),
+);
+/** A custom schema refers only to ObjectMeta, which is the same in every release. */
+const PRUNING: Context = builtinContext(DEFAULT_RELEASE);
+const PRESERVING: Context = { ...PRUNING, preservesUnknown: true, converted: new WeakMap() };
+
+function convert(node: Node, context: Context): FieldType {
+  const type = context.converted.get(node) ?? typeOfNode(node, context);
+  context.converted.set(node, type);
   return type;
 }
 
-function typeOfNode(node: Node, preserveUnknown: boolean): FieldType {
-  if (node.$ref !== undefined) return reference(node, node.$ref);
-  const preserve = preserveUnknown || node['x-kubernetes-preserve-unknown-fields'] === true;
+function typeOfNode(node: Node, outer: Context): FieldType {
+  if (node.$ref !== undefined) return reference(node, node.$ref, outer.release);
+  const context = node['x-kubernetes-preserve-unknown-fields'] === true ? PRESERVING : outer;
   const full = node['x-kubernetes-embedded-resource'] === true ? embed(node) : node;
   switch (node.type) {
     case 'object':
-      return { map: mapOf(full, preserve) };
+      return { map: mapOf(full, context) };
     case 'array':
-      return { list: listOf(full, preserve) };
+      return { list: listOf(full, context) };
     case undefined:
-      return { scalar: 'untyped', list: listOf(full, preserve), map: mapOf(full, preserve) };
+      return { scalar: 'untyped', list: listOf(full, context), map: mapOf(full, context) };
     default:
       return { scalar: scalarOf(node.type, node.format) };
   }
 }
 
 /** A reference may override how the definition's map merges. */
-function reference(node: Node, name: string): FieldType {
-  const type = typeOfDefinition(name);
+function reference(node: Node, name: string, release: Release): FieldType {
+  const type = typeOfDefinition(name, release);
   const mapType = node['x-kubernetes-map-type'];
   if (mapType === undefined || type.map === undefined) return type;
   return { ...type, map: { ...type.map, atomic: mapType === 'atomic' } };
@@ -169,29 +195,30 @@ function scalarOf(type: string, format: string | undefined): ScalarType {
   return type === 'string' && (format === undefined || format === '' || format === 'byte') ? 'string' : 'untyped';
 }
 
-function mapOf(node: Node, preserve: boolean): MapType {
+function mapOf(node: Node, context: Context): MapType {
   const fields = new Map<string, StructField>();
   for (const name of Object.keys(node.properties ?? {})) {
     const property = node.properties?.[name] ?? {};
     fields.set(name, {
-      type: convert(property, preserve),
+      type: convert(property, context),
       pathElement: `f:${name}`,
       ...(property.default === undefined ? {} : { default: property.default }),
     });
   }
-  const element = elementOf(node, preserve);
+  const element = elementOf(node, context);
   return { atomic: node['x-kubernetes-map-type'] === 'atomic', fields, ...(element === undefined ? {} : { element }) };
 }
 
-function elementOf(node: Node, preserve: boolean): FieldType | undefined {
+function elementOf(node: Node, context: Context): FieldType | undefined {
   const extra = node.additionalProperties;
-  if (extra === undefined) return preserve || Object.keys(node.properties ?? {}).length === 0 ? deducedType : undefined;
+  if (extra === undefined)
+    return context.preservesUnknown || Object.keys(node.properties ?? {}).length === 0 ? deducedType : undefined;
   if (typeof extra === 'boolean') return extra ? deducedType : undefined;
-  return convert(extra, preserve);
+  return convert(extra, context);
 }
 
-function listOf(node: Node, preserve: boolean): ListType {
-  const element = node.items === undefined ? untyped : convert(node.items, preserve);
+function listOf(node: Node, context: Context): ListType {
+  const element = node.items === undefined ? untyped : convert(node.items, context);
   const listType = node['x-kubernetes-list-type'];
   if (listType !== undefined) {
     return {
@@ -205,20 +232,6 @@ function listOf(node: Node, preserve: boolean): ListType {
   return { atomic: !merges, keys: merges && key !== undefined ? [key] : [], element };
 }
 
-interface Message {
-  fields: {
-    name: string;
-    json?: string;
-    type: string;
-    label?: string;
-    pointer?: boolean;
-    always?: boolean;
-    inline?: boolean;
-  }[];
-  customJSON?: boolean;
-}
-const messages = (protobuf as unknown as { messages: Record<string, Message> }).messages;
-
 function messageName(definitionName: string): string {
   const path = definitionName.slice('io.k8s.'.length).split('.');
   return `k8s.io.${path.map((part) => part.replaceAll('-', '_')).join('.')}`;
@@ -227,18 +240,18 @@ function messageName(definitionName: string): string {
 const ZERO: Readonly<Record<string, JsonValue>> = { string: '', bool: false };
 
 /** The JSON form of a message with nothing set: only what its JSON always shows. */
-function emptyMessage(name: string): JsonObject {
+function emptyMessage(name: string, release: Release): JsonObject {
   const out: JsonObject = {};
-  for (const field of messages[name]?.fields ?? []) {
-    const inner = messages[field.type];
-    if (field.inline === true && inner !== undefined) Object.assign(out, emptyMessage(field.type));
-    else if (field.always === true) setKey(out, field.json ?? field.name, emptyField(field, inner));
+  for (const field of wireMessage(name, release)?.fields ?? []) {
+    if (field.inline === true) Object.assign(out, emptyMessage(field.type, release));
+    else if (field.always === true) setKey(out, field.json ?? field.name, emptyField(field, release));
   }
   return out;
 }
 
-function emptyField(field: Message['fields'][number], inner: Message | undefined): JsonValue {
+function emptyField(field: RawField, release: Release): JsonValue {
   if (field.pointer === true || field.label !== undefined) return null;
+  const inner = wireMessage(field.type, release);
   if (inner === undefined) return field.type === 'bytes' ? null : (ZERO[field.type] ?? 0);
-  return inner.customJSON === true ? null : emptyMessage(field.type);
+  return inner.customJSON === true ? null : emptyMessage(field.type, release);
 }

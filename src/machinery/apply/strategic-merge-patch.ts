@@ -1,5 +1,6 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, setKey } from '../api/object.ts';
+import type { Release } from '../api/releases.ts';
 import type { Schema } from '../api/schema.ts';
 import { definition, resolve } from '../api/schema.ts';
 import { MAX_VALUES } from '../codec/limits.ts';
@@ -40,7 +41,7 @@ export function strategicMergePatch(original: JsonObject, patch: JsonValue, kind
   }
   const name = kind.definition ?? '';
   const work = new Work(MAX_MERGED_ENTRIES, 'map entries and list items visited by a strategic merge patch');
-  return mergeMap(original, patch, { schema: definition(name) ?? {}, name, work });
+  return mergeMap(original, patch, { schema: definition(name, kind.release) ?? {}, name, work, release: kind.release });
 }
 
 /** A schema node with the name of the definition that it came from, for errors. */
@@ -48,6 +49,7 @@ interface Place {
   schema: Schema;
   name: string;
   work: Work;
+  release: Release | undefined;
 }
 
 interface Field {
@@ -74,10 +76,11 @@ function fieldOf(place: Place, name: string): Field {
   };
 }
 
-const placeOf = (node: Schema, { name, work }: Place): Place => ({
-  schema: resolve(node),
+const placeOf = (node: Schema, { name, work, release }: Place): Place => ({
+  schema: resolve(node, release),
   name: node.$ref ?? name,
   work,
+  release,
 });
 
 /** Like {@link fieldOf}, for a list: the place is that of its items. */

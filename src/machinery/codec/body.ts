@@ -1,4 +1,5 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
+import type { Release } from '../api/releases.ts';
 import { badRequest, unknownBodyFormat } from '../status/status.ts';
 import type { ParsedValue } from './json.ts';
 import { JsonSyntaxError, parseJson } from './json.ts';
@@ -24,6 +25,8 @@ export interface Expected {
   custom: boolean;
   /** Upstream knows no other kind there (scales of custom resources), and says so of whatever else comes. */
   alone?: boolean;
+  /** Whose fields and kinds are known. */
+  release?: Release | undefined;
 }
 
 const FORMATS: ReadonlyMap<string, Body['format']> = new Map<string, Body['format']>([
@@ -74,7 +77,11 @@ export function decodeObject(
   let body: Body;
   let actual: GroupVersionKind;
   try {
-    body = read(bytes, format, { groupVersion: groupVersionOf(expected), kind: expected.kind });
+    body = read(bytes, format, {
+      groupVersion: groupVersionOf(expected),
+      kind: expected.kind,
+      release: expected.release,
+    });
     actual = kindOf(body);
   } catch (error) {
     const of = error instanceof ProtobufError ? error.of : undefined;
@@ -117,6 +124,7 @@ interface GroupVersionKind {
 
 function decodeAs(body: Body, actual: GroupVersionKind, expected: Expected, cannot: (why: string) => Error): Decoded {
   const groupVersion = groupVersionOf(actual);
+  const { release } = expected;
   if (expected.custom) {
     checkVersion(actual, expected);
     return wrapping(cannot, () => decodeUntyped(body.format === 'protobuf' ? unreachable() : body.parsed));
@@ -124,16 +132,16 @@ function decodeAs(body: Body, actual: GroupVersionKind, expected: Expected, cann
   const other = otherKind(groupVersion, actual.kind, expected);
   if (other !== undefined) {
     // what is no such object either is told so first
-    if (body.format !== 'protobuf' && isTyped(groupVersion, actual.kind))
-      wrapping(cannot, () => decodeTyped(body.parsed, groupVersion, actual.kind));
+    if (body.format !== 'protobuf' && isTyped(groupVersion, actual.kind, release))
+      wrapping(cannot, () => decodeTyped(body.parsed, groupVersion, actual.kind, release));
     throw cannot(other);
   }
   // A version that is not served is refused below; until then it is read as the one that is.
-  const typed = isTyped(groupVersion, actual.kind) ? groupVersion : groupVersionOf(expected);
+  const typed = isTyped(groupVersion, actual.kind, release) ? groupVersion : groupVersionOf(expected);
   const decoded =
     body.format === 'protobuf'
       ? { object: body.decoded.object, strict: [] }
-      : wrapping(cannot, () => decodeTyped(body.parsed, typed, actual.kind));
+      : wrapping(cannot, () => decodeTyped(body.parsed, typed, actual.kind, release));
   decoded.object.kind = expected.kind;
   decoded.object.apiVersion = groupVersionOf(expected);
   return decoded;
@@ -146,10 +154,10 @@ const OPTIONS = /^(Create|Delete|Get|List|Patch|Update)Options$/;
 export function otherKind(
   groupVersion: string,
   kind: string,
-  expected: Pick<Expected, 'group' | 'kind'>,
+  expected: Pick<Expected, 'group' | 'kind' | 'release'>,
 ): string | undefined {
-  const isOptions = OPTIONS.test(kind) && isTyped(groupVersion, 'DeleteOptions');
-  if (!isTyped(groupVersion, kind) && !isUnserved(groupVersion, kind) && !isOptions)
+  const isOptions = OPTIONS.test(kind) && isTyped(groupVersion, 'DeleteOptions', expected.release);
+  if (!isTyped(groupVersion, kind, expected.release) && !isUnserved(groupVersion, kind) && !isOptions)
     return `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(groupVersion)} in scheme "pkg/runtime/scheme.go:111"`;
   if (kind === expected.kind) return undefined;
   const version = isOptions ? 'v1' : groupVersion.slice(groupVersion.indexOf('/') + 1);

@@ -177,7 +177,7 @@ export class Decoder {
   /** A value that is not null as the field's type, or as its elements' type. */
   #element(f: Field, value: JsonValue): JsonValue {
     if (f.scalar !== undefined) return this.#scalar(f.scalar, value, f);
-    const plan = message(f.type);
+    const plan = message(f.type, f.release);
     if (plan.custom) return this.#custom(f, plan, value);
     if (!plan.wraps) return this.struct(plan, value);
     const [only] = plan.wire;
@@ -327,7 +327,7 @@ function isOmitted(f: Field, value: JsonValue): boolean {
 /** What Go has after decoding `before` and then `after` into the same field. Maps in `copies` are changed in place. */
 function merge(before: JsonValue, after: JsonValue, f: Field, copies: Set<JsonObject>): JsonValue {
   if (after === null) return f.pointer || f.label !== 'one' || f.scalar === undefined ? after : before;
-  const plan = f.scalar === undefined ? message(f.type) : undefined;
+  const plan = f.scalar === undefined ? message(f.type, f.release) : undefined;
   if (f.label === 'list' || plan?.custom || plan?.wraps || !isMap(before) || !isMap(after)) return after;
   if (f.label === 'one' && plan === undefined) return after;
   const out: JsonObject = copies.has(before) ? before : { ...before };

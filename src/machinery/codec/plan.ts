@@ -1,15 +1,15 @@
 /**
  * The Go types behind the API as the codecs see them, compiled lazily from the table of wire messages: one plan for
- * each message says how a value looks in JSON (names, order, what is always written) and on the wire.
+ * each message says how a value looks in JSON (names, order, what is always written) and on the wire. Requests are
+ * decoded with the plans of the cluster's release. Storage uses those without a release, which know every field.
  */
 
-import protobuf from '#tables/protobuf';
 import type { JsonObject, JsonValue } from '../api/object.ts';
+import type { Release } from '../api/releases.ts';
 import { definition, definitionName } from '../api/schema.ts';
 import { isCustom, RAW_EXTENSION } from './custom.ts';
-import fieldOrder from './fieldorder.json';
-import goTypes from './gotypes.json';
 import type { ValueBudget } from './limits.ts';
+import { hasWireMessage, type RawField, type RawMessage, wireMessage } from './wire-table.ts';
 
 export type Scalar = 'string' | 'bool' | 'int32' | 'int64' | 'double' | 'bytes';
 
@@ -36,6 +36,8 @@ export interface Field {
   readonly goType: string | undefined;
   /** Go names of the embedded structs around the field, each with a dot, as Go's error messages have them. */
   readonly embedded: string;
+  /** That of its message, and of the message that `type` names. */
+  readonly release: Release | undefined;
 }
 
 /** A compiled message. */
@@ -61,23 +63,6 @@ export interface Message {
   readonly keepsEmpty: boolean;
 }
 
-interface RawField {
-  name: string;
-  number: number;
-  type: string;
-  label?: 'repeated' | 'map';
-  json?: string;
-  inline?: boolean;
-  pointer?: boolean;
-  always?: boolean;
-}
-interface RawMessage {
-  fields: RawField[];
-  customJSON?: boolean;
-  wraps?: string;
-}
-
-const table = (protobuf as unknown as { messages: Record<string, RawMessage> }).messages;
 const SCALARS: ReadonlySet<string> = new Set(['string', 'bool', 'int32', 'int64', 'double', 'bytes']);
 const LABELS = { repeated: 'list', map: 'map' } as const;
 const QUANTITY = 'k8s.io.apimachinery.pkg.api.resource.Quantity';
@@ -90,26 +75,26 @@ const PACKAGES: ReadonlyMap<string, string> = new Map([
   ['apidiscovery.k8s.io/v2', 'k8s.io.api.apidiscovery.v2.'],
 ]);
 
-/** Isolate cache, constant once built: compiled messages by wire name. */
-const compiled = new Map<string, Message>();
+/** Isolate cache, constant once built: compiled messages by release and wire name. */
+const compiled = new Map<Release | undefined, Map<string, Message>>();
 
 /** The compiled message of that wire name. Throws a TypeError for an unknown one. */
-export function message(name: string): Message {
-  let plan = compiled.get(name);
+export function message(name: string, release?: Release): Message {
+  let plan = compiled.get(release)?.get(name);
   if (plan === undefined) {
-    plan = compile(name);
-    compiled.set(name, plan);
+    plan = compile(name, release);
+    compiled.set(release, (compiled.get(release) ?? new Map<string, Message>()).set(name, plan));
   }
   return plan;
 }
 
 /** Wire name of the message behind a kind, if the kind has one. */
-export function messageName(groupVersion: string, kind: string): string | undefined {
-  const published = definitionName(groupVersion, kind);
+export function messageName(groupVersion: string, kind: string, release?: Release): string | undefined {
+  const published = definitionName(groupVersion, kind, release);
   // of the core types that are not published only the options of connections are kinds
   if (published === undefined && groupVersion === 'v1' && !kind.endsWith('Options')) return undefined;
   const name = published === undefined ? `${PACKAGES.get(groupVersion)}${kind}` : wireName(published);
-  return Object.hasOwn(table, name) ? name : undefined;
+  return hasWireMessage(name, release) ? name : undefined;
 }
 
 /** Isolate cache, constant once filled: answers of {@link keepsRawJson}. */
@@ -128,9 +113,9 @@ export function keepsRawJson(groupVersion: string, kind: string): boolean {
 
 function reaches(name: string, wanted: string, seen: Set<string>): boolean {
   if (name === wanted) return true;
-  if (seen.has(name) || !Object.hasOwn(table, name)) return false;
+  if (seen.has(name) || !hasWireMessage(name)) return false;
   seen.add(name);
-  return table[name]!.fields.some((f) => reaches(f.type, wanted, seen));
+  return wireMessage(name)!.fields.some((f) => reaches(f.type, wanted, seen));
 }
 
 /** Isolate cache, constant once filled: answers of {@link wireName}. */
@@ -149,24 +134,28 @@ function schemaName(wire: string): string {
   return `io.k8s${wire.slice('k8s.io'.length)}`.replaceAll('_', '-');
 }
 
-function compile(name: string): Message {
-  const raw = Object.hasOwn(table, name) ? table[name] : undefined;
+function compile(name: string, release: Release | undefined): Message {
+  const raw = wireMessage(name, release);
   if (raw === undefined) throw new TypeError(`no message ${name}`);
   const dot = name.lastIndexOf('.');
   const goName = name.slice(dot + 1);
   const core = name.startsWith('k8s.io.api.core.v1.');
   const goType = `${last(name.slice(0, dot))}.${goName}`;
-  const own = Object.hasOwn(typeNames, name) ? typeNames[name]! : {};
-  const wire = raw.fields.map((f) => field(f, core, raw.wraps === undefined ? own[f.json ?? f.name] : goType));
+  const wire = raw.fields.map((f) =>
+    field(f, core, raw.wraps === undefined ? raw.goTypes[f.json ?? f.name] : goType, release),
+  );
   const fields: Field[] = hasTypeMeta(name, raw) ? [typeMeta('kind'), typeMeta('apiVersion')] : [];
   const wirePositions: number[] = new Array(wire.length);
-  for (const index of jsonOrder(name, wire)) {
+  for (const index of jsonOrder(raw.order, wire)) {
     const f = wire[index] as Field;
     wirePositions[index] = fields.length;
     if (!f.inline) fields.push(f);
     else
       fields.push(
-        ...message(f.type).fields.map((inner) => ({ ...inner, embedded: `${last(f.type)}.${inner.embedded}` })),
+        ...message(f.type, f.release).fields.map((inner) => ({
+          ...inner,
+          embedded: `${last(f.type)}.${inner.embedded}`,
+        })),
       );
   }
   return {
@@ -183,21 +172,14 @@ function compile(name: string): Message {
   };
 }
 
-/** Wire numbers in the order of the Go struct, for messages where that is not the order of the numbers. */
-const orders = fieldOrder as Record<string, number[]>;
-
-/** Go's names of fields' types by message and JSON name, where the type is no struct and has a name. */
-const typeNames = goTypes as Record<string, Record<string, string>>;
-
 /** Indexes of wire fields in the order in which Go writes them as JSON. */
-function jsonOrder(name: string, wire: readonly Field[]): number[] {
-  const numbers = Object.hasOwn(orders, name) ? orders[name] : undefined;
+function jsonOrder(numbers: readonly number[] | undefined, wire: readonly Field[]): number[] {
   return numbers === undefined
     ? wire.map((_, i) => i)
     : numbers.map((number) => wire.findIndex((f) => f.number === number));
 }
 
-function field(raw: RawField, core: boolean, named: string | undefined): Field {
+function field(raw: RawField, core: boolean, named: string | undefined, release: Release | undefined): Field {
   const scalar = SCALARS.has(raw.type) ? (raw.type as Scalar) : undefined;
   return {
     name: raw.json ?? raw.name,
@@ -211,6 +193,7 @@ function field(raw: RawField, core: boolean, named: string | undefined): Field {
     resources: core && raw.label === 'map' && raw.type === QUANTITY,
     goType: named,
     embedded: '',
+    release,
   };
 }
 
@@ -227,6 +210,7 @@ function typeMeta(name: string): Field {
     resources: false,
     goType: undefined,
     embedded: 'TypeMeta.',
+    release: undefined,
   };
 }
 
@@ -252,7 +236,7 @@ export function goType(f: Field, element = false): string {
   if (named !== undefined) return named;
   const base =
     f.scalar === undefined
-      ? message(f.type).goType
+      ? message(f.type, f.release).goType
       : ({ bytes: '[]uint8', double: 'float64' }[f.scalar as string] ?? f.scalar);
   if (element || f.label === 'one') return base;
   return f.label === 'list' ? `[]${base}` : `map[string]${base}`;
@@ -290,7 +274,7 @@ function zero(f: Field, budget?: ValueBudget): JsonValue {
 /** JSON of the zero value of a field's element type. */
 export function zeroElement(f: Field, budget?: ValueBudget): JsonValue {
   if (f.scalar !== undefined) return SCALAR_ZEROES[f.scalar];
-  const plan = message(f.type);
+  const plan = message(f.type, f.release);
   if (plan.custom) return CUSTOM_ZEROES.get(f.type) ?? null;
   return plan.wraps ? null : assemble(plan, [], budget);
 }

@@ -2,6 +2,7 @@ import { fromBase64, toBase64 } from '../../util/base64.ts';
 import { throughJson } from '../../util/go-numbers.ts';
 import { type JsonObject, type JsonValue, type KubeObject, sortedMap } from '../api/object.ts';
 import { canonicalResource, QuantityError } from '../api/quantity.ts';
+import type { Release } from '../api/releases.ts';
 import { RAW_EXTENSION } from './custom.ts';
 import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from './json.ts';
 import { treeSize } from './limits.ts';
@@ -15,6 +16,8 @@ import { BYTES, GROUP_END, Reader, WireError, Writer } from './wire.ts';
 export interface TypeName {
   groupVersion: string;
   kind: string;
+  /** Left out: the fields of every release are known. */
+  release?: Release | undefined;
 }
 
 /** A protobuf body taken out of its envelope. `object` is the tree that `decodeTyped` would give for the same object. */
@@ -83,12 +86,13 @@ export function decodeProtobuf(
     open(new Reader(bytes, MAGIC.length, bytes.length, outer && outer.depth + 1, outer?.values)),
   );
   const { groupVersion, kind } = typeWithin(envelope, expected);
-  const name = messageName(groupVersion, kind);
+  const name = messageName(groupVersion, kind, expected.release);
   if (name === undefined) {
     const why = `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(groupVersion)} in scheme "pkg/runtime/scheme.go:111"`;
     throw new ProtobufError(why, { groupVersion, kind });
   }
-  const read = () => assemble(message(name), readMessage(envelope.raw, message(name)), envelope.raw.values);
+  const plan = message(name, expected.release);
+  const read = () => assemble(plan, readMessage(envelope.raw, plan), envelope.raw.values);
   const object = refusing({ groupVersion, kind }, read) as KubeObject;
   return { groupVersion, kind, object: { kind, apiVersion: groupVersion, ...object } };
 }
@@ -246,7 +250,7 @@ function readMessage(reader: Reader, plan: Message): (JsonValue | undefined)[] {
 
 function readInline(reader: Reader, f: Field, position: number, values: (JsonValue | undefined)[]): void {
   reader.values.spend();
-  const inner = readMessage(reader.message(), message(f.type));
+  const inner = readMessage(reader.message(), message(f.type, f.release));
   for (let i = 0; i < inner.length; i++) if (inner[i] !== undefined) values[position + i] = inner[i];
 }
 
@@ -313,7 +317,7 @@ function readElement(reader: Reader, f: Field): JsonValue {
     case 'bytes':
       return toBase64(reader.bytes());
     default:
-      return readContent(reader.message(), message(f.type));
+      return readContent(reader.message(), message(f.type, f.release));
   }
 }
 

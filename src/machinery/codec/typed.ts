@@ -1,5 +1,6 @@
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { EmptyList, omitEmpty } from '../api/object.ts';
+import type { Release } from '../api/releases.ts';
 import { quote } from '../status/status.ts';
 import { DecodeError, Decoder } from './decoder.ts';
 import { type Literals, overflowing } from './floats.ts';
@@ -25,13 +26,14 @@ const OBJECT_META = 'k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta';
  * Decodes a tree as the built-in kind, as Go's decoder leaves it: zero and unknown fields dropped, quantities and times
  * canonical, fields that are always serialised present. Lists and maps that came empty stay (see {@link EmptyList}) until
  * `arrange` gives the object the form that it is stored in.
- * Throws {@link DecodeError}, and a TypeError for a kind without a Go type.
+ * Throws {@link DecodeError}, and a TypeError for a kind without a Go type. Without `release`, the fields of every
+ * release are known.
  */
-export function decodeTyped(parsed: ParsedValue, groupVersion: string, kind: string): Decoded {
-  const name = messageName(groupVersion, kind);
+export function decodeTyped(parsed: ParsedValue, groupVersion: string, kind: string, release?: Release): Decoded {
+  const name = messageName(groupVersion, kind, release);
   if (name === undefined) throw new TypeError(`no type for ${groupVersion} ${kind}`);
   const decoder = new Decoder(parsed);
-  const object = decoder.struct(message(name), parsed.value ?? {}) as KubeObject;
+  const object = decoder.struct(message(name, release), parsed.value ?? {}) as KubeObject;
   if (kind === 'CustomResourceDefinition') refuseOverflow(parsed);
   const fault = numberFault(groupVersion, kind, object);
   if (fault !== undefined) throw new DecodeError(fault);
@@ -43,17 +45,17 @@ export function decodeTyped(parsed: ParsedValue, groupVersion: string, kind: str
  * numbers lose the bits that do not fit, and errors name kinds instead of fields. The object's `kind` and `apiVersion`
  * are those asked for. Throws {@link DecodeError}.
  */
-export function restoreTyped(value: JsonObject, groupVersion: string, kind: string): Decoded {
-  const name = messageName(groupVersion, kind);
+export function restoreTyped(value: JsonObject, groupVersion: string, kind: string, release?: Release): Decoded {
+  const name = messageName(groupVersion, kind, release);
   if (name === undefined) throw new TypeError(`no type for ${groupVersion} ${kind}`);
   const decoder = new Decoder(plainValue(null), { restoring: true });
-  const object = decoder.struct(message(name), value) as KubeObject;
+  const object = decoder.struct(message(name, release), value) as KubeObject;
   return { object: { ...object, apiVersion: groupVersion, kind }, strict: decoder.findings.sort() };
 }
 
 /** Whether a kind has a Go type. */
-export function isTyped(groupVersion: string, kind: string): boolean {
-  return messageName(groupVersion, kind) !== undefined;
+export function isTyped(groupVersion: string, kind: string, release?: Release): boolean {
+  return messageName(groupVersion, kind, release) !== undefined;
 }
 
 /**

@@ -1,6 +1,9 @@
 import table from '#tables/internal-types';
+import changes from '#tables/internal-types.changes';
+import { currentRelease } from '../api/features.ts';
 import { size } from '../api/fields.ts';
 import { isObject, type JsonObject, type JsonValue, omitEmpty } from '../api/object.ts';
+import { releaseTable } from '../api/table-changes.ts';
 import { goJson } from '../status/status.ts';
 import { unifiedDiff } from './unified-diff.ts';
 
@@ -8,7 +11,7 @@ import { unifiedDiff } from './unified-diff.ts';
  * Upstream's internal types, whose values some messages show: Go's names of all fields in their order (with the key in the
  * API where it is another), and what stands for nothing there. `[T]` is null or of type T, `{ is: T }` always of type T.
  */
-const types = table as unknown as Readonly<Record<string, Readonly<Record<string, JsonValue>>>>;
+const typesOf = releaseTable<Readonly<Record<string, Readonly<Record<string, JsonValue>>>>>(table, changes);
 
 /** The name of a field in the API: `SELinuxOptions` is `seLinuxOptions`. */
 /** Every item shows all of its fields, which can make the text many times as long. Larger values are not expanded. */
@@ -46,7 +49,7 @@ function expanded(type: string, value: JsonValue | undefined): JsonValue {
   if (!isObject(value)) return null;
   const object = type === 'PodSpec' ? podSpec(value) : value;
   const out: JsonObject = {};
-  for (const [name, form] of Object.entries(types[type]!)) {
+  for (const [name, form] of Object.entries(typesOf(currentRelease())[type]!)) {
     const [go = '', key = keyOf(go)] = name.split(':');
     if (name !== 'metadata') out[go] = field(form, object[key]);
     else if (isObject(object.metadata)) Object.assign(out, object.metadata);

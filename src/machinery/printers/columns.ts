@@ -1,4 +1,7 @@
 import tables from '#tables/tables';
+import changes from '#tables/tables.changes';
+import { DEFAULT_RELEASE, perRelease, type Release } from '../api/releases.ts';
+import { releaseTable } from '../api/table-changes.ts';
 
 /** metav1.TableColumnDefinition. */
 export interface Column {
@@ -32,17 +35,22 @@ const documented: ReadonlyMap<string, string> = new Map(
 
 type Fact = Omit<Column, 'description'>;
 
-const builtinColumns: ReadonlyMap<string, Column[]> = new Map(
-  Object.entries(tables as unknown as Record<string, Fact[]>).map(([key, columns]) => [
-    key,
-    columns.map(({ name, type, format, priority }) => ({
-      name: name as string,
-      type: type as string,
-      format: format as string,
-      description: documented.get(name as string) ?? '',
-      priority: priority as number,
-    })),
-  ]),
+const tableOf = releaseTable<Record<string, Fact[]>>(tables, changes);
+
+const builtinColumns = perRelease(
+  (release): ReadonlyMap<string, Column[]> =>
+    new Map(
+      Object.entries(tableOf(release)).map(([key, columns]) => [
+        key,
+        columns.map(({ name, type, format, priority }) => ({
+          name: name as string,
+          type: type as string,
+          format: format as string,
+          description: documented.get(name as string) ?? '',
+          priority: priority as number,
+        })),
+      ]),
+    ),
 );
 
 /** Columns of resources that have no printer of their own. */
@@ -60,5 +68,5 @@ export const scaleColumns: Column[] = [
 ];
 
 /** Columns of a built-in resource. */
-export const columnsOf = (groupVersion: string, resource: string): Column[] =>
-  builtinColumns.get(`${groupVersion} ${resource}`) ?? defaultColumns;
+export const columnsOf = (groupVersion: string, resource: string, release: Release = DEFAULT_RELEASE): Column[] =>
+  builtinColumns(release).get(`${groupVersion} ${resource}`) ?? defaultColumns;

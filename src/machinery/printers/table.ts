@@ -88,7 +88,7 @@ function makeForm(resource: Resource, scale: boolean): TableForm {
   const key = printerKey(resource);
   const print = printers.get(key);
   return {
-    columns: columnsOf(resource.groupVersion, resource.resource),
+    columns: columnsOf(resource.groupVersion, resource.resource, resource.release),
     print: print ?? printDefault,
     ...(conditions[key] === undefined ? {} : { conditions: conditions[key] }),
     ...(orders[key] === undefined ? {} : { order: orders[key] }),

@@ -1,6 +1,6 @@
 /** An object that already uses a feature stays valid when the feature's gate is turned off. */
 
-import { type FeatureGates, type Gate, isEnabled } from '../api/features.ts';
+import { type Features, type Gate, isEnabled } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { POD_SPEC_PATHS } from '../api/pod-spec-paths.ts';
 import type { Resource } from '../api/resource.ts';
@@ -39,10 +39,12 @@ const USES: ReadonlyMap<string, { path: string[]; uses: Uses }> = new Map([
 export function gatesForUpdate(
   { group, resource }: Resource,
   old: KubeObject,
-  gates: FeatureGates | undefined,
-): FeatureGates | undefined {
+  gates: Features | undefined,
+): Features | undefined {
   const { path = [], uses = [] } = USES.get(`${group}/${resource}`) ?? {};
   const spec = path.reduce<JsonObject>(part, old);
   const kept = uses.filter(([gate, isUsed]) => !isEnabled(gates, gate) && isUsed(spec));
-  return kept.length === 0 ? gates : { ...gates, ...Object.fromEntries(kept.map(([gate]) => [gate, true])) };
+  if (kept.length === 0) return gates;
+  const featureGates = { ...gates?.featureGates, ...Object.fromEntries(kept.map(([gate]) => [gate, true])) };
+  return { kubernetesVersion: gates?.kubernetesVersion, featureGates };
 }

@@ -1,5 +1,7 @@
-import table from '#tables/bootstrap';
+import { defaultObjects } from '../api/default-objects.ts';
+import { currentRelease } from '../api/features.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { perRelease } from '../api/releases.ts';
 import { duplicates, each, has, integer, oneOf, part, parts, requiredText, text, texts } from '../meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -20,8 +22,8 @@ const mandatorySpecs = (objects: readonly { metadata: { name: string }; spec: un
       .filter(({ metadata }) => MANDATORY.has(metadata.name))
       .map(({ metadata, spec }): [string, JsonObject] => [metadata.name, spec as JsonObject]),
   );
-const mandatorySchemas = mandatorySpecs(table.flowschemas);
-const mandatoryLevels = mandatorySpecs(table.prioritylevelconfigurations);
+const mandatorySchemas = perRelease((release) => mandatorySpecs(defaultObjects(release).flowschemas));
+const mandatoryLevels = perRelease((release) => mandatorySpecs(defaultObjects(release).prioritylevelconfigurations));
 
 const subjectRules: Readonly<
   Record<string, { key: string; check: (subject: JsonObject, at: string) => StatusCause[] }>
@@ -169,7 +171,7 @@ function validateFlowSchema(object: KubeObject): StatusCause[] {
   if (level === '') out.push(causes.required(at, 'must reference a priority level'));
   else out.push(...each(at, level, dnsSubdomainErrors(level)));
   out.push(...parts(spec, 'rules').flatMap((rule, i) => validateRule(rule, `spec.rules[${i}]`)));
-  const fixed = mandatorySchemas.get(name);
+  const fixed = mandatorySchemas(currentRelease()).get(name);
   if (fixed !== undefined && !deepEqual(shown(spec, schemaShape), shown(fixed, schemaShape))) {
     const why = `spec of '${name}' must equal the fixed value`;
     out.push(causes.invalid('spec', shown(spec, schemaShape), why));
@@ -251,7 +253,7 @@ function levelTypeFaults(spec: JsonObject): StatusCause[] {
 }
 
 function mandatoryFaults(spec: JsonObject, name: string): StatusCause[] {
-  const fixed = mandatoryLevels.get(name);
+  const fixed = mandatoryLevels(currentRelease()).get(name);
   if (fixed === undefined) return [];
   const exempt: JsonValue = name === EXEMPT ? (fixed.exempt ?? null) : (spec.exempt ?? null);
   if (deepEqual(shown({ ...spec, exempt }, priorityLevelShape), shown(fixed, priorityLevelShape))) return [];

@@ -2,7 +2,7 @@
  * The feature gates that Gunwale implements, and what their non-default value does. The text appears in
  * docs/features.md. That value is refused for a gate that is neither here nor in ignored-gates.ts.
  */
-export const EFFECTS: Readonly<Record<string, string>> = {
+const EFFECTS: Readonly<Record<string, string>> = {
   APIResponseCompression: 'Objects and lists are sent uncompressed',
   AllowInsecureKubeletCertificateSigningRequests: 'Lets a node request a kubelet certificate under another name',
   AuthorizePodWebsocketUpgradeCreatePermission: 'Exec, attach and port forwarding over WebSocket need only `get`',
@@ -51,3 +51,32 @@ export const EFFECTS: Readonly<Record<string, string>> = {
   VolumeLimitScaling: "Keeps a CSIDriver's `preventPodSchedulingIfMissing`, which defaults to false",
   WatchList: 'Refuses `sendInitialEvents`',
 };
+
+/** New gates, and gates whose default a release turned around. */
+const EFFECTS_SINCE: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  '1.37': {
+    ClusterTrustBundle: 'Removes clustertrustbundles, their roles and their publisher',
+    ClusterTrustBundleProjection: 'Drops `clusterTrustBundle` from projected volumes',
+    DRADeviceTaintRules: 'Removes devicetaintrules',
+    ExcludeAdmissionWebhookVirtualResources: 'Webhooks also receive token and access reviews',
+    HPAGeneration: 'Autoscalers have no generation',
+    HPAScaleToZero: 'Refuses `minReplicas: 0`',
+    KubeletInUserNamespace: "Drops a node's `runningInUserNamespace`",
+    MaxUnavailableStatefulSet: "Drops a StatefulSet's `maxUnavailable`",
+    PersistentVolumeClaimUnusedSinceTime: 'Claims get no `Unused` condition',
+    PodCertificateRequest: 'Removes podcertificaterequests, and drops `podCertificate` from projected volumes',
+    PodLevelResourcesFixDefaulting: 'Pod-level resources get their defaults before admission',
+    SELinuxMount: 'Refuses `seLinuxChangePolicy: MountOption`',
+    StorageVersionMigrator: 'Removes storageversionmigrations and their controller',
+    VolumeLimitScaling: "Drops a CSIDriver's `preventPodSchedulingIfMissing`",
+    WatchListCompression: 'The initial events of a watch are sent uncompressed',
+  },
+};
+
+/** @param minor Such as `1.37`. It may be newer than any release that Gunwale serves. */
+export function effectsIn(minor: string): Readonly<Record<string, string>> {
+  const made = Object.entries(EFFECTS_SINCE).filter(
+    ([since]) => since.localeCompare(minor, 'en', { numeric: true }) <= 0,
+  );
+  return Object.assign({}, EFFECTS, ...made.map(([, effects]) => effects));
+}

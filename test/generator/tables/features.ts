@@ -1,5 +1,5 @@
 /** The release's feature gates, with Gunwale's decision about each. */
-import { EFFECTS } from '../inputs/gate-effects.ts';
+import { effectsIn } from '../inputs/gate-effects.ts';
 import { INTERNAL_GATES, OTHER_COMPONENTS_GATES } from '../inputs/ignored-gates.ts';
 import { mapValues, sortKeys } from '../json.ts';
 
@@ -10,15 +10,18 @@ function reasonToIgnore(gate: string): string | undefined {
   return INTERNAL_GATES.includes(gate) ? 'internals' : undefined;
 }
 
-export function featuresTable(gates: Gates): unknown {
+export function featuresTable(gates: Gates, version: string): unknown {
+  const effects = effectsIn(version.split('.', 2).join('.'));
   // Not an error, because the inputs serve every release.
-  const unused = [...Object.keys(EFFECTS), ...OTHER_COMPONENTS_GATES, ...INTERNAL_GATES].filter(
+  const unused = [...Object.keys(effects), ...OTHER_COMPONENTS_GATES, ...INTERNAL_GATES].filter(
     (name) => gates[name] === undefined || gates[name].locked,
   );
   if (unused.length > 0) console.log(`These gates in inputs/ are unknown or locked here: ${unused.join(', ')}`);
-  return mapValues(sortKeys(gates), ({ requires, ...spec }, name) =>
-    spec.locked ? { ...spec, requires } : { ...spec, ignored: reasonToIgnore(name), requires, effect: EFFECTS[name] },
-  );
+  return mapValues(sortKeys(gates), ({ requires, ...spec }, name) => {
+    const effect = effects[name];
+    const ignored = effect === undefined ? reasonToIgnore(name) : undefined;
+    return spec.locked ? { ...spec, requires } : { ...spec, ignored, requires, effect };
+  });
 }
 
 /** The flag that turns on those of the named gates that this release has and leaves off. */

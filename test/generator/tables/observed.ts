@@ -30,9 +30,9 @@ function compareWithSent(sent: ApiObject, stored: ApiObject) {
     (path) => !after.some(([kept]) => kept === path || kept.startsWith(`${path}.`) || kept.startsWith(`${path}[`)),
   );
   return {
-    // A certificate request has a new key in every run.
+    // Certificates and their requests have a new key in every run.
     sent: isObject(sent.spec)
-      ? { ...sent, spec: { ...sent.spec, request: undefined, stubPKCS10Request: undefined } }
+      ? { ...sent, spec: { ...sent.spec, request: undefined, stubPKCS10Request: undefined, trustBundle: undefined } }
       : sent,
     added: Object.fromEntries(added.map(([path, value]) => [path, mask(path, value)])),
     gone: gone.length > 0 ? gone : undefined,

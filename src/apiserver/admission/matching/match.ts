@@ -1,5 +1,6 @@
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import { perRelease, releaseOf } from '../../../machinery/api/releases.ts';
 import { knownApis, type Resource } from '../../../machinery/api/resource.ts';
 import { isServed } from '../../config/served-apis.ts';
 import type { Attributes } from '../../context/context.ts';
@@ -27,15 +28,20 @@ export const readMatch = (resources: JsonObject): Match => ({
   equivalent: text(resources.matchPolicy) !== 'Exact',
 });
 
-const byPrefix: ReadonlyMap<string, readonly Resource[]> = Map.groupBy(
-  [...knownApis.values()].flatMap((rows) => [...rows.values()]).filter(({ storage }) => storage !== undefined),
-  ({ storage }) => storage!.prefix,
+const byPrefix = perRelease(
+  (release): ReadonlyMap<string, readonly Resource[]> =>
+    Map.groupBy(
+      [...knownApis(release).values()]
+        .flatMap((rows) => [...rows.values()])
+        .filter(({ storage }) => storage !== undefined),
+      ({ storage }) => storage!.prefix,
+    ),
 );
 
 /** Rows of all versions and groups in which the objects of a resource are served. */
 function equivalentRows({ ctx, resource }: Attributes): readonly Resource[] {
   if (resource.custom === undefined) {
-    const known = byPrefix.get(resource.storage?.prefix ?? '') ?? [];
+    const known = byPrefix(releaseOf(ctx.config)).get(resource.storage?.prefix ?? '') ?? [];
     return known.filter((row) => isServed(ctx.config, row.groupVersion, row.resource));
   }
   const rows: Resource[] = [];

@@ -86,6 +86,6 @@ export async function restrictToken(attributes: Attributes, node: string): Promi
   if (text(mapOf(pod.spec).nodeName) !== node) {
     throw refuse(attributes, 'node requested token bound to a pod scheduled on a different node');
   }
-  if (isEnabled(attributes.ctx.config?.featureGates, 'ServiceAccountNodeAudienceRestriction'))
+  if (isEnabled(attributes.ctx.config, 'ServiceAccountNodeAudienceRestriction'))
     await restrictAudience(attributes, pod, texts(spec.audiences));
 }

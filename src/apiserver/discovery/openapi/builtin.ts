@@ -1,8 +1,13 @@
 import rawOperations from '#tables/operations';
-import rawTypes from '#tables/types';
+import operationChanges from '#tables/operations.changes';
 import { groupOf } from '../../../machinery/api/fields.ts';
 import type { GroupVersionKind } from '../../../machinery/api/object.ts';
+import { perRelease, type Release } from '../../../machinery/api/releases.ts';
 import { type Apis, knownApis } from '../../../machinery/api/resource.ts';
+import { definition, schemaTable } from '../../../machinery/api/schema.ts';
+import { releaseTable } from '../../../machinery/api/table-changes.ts';
+import { ownValue } from '../../../util/own.ts';
+import { releaseOfApis } from '../../config/served-apis.ts';
 import { described, descriptionFacts, unpackDescriptions } from './descriptions.ts';
 import {
   ALL_TYPES,
@@ -27,36 +32,35 @@ interface RawOperation {
   responses: Record<string, string | null>;
 }
 
-const operations = rawOperations as unknown as {
-  lists: string[][];
-  operations: Record<string, Record<string, RawOperation>>;
-};
-const types = rawTypes as unknown as { definitions: Record<string, Definition>; asInV2: Record<string, Definition> };
+const operationTable = releaseTable<{ lists: string[][]; operations: Record<string, Record<string, RawOperation>> }>(
+  rawOperations,
+  operationChanges,
+);
 
 /**
  * Definitions of built-in types by name, with their descriptions, and what is said of parameters. The descriptions are
  * unpacked for whoever asks for the look-ups.
  */
-export function builtinTexts(): Pick<Specification, 'definition' | 'parameter'> {
+export function builtinTexts(release: Release): Pick<Specification, 'release' | 'definition' | 'parameter'> {
   const descriptions = unpackDescriptions();
   const { parameters } = descriptions;
   return {
-    definition: (name) =>
-      Object.hasOwn(types.definitions, name) ? described(name, types.definitions[name]!, descriptions) : undefined,
+    release,
+    definition: (name) => {
+      const bare = bareDefinition(name, release);
+      return bare && described(name, bare, descriptions);
+    },
     parameter: (name) => (Object.hasOwn(parameters, name) ? parameters[name] : undefined),
   };
 }
 
 /** A built-in definition without descriptions, which need not be unpacked for it. */
-export const bareDefinition = (name: string): Definition | undefined =>
-  Object.hasOwn(types.definitions, name) ? types.definitions[name] : undefined;
-
-/** Names of every built-in definition. */
-export const builtinDefinitions: readonly string[] = Object.keys(types.definitions);
+export const bareDefinition = (name: string, release: Release): Definition | undefined =>
+  definition(name, release) as Definition | undefined;
 
 /** The form that OpenAPI 2 gives to the few definitions that it writes otherwise. */
-export const definitionInV2 = (name: string): Definition | undefined =>
-  Object.hasOwn(types.asInV2, name) ? types.asInV2[name] : undefined;
+export const definitionInV2 = (name: string, release: Release): Definition | undefined =>
+  ownValue(schemaTable(release).asInV2, name) as Definition | undefined;
 
 /** `/apis/apps/v1/namespaces/…` → `apis/apps/v1`: which document of OpenAPI 3 a path is in. */
 function documentOf(path: string): string {
@@ -89,52 +93,47 @@ function producesOf(path: string, raw: RawOperation): string[] {
 }
 
 /** Discovery says what it takes although it takes nothing; so does everything that is no discovery. */
-function consumesOf(path: string, raw: RawOperation): string[] {
-  if (raw.consumes !== undefined) return operations.lists[raw.consumes]!;
+function consumesOf(path: string, raw: RawOperation, lists: string[][]): string[] {
+  if (raw.consumes !== undefined) return lists[raw.consumes]!;
   if (raw.action !== undefined) return ['*/*'];
   if (path === '/version/') return JSON_TYPES.slice(0, 1);
   return path.startsWith('/api') ? ALL_TYPES : [];
 }
 
-function operation(path: string, tag: string, raw: RawOperation): Operation {
+function operation(path: string, tag: string, raw: RawOperation, lists: string[][]): Operation {
   return {
     id: raw.id,
     tag,
     ...(raw.action === undefined ? {} : { action: raw.action }),
     ...(raw.gvk === undefined ? {} : { gvk: parseGvk(raw.gvk) }),
-    consumes: consumesOf(path, raw),
+    consumes: consumesOf(path, raw, lists),
     produces: producesOf(path, raw),
     ...(raw.body === undefined ? {} : { body: raw.body }),
     bodyRequired: raw.action !== 'delete' && raw.action !== 'deletecollection',
-    query: raw.query === undefined ? [] : operations.lists[raw.query]!,
+    query: raw.query === undefined ? [] : lists[raw.query]!,
     responses: raw.responses,
   };
 }
 
 const methods = ['get', 'put', 'post', 'delete', 'options', 'head', 'patch'];
 
-function readPaths(): ReadonlyMap<string, Paths> {
+function readPaths(release: Release): ReadonlyMap<string, Paths> {
+  const { lists, operations } = operationTable(release);
   const documents = new Map<string, Record<string, Record<string, Operation>>>();
-  for (const [path, raws] of Object.entries(operations.operations)) {
+  for (const [path, raws] of Object.entries(operations)) {
     const document = documentOf(path);
     const tag = tagOf(document);
     const paths = documents.get(document) ?? {};
     paths[path] = Object.fromEntries(
-      methods.filter((method) => raws[method]).map((method) => [method, operation(path, tag, raws[method]!)]),
+      methods.filter((method) => raws[method]).map((method) => [method, operation(path, tag, raws[method]!, lists)]),
     );
     documents.set(document, paths);
   }
   return documents;
 }
 
-/** Isolate cache of what the tables say; made when OpenAPI is first asked for. */
-const memo: { paths?: ReadonlyMap<string, Paths>; facts?: string } = {};
-
-/** Paths by document of OpenAPI 3. */
-export function builtinPaths(): ReadonlyMap<string, Paths> {
-  memo.paths ??= readPaths();
-  return memo.paths;
-}
+/** Paths by document of OpenAPI 3; made when OpenAPI is first asked for. */
+export const builtinPaths: (release: Release) => ReadonlyMap<string, Paths> = perRelease(readPaths);
 
 /** The paths of one document that a cluster serves; the very same object if that is all of them. */
 function servedPaths(apis: Apis, document: string, paths: Paths): Paths | undefined {
@@ -143,7 +142,7 @@ function servedPaths(apis: Apis, document: string, paths: Paths): Paths | undefi
     return [...apis.keys()].some((groupVersion) => groupOf(groupVersion) === group) ? paths : undefined;
   const groupVersion = /^apis?\/(.+)$/.exec(document)?.[1] ?? '';
   const rows = apis.get(groupVersion);
-  if (rows === knownApis.get(groupVersion)) return paths;
+  if (rows === knownApis(releaseOfApis(apis)).get(groupVersion)) return paths;
   if (rows === undefined) return undefined;
   const isServed = (path: string): boolean => {
     const resource = /^(?:watch\/)?(?:namespaces\/\{namespace\}\/)?([^/]*)/.exec(path.slice(document.length + 2))![1]!;
@@ -154,13 +153,11 @@ function servedPaths(apis: Apis, document: string, paths: Paths): Paths | undefi
 
 /** As {@link builtinPaths}, for the resources that a cluster serves. */
 export const pathsOf = (apis: Apis): [document: string, paths: Paths][] =>
-  [...builtinPaths()].flatMap(([document, all]) => {
+  [...builtinPaths(releaseOfApis(apis))].flatMap(([document, all]) => {
     const paths = servedPaths(apis, document, all);
     return paths === undefined ? [] : [[document, paths]];
   });
 
 /** Text that changes whenever the documents of the built-in API do. */
-export function builtinFacts(): string {
-  memo.facts ??= JSON.stringify([rawOperations, rawTypes, descriptionFacts]);
-  return memo.facts;
-}
+export const builtinFacts = (release: Release): string =>
+  JSON.stringify([release, operationTable(release), schemaTable(release), descriptionFacts]);

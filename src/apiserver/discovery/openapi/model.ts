@@ -1,4 +1,5 @@
 import type { GroupVersionKind, JsonObject } from '../../../machinery/api/object.ts';
+import type { Release } from '../../../machinery/api/releases.ts';
 
 /** One method of one path. */
 export interface Operation {
@@ -27,6 +28,8 @@ export type Paths = Readonly<Record<string, PathOperations>>;
 export type Definition = JsonObject;
 
 export interface Specification {
+  /** Whose built-in definitions and parameters it refers to. */
+  release: Release;
   title: string;
   version: string;
   paths: Paths;

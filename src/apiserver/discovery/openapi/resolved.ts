@@ -1,8 +1,10 @@
 import type { GroupVersionKind } from '../../../machinery/api/object.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
+import { DEFAULT_RELEASE, type Release } from '../../../machinery/api/releases.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { definitionName } from '../../../machinery/api/schema.ts';
 import type { Structural } from '../../../machinery/meta/structural.ts';
-import { bareDefinition, builtinDefinitions } from './builtin.ts';
+import { bareDefinition } from './builtin.ts';
 import { objectDefinition } from './custom.ts';
 import type { Definition } from './model.ts';
 
@@ -10,28 +12,16 @@ import type { Definition } from './model.ts';
 
 const keyOf = ({ group, version, kind }: Pick<Resource, 'group' | 'version' | 'kind'>) => `${group}/${version}/${kind}`;
 
-function readNames(): ReadonlyMap<string, string> {
-  const names = new Map<string, string>();
-  for (const name of builtinDefinitions) {
-    const kinds = bareDefinition(name)?.['x-kubernetes-group-version-kind'];
-    for (const kind of Array.isArray(kinds) ? kinds : []) names.set(keyOf(kind as GroupVersionKind), name);
-  }
-  return names;
-}
-
-/** Isolate cache of the names of built-in kinds' definitions; made when a schema is first asked for. */
-const memo: { names?: ReadonlyMap<string, string> } = {};
-
 /** What stands where a definition leads back to itself. */
 const CIRCULAR: JsonObject = { type: 'object' };
 
-function resolve(schema: JsonObject, within: ReadonlySet<string>): JsonObject {
+function resolve(schema: JsonObject, within: ReadonlySet<string>, release: Release): JsonObject {
   const { $ref } = schema;
   if (typeof $ref === 'string') {
     if (within.has($ref)) return CIRCULAR;
-    return resolve(bareDefinition($ref) ?? CIRCULAR, new Set([...within, $ref]));
+    return resolve(bareDefinition($ref, release) ?? CIRCULAR, new Set([...within, $ref]), release);
   }
-  const inner = (part: JsonValue | undefined) => (isObject(part) ? resolve(part, within) : part);
+  const inner = (part: JsonValue | undefined) => (isObject(part) ? resolve(part, within, release) : part);
   const out: JsonObject = { ...schema };
   if (schema.format === 'int-or-string') out['x-kubernetes-int-or-string'] = true;
   if (isObject(schema.properties)) {
@@ -44,14 +34,22 @@ function resolve(schema: JsonObject, within: ReadonlySet<string>): JsonObject {
   return out;
 }
 
-function definitionOf(kind: GroupVersionKind, rows: readonly Resource[]): Definition | undefined {
-  memo.names ??= readNames();
-  const name = memo.names.get(keyOf(kind));
-  if (name !== undefined) return resolve({ $ref: name }, new Set());
+function definitionOf(kind: GroupVersionKind, rows: readonly Resource[], release: Release): Definition | undefined {
+  const name = definitionName(kind.group === '' ? kind.version : `${kind.group}/${kind.version}`, kind.kind, release);
+  if (name !== undefined) return resolve({ $ref: name }, new Set(), release);
   const row = rows.find((one) => keyOf(one) === keyOf(kind));
-  return row === undefined ? undefined : resolve(objectDefinition(row, bareDefinition), new Set());
+  return row === undefined
+    ? undefined
+    : resolve(
+        objectDefinition(row, (one) => bareDefinition(one, release)),
+        new Set(),
+        release,
+      );
 }
 
 /** The whole schema of a kind, built in or of custom resources (`rows`); undefined where none is known. */
-export const resolvedSchema = (kind: GroupVersionKind, rows: readonly Resource[]): Structural | undefined =>
-  definitionOf(kind, rows) as Structural | undefined;
+export const resolvedSchema = (
+  kind: GroupVersionKind,
+  rows: readonly Resource[],
+  release: Release = DEFAULT_RELEASE,
+): Structural | undefined => definitionOf(kind, rows, release) as Structural | undefined;

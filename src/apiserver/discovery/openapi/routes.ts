@@ -1,4 +1,5 @@
 import type { JsonObject } from '../../../machinery/api/object.ts';
+import type { Release } from '../../../machinery/api/releases.ts';
 import { BudgetedCache } from '../../../util/budgeted-cache.ts';
 import type { AggregatedDocuments } from '../../aggregation/documents.ts';
 import { defaultApis } from '../../config/served-apis.ts';
@@ -99,16 +100,16 @@ function evictableBodies(): Bodies {
   };
 }
 
-const builtinSpecification = (paths: Paths): Specification => ({
+const builtinSpecification = (paths: Paths, release: Release): Specification => ({
   title: 'Kubernetes',
-  version: '1.36',
+  version: release,
   paths,
-  ...builtinTexts(),
+  ...builtinTexts(release),
   secured: true,
 });
 
-function customSpecification(rows: GroupVersionRows): Specification {
-  const builtin = builtinTexts();
+function customSpecification(rows: GroupVersionRows, release: Release): Specification {
+  const builtin = builtinTexts(release);
   const own = customDefinitions(rows, builtin.definition);
   return {
     title: 'Kubernetes CRD Swagger',
@@ -138,26 +139,32 @@ async function customHash({ rows }: GroupVersionRows): Promise<string> {
 const hashOf = (...parts: string[]): Promise<string> => sha512(encoder.encode([String(FORMAT), ...parts].join('\n')));
 
 /** Isolate caches: the digest of the built-in API's facts, and its documents, which clusters share by their paths. */
-let builtinDigest: string | undefined;
+const digests = new Map<Release, string>();
 const byPaths = new WeakMap<Paths, OpenApiDocument>();
 
-async function builtinDocument(digest: string, name: string, paths: Paths): Promise<OpenApiDocument> {
+async function builtinDigest(release: Release): Promise<string> {
+  if (!digests.has(release)) digests.set(release, await hashOf(builtinFacts(release)));
+  return digests.get(release)!;
+}
+
+async function builtinDocument(release: Release, digest: string, name: string, paths: Paths): Promise<OpenApiDocument> {
   const known = byPaths.get(paths);
   if (known !== undefined) return known;
-  const isWhole = paths === builtinPaths().get(name);
+  const isWhole = paths === builtinPaths(release).get(name);
   const document: OpenApiDocument = {
     hash: await hashOf(digest, name, ...(isWhole ? [] : Object.keys(paths))),
-    specification: () => writeV3(withOwnKinds(builtinSpecification(paths))),
+    specification: () => writeV3(withOwnKinds(builtinSpecification(paths, release))),
     bodies: isWhole ? new Map() : evictableBodies(),
   };
   byPaths.set(paths, document);
   return document;
 }
 
-async function builtinDocuments({ apis }: Catalog): Promise<[string, OpenApiDocument][]> {
-  builtinDigest ??= await hashOf(builtinFacts());
-  const digest = builtinDigest;
-  return Promise.all(pathsOf(apis).map(async ([name, paths]) => [name, await builtinDocument(digest, name, paths)]));
+async function builtinDocuments({ apis, release }: Catalog): Promise<[string, OpenApiDocument][]> {
+  const digest = await builtinDigest(release);
+  return Promise.all(
+    pathsOf(apis).map(async ([name, paths]) => [name, await builtinDocument(release, digest, name, paths)]),
+  );
 }
 
 /** Every document of OpenAPI 3 by name, sorted. */
@@ -167,7 +174,7 @@ async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenAp
   const custom: [string, OpenApiDocument][] = [];
   for (const rows of customVersions(catalog)) {
     const hash = await customHash(rows);
-    const specification = (): JsonObject => writeV3(customSpecification(rows));
+    const specification = (): JsonObject => writeV3(customSpecification(rows, catalog.release));
     custom.push([`apis/${rows.groupVersion}`, { hash, specification, bodies: evictableBodies() }]);
   }
   const all = [...(await builtinDocuments(catalog)), ...custom].sort(([a], [b]) => (a < b ? -1 : 1));
@@ -188,11 +195,11 @@ function customVersionsOfV2(catalog: Catalog): GroupVersionRows[] {
 
 function writeAll(catalog: Catalog): JsonObject {
   const custom = customVersionsOfV2(catalog);
-  const builtin = builtinTexts();
+  const builtin = builtinTexts(catalog.release);
   const own = new Map(custom.flatMap((rows) => [...customDefinitions(rows, builtin.definition)]));
   const withPaths = custom.flatMap(({ rows }) => rows);
   const paths = lazyUnion([...pathsOf(catalog.apis).map(([, served]) => served), customPaths(withPaths)]);
-  const specification = builtinSpecification(paths);
+  const specification = builtinSpecification(paths, catalog.release);
   const definition: Specification['definition'] = (name) => own.get(name)?.() ?? builtin.definition(name);
   const names = closure([...namedDefinitions(specification.paths), ...own.keys()], definition);
   return writeV2({ ...specification, definition }, names);
@@ -205,8 +212,9 @@ async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   const served = [...catalog.apis].map(([groupVersion, rows]) => [groupVersion, ...rows.keys()].join());
   const custom: string[] = [];
   for (const rows of customVersionsOfV2(catalog)) custom.push(await customHash(rows));
-  const hash = await hashOf('v2', builtinFacts(), ...served, ...custom);
-  const isShared = catalog.apis === defaultApis && catalog.custom.size + catalog.aggregated.length === 0;
+  const hash = await hashOf('v2', await builtinDigest(catalog.release), ...served, ...custom);
+  const isShared =
+    catalog.apis === defaultApis(catalog.release) && catalog.custom.size + catalog.aggregated.length === 0;
   const bodies = isShared ? new Map() : evictableBodies();
   return derived(catalog, 'openapi v2', () => ({ hash, specification: () => writeAll(catalog), bodies }));
 }

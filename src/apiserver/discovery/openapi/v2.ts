@@ -1,4 +1,7 @@
+import parameterNames from '#tables/parameter-names';
+import parameterNameChanges from '#tables/parameter-names.changes';
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
+import { releaseTable } from '../../../machinery/api/table-changes.ts';
 import { ownValue } from '../../../util/own.ts';
 import { definitionInV2 } from './builtin.ts';
 import { lazyObject } from './lazy.ts';
@@ -11,13 +14,12 @@ import {
   type Specification,
   statusTexts,
 } from './model.ts';
-import parameterNames from './parameter-names.json';
 
 const reference = (name: string): JsonObject => ({ $ref: `#/definitions/${name}` });
 
 /** Writes a specification, with the definitions of these names, as one Swagger 2.0 document. */
 export function writeV2(spec: Specification, definitions: readonly string[]): JsonObject {
-  const shared: SharedParameters = { written: new Map(), textOf: spec.parameter };
+  const shared: SharedParameters = { written: new Map(), textOf: spec.parameter, suffixes: suffixesOf(spec.release) };
   const itemOf = (path: string): JsonObject => pathItem(path, spec.paths[path]!, shared);
   const paths = lazyObject(Object.keys(spec.paths), itemOf);
   // Collects the shared parameters.
@@ -26,7 +28,9 @@ export function writeV2(spec: Specification, definitions: readonly string[]): Js
     swagger: '2.0',
     info: { title: spec.title, version: spec.version },
     paths,
-    definitions: lazyObject([...definitions].sort(), (name) => schema(definitionInV2(name) ?? spec.definition(name)!)),
+    definitions: lazyObject([...definitions].sort(), (name) =>
+      schema(definitionInV2(name, spec.release) ?? spec.definition(name)!),
+    ),
     parameters: Object.fromEntries([...shared.written].sort(([a], [b]) => (a < b ? -1 : 1))),
     securityDefinitions: { BearerToken: { type: 'apiKey', name: 'authorization', in: 'header' } },
     security: [{ BearerToken: [] }],
@@ -34,6 +38,7 @@ export function writeV2(spec: Specification, definitions: readonly string[]): Js
 }
 
 interface SharedParameters {
+  suffixes: Readonly<Record<string, string>>;
   written: Map<string, JsonObject>;
   textOf: Specification['parameter'];
 }
@@ -55,7 +60,7 @@ function pathItem(path: string, operations: PathOperations, shared: SharedParame
 }
 
 /** What upstream's names of shared parameters end in: a hash of their text. Some have another text in some places. */
-const suffixes: Readonly<Record<string, string>> = parameterNames;
+const suffixesOf = releaseTable<Readonly<Record<string, string>>>(parameterNames, parameterNameChanges);
 
 /** Parameters that every operation spells out: kubectl looks for two of them to learn what the server can do. */
 const SPELT_OUT: ReadonlySet<string> = new Set(['name', 'dryRun', 'fieldValidation']);
@@ -73,6 +78,7 @@ function parameter({ name, in: where, type }: Parameter, place: string, shared: 
   };
   if (SPELT_OUT.has(name)) return whole;
   const key = `${name} ${where}`;
+  const { suffixes } = shared;
   return share(`${name}-${suffixes[`${key} ${place}`] ?? suffixes[key] ?? where}`, whole, shared);
 }
 
@@ -83,7 +89,7 @@ function share(key: string, whole: JsonObject, { written }: SharedParameters): J
 
 function bodyParameter(name: string, required: boolean, shared: SharedParameters): JsonObject {
   const whole = { name: 'body', in: 'body', ...(required ? { required: true } : {}), schema: reference(name) };
-  const suffix = ownValue(suffixes, name.slice(name.lastIndexOf('.') + 1));
+  const suffix = ownValue(shared.suffixes, name.slice(name.lastIndexOf('.') + 1));
   return suffix === undefined ? whole : share(`body-${suffix}`, whole, shared);
 }
 

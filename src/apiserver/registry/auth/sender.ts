@@ -1,4 +1,5 @@
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { releaseOf } from '../../../machinery/api/releases.ts';
 import { builtinKind } from '../../../machinery/apply/kind-type.ts';
 import { managerOf, updateManagedFields } from '../../../machinery/apply/managed-fields.ts';
 import type { RequestContext } from '../../context/context.ts';
@@ -14,7 +15,7 @@ export function withSender(
   kindName: string,
   subresource = '',
 ): KubeObject {
-  const kind = builtinKind(groupVersion, kindName);
+  const kind = builtinKind(groupVersion, kindName, releaseOf(ctx.config));
   if (kind === undefined) return object;
   const manager = ctx.url.searchParams.get('fieldManager') || managerOf(ctx.request.headers.get('user-agent') ?? '');
   return updateManagedFields(undefined, object, { manager, subresource, now: ctx.now(), groupVersion, kind });

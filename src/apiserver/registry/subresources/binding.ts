@@ -1,7 +1,8 @@
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import { builtins, type Resource } from '../../../machinery/api/resource.ts';
+import { releaseOf } from '../../../machinery/api/releases.ts';
+import { knownApis, type Resource } from '../../../machinery/api/resource.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { validateAnnotations, validateLabels } from '../../../machinery/meta/metadata.ts';
 import { badRequest, causes, conflict, invalid, plainError } from '../../../machinery/status/status.ts';
@@ -34,7 +35,7 @@ const refused = (name: string, why: string) => conflict({ group: '', name: 'pods
 
 /** The pod as bound to a node. Throws 409 for one that cannot be bound, 422 for annotations that it may not get. */
 function bound(pod: KubeObject, binding: KubeObject, node: string, ctx: RequestContext): KubeObject {
-  const gates = ctx.config?.featureGates;
+  const gates = ctx.config;
   const name = pod.metadata.name ?? '';
   const out = deepCopy(pod);
   const spec = objectAt(out, 'spec');
@@ -73,7 +74,7 @@ export async function serveBinding(ctx: RequestContext, resource: Resource): Pro
   if (ctx.info.name !== '' && name !== ctx.info.name) {
     throw badRequest('name in URL does not match name in Binding object');
   }
-  const pods = builtins.get('v1')!.get('pods')!;
+  const pods = knownApis(releaseOf(ctx.config)).get('v1')!.get('pods')!;
   const scope: Scope = { ctx, resource: pods, subresource: '', namespace, name, options };
   await admitAndFill({ ...scope, resource, subresource: ctx.info.subresource }, binding, async (validated) => {
     validateBinding(binding);

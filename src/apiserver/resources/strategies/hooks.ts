@@ -1,4 +1,4 @@
-import type { FeatureGates } from '../../../machinery/api/features.ts';
+import type { Features } from '../../../machinery/api/features.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 
@@ -6,7 +6,7 @@ import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/o
 export interface StrategyContext {
   now: Date;
   user: UserInfo;
-  gates?: FeatureGates | undefined;
+  gates?: Features | undefined;
   /** Texts of Warning headers, which a strategy may add to. */
   warnings: string[];
 }

@@ -13,8 +13,7 @@ import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from '
 function podEnded(change: WorkloadChange): Triggered {
   const { object, gone, config } = change;
   const owner = controllerOf(object);
-  if (owner?.kind !== 'ReplicaSet' || isEnabled(config.featureGates, 'DeploymentReplicaSetTerminatingReplicas'))
-    return [];
+  if (owner?.kind !== 'ReplicaSet' || isEnabled(config, 'DeploymentReplicaSetTerminatingReplicas')) return [];
   const ended = gone || (isDeleting(object) && became(change, isTerminal));
   return [ended && work('deployment', inNamespace(object, `/${owner.name}`))];
 }

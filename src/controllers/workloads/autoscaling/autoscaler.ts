@@ -53,7 +53,7 @@ export class AutoscalerRun {
     [this.#cluster, this.#autoscaler, this.#note] = [cluster, convertTo(stored, 'autoscaling/v2'), note];
     this.#spec = this.#autoscaler.spec as unknown as Spec;
     this.#report = new Report(this.#autoscaler, formatTime(cluster.connection.now()));
-    this.#scalesToZero = isEnabled(cluster.connection.config.featureGates, 'HPAScaleToZero');
+    this.#scalesToZero = isEnabled(cluster.connection.config, 'HPAScaleToZero');
   }
 
   async run(): Promise<Outcome> {

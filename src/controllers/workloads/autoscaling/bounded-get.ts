@@ -7,7 +7,7 @@ import type { JsonValue } from '../../../machinery/api/object.ts';
 import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json.ts';
 import { within } from '../../../protocol/within.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
-import { ApiError, type LoopConnection } from '../../connection.ts';
+import { ApiError, type LoopConnection, userAgent } from '../../connection.ts';
 
 export const TIMEOUT_MS = 10_000;
 export const TIMED_OUT = 'Timeout';
@@ -54,7 +54,7 @@ async function readJson(response: Response, signal: AbortSignal): Promise<JsonVa
 async function get(connection: LoopConnection, path: string, subject: string, signal: AbortSignal): Promise<JsonValue> {
   const headers = {
     Accept: 'application/json',
-    'User-Agent': 'kube-controller-manager/v1.36.3',
+    'User-Agent': userAgent(connection),
     [CONTROLLER_HEADER]: controllerUser(AUTOSCALER_ACCOUNT),
   };
   const response = await connection.api(new Request(`https://loopback${path}`, { headers, signal }));

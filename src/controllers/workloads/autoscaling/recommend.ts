@@ -58,7 +58,7 @@ function parseSelector(selector: string, report: Report): Requirement[] | undefi
 }
 
 function toleranceOf(cluster: Cluster, { behavior }: Spec): Workload['tolerance'] {
-  const isOn = isEnabled(cluster.connection.config.featureGates, 'HPAConfigurableTolerance');
+  const isOn = isEnabled(cluster.connection.config, 'HPAConfigurableTolerance');
   const of = (rules: Rules | undefined): number =>
     isOn && rules?.tolerance !== undefined ? Number(unitsOf(String(rules.tolerance), -9)) / 1e9 : DEFAULT_TOLERANCE;
   return { up: of(behavior?.scaleUp), down: of(behavior?.scaleDown) };

@@ -30,8 +30,7 @@ async function run(cluster: Cluster, job: KubeObject): Promise<Outcome> {
   await remember(cluster, job, { streak, decision: decision ?? memory.decision });
 
   const applied = await applyScaling(cluster, progress, scaling);
-  const { featureGates } = cluster.connection.config;
-  const clearsStartTime = isEnabled(featureGates, 'MutableSchedulingDirectivesForSuspendedJobs');
+  const clearsStartTime = isEnabled(cluster.connection.config, 'MutableSchedulingDirectivesForSuspendedJobs');
   const { status, events, release, due } = reportOf(progress, applied, now, clearsStartTime);
   if (await storeStatus(cluster, jobs, job, component, status)) {
     if (storedVerdict({ ...job, status }) !== undefined) await remember(cluster, job, {});

@@ -167,10 +167,7 @@ async function sync(cluster: Cluster, deployment: KubeObject): Promise<Outcome> 
   const sets = classify(owned);
   const hasOldPods =
     awaitsOldPods(deployment, sets) && (await hasLivePods(cluster, deployment.metadata.namespace!, sets.old));
-  const countsTerminating = isEnabled(
-    cluster.connection.config.featureGates,
-    'DeploymentReplicaSetTerminatingReplicas',
-  );
+  const countsTerminating = isEnabled(cluster.connection.config, 'DeploymentReplicaSetTerminatingReplicas');
   const now = cluster.connection.now();
   return carryOut(cluster, deployment, plan({ deployment, sets, hasOldPods, countsTerminating, now }));
 }

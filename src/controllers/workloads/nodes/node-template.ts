@@ -1,5 +1,7 @@
 /** A simulated node as it registers. */
+
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { PATCH_VERSIONS, type Release } from '../../../machinery/api/releases.ts';
 import {
   SIMULATED_LABEL,
   simulatedName,
@@ -35,7 +37,7 @@ const nodeAddresses = (index: number, families: readonly (4 | 6)[]): JsonObject[
   { type: 'Hostname', address: simulatedName(index) },
 ];
 
-export function simulatedNode(index: number, families: readonly (4 | 6)[], now: number): KubeObject {
+export function simulatedNode(index: number, families: readonly (4 | 6)[], now: number, release: Release): KubeObject {
   const name = simulatedName(index);
   const podCIDRs = families.map((family) => simulatedPodRange(family, index));
   const labels = {
@@ -65,7 +67,7 @@ export function simulatedNode(index: number, families: readonly (4 | 6)[], now: 
         osImage: 'Simulated',
         kernelVersion: 'simulated',
         containerRuntimeVersion: 'simulated://1',
-        kubeletVersion: 'v1.36.3',
+        kubeletVersion: `v${PATCH_VERSIONS[release]}`,
       },
     },
   };

@@ -50,7 +50,7 @@ export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
   // These nodes will not come back, so their pods need not wait for the pod collector.
   for (const name of removed) await collectPods(cluster, `orphaned/${name}`);
   const retry = await inBatches([...missing], (index) => {
-    const node = simulatedNode(index, familiesOf(config), cluster.now);
+    const node = simulatedNode(index, familiesOf(config), cluster.now, config.kubernetesVersion);
     return attempt(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
   });
   if (missing.size > 0 || !isMonitored)

@@ -11,7 +11,7 @@ import { Progress } from './progress.ts';
 import { WriteBatch } from './write-batch.ts';
 import { needsWrite } from './writes.ts';
 
-const CALLER: Caller = { user: SCHEDULER_USER, agent: 'kube-scheduler/v1.36.3' };
+const CALLER: Caller = { user: SCHEDULER_USER, agent: 'kube-scheduler' };
 /** Decisions that are written in parallel. */
 const BATCH = 64;
 /** Other controllers run after this many batches. */

@@ -40,7 +40,7 @@ async function observe(cluster: Cluster, set: KubeObject, current: string, updat
     summarize: (pod) => memberOf(set, pod),
     accepts: (pod) => ordinalOf(set, nameOf(pod)) !== undefined,
   });
-  const hasMaxUnavailable = isEnabled(cluster.connection.config.featureGates, 'MaxUnavailableStatefulSet');
+  const hasMaxUnavailable = isEnabled(cluster.connection.config, 'MaxUnavailableStatefulSet');
   return { set, members, claims: await readClaims(cluster, set), current, update, now: cluster.now, hasMaxUnavailable };
 }
 

@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { builtinDefinitions } from '../../../../src/apiserver/discovery/openapi/builtin.ts';
 import { described, unpackDescriptions } from '../../../../src/apiserver/discovery/openapi/descriptions.ts';
+import { schemaTable } from '../../../../src/machinery/api/schema.ts';
 
 const root = join(import.meta.dirname, '../../../..');
 
@@ -15,6 +15,7 @@ describe('descriptions of the API', () => {
   test('the build makes them for nearly every definition', async () => {
     expect(existsSync(file)).toBe(true);
     const known = Object.keys((await load()).definitions);
+    const builtinDefinitions = Object.keys(schemaTable('1.36').definitions);
     expect(known.length).toBeGreaterThan(builtinDefinitions.length * 0.95);
     expect(known.filter((name) => !builtinDefinitions.includes(name))).toEqual([]);
   });

@@ -222,7 +222,7 @@ describe('pages for operators', () => {
       startTime: '2026-11-29T20:00:00Z',
       uptimeSeconds: 3725,
       goVersion: 'none',
-      binaryVersion: '1.36.3',
+      binaryVersion: '1.36.8',
       emulationVersion: '1.36',
       paths: ['/flagz', '/healthz', '/livez', '/metrics', '/readyz', '/statusz', '/version'],
     });

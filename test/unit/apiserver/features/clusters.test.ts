@@ -169,8 +169,9 @@ test.each([true, false])('APIResponseCompression=%s', async (enabled) => {
 
 test('the default objects follow the APIs and gates', () => {
   const names = (objects: { metadata: { name: string } }[]): string[] => objects.map(({ metadata }) => metadata.name);
-  const usual = bootstrapTable({ runtimeConfig: {}, featureGates: {} });
+  const usual = bootstrapTable({ kubernetesVersion: '1.36', runtimeConfig: {}, featureGates: {} });
   const changed = bootstrapTable({
+    kubernetesVersion: '1.36',
     runtimeConfig: { 'certificates.k8s.io/v1beta1': true, 'autoscaling/v1': false },
     featureGates: { ClusterTrustBundle: true, DRADeviceTaints: false, ComponentFlagz: false },
   });

@@ -35,7 +35,7 @@ test.each([
 });
 
 test('every gate is accepted at its default, without a notice', () => {
-  const flag = `--feature-gates=${[...gateSpecs].map(([name, spec]) => `${name}=${spec.default}`).join()}`;
+  const flag = `--feature-gates=${[...gateSpecs('1.36')].map(([name, spec]) => `${name}=${spec.default}`).join()}`;
   expect(Object.keys(configOf(settingsFor(flag)).featureGates)).toHaveLength(240);
   expect(noticesOf(parseFlags([flag]))).toEqual([]);
 });

@@ -9,13 +9,13 @@ const table = (head: string[], rows: string[][]): string =>
   [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 
 const gates = (test: (spec: GateSpec) => unknown): [string, GateSpec][] =>
-  [...gateSpecs].filter(([, spec]) => test(spec));
+  [...gateSpecs('1.36')].filter(([, spec]) => test(spec));
 const gateNames = (test: (spec: GateSpec) => unknown): string =>
   gates(test)
     .map(([name]) => name)
     .join(', ');
 
-const optional = [...knownApis].filter(([groupVersion]) => !defaultApis.has(groupVersion));
+const optional = [...knownApis('1.36')].filter(([groupVersion]) => !defaultApis('1.36').has(groupVersion));
 
 export const referencePage = (): string => `# APIs and feature gates
 

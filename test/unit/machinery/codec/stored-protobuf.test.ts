@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import table from '#tables/protobuf';
+import changes from '#tables/protobuf.changes';
 import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
 import { encodeProtobuf, encodeWatchFrame, messageOf } from '../../../../src/machinery/codec/protobuf.ts';
@@ -72,15 +73,20 @@ test('sizes of another format are ignored', () => {
   expect(recordEncoder('v1', 'ConfigMap').itemLength(record)).toBeUndefined();
 });
 
-test('the format of stored sizes changes whenever the encoding does', () => {
-  const hash = createHash('sha256').update(JSON.stringify(table));
-  for (const { groupVersion, kind } of kinds) hash.update(encodeProtobuf({ metadata: {} }, groupVersion, kind));
+// A later release adds only fields that are written where present, so it leaves the earlier fingerprints alone.
+test.each([
+  ['1.36', table, '1 e9360728b7010115'],
+  ['1.37', changes['1.37'], '1 c215de37b7673f9d'],
+])('the format of stored sizes changes whenever the encoding of %s does', (release, messages, fingerprint) => {
+  const hash = createHash('sha256').update(JSON.stringify(messages));
+  for (const { groupVersion, kind } of kinds.filter((row) => row.release === release))
+    hash.update(encodeProtobuf({ metadata: {} }, groupVersion, kind));
   for (const { json } of recorded) {
     const object = JSON.parse(json) as KubeObject;
     hash.update(encodeProtobuf(object, object.apiVersion!, object.kind!));
   }
   const hint = 'raise SIZES_FORMAT with the fingerprint: lists of records with outdated sizes would be aborted';
-  expect(`${SIZES_FORMAT} ${hash.digest('hex').slice(0, 16)}`, hint).toBe('1 e9360728b7010115');
+  expect(`${SIZES_FORMAT} ${hash.digest('hex').slice(0, 16)}`, hint).toBe(fingerprint);
 });
 
 test('field sets are skipped whole, and a map key of that name is still read', () => {
