@@ -1,4 +1,4 @@
 import type { Release } from '../releases.ts';
 
-/** Changes to request handling, admission and CEL, each with the release that made it. */
+/** Changes to request handling, discovery and custom resources, each with the release that made it. */
 export const SERVER_CHANGES = {} as const satisfies Record<string, Release>;
