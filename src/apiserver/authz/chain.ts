@@ -1,4 +1,4 @@
-import type { Features } from '../../machinery/api/features.ts';
+import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import { parseAbacPolicy } from '../config/authz/abac.ts';
 import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
 import type { Config } from '../config/index.ts';
@@ -37,6 +37,15 @@ function authorizerOf(
   }
 }
 
+/** Puts the name before the reason for having no opinion. The reason for a decision stays as it is. */
+function withNamedReasons(name: string, authorizer: Authorizer): Authorizer {
+  return async (attributes, data) => {
+    const verdict = await authorizer(attributes, data);
+    if (verdict.decision !== 'noOpinion' || verdict.reason === '') return verdict;
+    return { ...verdict, reason: `${name}: ${verdict.reason}` };
+  };
+}
+
 /** Makes the authorizers that a configuration names. Throws TypeError for one that was not checked. */
 export function authorizerChain(
   { authorizers, abacPolicy }: Config['authorization'],
@@ -46,7 +55,10 @@ export function authorizerChain(
 ): AuthorizerChain {
   const abac = parseAbacPolicy(abacPolicy);
   return {
-    authorizers: authorizers.map((one) => authorizerOf(one, abac, runtime, now, gates)),
+    authorizers: authorizers.map((one) => {
+      const authorizer = authorizerOf(one, abac, runtime, now, gates);
+      return isEnabled(gates, 'AuthorizerNameInReasons') ? withNamedReasons(one.name, authorizer) : authorizer;
+    }),
     types: authorizers.map(({ type }) => type),
     abac,
   };
