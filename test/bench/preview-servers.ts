@@ -6,9 +6,10 @@ import { dirname, join } from 'node:path';
 import { untilNodesReady } from '../../src/local/node-readiness.ts';
 import { projectFile } from '../../src/local/project.ts';
 import { Api } from '../e2e/api.ts';
+import { BINARIES } from '../reference/release.ts';
 import type { RunFile } from '../support/local-cluster.ts';
 import { Processes, type Server } from './processes.ts';
-import { BINARIES, buildReference, startReference } from './reference.ts';
+import { buildReference, startReference } from './reference.ts';
 
 /** Resolves when the nodes accept pods. */
 export type StartWithNodes = (folder: string, nodes: number) => Promise<Server & { startMs: number }>;

@@ -2,27 +2,24 @@
 
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { writePrivately } from '../../src/local/files.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
 import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import { Api } from '../e2e/api.ts';
+import { BINARIES } from '../reference/release.ts';
 import { execute } from '../runner/execute.ts';
 import { program } from '../runner/requirements.ts';
 import { freePort } from '../support/ports.ts';
 import { buildPrograms } from '../upstream/programs.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
-const CACHE = process.env.XDG_CACHE_HOME || join(homedir(), '.cache');
-export const BINARIES = resolve(process.env.SUITES_BIN || join(CACHE, 'gunwale-suites'));
-
 /** Builds kube-apiserver, etcd and the other programs, where they are not cached. Building needs Go and the network. */
 export async function buildReference(others: readonly string[] = []): Promise<void> {
   const missing = ['kube-apiserver', 'etcd', ...others].filter((name) => !existsSync(join(BINARIES, name)));
   if (missing.length === 0) return;
   if (!program('go').met()) throw new Error(`needs go on PATH to build ${missing.join(', ')}`);
-  const { error } = await execute(buildPrograms(missing), { env: { SUITES_BIN: BINARIES } });
+  const { error } = await execute(buildPrograms(missing));
   if (error !== undefined) throw new Error(`could not build ${missing.join(', ')}: ${error}`);
 }
 

@@ -1,4 +1,5 @@
 /** The suites that run on the edge rig. */
+import { LATER_RELEASES } from '../reference/release.ts';
 import type { Command } from '../runner/execute.ts';
 import { networkNamespace, program, type Requirement } from '../runner/requirements.ts';
 import { node, type Suite, vitest } from '../runner/suite.ts';
@@ -96,6 +97,9 @@ export function edgeFull(): Suite[] {
     clients('edge-clients-far', FULL_RTT),
     clients('edge-rollout-far', [...FULL_RTT, '--simulated-nodes=3'], ROLLOUT),
     transcripts('edge-transcripts-all', FULL_RTT, []),
+    ...LATER_RELEASES.map((release) =>
+      transcripts(`edge-transcripts-${release}`, [...SHORT_RTT, `--kubernetes-version=${release}`], []),
+    ),
     transcripts('edge-transcripts-isolated', [...SHORT_RTT, ISOLATED], []),
     clients('edge-clients-isolated', [...SHORT_RTT, ISOLATED]),
     isolated('edge-isolated-streams', [AGENT, 'credentials.edge', 'suspension.edge', 'usage.edge']),

@@ -21,7 +21,8 @@ function parseCommandLine(): { version: string; check?: boolean; out?: string } 
   });
   const [version, ...extra] = positionals;
   if (version === undefined || extra.length > 0) throw new Error(`Name one Kubernetes release: ${USAGE}.`);
-  if (!/^v?1\.\d+\.\d+$/.test(version)) throw new Error(`"${version}" is not a Kubernetes release such as 1.37.3.`);
+  if (!/^v?1\.\d+\.\d+(-(alpha|beta|rc)\.\d+)?$/.test(version))
+    throw new Error(`"${version}" is not a Kubernetes release such as 1.37.3.`);
   return { version: version.replace('v', ''), ...values };
 }
 

@@ -1,17 +1,18 @@
 /** Stand-ins for the images that conformance tests run, from Kubernetes' Go module and Debian. */
-import { chmodSync, mkdirSync } from 'node:fs';
+
+import { chmodSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BINARIES } from '../bench/reference.ts';
+import { PATCH_VERSIONS } from '../../src/machinery/api/releases.ts';
+import { BINARIES, RELEASE } from '../reference/release.ts';
 import { kubernetesSource } from '../upstream/programs.ts';
 import { type Image, type Layer, packImages } from './image-archive.ts';
 import { busybox } from './images.ts';
 import { cached, cachePath, goBuild, libraryFolder, sources, unpackDebian } from './programs.ts';
 
-const REGISTRY = 'registry.k8s.io/e2e-test-images';
 const DEBIAN_PACKAGES = ['bind9-dnsutils', 'curl', 'netcat-openbsd', 'nginx'];
 const GO_PACKAGES = ['kubernetes/test/images/agnhost', 'kubernetes/test/images/nonewprivs', 'sample-apiserver'];
 const TOOLS = cachePath('image-tools', ...DEBIAN_PACKAGES);
-const BUILT = cachePath('image-programs', ...GO_PACKAGES);
+const BUILT = cachePath('image-programs', PATCH_VERSIONS[RELEASE], ...GO_PACKAGES);
 const NGINX = `user root;
 error_log stderr;
 pid /tmp/nginx.pid;
@@ -21,6 +22,14 @@ http {
   server { listen 80; root /usr/share/nginx/html; }
 }
 `;
+
+/** The tags that the release's tests use for an image, each with its registry. */
+function namesOf(image: string, prefix = 'registry.k8s.io/e2e-test-images'): string[] {
+  const manifest = readFileSync(join(kubernetesSource(), 'test/utils/image/manifest.go'), 'utf8');
+  return [...manifest.matchAll(/Config\{list\.(\w+), "([\w-]+)", "([\w.-]+)"\}/g)]
+    .filter(([, registry, name]) => name === image && registry !== 'PrivateRegistry')
+    .map(([, , , tag]) => `${prefix}/${image}:${tag}`);
+}
 
 function images(upstream: string): Image[] {
   const tools =
@@ -57,28 +66,29 @@ function images(upstream: string): Image[] {
   const server = { layers: [busybox, network, agnhost], entrypoint: ['/agnhost'] };
   const pet = (name: string): Image => ({
     ...server,
-    names: [`${REGISTRY}/${name}:1.8`],
+    names: namesOf(name),
     layers: [...server.layers, (files) => files.copy('/data.json', join(upstream, name, 'html/data.json'))],
     command: ['test-webserver'],
   });
   return [
-    { ...server, names: [`${REGISTRY}/agnhost:2.63.0`, `${REGISTRY}/agnhost:2.55`], command: ['pause'] },
+    { ...server, names: namesOf('agnhost'), command: ['pause'] },
+    { names: namesOf('busybox'), layers: [busybox], command: ['sh'] },
     pet('kitten'),
     pet('nautilus'),
-    { names: [`${REGISTRY}/glibc-dns-testing:2.0.0`], layers: server.layers, command: ['bash'] },
+    { names: namesOf('glibc-dns-testing'), layers: server.layers, command: ['bash'] },
     {
-      names: [`${REGISTRY}/nginx:1.15-4`, `${REGISTRY}/nginx:1.27-0`],
+      names: namesOf('nginx'),
       layers: [busybox, network, nginx],
       command: ['nginx', '-g', 'daemon off;'],
     },
-    { names: [`${REGISTRY}/nonewprivs:1.4`], layers: [busybox, nonewprivs], command: ['nnp'] },
+    { names: namesOf('nonewprivs'), layers: [busybox, nonewprivs], command: ['nnp'] },
     {
-      names: [`${REGISTRY}/sample-apiserver:1.29.2`],
+      names: namesOf('sample-apiserver'),
       layers: [busybox, tools({ '/sample-apiserver': join(BUILT, 'sample-apiserver') })],
       entrypoint: ['/sample-apiserver'],
     },
     {
-      names: ['registry.k8s.io/etcd:3.6.8-0'],
+      names: namesOf('etcd', 'registry.k8s.io'),
       layers: [busybox, tools({ '/usr/local/bin/etcd': join(BINARIES, 'etcd') })],
     },
   ];
@@ -86,7 +96,11 @@ function images(upstream: string): Image[] {
 
 /** Returns the archive. Needs the network unless it is in the cache. */
 export async function conformanceImages(): Promise<string> {
-  const folder = cachePath('conformance-images', ...sources('conformance-images.ts', 'images.ts', 'image-archive.ts'));
+  const folder = cachePath(
+    'conformance-images',
+    BUILT,
+    ...sources('conformance-images.ts', 'images.ts', 'image-archive.ts'),
+  );
   await cached(folder, async (into) => {
     await cached(TOOLS, (tools) => unpackDebian(tools, DEBIAN_PACKAGES));
     await cached(BUILT, (built) =>

@@ -1,10 +1,13 @@
 // Kubernetes' conformance tests on two real nodes. Run it through test/runner/network.sh, after prepare.ts.
+
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Argument, Command } from 'commander';
 import { integer } from '../edge/flags.ts';
+import { RELEASE } from '../reference/release.ts';
 import { finish, result } from '../runner/result.ts';
+import { kubernetesSource } from '../upstream/programs.ts';
 import { EXCEPTIONS, type Exception } from './conformance-exceptions.ts';
 import { conformanceImages } from './conformance-images.ts';
 import { conformanceTests, runTests } from './ginkgo.ts';
@@ -35,14 +38,9 @@ const options = program.opts<{
 const exceptionOf = (name: string): Exception | undefined => EXCEPTIONS.find(({ test }) => name.includes(test));
 
 const all = await conformanceTests();
-const recorded = readFileSync(join(import.meta.dirname, 'conformance-reference.txt'), 'utf8')
-  .trim()
-  .split('\n');
-const unknown = [
-  ...recorded.filter((name) => !all.includes(name)),
-  ...all.filter((name) => !recorded.includes(name) && exceptionOf(name) === undefined),
-];
-if (unknown.length > 0) program.error(`The suite and conformance-reference.txt differ in:\n${unknown.join('\n')}`);
+const published = readFileSync(join(kubernetesSource(), 'test/conformance/testdata/conformance.yaml'), 'utf8');
+const count = published.match(/^ {2}codename: /gm)!.length;
+if (all.length !== count) program.error(`e2e.test has ${all.length} of the release's ${count} conformance tests.`);
 const chosen = all.filter(
   (name) => name.includes('[Serial]') === (options.serial ?? false) && new RegExp(options.focus).test(name),
 );
@@ -55,7 +53,7 @@ await using testbed = await startTestbed({
   server,
   realControllers: server === 'reference' || (server === 'local' && !options.workloadControllers),
   nodes: 2,
-  kubelet: '1.36',
+  kubelet: RELEASE,
   images: [await conformanceImages()],
   // One test waits for two compactions.
   flags: ['--etcd-compaction-interval=2m'],

@@ -1,7 +1,7 @@
 /** Runs tests of Kubernetes' e2e suite by name. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BINARIES } from '../bench/reference.ts';
+import { BINARIES } from '../reference/release.ts';
 import { execute } from '../runner/execute.ts';
 import { kubernetesSource } from '../upstream/programs.ts';
 import { run } from './run.ts';

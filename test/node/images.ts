@@ -49,7 +49,7 @@ const iptables: Layer = async (files) => {
 export async function baseImages(version: KubeletVersion): Promise<string> {
   const [proxyName, dnsName] = [imageOf('kube-proxy'), imageOf('coredns')];
   const proxy: Layer = (files) => files.program('/usr/local/bin/kube-proxy', join(KUBELETS[version], 'kube-proxy'));
-  const recipe = [CONDA, DEBIAN, version, proxyName, dnsName, ...sources('images.ts', 'image-archive.ts')];
+  const recipe = [CONDA, DEBIAN, KUBELETS[version], proxyName, dnsName, ...sources('images.ts', 'image-archive.ts')];
   const folder = cachePath('base-images', ...recipe);
   await cached(folder, (into) =>
     packImages(join(into, 'images.tar'), [

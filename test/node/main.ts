@@ -1,9 +1,11 @@
 // `npm run testbed`: runs a command beside a control plane with real nodes.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { Option, Command as Program } from 'commander';
 import { integer } from '../edge/flags.ts';
+import { RELEASE } from '../reference/release.ts';
 import { kubectlEnvironment } from '../runner/kubectl.ts';
 import { isolated } from '../runner/requirements.ts';
 import { isIsolated } from './network.ts';
@@ -39,7 +41,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => p
 const unmet = nodeRequirements.filter((requirement) => !requirement.met());
 if (unmet.length > 0) program.error(`Test nodes need ${unmet.map(({ name }) => name).join(' and ')}.`);
 await fetchPrograms();
-if (program.opts().kubelet === '1.36') await buildNodePrograms();
+if (program.opts().kubelet === RELEASE) await buildNodePrograms();
 if (isIsolated()) {
   const { flag, image = [], ...options } = program.opts<TestbedOptions & { flag?: string[]; image?: string[] }>();
   await using testbed = await startTestbed({ ...options, flags: flag, images: image.map((file) => resolve(file)) });

@@ -12,11 +12,11 @@ import {
   symlinkSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { BINARIES } from '../bench/reference.ts';
-import { REFERENCE_MODULE } from '../upstream/programs.ts';
+import { PATCH_VERSIONS } from '../../src/machinery/api/releases.ts';
+import { PROGRAM_CACHE, REFERENCE_MODULE, RELEASE } from '../reference/release.ts';
 import { run } from './run.ts';
 
-const CACHE = join(dirname(BINARIES), 'gunwale-node');
+const CACHE = join(dirname(PROGRAM_CACHE), 'gunwale-node');
 
 /** A place in the cache that changes with `recipe`, so that nothing stale is used. */
 export const cachePath = (name: string, ...recipe: string[]): string =>
@@ -38,9 +38,13 @@ const CONDA_PACKAGES = ['kubernetes-node=1.34.3', 'coredns'];
 export const DEBIAN = cachePath('debian', ...DEBIAN_PACKAGES);
 export const CONDA = cachePath('conda', ...CONDA_PACKAGES);
 
-/** 1.34 comes from conda-forge. 1.36 is built from source, like the reference. */
-export const KUBELETS = { '1.34': join(CONDA, 'bin'), '1.36': join(CACHE, 'kubernetes-1.36') };
-export type KubeletVersion = keyof typeof KUBELETS;
+export type KubeletVersion = '1.34' | typeof RELEASE;
+
+/** 1.34 comes from conda-forge. The release under test is built from source, like the reference. */
+export const KUBELETS = {
+  '1.34': join(CONDA, 'bin'),
+  [RELEASE]: join(CACHE, `kubernetes-${PATCH_VERSIONS[RELEASE]}`),
+} as Record<KubeletVersion, string>;
 
 export const IPTABLES_COMMANDS = ['iptables', 'ip6tables'].flatMap((base) => [base, `${base}-save`, `${base}-restore`]);
 
@@ -105,5 +109,5 @@ export async function goBuild(folder: string, packages: readonly string[]): Prom
 
 export function buildNodePrograms(): Promise<void> {
   const packages = ['kubelet', 'kube-proxy'].map((name) => `k8s.io/kubernetes/cmd/${name}`);
-  return cached(KUBELETS['1.36'], (folder) => goBuild(folder, packages));
+  return cached(KUBELETS[RELEASE], (folder) => goBuild(folder, packages));
 }

@@ -5,8 +5,9 @@ import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { writePrivately } from '../../src/local/files.ts';
 import { clusterKeys, serverNames } from '../../src/local/pki/certificates.ts';
 import { Processes } from '../bench/processes.ts';
-import { BINARIES, startReference } from '../bench/reference.ts';
+import { startReference } from '../bench/reference.ts';
 import { Api } from '../e2e/api.ts';
+import { BINARIES, RELEASE } from '../reference/release.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import { forwardToLoopback, SERVER_ADDRESS, SERVER_PORT, SERVICE_RANGE } from './network.ts';
 import { ServerProcess } from './server-process.ts';
@@ -58,7 +59,14 @@ const reference: Start = async (folder, flags, resources) => {
 
 async function startGunwale(entry: string[], ...[folder, flags, resources]: Parameters<Start>): Promise<ControlPlane> {
   const data = join(folder, 'data');
-  const args = [...entry, `--port=${SERVER_PORT}`, `--data=${data}`, ...COMMON_FLAGS, ...flags];
+  const args = [
+    ...entry,
+    `--port=${SERVER_PORT}`,
+    `--data=${data}`,
+    `--kubernetes-version=${RELEASE}`,
+    ...COMMON_FLAGS,
+    ...flags,
+  ];
   const process = resources.use(new ServerProcess(args, join(folder, 'server.log')));
   await process.start();
   return { kubeconfig: join(data, 'kubeconfig'), data, process };

@@ -5,6 +5,7 @@ import { previewSuites } from '../e2e/cli/suites.ts';
 import { edgeFull, edgeIsolated, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { tables } from '../generator/suite.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
+import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
 import { upstreamSuite, workloadComparison, workloadMutations } from '../upstream/suites.ts';
 import { checks } from './check.ts';
@@ -105,6 +106,12 @@ export function ciTier(): Groups {
         suite('replace', node('test/faults/replace.ts')),
       ),
     ]),
+    releases: withTimeout(
+      25,
+      LATER_RELEASES.map((release) =>
+        dialing(transcripts(`transcripts-${release}`, [`--kubernetes-version=${release}`])),
+      ),
+    ),
     edge: withTimeout(25, [
       ...edgeShort(),
       ...alongside(
@@ -176,10 +183,9 @@ export function fullTier(): Groups {
     ]),
     upstream: withTimeout(120, [
       dialing(upstreamSuite('kubectl', 'all')),
-      dialing(upstreamSuite('e2e')),
-      dialing(upstreamSuite('e2e-builtin')),
+      ...forEachRelease([dialing(upstreamSuite('e2e')), dialing(upstreamSuite('e2e-builtin'))]),
       dialing(upstreamSuite('e2e-beyond')),
     ]),
-    nodes: withTimeout(120, [...nodeClientSuites, ...nodeConformance(), copyBenchmark()]),
+    nodes: withTimeout(120, [...nodeClientSuites, ...forEachRelease(nodeConformance()), copyBenchmark()]),
   };
 }

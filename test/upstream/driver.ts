@@ -4,6 +4,7 @@ import { createPrivateKey, type JsonWebKeyInput } from 'node:crypto';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { RELEASE } from '../reference/release.ts';
 import { execute } from '../runner/execute.ts';
 import { finish, type Result, result } from '../runner/result.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
@@ -76,7 +77,8 @@ const [name = '', choice = ''] = process.argv.slice(2);
 const suite = known[name];
 if (suite === undefined) throw new Error(`Unknown suite ${name}.`);
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-suite-'));
-const cluster = await startLocalCluster(name.startsWith('e2e-') ? ['--workload-controllers'] : flagsOf(folder), folder);
+const flags = name.startsWith('e2e-') ? ['--workload-controllers'] : flagsOf(folder);
+const cluster = await startLocalCluster([`--kubernetes-version=${RELEASE}`, ...flags], folder);
 try {
   finish(await suite(cluster, choice));
 } finally {

@@ -1,19 +1,16 @@
-/** Kubernetes' programs and source, from the Go modules that test/reference/go.mod pins. */
+/** Kubernetes' programs and source, from the Go modules of the release under test. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { REFERENCE_MODULE } from '../reference/release.ts';
 import { CHECKOUT, type Command } from '../runner/execute.ts';
 
-export const REFERENCE_MODULE = join(CHECKOUT, 'test/reference');
+const BUILD = join(CHECKOUT, 'test/reference/build.sh');
 
 /** Builds those of the programs that are not in the cache. Needs Go and the network. */
-export const buildPrograms = (names: readonly string[]): Command => [
-  'bash',
-  join(REFERENCE_MODULE, 'build.sh'),
-  ...names,
-];
+export const buildPrograms = (names: readonly string[]): Command => ['bash', BUILD, ...names];
 
 /** The programs may be cached while Go's module cache is empty, so a suite that reads the source also runs this. */
-export const downloadSource: Command = ['go', '-C', REFERENCE_MODULE, 'mod', 'download', 'k8s.io/kubernetes'];
+export const downloadSource: Command = ['bash', BUILD, '--source'];
 
 /** The folder that {@link downloadSource} fills. */
 export function kubernetesSource(): string {

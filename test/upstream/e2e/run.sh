@@ -6,7 +6,7 @@
 # usage: run.sh [OPTION]... KUBECONFIG [FOCUS]
 #        run.sh [OPTION]... --list [FOCUS]
 #   FOCUS                 a regular expression for the tests' names
-#   --tests FILE          the names to run (default: expected-passes.txt)
+#   --tests FILE          the names to run (default: expected-passes-RELEASE.txt)
 #   --beyond-conformance  FILE may name tests that are not conformance tests
 #   --all                 run every conformance test that excluded.txt does not match
 #   --json                use JSON instead of protobuf for built-in resources
@@ -17,11 +17,11 @@
 #   --out DIR             for logs and the JSON report (default: a temporary folder)
 #   --write FILE          save the names of the tests that passed
 #   --list                print the names that would run
+# KUBERNETES_VERSION selects the release of the tests and programs, as for build.sh.
 # SERVICE_ACCOUNT_KEY names the key with which kube-controller-manager signs service account tokens.
 set -uo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 reference=$here/../../reference
-export SUITES_BIN=${SUITES_BIN:-${XDG_CACHE_HOME:-$HOME/.cache}/gunwale-suites}
 source "$reference/lib.sh"
 
 fail() {
@@ -29,7 +29,7 @@ fail() {
   exit 2
 }
 
-tests=$here/expected-passes.txt scope='\[Conformance\]' media=application/vnd.kubernetes.protobuf
+tests= scope='\[Conformance\]' media=application/vnd.kubernetes.protobuf
 all= nodes=3 procs=8 limit=120 controllers=1 out= write= list=
 while [[ ${1-} == --* ]]; do
   case $1 in
@@ -55,8 +55,10 @@ if [ -z "$list" ]; then
 fi
 focus=${1-}
 "$reference/build.sh" e2e.test ginkgo kubectl kube-controller-manager kube-scheduler fakenodes || exit 2
-SUITES_BIN=$(realpath "$SUITES_BIN")
-kube=$(cd "$reference" && go list -m -f '{{.Dir}}' k8s.io/kubernetes) || exit 2
+kube=$("$reference/build.sh" --source) || exit 2
+SUITES_BIN=$("$reference/build.sh" --paths | sed -n 1p)
+release=$("$SUITES_BIN/kube-scheduler" --version | grep -o '1\.[0-9]*' | sed -n 1p)
+tests=${tests:-$here/expected-passes-$release.txt}
 
 candidates() {
   [ -n "$all" ] || { grep -v '^#' "$tests"; return; }
