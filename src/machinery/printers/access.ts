@@ -1,6 +1,6 @@
 import { at, bool, condition, int, mapOf, objects, present, size, text, textOr } from '../api/fields.ts';
 import type { JsonValue, KubeObject } from '../api/object.ts';
-import { age, humanDuration, nameOf } from './format.ts';
+import { age, formatLabels, humanDuration, nameOf } from './format.ts';
 import type { Printer, Printers } from './printer.ts';
 
 const binding: Printer = (o, now) => {
@@ -71,12 +71,35 @@ function leaseCandidate(o: KubeObject, now: number): JsonValue[] {
   return [nameOf(o), text(leaseName), text(binaryVersion), text(emulationVersion), age(o, now)];
 }
 
+/** The type of the last true condition among `types`. */
+const lastCondition = (o: KubeObject, types: readonly string[]): JsonValue | undefined =>
+  objects(at(o.status, 'conditions')).findLast(({ type, status }) => status === 'True' && types.includes(text(type)))
+    ?.type;
+
+function podCertificateRequest(o: KubeObject): JsonValue[] {
+  const spec = mapOf(o.spec);
+  const outcome = lastCondition(o, ['Issued', 'Denied', 'Failed']);
+  return [
+    nameOf(o),
+    ...['podName', 'serviceAccountName', 'nodeName', 'signerName'].map((key) => text(spec[key])),
+    outcome ?? 'Pending',
+    formatLabels(spec.unverifiedUserAnnotations),
+  ];
+}
+
+function storageVersionMigration(o: KubeObject): JsonValue[] {
+  const { group, resource } = mapOf(at(o.spec, 'resource'));
+  const qualified = text(group) === '' ? text(resource) : `${text(resource)}.${text(group)}`;
+  return [nameOf(o), qualified, lastCondition(o, ['Running', 'Failed', 'Succeeded']) ?? 'Unknown'];
+}
+
 const nameAndAge: Printer = (o, now) => [nameOf(o), age(o, now)];
 
-/** The remaining groups: RBAC, certificates, coordination, node, resource and scheduling. */
+/** The remaining groups: RBAC, certificates, coordination, node, resource, scheduling and storage migration. */
 export const accessPrinters: Printers = {
   'certificates.k8s.io/certificatesigningrequests': signingRequest,
   'certificates.k8s.io/clustertrustbundles': (o) => [nameOf(o), textOr(at(o.spec, 'signerName'), '<none>')],
+  'certificates.k8s.io/podcertificaterequests': podCertificateRequest,
   'coordination.k8s.io/leasecandidates': leaseCandidate,
   'coordination.k8s.io/leases': (o, now) => [nameOf(o), text(at(o.spec, 'holderIdentity')), age(o, now)],
   'node.k8s.io/runtimeclasses': (o, now) => [nameOf(o), text(o.handler), age(o, now)],
@@ -88,4 +111,5 @@ export const accessPrinters: Printers = {
   'resource.k8s.io/resourceclaimtemplates': nameAndAge,
   'resource.k8s.io/resourceslices': resourceSlice,
   'scheduling.k8s.io/priorityclasses': priorityClass,
+  'storagemigration.k8s.io/storageversionmigrations': storageVersionMigration,
 };

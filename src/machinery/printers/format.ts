@@ -37,6 +37,8 @@ export function since(stamp: JsonValue | undefined, now: number): string {
 /** Age of an object. */
 export const age = (object: KubeObject, now: number): string => since(object.metadata.creationTimestamp, now);
 
+export const createdAt = (object: KubeObject): string => object.metadata.creationTimestamp ?? '0001-01-01T00:00:00Z';
+
 export const nameOf = (object: KubeObject): string => object.metadata.name ?? '';
 
 /** `a=1,b=2` in order of keys; `<none>` when empty. */

@@ -1,7 +1,7 @@
 import { at, bool, objects, present, size, text, texts } from '../api/fields.ts';
 import type { JsonValue, KubeObject } from '../api/object.ts';
 import { age, annotatedDefault, nameOf, optional } from './format.ts';
-import type { Printers } from './printer.ts';
+import type { Printer, Printers } from './printer.ts';
 
 function csiDriver(o: KubeObject, now: number): JsonValue[] {
   const { spec } = o;
@@ -27,15 +27,25 @@ const defaultClass = [
   'storageclass.beta.kubernetes.io/is-default-class',
 ] as const;
 
-function storageClass(o: KubeObject, now: number): JsonValue[] {
+const claimsDefault = (o: KubeObject): boolean => annotatedDefault(o, ...defaultClass);
+
+function storageClass(o: KubeObject, now: number, isDefault = claimsDefault(o)): JsonValue[] {
   return [
-    annotatedDefault(o, ...defaultClass) ? `${nameOf(o)} (default)` : nameOf(o),
+    isDefault ? `${nameOf(o)} (default)` : nameOf(o),
     text(o.provisioner),
     optional(o.reclaimPolicy, 'Delete'),
     optional(o.volumeBindingMode, 'Immediate'),
     bool(o.allowVolumeExpansion),
     age(o, now),
   ];
+}
+
+/** Marks the newest class of `listed` that claims to be the default. Lists are in name order, which breaks ties. */
+export function storageClassAmong(listed: readonly KubeObject[]): Printer {
+  const created = (o: KubeObject) => o.metadata.creationTimestamp ?? '';
+  let newest: KubeObject | undefined;
+  for (const o of listed) if (claimsDefault(o) && (newest === undefined || created(o) > created(newest))) newest = o;
+  return (o, now) => storageClass(o, now, o === newest);
 }
 
 function volumeAttachment(o: KubeObject, now: number): JsonValue[] {

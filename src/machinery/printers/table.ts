@@ -1,3 +1,4 @@
+import { type Gate, isEnabled } from '../api/features.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { badRequest } from '../status/status.ts';
@@ -6,13 +7,14 @@ import { autoscalingPrinters } from './autoscaling.ts';
 import { type Column, columnsOf, scaleColumns } from './columns.ts';
 import { corePrinters } from './core.ts';
 import { customScaleTable, customTable } from './custom.ts';
-import { nameOf } from './format.ts';
+import { printDefinition } from './definitions.ts';
+import { createdAt, nameOf } from './format.ts';
 import { networkingPrinters } from './networking.ts';
 import { type ListMeta, type MetaVersion, toPartialObjectMetadata } from './partial.ts';
 import { podConditions, podPrinters } from './pods.ts';
 import { byPrecedence, policyPrinters } from './policies.ts';
 import { type Printer, printerKey } from './printer.ts';
-import { storagePrinters } from './storage.ts';
+import { storageClassAmong, storagePrinters } from './storage.ts';
 import { workloadPrinters } from './workloads.ts';
 
 export type IncludeObject = 'None' | 'Metadata' | 'Object';
@@ -28,12 +30,16 @@ export interface TableOptions {
   columns?: boolean;
   /** The objects are Scales of the resource. */
   scale?: boolean;
+  /** The table shows one object, not a list. */
+  single?: boolean;
 }
 
 /** How one resource looks as a table. */
 interface TableForm {
   columns: Column[];
   print: Printer;
+  /** Replaces `print` where a row depends on the other objects of its list. */
+  printAmong?: (listed: readonly KubeObject[]) => Printer;
   conditions?: (object: KubeObject) => JsonValue | undefined;
   order?: (a: KubeObject, b: KubeObject) => number;
   /** An empty table's rows are null where upstream has no printer of its own. */
@@ -61,7 +67,12 @@ const orders: Readonly<Record<string, TableForm['order']>> = {
 };
 const columnsInEveryEvent = new Set(['apiregistration.k8s.io/apiservices']);
 
-const createdAt = (object: KubeObject) => object.metadata.creationTimestamp ?? '0001-01-01T00:00:00Z';
+/** What later releases changed in the form of a resource. */
+const changedForms: Readonly<Record<string, readonly [Gate, Partial<TableForm>]>> = {
+  'apiextensions.k8s.io/customresourcedefinitions': ['DefinitionTableColumns', { print: printDefinition }],
+  'storage.k8s.io/storageclasses': ['EffectiveDefaultStorageClass', { printAmong: storageClassAmong }],
+};
+
 const printDefault: Printer = (object) => [nameOf(object), createdAt(object)];
 
 /** Isolate cache of forms: each follows from its row alone and goes with it. */
@@ -87,6 +98,7 @@ function makeForm(resource: Resource, scale: boolean): TableForm {
   if (scale) return { ...common, columns: scaleColumns, print: printers.get('autoscaling/scales')! };
   const key = printerKey(resource);
   const print = printers.get(key);
+  const [gate, changes] = changedForms[key] ?? [];
   return {
     columns: columnsOf(resource.groupVersion, resource.resource, resource.release),
     print: print ?? printDefault,
@@ -94,6 +106,7 @@ function makeForm(resource: Resource, scale: boolean): TableForm {
     ...(orders[key] === undefined ? {} : { order: orders[key] }),
     emptyRows: print === undefined ? null : [],
     alwaysColumns: columnsInEveryEvent.has(key),
+    ...(gate !== undefined && isEnabled({ kubernetesVersion: resource.release }, gate) && changes),
   };
 }
 
@@ -128,10 +141,11 @@ export function toTable(objects: readonly KubeObject[], resource: Resource, opti
   const form = tableForm(resource, options.scale);
   const now = options.now.getTime();
   const ordered = form.order === undefined ? objects : [...objects].sort(form.order);
+  const print = form.printAmong?.(options.single ? [] : objects) ?? form.print;
   const rows = ordered.map((object) => {
     const rowConditions = form.conditions?.(object);
     return {
-      cells: form.print(object, now),
+      cells: print(object, now),
       ...(rowConditions === undefined ? {} : { conditions: rowConditions }),
       object: rowObject(object, resource, options),
     };

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonValue, KubeObject } from '../../../../src/machinery/api/object.ts';
-import { builtins, type Resource } from '../../../../src/machinery/api/resource.ts';
+import { RELEASES } from '../../../../src/machinery/api/releases.ts';
+import { builtins, knownApis, type Resource } from '../../../../src/machinery/api/resource.ts';
 import {
   checkTransform,
   toPartialObjectMetadata,
@@ -49,8 +50,8 @@ describe('cells of kube-apiserver 1.36.3', () => {
     },
   );
 
-  it('every listed resource has as many cells as columns, addresses apart', () => {
-    for (const rows of builtins.values()) {
+  it.each(RELEASES)('every listed resource of %s has as many cells as columns, addresses apart', (release) => {
+    for (const rows of knownApis(release).values()) {
       for (const row of rows.values()) {
         if (!row.verbs.has('list')) continue;
         const table = toTable([named()], row, options);
