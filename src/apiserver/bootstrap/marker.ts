@@ -1,17 +1,17 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 
-import { createHash } from 'node:crypto';
 import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
-import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { isLoopOn, type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
 import { rootCA } from '../config/agents.ts';
+import { apisDigest, digest, MARKER } from '../config/bootstrap-marker.ts';
 import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
 import { authenticationData } from './objects.ts';
 
-export const MARKER = '/gunwale/bootstrap';
+export { MARKER };
+
 /** Raised whenever the objects change: tenants of an older version get what they miss. */
 export const VERSION = 1;
 
@@ -31,9 +31,6 @@ interface Marker {
   synced?: Synced;
 }
 
-const digest = (...values: unknown[]): string =>
-  createHash('sha256').update(JSON.stringify(values)).digest('base64url');
-
 export function syncedFor(config: Config): Synced {
   const { serviceClusterIPRange, kubernetesServiceNodePort, endpointReconcilerType, advertiseAddress, securePort } =
     config;
@@ -48,12 +45,7 @@ export function syncedFor(config: Config): Synced {
   return {
     server: digest(network, authenticationData({ config })),
     serverCA: digest(rootCA(config)),
-    // The default release adds nothing, so that code from before the setting computes the same digest.
-    apis: digest(
-      config.runtimeConfig,
-      config.featureGates,
-      ...[config.kubernetesVersion].filter((one) => one !== DEFAULT_RELEASE),
-    ),
+    apis: apisDigest(config),
     loops: loopNames.filter((loop) => isLoopOn(config.controlLoops, loop)),
     ...(runsWorkloads(config) && {
       workloads: digest(

@@ -2,7 +2,8 @@
 
 import { type Gate, isEnabled } from '../../machinery/api/features.ts';
 import { DEFAULT_RELEASE, perRelease, type Release, releaseOf } from '../../machinery/api/releases.ts';
-import { type Apis, knownApis } from '../../machinery/api/resource.ts';
+import { type Apis, knownApis, type Resource } from '../../machinery/api/resource.ts';
+import { featuresOnRead } from '../../machinery/api/stored-forms.ts';
 import type { Config } from './index.ts';
 import { isRequested } from './runtime-config.ts';
 
@@ -15,6 +16,11 @@ const GATED: ReadonlyMap<string, Gate> = new Map([
   ['storageversionmigrations', 'StorageVersionMigrator'],
 ]);
 
+function underGates(row: Resource, config: ApiSettings): Resource {
+  const onRead = featuresOnRead(row.group, row.resource, config);
+  return (onRead === undefined) === (row.onRead === undefined) ? row : { ...row, onRead };
+}
+
 /** A version with all its resources is the very map of `knownApis`, so that caches can tell by identity. */
 function select(config: ApiSettings): Apis {
   const isOn = (groupVersion: string, resource: string): boolean => {
@@ -23,8 +29,13 @@ function select(config: ApiSettings): Apis {
   };
   return new Map(
     [...knownApis(releaseOf(config))].flatMap(([groupVersion, rows]) => {
-      const served = [...rows].filter(([resource]) => isOn(groupVersion, resource));
-      return served.length === 0 ? [] : [[groupVersion, served.length === rows.size ? rows : new Map(served)] as const];
+      const served = [...rows.values()]
+        .filter((row) => isOn(groupVersion, row.resource))
+        .map((row) => underGates(row, config));
+      const isWhole = served.length === rows.size && served.every((row) => rows.get(row.resource) === row);
+      return served.length === 0
+        ? []
+        : [[groupVersion, isWhole ? rows : new Map(served.map((row) => [row.resource, row]))] as const];
     }),
   );
 }

@@ -4,10 +4,11 @@ import { isEnabled } from '../../machinery/api/features.ts';
 import { type JsonObject, type KubeObject, omitEmpty } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { plainValue, stringifyJson } from '../../machinery/codec/json.ts';
 import { encodeProtobuf, encodeWatchFrame } from '../../machinery/codec/protobuf.ts';
 import { decodeStored, type ListMetadata, listMetadata, objectJson } from '../../machinery/codec/stored.ts';
 import { recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
+import { decodeTyped } from '../../machinery/codec/typed.ts';
 import {
   checkTransform,
   toPartialObjectMetadata,
@@ -23,17 +24,27 @@ import { GzipSource } from '../request/gzip-source.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
 import { type BodySource, StreamedResponse } from '../request/streamed-response.ts';
 import { readCustom } from '../resources/custom.ts';
+import { applyGatedDefaults } from '../resources/gated-fields.ts';
 
 /** Whether the stored bytes are what a client of this version gets, so that they may be copied without parsing. */
 export function canSplice(resource: Resource, record: StoredRecord): boolean {
   const { tag } = record.meta;
+  if (resource.onRead !== undefined) return false;
   return tag.storageVersion === resource.groupVersion && tag.schema === (resource.custom?.generation ?? 0);
+}
+
+/** Hides the fields that the row's release lacks, and adds its defaults. */
+function decodedAgain(resource: Resource, stored: KubeObject): KubeObject {
+  if (resource.onRead === undefined) return stored;
+  const { object } = decodeTyped(plainValue(stored), stored.apiVersion!, resource.kind, resource.release);
+  applyGatedDefaults(resource, object, resource.onRead);
+  return arrange(object);
 }
 
 /** The object of a record in the version of a row. */
 export function toObject(resource: Resource, record: StoredRecord): KubeObject {
   const object = decodeStored(record);
-  if (resource.custom === undefined) return convert(object, resource);
+  if (resource.custom === undefined) return convert(decodedAgain(resource, object), resource);
   return readCustom(resource, object, record.meta.tag.schema === resource.custom.generation);
 }
 

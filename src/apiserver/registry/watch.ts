@@ -13,6 +13,7 @@ import { endsOnce } from '../request/ends-once.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { endpoints, negotiateWatch } from '../request/negotiate.ts';
 import { collectionPrefix, selectorOf, singleName } from '../resources/keys.ts';
+import { apiChange, isOptional } from './api-change.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
 import { withCustomFields } from './custom-fields.ts';
 import { definitionChange } from './definition-watch.ts';
@@ -24,7 +25,7 @@ import { WatchPump } from './watch-pump.ts';
  * runtime counts per socket.
  */
 const IDLE_BYTES = 7_200;
-/** For also watching a custom resource's definition, or an issued credential. */
+/** For also watching what defines a custom or optional resource, or an issued credential. */
 const DEFINITION_BYTES = 2_800;
 const CREDENTIAL_BYTES = 2_800;
 /** Parsed selectors take several times their text. */
@@ -67,14 +68,17 @@ export async function serveWatch(ctx: RequestContext, resource: Resource, forceW
   });
   if (resource.custom !== undefined) pump.endAt((signal) => definitionChange(ctx, resource, signal));
   const { issued, bare } = ctx.policy ?? {};
+  const { config } = ctx;
+  if (config && bare && isOptional(resource)) pump.endAt((signal) => apiChange(bare, config, signal));
   if (issued && bare) pump.endOn((signal) => revocationOf(issued, bare, signal));
   return ctx.request.headers.get('upgrade')?.toLowerCase() === 'websocket'
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
     : pump.toStream(form.contentType, ctx.fanOut?.answerTo(ctx.request));
 }
 
-function idleBytes({ url, policy }: RequestContext, { custom }: Resource): number {
-  const conditions = (custom ? DEFINITION_BYTES : 0) + (policy?.issued ? CREDENTIAL_BYTES : 0);
+function idleBytes({ url, policy }: RequestContext, resource: Resource): number {
+  const conditions =
+    (resource.custom || isOptional(resource) ? DEFINITION_BYTES : 0) + (policy?.issued ? CREDENTIAL_BYTES : 0);
   return IDLE_BYTES + conditions + BYTES_PER_QUERY_CHARACTER * url.search.length;
 }
 

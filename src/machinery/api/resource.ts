@@ -5,7 +5,9 @@ import metadataStrategiesChanges from '#tables/metadata-strategies.changes';
 import resources from '#tables/resources';
 import resourcesChanges from '#tables/resources.changes';
 import type { ClientConfig } from './client-config.ts';
+import type { Features } from './features.ts';
 import { perRelease, RELEASES, type Release, releasesUpTo } from './releases.ts';
+import { featuresOnRead } from './stored-forms.ts';
 import { releaseTable } from './table-changes.ts';
 
 export type Verb = 'create' | 'delete' | 'deletecollection' | 'get' | 'list' | 'patch' | 'update' | 'watch';
@@ -67,6 +69,8 @@ export interface Resource {
   unknownFieldMessage: string;
   /** Set for built-in resources: the release whose fields, defaults and strategy the row has. */
   release?: Release;
+  /** Set if records are decoded and defaulted again when they are read, under these features. */
+  onRead?: Features | undefined;
   /** Set for resources that a CustomResourceDefinition made. */
   custom?: CustomResource;
 }
@@ -197,6 +201,7 @@ function row(release: Release, groupVersion: string, resource: string, raw: RawR
   const rawFields = fieldTable(release);
   return {
     release,
+    onRead: featuresOnRead(group, resource, { kubernetesVersion: release }),
     group,
     version,
     groupVersion,
