@@ -17,6 +17,7 @@ import type { Attributes } from '../context/context.ts';
 import { defaultCustom, pruneCustom } from '../resources/custom.ts';
 import { applyDefaults } from '../resources/defaults.ts';
 import { expectedOf } from '../resources/endpoint.ts';
+import { applyGatedDefaults } from '../resources/gated-fields.ts';
 import { inVersion } from './versions.ts';
 
 const groupVersionOf = ({ group, version }: { group: string; version: string }) =>
@@ -88,7 +89,7 @@ function checkBuiltinType(
 }
 
 /** What a patch made of an object in the version of `row`, decoded and defaulted. Throws 500 where it is no such object. */
-function decode({ subresource }: Attributes, row: Resource, value: JsonObject): KubeObject {
+function decode({ ctx, subresource }: Attributes, row: Resource, value: JsonObject): KubeObject {
   const expected = expectedOf(row, subresource);
   const groupVersion = groupVersionOf(expected);
   try {
@@ -104,6 +105,7 @@ function decode({ subresource }: Attributes, row: Resource, value: JsonObject): 
     object.apiVersion = groupVersion;
     object.metadata ??= {};
     applyDefaults(object, groupVersion, expected.kind, new Date(), row.release);
+    if (expected.kind === row.kind) applyGatedDefaults(row, object, ctx.config);
     return object;
   } catch (error) {
     throw error instanceof DecodeError ? internalError(error.message) : error;

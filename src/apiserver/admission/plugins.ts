@@ -1,4 +1,5 @@
 import { type Gate, isEnabled } from '../../machinery/api/features.ts';
+import { releaseOf } from '../../machinery/api/releases.ts';
 import type { Settings } from '../config/admission/configuration.ts';
 import { chosen, type PluginChoice } from '../config/admission/order.ts';
 import type { Config } from '../config/index.ts';
@@ -86,9 +87,9 @@ export const pluginsWith = (settings: Settings): readonly Plugin[] => [
   ...idle,
 ];
 
-function run(choice: PluginChoice, settings: Settings): readonly Plugin[] {
-  const byName = new Map(pluginsWith(settings).map((plugin) => [plugin.name, plugin]));
-  return chosen(choice).flatMap((name) => byName.get(name) ?? []);
+function run(choice: PluginChoice, config: Config | undefined): readonly Plugin[] {
+  const byName = new Map(pluginsWith(settingsOf(config)).map((plugin) => [plugin.name, plugin]));
+  return chosen(choice, releaseOf(config)).flatMap((name) => byName.get(name) ?? []);
 }
 
 const PLUGIN_GATES: Readonly<Record<string, Gate>> = {
@@ -98,11 +99,11 @@ const PLUGIN_GATES: Readonly<Record<string, Gate>> = {
 
 /** The plugins that run in a cluster, in order. To be asked for once: they may keep count of what they saw. */
 export const enabledPlugins = (config: Config): readonly Plugin[] =>
-  run(config.admissionPlugins, settingsOf(config)).filter(({ name }) => {
+  run(config.admissionPlugins, config).filter(({ name }) => {
     const gate = PLUGIN_GATES[name];
     return gate === undefined || isEnabled(config, gate);
   });
 
 /** The plugins that look at a request. */
 export const pluginsOf = (ctx: RequestContext): readonly Plugin[] =>
-  ctx.plugins ?? run({ enable: [], disable: [] }, settingsOf(ctx.config));
+  ctx.plugins ?? run({ enable: [], disable: [] }, ctx.config);

@@ -1,5 +1,6 @@
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import { releaseOf } from '../../machinery/api/releases.ts';
 import { internalError, invalid, type StatusCause } from '../../machinery/status/status.ts';
 import { aggregate } from '../authz/rbac.ts';
 import {
@@ -17,7 +18,7 @@ import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { builtinRow, lookUpEach, namespaceLabels } from './lookup.ts';
 import type { Pod } from './pod-security/faults.ts';
-import { details, reasons, violations } from './pod-security/registry.ts';
+import { details, newestVersion, reasons, violations } from './pod-security/registry.ts';
 import { lastingContainersOf, templateOf, workloads } from './pods.ts';
 import { settingsOf } from './settings.ts';
 
@@ -41,7 +42,13 @@ const note = ({ ctx }: Attributes, key: string, value: string) =>
 function count(attributes: Attributes, mode: keyof Policy, { level, version }: Demand, allowed: boolean): void {
   const { ctx, operation, resource, subresource } = attributes;
   const request = { operation, resource: resource.resource, subresource };
-  ctx.admissionMetrics?.podSecurity.evaluated(request, { mode, level, version, allowed });
+  const isFuture = version !== 'latest' && version > newestVersion(releaseOf(ctx.config));
+  ctx.admissionMetrics?.podSecurity.evaluated(request, {
+    mode,
+    level,
+    version: isFuture ? 'future' : version,
+    allowed,
+  });
 }
 
 /** Notes that nothing is asked, and why. */
@@ -72,20 +79,21 @@ function evaluate(attributes: Attributes, { policy, faults }: PolicyReading, pod
     return;
   }
   const { enforce, audit, warn } = policy;
+  const release = releaseOf(attributes.ctx.config);
   if (faults.length > 0) note(attributes, 'error', `Failed to parse policy: ${aggregate(faults.map(lineOf))}`);
   if (enforces) note(attributes, 'enforce-policy', show(enforce));
-  const audited = attributes.ctx.annotate === undefined ? [] : violations(audit, pod);
+  const audited = attributes.ctx.annotate === undefined ? [] : violations(audit, pod, release);
   if (audited.length > 0) {
     note(attributes, 'audit-violations', wouldViolate(audit, details(audited)));
     count(attributes, 'audit', audit, false);
   }
-  const enforced = enforces ? violations(enforce, pod) : [];
+  const enforced = enforces ? violations(enforce, pod, release) : [];
   if (enforces) count(attributes, 'enforce', enforce, enforced.length === 0);
   if (enforced.length > 0) {
     const why = `violates PodSecurity ${JSON.stringify(show(enforce))}: ${details(enforced)}`;
     throw refusal(attributes, why);
   }
-  const warned = violations(warn, pod);
+  const warned = violations(warn, pod, release);
   if (warned.length === 0) return;
   attributes.ctx.warnings.push(wouldViolate(warn, details(warned)));
   count(attributes, 'warn', warn, false);
@@ -167,7 +175,7 @@ async function checkPods(attributes: Attributes, demand: Demand): Promise<{ chec
     if (group.length === MAX_PODS) continue;
     // Parsed strings may be slices of the pod's whole text, which a copy does not keep alive.
     if (owner !== undefined) seen.add(structuredClone(owner));
-    const faults = violations(demand, { metadata, spec: mapOf(spec) });
+    const faults = violations(demand, { metadata, spec: mapOf(spec) }, releaseOf(attributes.ctx.config));
     group.push(structuredClone({ name: metadata.name ?? '', why: faults.length === 0 ? undefined : reasons(faults) }));
   }
   return { checked: [...first, ...more].slice(0, MAX_PODS), total };

@@ -1,3 +1,5 @@
+import { isEnabled } from '../../machinery/api/features.ts';
+import type { JsonObject } from '../../machinery/api/object.ts';
 import { withDecisions } from '../../machinery/cel/expressions.ts';
 import type { Decisions } from '../../machinery/cel/library/authorizer.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
@@ -35,6 +37,7 @@ const CODES: Readonly<Record<string, number>> = {
   Invalid: 422,
 };
 const FAILURE_KEY = 'validation.policy.admission.k8s.io/validation_failure';
+const MAX_AUDITED_FAILURES = 50;
 
 /** A refusal, as the first policy that denies tells it. */
 interface Refusal {
@@ -59,6 +62,7 @@ class Inquiry {
   readonly #attributes: Attributes;
   readonly #namespace: NamespaceReader;
   readonly #decisions: Decisions = new Map();
+  readonly #audited: JsonObject[] = [];
   readonly #versions = new Map<string, Versioned>();
   /** Values of audit annotations, by policy and key. */
   readonly #annotations = new Map<string, Set<string>>();
@@ -132,20 +136,20 @@ class Inquiry {
 
   #audit(failure: { policyName: string; bindingName: string; actions: readonly unknown[]; denial: Denial }): void {
     const { policyName, bindingName, actions, denial } = failure;
-    const value = [
-      {
-        message: denial.message,
-        policy: policyName,
-        binding: bindingName,
-        expressionIndex: denial.index,
-        validationActions: [...actions] as string[],
-      },
-    ];
-    this.#attributes.ctx.annotate?.(FAILURE_KEY, stringifyJson(value));
+    const limit = isEnabled(this.#attributes.ctx.config, 'AllPolicyFailuresAudited') ? MAX_AUDITED_FAILURES : 1;
+    if (this.#audited.length === limit) return;
+    this.#audited.push({
+      message: denial.message,
+      policy: policyName,
+      binding: bindingName,
+      expressionIndex: denial.index,
+      validationActions: [...actions] as string[],
+    });
   }
 
   publish(): void {
     const { annotate } = this.#attributes.ctx;
+    if (this.#audited.length > 0) annotate?.(FAILURE_KEY, stringifyJson(this.#audited));
     for (const [key, values] of this.#annotations) annotate?.(key, [...values].join(', '));
   }
 }

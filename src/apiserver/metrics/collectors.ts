@@ -67,7 +67,7 @@ export function replicaFamilies(shards: readonly ShardReport[]): Family[] {
   );
 }
 
-export function storageFamilies(shards: readonly ShardReport[]): Family[] {
+export function storageFamilies(shards: readonly ShardReport[], gates: Features): Family[] {
   const counts = shards.flatMap((shard) => shard.counts);
   const objects = (name: string): Column<ObjectCount> => [name, 'Stored objects; -1 if unknown.', ({ count }) => count];
   const qualified = ({ group, resource }: ObjectCount) => (group === '' ? resource : `${resource}.${group}`);
@@ -77,7 +77,9 @@ export function storageFamilies(shards: readonly ShardReport[]): Family[] {
       { group: (row) => row.group, resource: (row) => row.resource },
       objects('apiserver_resource_objects'),
     ),
-    ...table(counts, { resource: qualified }, objects('apiserver_storage_objects')),
+    ...(isEnabled(gates, 'StorageObjectsMetricHidden')
+      ? []
+      : table(counts, { resource: qualified }, objects('apiserver_storage_objects'))),
     ...table(shards, { storage_cluster_id: (shard) => `etcd-${shards.indexOf(shard)}` }, [
       'apiserver_storage_size_bytes',
       "Size of a shard's largest database.",

@@ -1,5 +1,3 @@
-import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
-import { versionInfo } from '../../machinery/api/version.ts';
 import { Series } from './prometheus.ts';
 
 /** A request that Pod Security looks at. */
@@ -14,8 +12,8 @@ export interface Examined {
 export interface Evaluation {
   mode: 'enforce' | 'audit' | 'warn';
   level: string;
-  /** A minor version, or the newest. */
-  version: number | 'latest';
+  /** A minor version; `future` for one that the cluster's release does not know. */
+  version: number | 'latest' | 'future';
   allowed: boolean;
 }
 
@@ -27,10 +25,8 @@ const valuesOf = ({ operation, resource, subresource }: Examined) => [
   subresource,
 ];
 
-function versionLabel(version: Evaluation['version']): string {
-  if (version === 'latest') return version;
-  return version > Number(versionInfo(DEFAULT_RELEASE).minor) ? 'future' : `v1.${version}`;
-}
+const versionLabel = (version: Evaluation['version']): string =>
+  typeof version === 'number' ? `v1.${version}` : version;
 
 /** Metrics of Pod Security, under upstream's names and labels (k8s.io/pod-security-admission, metrics). */
 export class PodSecurityMetrics {

@@ -1,6 +1,6 @@
 import { deprecationOf } from '../../machinery/api/deprecations.ts';
 import type { RequestInfo } from '../../machinery/api/identity.ts';
-import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
+import type { Release } from '../../machinery/api/releases.ts';
 import { knownApis } from '../../machinery/api/resource.ts';
 import { isLongRunning } from '../request/info.ts';
 
@@ -44,8 +44,11 @@ export function labelsOf(info: RequestInfo, verb: string): string[] {
 }
 
 /** The labels of `apiserver_requested_deprecated_apis`. */
-export function deprecationLabelsOf({ group, version, resource, subresource }: RequestInfo): string[] {
-  const row = knownApis(DEFAULT_RELEASE)
+export function deprecationLabelsOf(
+  { group, version, resource, subresource }: RequestInfo,
+  release: Release,
+): string[] {
+  const row = knownApis(release)
     .get(group === '' ? version : `${group}/${version}`)
     ?.get(resource);
   return [group, (row && deprecationOf(row)?.removedRelease) ?? '', resource, subresource, version];

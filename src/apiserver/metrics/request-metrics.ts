@@ -1,4 +1,5 @@
 import type { RequestInfo } from '../../machinery/api/identity.ts';
+import type { Release } from '../../machinery/api/releases.ts';
 import type { Observed } from '../request/stage.ts';
 import { isMonitoringPath } from './paths.ts';
 import { type Family, Histogram, Indicator, Series } from './prometheus.ts';
@@ -6,6 +7,8 @@ import { componentOf, deprecationLabelsOf, dryRunOf, labelsOf, REQUEST_LABELS, v
 
 /** What is known of a request once it is over. */
 export interface RequestOutcome {
+  /** The cluster's release, which says when a deprecated API is removed. */
+  release?: Release;
   info: RequestInfo;
   method: string;
   code: number;
@@ -68,12 +71,12 @@ export class RequestMetrics {
   );
 
   /** A watch is counted when it opens; its duration comes from {@link longRunning}. */
-  observe({ info, method, code, seconds, bytes, dryRun = [], isApply, observed }: RequestOutcome): void {
+  observe({ info, method, code, seconds, bytes, dryRun = [], isApply, observed, release }: RequestOutcome): void {
     const verb = verbOf(info, method, isApply);
     const [component, dry, labels] = [componentOf(info), dryRunOf(dryRun), labelsOf(info, verb)];
     this.#requests.add([String(code), component, dry, ...labels]);
     if (observed?.terminated) this.#terminations.add([String(code), 'apiserver', ...labels]);
-    if (observed?.deprecated) this.#deprecated.add(deprecationLabelsOf(info));
+    if (observed?.deprecated && release) this.#deprecated.add(deprecationLabelsOf(info, release));
     if (verb === 'WATCH') return;
     this.#durations.observe([component, dry, ...labels], seconds);
     if (bytes !== undefined && (verb === 'GET' || verb === 'LIST')) this.#sizes.observe([component, ...labels], bytes);

@@ -38,14 +38,14 @@ export const observation: Stage<
   await next();
   afterBody(c.res, (streamed) => {
     landed();
-    const info =
-      c.res.status < 400 ? c.get('info') : measuredInfo(c.get('info'), c.get('policy'), deps.config.kubernetesVersion);
+    const release = deps.config.kubernetesVersion;
+    const info = c.res.status < 400 ? c.get('info') : measuredInfo(c.get('info'), c.get('policy'), release);
     const bytes = c.get('bytes') ?? streamed?.bytes;
     const seconds = (Date.now() - started) / 1000;
     const dryRun = c.get('url').searchParams.getAll('dryRun');
     const code = c.res.status;
     const isApply = method === 'PATCH' && headers.get('content-type') === 'application/apply-patch+yaml';
-    const outcome = { info, method, code, seconds, dryRun, bytes, isApply, observed };
+    const outcome = { info, method, code, seconds, dryRun, bytes, isApply, observed, release };
     deps.metrics.observe(outcome);
     if (deps.loopback === undefined) deps.metrics.usage.request();
     deps.usageReporter?.changed();

@@ -1,5 +1,4 @@
 import { int, objectAt, objectsAt, text } from '../../machinery/api/fields.ts';
-import type { JsonObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
 import { badRequest, notFound, serviceUnavailable } from '../../machinery/status/status.ts';
@@ -12,10 +11,10 @@ import { type Location, passOn } from './backend.ts';
 import { admitConnect } from './connect.ts';
 import { kubeletOf, noContainerRuns } from './kubelet.ts';
 import { podOf } from './pod.ts';
+import { type Backend, backendsOf } from './service-backends.ts';
 import { authorityOf, isAddress, isGlobalUnicast, parseTarget, type Target } from './target.ts';
 
 const services = builtinRow('v1', 'services');
-const endpoints = builtinRow('v1', 'endpoints');
 const pods = builtinRow('v1', 'pods');
 
 /** Where a target is, without the path. */
@@ -62,37 +61,22 @@ async function portName(ctx: RequestContext, { name, port }: Target): Promise<st
   return text(found.name);
 }
 
-/** Whether an address of an endpoint is that of a pod of the namespace. */
-async function isPods(ctx: RequestContext, address: JsonObject): Promise<boolean> {
-  const target = objectAt(address, 'targetRef');
+/** Whether an endpoint's address is that of a pod of the namespace. */
+async function isPods(ctx: RequestContext, { address, target }: Backend): Promise<boolean> {
   if (text(target.namespace) !== ctx.info.namespace) return false;
   const pod = await lookUp(ctx, pods, ctx.info.namespace, text(target.name));
-  return pod !== undefined && objectsAt(objectAt(pod, 'status'), 'podIPs').some(({ ip }) => ip === address.ip);
+  return pod !== undefined && objectsAt(objectAt(pod, 'status'), 'podIPs').some(({ ip }) => ip === address);
 }
 
-const shuffled = <T>(items: readonly T[]): T[] =>
-  items
-    .map((item) => ({ item, at: Math.random() }))
-    .sort((a, b) => a.at - b.at)
-    .map(({ item }) => item);
-
 async function serviceLocation(ctx: RequestContext, target: Target, id: string): Promise<Found> {
-  const wanted = await portName(ctx, target);
-  const found = await lookUp(ctx, endpoints, ctx.info.namespace, target.name);
-  if (found === undefined) throw notFound({ group: '', name: 'services' }, target.name);
-  const subsets = objectsAt(found, 'subsets');
-  const none = (name: string) => serviceUnavailable(`no endpoints available for service ${JSON.stringify(name)}`);
-  if (subsets.length === 0) throw none(target.name);
+  const { backends, shownName } = await backendsOf(ctx, target.name, await portName(ctx, target), id);
   let isSimulated = false;
-  for (const subset of shuffled(subsets)) {
-    const port = objectsAt(subset, 'ports').find(({ name }) => text(name) === wanted);
-    if (port === undefined) continue;
-    for (const address of shuffled(objectsAt(subset, 'addresses'))) {
-      if (isSimulatedAddress(text(address.ip), ctx.config?.simulatedNodes)) isSimulated = true;
-      else if (await isPods(ctx, address)) return foundAt(target, text(address.ip), String(int(port.port)), 'service');
-    }
+  for (const backend of backends) {
+    if (isSimulatedAddress(backend.address, ctx.config?.simulatedNodes)) isSimulated = true;
+    else if (await isPods(ctx, backend)) return foundAt(target, backend.address, String(backend.port), 'service');
   }
-  throw isSimulated ? noContainerRuns(`every pod of service ${target.name}`) : none(id);
+  if (isSimulated) throw noContainerRuns(`every pod of service ${target.name}`);
+  throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(shownName)}`);
 }
 
 const kinds = {

@@ -55,7 +55,7 @@ async function collectStorage(policy: RequestPolicy, deps: AppDeps): Promise<Fam
   const [shards, apiServices] = await Promise.all([inspectShards(policy, deps), apiServiceNames(policy)]);
   // A local APIService is always available; the policy has the state of the others, which replaces that value.
   const services = [...apiServices.map((name) => ({ name, available: true })), ...policy.bundle.aggregated.values()];
-  return [...apiServiceFamilies(services), ...storageFamilies(shards), ...replicaFamilies(shards)];
+  return [...apiServiceFamilies(services), ...storageFamilies(shards, deps.config), ...replicaFamilies(shards)];
 }
 
 /** Runs the checks, because the isolate that served the last probe may be another one. */

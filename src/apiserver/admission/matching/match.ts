@@ -1,3 +1,4 @@
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { perRelease, releaseOf } from '../../../machinery/api/releases.ts';
@@ -5,6 +6,7 @@ import { knownApis, type Resource } from '../../../machinery/api/resource.ts';
 import { isServed } from '../../config/served-apis.ts';
 import type { Attributes } from '../../context/context.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
+import { isReview } from './reviews.ts';
 import { matchedRow, type Rule, readRules } from './rules.ts';
 import { type Labels, type LabelTest, labelTest } from './selectors.ts';
 
@@ -101,7 +103,7 @@ export async function matchRequest(
   return namespaces(await namespace.labels()) ? row : undefined;
 }
 
-/** Resources that no webhook and no policy is asked about: those that configure them, and reviews. */
+/** Resources that no webhook and no policy is asked about: those that configure them. */
 const EXEMPT: ReadonlySet<string> = new Set([
   ...['validatingwebhookconfigurations', 'mutatingwebhookconfigurations']
     .concat(['validatingadmissionpolicies', 'validatingadmissionpolicybindings'])
@@ -109,20 +111,12 @@ const EXEMPT: ReadonlySet<string> = new Set([
     .map((resource) => `admissionregistration.k8s.io/${resource}`),
 ]);
 
-/** Reviews, which policies are not asked about either. */
-const REVIEWS: ReadonlySet<string> = new Set([
-  'authentication.k8s.io/selfsubjectreviews',
-  'authentication.k8s.io/tokenreviews',
-  'authorization.k8s.io/localsubjectaccessreviews',
-  'authorization.k8s.io/selfsubjectaccessreviews',
-  'authorization.k8s.io/selfsubjectrulesreviews',
-  'authorization.k8s.io/subjectaccessreviews',
-]);
-
 const keyOf = ({ group, resource }: Resource) => `${group}/${resource}`;
 
 /** Whether webhooks are not asked about a request. */
-export const isExempt = ({ resource }: Attributes): boolean => EXEMPT.has(keyOf(resource));
+export const isExempt = ({ ctx, resource }: Attributes): boolean =>
+  EXEMPT.has(keyOf(resource)) ||
+  (isReview(resource.group, resource.resource) && isEnabled(ctx.config, 'ExcludeAdmissionWebhookVirtualResources'));
 /** Whether policies are not asked about a request. */
-export const isExemptFromPolicies = (attributes: Attributes): boolean =>
-  isExempt(attributes) || REVIEWS.has(keyOf(attributes.resource));
+export const isExemptFromPolicies = ({ resource }: Attributes): boolean =>
+  EXEMPT.has(keyOf(resource)) || isReview(resource.group, resource.resource);

@@ -1,4 +1,6 @@
-import type { Demand, Version } from '../../config/admission/pod-security.ts';
+import type { Release } from '../../../machinery/api/releases.ts';
+import { versionInfo } from '../../../machinery/api/version.ts';
+import type { Demand } from '../../config/admission/pod-security.ts';
 import {
   allowPrivilegeEscalation,
   type Check,
@@ -51,6 +53,7 @@ const SYSCTLS_1_29 = [
   'net.ipv4.tcp_keepalive_probes',
 ];
 const SYSCTLS_1_32 = [...SYSCTLS_1_29, 'net.ipv4.tcp_rmem', 'net.ipv4.tcp_wmem'];
+const SYSCTLS_1_37 = [...SYSCTLS_1_32, 'net.ipv4.tcp_slow_start_after_idle', 'net.ipv4.tcp_notsent_lowat'];
 const SELINUX_1_0 = ['', 'container_t', 'container_init_t', 'container_kvm_t'];
 const SELINUX_1_31 = [...SELINUX_1_0, 'container_engine_t'];
 
@@ -91,6 +94,7 @@ const baseline: readonly Row[] = [
       [27, sysctls(new Set(SYSCTLS_1_27))],
       [29, sysctls(new Set(SYSCTLS_1_29))],
       [32, sysctls(new Set(SYSCTLS_1_32))],
+      [37, sysctls(new Set(SYSCTLS_1_37))],
     ],
   },
   { id: 'windowsHostProcess', versions: [[0, windowsHostProcess]] },
@@ -138,11 +142,16 @@ const restricted: readonly Row[] = [
   },
 ];
 
-const asOf = ({ versions }: Row, version: Version): Check | undefined =>
-  versions.findLast(([from]) => version === 'latest' || from <= version)?.[1];
+const asOf = ({ versions }: Row, version: number): Check | undefined =>
+  versions.findLast(([from]) => from <= version)?.[1];
 
-function checksOf({ level, version }: Demand): Check[] {
+/** The newest version of the standards that a release knows. It also stands for `latest` and for later versions. */
+export const newestVersion = (release: Release): number => Number(versionInfo(release).minor);
+
+function checksOf({ level, version: asked }: Demand, release: Release): Check[] {
   if (level === 'privileged') return [];
+  const newest = newestVersion(release);
+  const version = asked === 'latest' ? newest : Math.min(asked, newest);
   const strict = level === 'restricted' ? restricted.filter((row) => asOf(row, version) !== undefined) : [];
   const overridden = new Set(strict.map(({ overrides }) => overrides));
   const rows = [...baseline.filter(({ id }) => !overridden.has(id)), ...strict];
@@ -150,7 +159,8 @@ function checksOf({ level, version }: Demand): Check[] {
 }
 
 /** Everything that a pod does beyond what is asked of it. */
-export const violations = (demand: Demand, pod: Pod): Fault[] => checksOf(demand).flatMap((check) => check(pod) ?? []);
+export const violations = (demand: Demand, pod: Pod, release: Release): Fault[] =>
+  checksOf(demand, release).flatMap((check) => check(pod) ?? []);
 
 /** Violations as the refusal of one pod tells them. */
 export const details = (faults: readonly Fault[]): string =>

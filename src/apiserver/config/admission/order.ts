@@ -1,5 +1,8 @@
+import { type Gate, isEnabled } from '../../../machinery/api/features.ts';
+import { DEFAULT_RELEASE, type Release } from '../../../machinery/api/releases.ts';
+
 /**
- * Upstream's plugins in the order in which they run (`pkg/kubeapiserver/options/plugins.go` of 1.36.3), and whether they
+ * The plugins of all releases in the order in which they run (`pkg/kubeapiserver/options/plugins.go`), and whether they
  * are on when nobody says otherwise. NodeRestriction is, as in every cluster that kubeadm makes; upstream's binary alone
  * leaves it off. Data only: `npm start` checks its flags against it.
  */
@@ -57,7 +60,19 @@ export const absent: Readonly<Partial<Record<PluginName, string>>> = {
 /** Name of a plugin of the order. */
 export type PluginName = (typeof order)[number]['name'];
 
-const known: ReadonlySet<string> = new Set(order.map(({ name }) => name));
+const REMOVED_BY: Readonly<Partial<Record<PluginName, Gate>>> = {
+  PodGroupWorkloadExists: 'WorkloadAdmissionPluginsRemoved',
+  JobValidation: 'WorkloadAdmissionPluginsRemoved',
+};
+
+const orderIn = (kubernetesVersion: Release) =>
+  order.filter(({ name }) => {
+    const gate = REMOVED_BY[name];
+    return gate === undefined || !isEnabled({ kubernetesVersion }, gate);
+  });
+
+/** The plugins that a release has, in order. */
+export const pluginNames = (release: Release): PluginName[] => orderIn(release).map(({ name }) => name);
 
 /** What is asked of the order: plugins to turn on beside the usual ones, and plugins to turn off. */
 export interface PluginChoice {
@@ -66,15 +81,15 @@ export interface PluginChoice {
 }
 
 /**
- * The fault of a choice as one sentence, if it has one: a name that no plugin has, one that cannot be turned on, or one
+ * The fault of a choice as one sentence, if it has one: a name that the release lacks, one that cannot be turned on, or one
  * that is both turned on and off.
  */
-export function choiceFault({ enable, disable }: PluginChoice): string | undefined {
+export function choiceFault({ enable, disable }: PluginChoice, release: Release = DEFAULT_RELEASE): string | undefined {
+  const known: readonly string[] = pluginNames(release);
   for (const [flag, names] of Object.entries({ enable, disable })) {
-    const unknown = names.find((name) => !known.has(name));
+    const unknown = names.find((name) => !known.includes(name));
     if (unknown === undefined) continue;
-    const all = order.map(({ name }) => name).join(', ');
-    return `--${flag}-admission-plugins names the unknown plugin ${JSON.stringify(unknown)}; known are ${all}.`;
+    return `--${flag}-admission-plugins names the unknown plugin ${JSON.stringify(unknown)}; known are ${known.join(', ')}.`;
   }
   const asked = order.find(({ name }) => enable.includes(name) && absent[name] !== undefined)?.name;
   if (asked !== undefined) return `--enable-admission-plugins names ${asked}, which ${absent[asked]}.`;
@@ -84,5 +99,7 @@ export function choiceFault({ enable, disable }: PluginChoice): string | undefin
 }
 
 /** Names of the plugins that run, in order. */
-export const chosen = ({ enable, disable }: PluginChoice): PluginName[] =>
-  order.filter(({ name, on }) => (on || enable.includes(name)) && !disable.includes(name)).map(({ name }) => name);
+export const chosen = ({ enable, disable }: PluginChoice, release: Release = DEFAULT_RELEASE): PluginName[] =>
+  orderIn(release)
+    .filter(({ name, on }) => (on || enable.includes(name)) && !disable.includes(name))
+    .map(({ name }) => name);

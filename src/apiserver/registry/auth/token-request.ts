@@ -1,4 +1,5 @@
-import { text } from '../../../machinery/api/fields.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import { mapOf, text } from '../../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { badRequest, causes, conflict, invalid, notFound, type StatusCause } from '../../../machinery/status/status.ts';
 import { apiAudiences } from '../../authn/audiences.ts';
@@ -8,6 +9,7 @@ import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { requireName } from '../../resources/keys.ts';
 import { withSender } from './sender.ts';
+import { isWebhookRef, strayAttestationFault, webhookTokenFaults } from './token-attestations.ts';
 
 const GROUP = 'authentication.k8s.io';
 const kind = { group: GROUP, name: 'TokenRequest' };
@@ -48,14 +50,16 @@ const boundKinds: Record<
   Node: { resource: 'nodes', claim: 'node', key: (_namespace, name) => keys.node(name) },
 };
 
-async function resolveBound(ctx: RequestContext, account: string, ref: JsonObject): Promise<Bound> {
+async function resolveBound(config: Config, ctx: RequestContext, account: string, ref: JsonObject): Promise<Bound> {
   const { namespace } = ctx.info;
   const [group, version] = groupVersion(text(ref.apiVersion));
   const kindName = text(ref.kind);
   const name = text(ref.name);
   const bound = group === '' && Object.hasOwn(boundKinds, kindName) ? boundKinds[kindName] : undefined;
-  if (bound === undefined)
-    throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kindName}`);
+  if (bound === undefined) {
+    const why = isWebhookBound(config, ref) ? ' (feature gate APIServerWebhookAuthenticationToken is disabled)' : '';
+    throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kindName}${why}`);
+  }
   requireName(name);
   const [object] = await readStored(ctx.keyspace, [bound.key(namespace, name)]);
   if (object === undefined) throw notFound({ group: '', name: bound.resource }, name);
@@ -83,14 +87,26 @@ function groupVersion(apiVersion: string): [string, string] {
   return second === undefined ? ['', first] : [first, second];
 }
 
-function validate(seconds: number): void {
+function lifetimeFaults(seconds: number): StatusCause[] {
   const field = 'spec.expirationSeconds';
   const faults: StatusCause[] = [];
   if (seconds < MIN_SECONDS)
     faults.push(causes.invalid(field, seconds, 'may not specify a duration less than 10 minutes'));
   if (seconds > MAX_SECONDS)
     faults.push(causes.invalid(field, seconds, 'may not specify a duration larger than 2^32 seconds'));
-  if (faults.length > 0) throw invalid(kind, '', faults);
+  return faults;
+}
+
+/** A token is never bound to a webhook configuration, because that gate cannot be turned on. */
+const isWebhookBound = (config: Config, ref: JsonObject | undefined): boolean =>
+  isEnabled(config, 'WebhookBoundTokenValidation') && isWebhookRef(ref);
+
+function requestFaults(config: Config, spec: JsonObject, audiences: readonly string[], seconds: number): StatusCause[] {
+  const attestations = isObject(spec.attestations) ? spec.attestations : undefined;
+  if (isWebhookBound(config, mapOf(spec.boundObjectRef)))
+    return [...lifetimeFaults(seconds), ...webhookTokenFaults(audiences, attestations)];
+  const stray = strayAttestationFault(attestations);
+  return stray === undefined ? lifetimeFaults(seconds) : [stray];
 }
 
 function matchMetadata(ctx: RequestContext, metadata: JsonObject, account: KubeObject): void {
@@ -152,14 +168,15 @@ export async function issueServiceAccountToken(
   const own = apiAudiences({ config });
   const audiences = named.length === 0 ? own : named;
   const seconds = typeof spec.expirationSeconds === 'number' ? spec.expirationSeconds : DEFAULT_SECONDS;
-  validate(seconds);
+  const faults = requestFaults(config, spec, audiences, seconds);
+  if (faults.length > 0) throw invalid(kind, '', faults);
   const ref = isObject(spec.boundObjectRef) ? spec.boundObjectRef : undefined;
   const now = ctx.now().getTime();
   const filled = { ...metadata, name, namespace, uid: account.metadata.uid ?? '', creationTimestamp: rfc3339(now) };
   const typeMeta = { kind: 'TokenRequest', apiVersion: `${GROUP}/v1` };
   const asked = { audiences, expirationSeconds: seconds, boundObjectRef: ref ?? null };
   await validated?.({ ...typeMeta, metadata: filled, spec: asked, status: { token: '', expirationTimestamp: null } });
-  const bound = ref === undefined ? undefined : await resolveBound(ctx, name, ref);
+  const bound = ref === undefined ? undefined : await resolveBound(config, ctx, name, ref);
 
   const issuedAt = Math.floor(now / 1000);
   const granted = shortened(ctx, seconds, config);
