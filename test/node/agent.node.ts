@@ -3,6 +3,8 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
+import { CLUSTER_PATH } from '../../src/apiserver/tenants/management.ts';
+import { Api } from '../e2e/api.ts';
 import { eventually, run } from './run.ts';
 import { kubectlProgram, startTestbed, type Testbed } from './testbed.ts';
 import { deployFileServer } from './workload.ts';
@@ -14,6 +16,10 @@ describe('a node that accepts no connection, joined to the edge rig by its agent
   let pod: string;
   const exec = (...command: string[]): Promise<string> => testbed.kubectl(['exec', pod, '--', ...command]);
   const whoAmI = (): Promise<string> => exec('kubectl', 'auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}');
+  const running = async (): Promise<string[]> => {
+    const tasks = await testbed.machines[0]!.run(['ctr', '--namespace', 'k8s.io', 'tasks', 'list']);
+    return [...tasks.matchAll(/^(\w+) +(\d+) +RUNNING/gm)].map(([, id, pid]) => `${id} ${pid}`).sort();
+  };
 
   beforeAll(async () => {
     testbed = await startTestbed({ server: 'edge' });
@@ -65,10 +71,6 @@ describe('a node that accepts no connection, joined to the edge rig by its agent
   });
 
   test('the agent is back after a restart of the server, and no container has restarted', async () => {
-    const running = async (): Promise<string[]> => {
-      const tasks = await testbed.machines[0]!.run(['ctr', '--namespace', 'k8s.io', 'tasks', 'list']);
-      return [...tasks.matchAll(/^(\w+) +(\d+) +RUNNING/gm)].map(([, id, pid]) => `${id} ${pid}`).sort();
-    };
     const before = await running();
     expect(before.length).toBeGreaterThanOrEqual(4);
     await testbed.server.process!.stop();
@@ -78,5 +80,22 @@ describe('a node that accepts no connection, joined to the edge rig by its agent
     await testbed.kubectl(['scale', 'deployment/files', '--replicas=2']);
     await testbed.kubectl(['rollout', 'status', 'deployment/files', '--timeout=4m']);
     expect(await running()).toEqual(expect.arrayContaining(before));
+  });
+
+  test('pods keep running through an upgrade and a rollback', async () => {
+    const before = await running();
+    const operator = new Api(join(testbed.server.data, 'operator.kubeconfig'));
+    for (const [kubernetesVersion, replicas] of [
+      ['1.37', 3],
+      ['1.36', 4],
+    ]) {
+      const { code } = await operator.send('PUT', CLUSTER_PATH, { body: { settings: { kubernetesVersion } } });
+      expect(code).toBe(200);
+      await testbed.kubectl(['scale', 'deployment/files', `--replicas=${replicas}`]);
+      await testbed.kubectl(['rollout', 'status', 'deployment/files', '--timeout=4m']);
+      // From the pod, through the agent, with the token that it had before.
+      expect(await exec('kubectl', 'get', '--raw', '/version')).toContain(`"v${kubernetesVersion}.`);
+      expect(await running()).toEqual(expect.arrayContaining(before));
+    }
   });
 });
