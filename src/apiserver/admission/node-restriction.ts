@@ -6,6 +6,7 @@ import type { Attributes, Plugin } from '../context/context.ts';
 import { subjectOfRequest } from './certificates.ts';
 import { refusal } from './chain.ts';
 import { restrictNode } from './node-restriction/nodes.ts';
+import { restrictPodCertificate } from './node-restriction/pod-certificates.ts';
 import { restrictPod } from './node-restriction/pods.ts';
 import { restrictToken } from './node-restriction/tokens.ts';
 
@@ -47,8 +48,9 @@ const restrictLease: Restriction = (attributes, node) => {
 };
 
 const restrictCSINode: Restriction = (attributes, node) => {
-  if (named(attributes) === node) return;
-  throw refuse(attributes, 'can only access CSINode with the same name as the requesting node');
+  if (named(attributes) !== node)
+    throw refuse(attributes, 'can only access CSINode with the same name as the requesting node');
+  if (attributes.subresource === 'status') throw refuse(attributes, 'CSIVolumeHealth feature gate is disabled');
 };
 
 const restrictResourceSlice: Restriction = (attributes, node) => {
@@ -82,11 +84,6 @@ function commonName(attributes: Attributes, request: Parameters<typeof subjectOf
     throw refuse(attributes, `unable to parse csr: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
-
-/** The feature that nodes would use them for is off, as it is upstream. */
-const restrictPodCertificate: Restriction = (attributes) => {
-  throw refuse(attributes, 'PodCertificateRequest feature gate is disabled');
-};
 
 const restrictions: ReadonlyMap<string, Restriction> = new Map<string, Restriction>([
   ['/pods', restrictPod],

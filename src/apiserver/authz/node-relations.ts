@@ -11,6 +11,7 @@ export type RelatedKind =
   | 'persistentvolumes'
   | 'serviceaccounts'
   | 'pods'
+  | 'podcertificaterequests'
   | 'resourceclaims'
   | 'resourceslices'
   | 'volumeattachments';
@@ -95,6 +96,12 @@ export function* resourceClaimNames(pod: KubeObject): Generator<string> {
   for (const { resourceClaimName } of objects(mapOf(pod.status).resourceClaimStatuses)) yield text(resourceClaimName);
 }
 
+/** With the claim that the scheduler made for extended resources. */
+function* allResourceClaimNames(pod: KubeObject): Generator<string> {
+  yield* resourceClaimNames(pod);
+  yield text(mapOf(mapOf(pod.status).extendedResourceClaimStatus).resourceClaimName);
+}
+
 function* accountNames(pod: KubeObject): Generator<string> {
   yield text(mapOf(pod.spec).serviceAccountName);
 }
@@ -165,9 +172,10 @@ const relations: Record<RelatedKind, Related> = {
   configmaps: named(configMapNames),
   persistentvolumeclaims: named(claimNames),
   serviceaccounts: named(accountNames),
-  resourceclaims: named(resourceClaimNames),
+  resourceclaims: named(allResourceClaimNames),
   persistentvolumes: volume,
   pods: ofNode((namespace, name) => `/registry/pods/${namespace}/${name}`),
+  podcertificaterequests: ofNode((namespace, name) => `/registry/podcertificaterequests/${namespace}/${name}`),
   resourceslices: ofNode((_namespace, name) => `/registry/resourceslices/${name}`),
   volumeattachments: ofNode((_namespace, name) => `/registry/volumeattachments/${name}`),
 };

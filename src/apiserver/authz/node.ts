@@ -1,4 +1,4 @@
-import type { Features } from '../../machinery/api/features.ts';
+import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import { defaultRules } from '../config/bootstrap-table.ts';
@@ -34,6 +34,7 @@ interface NodeRequest {
   node: string;
   attributes: Attributes;
   keyspace: Keyspace;
+  gates: Features | undefined;
 }
 
 type Rule = (request: NodeRequest) => Verdict | Promise<Verdict>;
@@ -94,7 +95,11 @@ const leases: Rule = ({ node, attributes: { verb, namespace, name } }) => {
   return noOpinion('can only access node lease with the same name as the requesting node');
 };
 
-const csiNodes: Rule = ({ node, attributes: { verb, subresource, name } }) => {
+const csiNodes: Rule = ({ node, gates, attributes: { verb, subresource, name } }) => {
+  if (subresource !== '' && isEnabled(gates, 'NodeCSINodeStatus')) {
+    if (subresource === 'status') return noOpinion('CSINode status access requires CSIVolumeHealth feature');
+    return noOpinion('cannot authorize CSINode subresources');
+  }
   if (!ownVerbs.includes(verb)) return noOpinion('can only get, create, update, patch, or delete a CSINode');
   if (subresource !== '') return noOpinion('cannot authorize CSINode subresources');
   if (verb === 'create' || name === node) return allow;
@@ -113,6 +118,17 @@ const resourceSlices: Rule = (request) => {
   return noOpinion(
     'only the following verbs are allowed for a ResourceSlice: get, watch, list, create, update, patch, delete, deletecollection',
   );
+};
+
+const podCertificateRequests: Rule = (request) => {
+  const { verb, subresource } = request.attributes;
+  if (!isEnabled(request.gates, 'PodCertificateRequest')) return noOpinion('');
+  if (subresource !== '') return noOpinion('nodes may not access the status subresource of PodCertificateRequests');
+  if (verb === 'create') return allow;
+  if (verb === 'get') return related(request, 'podcertificaterequests');
+  if (verb !== 'list' && verb !== 'watch') return noOpinion(`nodes may not ${verb} podcertificaterequests`);
+  if (selects(request, 'spec.nodeName')) return allow;
+  return noOpinion('can only list/watch podcertificaterequests with nodeName field selector');
 };
 
 const nodes: Rule = ({ node, attributes: { verb, subresource, name } }) => {
@@ -150,6 +166,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ['coordination.k8s.io/leases', leases],
   ['storage.k8s.io/csinodes', csiNodes],
   ['resource.k8s.io/resourceslices', resourceSlices],
+  ['certificates.k8s.io/podcertificaterequests', podCertificateRequests],
   ['/nodes', nodes],
   ['/pods', pods],
 ]);
@@ -163,7 +180,7 @@ export async function authorizeByNode(attributes: Attributes, keyspace: Keyspace
   if (node === undefined) return noOpinion('');
   if (node === '') return noOpinion(`unknown node for user ${JSON.stringify(attributes.user.name)}`);
   const rule = attributes.isResourceRequest ? rules.get(`${attributes.group}/${attributes.resource}`) : undefined;
-  if (rule !== undefined) return rule({ node, attributes, keyspace });
+  if (rule !== undefined) return rule({ node, attributes, keyspace, gates });
   const all = nodeRules(gates ?? DEFAULT_FEATURES);
   return all.some((r) => ruleAllows(r, attributes)) ? allow : noOpinion('');
 }

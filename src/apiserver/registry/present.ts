@@ -88,12 +88,13 @@ export function presenterOf(ctx: Pick<RequestContext, 'url' | 'now'>, resource: 
   const includeObject = form.as?.kind === 'Table' ? parseIncludeObject(ctx.url.searchParams) : 'Metadata';
   const version = form.as?.version === 'v1beta1' ? 'v1beta1' : 'v1';
   const metaVersion = `meta.k8s.io/${version}`;
-  const table = (objects: KubeObject[], listMeta: JsonObject, columns: boolean, now = ctx.now()) =>
+  const table = (objects: KubeObject[], listMeta: JsonObject, columns: boolean, listedAt?: Date) =>
     toTable(objects, resource, {
       includeObject,
       version,
       listMeta,
-      now,
+      now: listedAt ?? ctx.now(),
+      single: listedAt === undefined,
       columns,
       scale: resource.kind === 'Scale' && resource.groupVersion === 'autoscaling/v1',
     });

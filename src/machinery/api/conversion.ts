@@ -1,6 +1,7 @@
 import { autoscalerFromV2, autoscalerToV2 } from './conversions/autoscaler.ts';
 import { devicesToV1, devicesToV1beta1, isDeviceV1beta1 } from './conversions/devices.ts';
 import { eventFromCore, eventToCore } from './conversions/event.ts';
+import { podCertificateFromV1, podCertificateToV1 } from './conversions/pod-certificates.ts';
 import type { KubeObject } from './object.ts';
 import type { Resource } from './resource.ts';
 
@@ -12,6 +13,8 @@ const conversions: ReadonlyMap<string, Conversion> = new Map([
   ['Event events.k8s.io/v1 v1', eventToCore],
   ['HorizontalPodAutoscaler autoscaling/v2 autoscaling/v1', autoscalerFromV2],
   ['HorizontalPodAutoscaler autoscaling/v1 autoscaling/v2', autoscalerToV2],
+  ['PodCertificateRequest certificates.k8s.io/v1 certificates.k8s.io/v1beta1', podCertificateFromV1],
+  ['PodCertificateRequest certificates.k8s.io/v1beta1 certificates.k8s.io/v1', podCertificateToV1],
 ]);
 
 /**

@@ -4,9 +4,11 @@ import { Pkcs10CertificateRequest, X509Certificate } from '@peculiar/x509';
 import { type DecodedBlock, decodePem, requireDer } from '../../util/pem-der.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { duplicates, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
-import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { requestBytesFault } from './der.ts';
+import { podCertificateValidators } from './pod-certificate-requests.ts';
+import { signerFaults } from './signer-names.ts';
+import { migrationValidators } from './storage-migrations.ts';
 import type { Validator } from './validator.ts';
 
 const USAGES: readonly string[] = [
@@ -20,8 +22,6 @@ const LEGACY_SIGNER = 'kubernetes.io/legacy-unknown';
 const VERDICTS: readonly string[] = ['Approved', 'Denied', 'Failed'];
 const DECISIONS: readonly string[] = ['Approved', 'Denied'];
 const CONDITIONS = 'status.conditions';
-const MAX_DOMAIN = 253;
-const MAX_PATH = 317;
 /** About a hundred certificates, each of which takes a millisecond or more to parse. */
 const MAX_CHAIN_BYTES = 128 << 10;
 
@@ -55,29 +55,6 @@ function certificateFault(base64: string): string | undefined {
     if (!parses(() => new X509Certificate(requireDer(rawData)))) return 'x509: malformed certificate';
   }
   return blocks.length === 0 ? 'must contain at least one CERTIFICATE PEM block' : undefined;
-}
-
-/** Causes in one half of a signer's name: the first of its labels that is wrong. */
-function labelFaults(half: string, at: string, rule: (label: string) => string[]): StatusCause[] {
-  const bad = half.split('.').find((label) => rule(label).length > 0);
-  if (bad === undefined) return [];
-  return rule(bad).map((why) => causes.invalid(at, half, `validating label ${JSON.stringify(bad)}: ${why}`));
-}
-
-export function signerFaults(signer: string, at = 'spec.signerName'): StatusCause[] {
-  if (signer === '') return [causes.required(at)];
-  const [domain = '', path = '', ...more] = signer.split('/');
-  if (!signer.includes('/') || more.length > 0) {
-    const why = "must be a fully qualified domain and path of the form 'example.com/signer-name'";
-    return [causes.invalid(at, signer, why)];
-  }
-  const out = domain.length > MAX_DOMAIN ? [causes.tooLong(at, MAX_DOMAIN)] : [];
-  out.push(...labelFaults(domain, at, dnsLabelErrors));
-  if (!domain.includes('.')) {
-    out.push(causes.invalid(at, domain, 'should be a domain with at least two segments separated by dots'));
-  }
-  out.push(...labelFaults(path, at, dnsSubdomainErrors));
-  return path.length > MAX_PATH ? [...out, causes.tooLong(at, MAX_PATH)] : out;
 }
 
 const conditionsOf = (object: KubeObject) => parts(part(object, 'status'), 'conditions');
@@ -179,4 +156,6 @@ export const certificateValidators: readonly [string, Validator][] = [
     `${KEY}/${name}`,
     { update: (object, old) => validateChange(object, old, name) },
   ]),
+  ...podCertificateValidators,
+  ...migrationValidators,
 ];

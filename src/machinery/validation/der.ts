@@ -30,6 +30,12 @@ function sequence(bytes: Uint8Array, at: number, end: number, field: string): [n
   return next + length > end ? syntax('data truncated') : [next, next + length];
 }
 
+/** The part of a well-formed request that its signature covers. */
+export function signedPart(bytes: Uint8Array): Uint8Array {
+  const [start, end] = sequence(bytes, 0, bytes.length, '') as [number, number];
+  return bytes.subarray(start, (sequence(bytes, start, end, '') as [number, number])[1]);
+}
+
 /** What is wrong with the outer parts of a request's bytes. */
 export function requestBytesFault(bytes: Uint8Array): string | undefined {
   const outer = sequence(bytes, 0, bytes.length, 'certificateRequest');

@@ -7,9 +7,9 @@ import { has, missing, part, text, unchanged } from '../meta/checks.ts';
 import { trustBundleName } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { signerFaults } from './certificates.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { filePathFaults } from './paths.ts';
+import { signerFaults } from './signer-names.ts';
 import type { Validator } from './validator.ts';
 
 const MAX_BUNDLE_BYTES = 1 << 20;

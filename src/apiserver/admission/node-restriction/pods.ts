@@ -1,3 +1,4 @@
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { notFound } from '../../../machinery/status/status.ts';
@@ -111,6 +112,13 @@ function restrictStatus(attributes: Attributes, node: string): void {
   }
   if (!deepEqual(now.extendedResourceClaimStatus ?? null, before.extendedResourceClaimStatus ?? null)) {
     throw refuse(attributes, `node ${own} cannot update extended resource claim status`);
+  }
+  const allocatable = (status: JsonObject) => objects(status.nodeAllocatableResourceClaimStatuses);
+  if (
+    isEnabled(attributes.ctx.config, 'NodeKeepsAllocatableClaims') &&
+    !deepEqual(allocatable(now), allocatable(before))
+  ) {
+    throw refuse(attributes, `node ${own} cannot update node allocatable resource claim statuses`);
   }
 }
 

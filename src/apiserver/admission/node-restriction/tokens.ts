@@ -62,6 +62,11 @@ async function restrictAudience(attributes: Attributes, pod: KubeObject, audienc
   if (await refersTo(attributes, pod, audience)) return;
   const verb = 'request-serviceaccounts-token-audience';
   await requireAny(ctx, [{ verb, version: 'v1', resource: audience, namespace, name }], () => {
+    if (isEnabled(ctx.config, 'ShortAudienceRefusal'))
+      return refuse(
+        attributes,
+        `${ctx.user.name} is not authorized to request tokens for audience ${JSON.stringify(audience)}`,
+      );
     const missing = `audience ${JSON.stringify(audience)} not found in pod spec volume`;
     return refuse(attributes, `${missing}, ${ctx.user.name} is not authorized to request tokens for this audience`);
   });
