@@ -57,7 +57,8 @@ const EFFECTS_SINCE: Readonly<Record<string, Readonly<Record<string, string>>>> 
   '1.37': {
     ClusterTrustBundle: 'Removes clustertrustbundles, their roles and their publisher',
     ClusterTrustBundleProjection: 'Drops `clusterTrustBundle` from projected volumes',
-    DRADeviceTaintRules: 'Removes devicetaintrules',
+    DRADeviceTaintRules: 'The scheduler and the eviction controller may not read devicetaintrules',
+    DeclarativeValidationBeta: 'Validation errors have the texts and order of 1.36 where a beta rule replaced them',
     ExcludeAdmissionWebhookVirtualResources: 'Webhooks also receive token and access reviews',
     HPAGeneration: 'Autoscalers have no generation',
     HPAScaleToZero: 'Refuses `minReplicas: 0`',
