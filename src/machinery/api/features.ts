@@ -75,6 +75,9 @@ export function withGates<T>(features: Features | undefined, validate: () => T):
 /** Outside {@link withGates}, the default. */
 export const isOn = (gate: Gate): boolean => isEnabled(current, gate);
 
+/** The gates of {@link withGates}. */
+export const currentFeatures = (): Features | undefined => current;
+
 /** The release of {@link withGates}, for validators that read a table. */
 export const currentRelease = (): Release => releaseOf(current);
 

@@ -1,10 +1,13 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
+import { compareQuantities } from '../api/quantity.ts';
 import { byName, has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { idFaults } from './security.ts';
 
 const HEALTH = ['Healthy', 'Unhealthy', 'Unknown'];
 const MAX_MESSAGE = 1024;
+const MAX_UINT32 = 2 ** 32 - 1;
 
 const exitCodeOf = (status: JsonObject): number | undefined => {
   const state = part(status, 'state');
@@ -57,7 +60,8 @@ function groupFaults(user: JsonObject, at: string): StatusCause[] {
   const groups = Array.isArray(user.supplementalGroups) ? user.supplementalGroups : [];
   const listed = Object.fromEntries(groups.map((id, i) => [`supplementalGroups[${i}]`, id]));
   return [
-    ...idFaults({ uid: user.uid ?? 0, gid: user.gid ?? 0 }, ['uid', 'gid'], at),
+    ...idFaults(user, ['uid'], at, isOn('ContainerStatusFullUidRange') ? MAX_UINT32 : undefined),
+    ...idFaults(user, ['gid'], at),
     ...idFaults(listed, Object.keys(listed), at),
   ];
 }
@@ -77,17 +81,37 @@ export function userFaults(status: JsonObject, spec: JsonObject): StatusCause[] 
   );
 }
 
-const CLAIM_RULE =
-  "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty";
+const claimRule = (): string =>
+  isOn('ExtendedResourceClaimHealth')
+    ? "must match one of the container's resource claims as 'claim:<claimName>/<requestName>' when container.resources.claims[*].request is set or 'claim:<claimName>' when it is empty"
+    : "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty";
+
+const claimName = (name: JsonValue | undefined, request: JsonValue | undefined): string =>
+  `claim:${text(name)}${text(request) === '' ? '' : `/${text(request)}`}`;
+
+/** For each container, the names under which its status may report claims. */
+function claimNames(
+  containers: ReadonlyMap<JsonValue | undefined, JsonObject>,
+  status: JsonObject,
+): Map<JsonValue | undefined, Set<string>> {
+  const names = new Map(
+    [...containers].map(([key, container]) => {
+      const claims = parts(part(container, 'resources'), 'claims');
+      return [key, new Set(claims.map(({ name, request }) => claimName(name, request)))];
+    }),
+  );
+  const extended = part(status, 'extendedResourceClaimStatus');
+  if (!isOn('ExtendedResourceClaimHealth') || !extended.resourceClaimName) return names;
+  for (const { containerName, resourceName, requestName } of parts(extended, 'requestMappings')) {
+    const requests = part(part(containers.get(containerName) ?? {}, 'resources'), 'requests');
+    const amount = text(requests[text(resourceName)]);
+    if (requestName && amount !== '' && compareQuantities(amount, '0') !== 0)
+      names.get(containerName)?.add(claimName(extended.resourceClaimName, requestName));
+  }
+  return names;
+}
 
 /** A cause where a container has something that it did not ask for. */
-const claimNames = (container: JsonObject): Set<string> =>
-  new Set(
-    parts(part(container, 'resources'), 'claims').map(
-      ({ name, request }) => `claim:${text(name)}${text(request) === '' ? '' : `/${text(request)}`}`,
-    ),
-  );
-
 function allocationFaults(
   name: string,
   container: JsonObject | undefined,
@@ -100,7 +124,7 @@ function allocationFaults(
     if (Object.hasOwn(part(resources, 'requests'), name)) return [];
     return [causes.invalid(at, name, "must match one of the container's resource requests")];
   }
-  return claims?.has(name) ? [] : [causes.invalid(at, name, CLAIM_RULE)];
+  return claims?.has(name) ? [] : [causes.invalid(at, name, claimRule())];
 }
 
 function healthFaults(devices: readonly JsonObject[], path: string): StatusCause[] {
@@ -123,7 +147,7 @@ function healthFaults(devices: readonly JsonObject[], path: string): StatusCause
 export function allocatedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
   return LISTS.flatMap(([list, containers]) => {
     const declared = byName(parts(spec, containers ?? ''));
-    const claims = new Map([...declared].map(([name, container]) => [name, claimNames(container)]));
+    const claims = claimNames(declared, status);
     return parts(status, list).flatMap((container, i) => {
       const at = `status.${list}[${i}].allocatedResourcesStatus`;
       const allocated = parts(container, 'allocatedResourcesStatus');

@@ -1,4 +1,5 @@
 import { convertTo } from '../api/conversion.ts';
+import { isOn } from '../api/features.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../api/object.ts';
 import { each, has, integer, part, text, unchanged } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
@@ -47,7 +48,7 @@ function validateAny(event: KubeObject, controllerField: string): StatusCause[] 
   return [
     ...namespaceFaults(event),
     ...(has(event, 'eventTime') ? timedFaults(event, controllerField) : []),
-    ...each('namespace', namespace, dnsSubdomainErrors(namespace)),
+    ...(isOn('EventNamespaceValidatedOnce') ? [] : each('namespace', namespace, dnsSubdomainErrors(namespace))),
   ];
 }
 

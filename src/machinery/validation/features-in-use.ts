@@ -6,7 +6,9 @@ import { POD_SPEC_PATHS } from '../api/pod-spec-paths.ts';
 import type { Resource } from '../api/resource.ts';
 import { has, part, parts, text, texts } from '../meta/checks.ts';
 import { restartsAll } from './container-statuses.ts';
+import type { Exemption, UpdateFeatures } from './exemptions.ts';
 import { isComparison, selectedKeys } from './pod-scheduling.ts';
+import { containersOf } from './visit.ts';
 
 type Uses = readonly (readonly [Gate, (spec: JsonObject) => boolean])[];
 
@@ -22,6 +24,23 @@ const POD_SPEC: Uses = [
   ['SELinuxMount', (spec) => has(part(spec, 'securityContext'), 'seLinuxChangePolicy')],
   ['TaintTolerationComparisonOperators', (spec) => parts(spec, 'tolerations').some(isComparison)],
   ['UserNamespacesHostNetworkSupport', (spec) => spec.hostUsers === false && spec.hostNetwork === true],
+];
+
+const hasEmptyImageReference = (spec: JsonObject): boolean =>
+  parts(spec, 'volumes').some((volume) => has(volume, 'image') && text(part(volume, 'image').reference) === '');
+
+const hasSysAdminWithoutEscalation = (spec: JsonObject): boolean =>
+  containersOf(spec, '').some(([container]) => {
+    const context = part(container, 'securityContext');
+    return (
+      context.allowPrivilegeEscalation !== true && texts(part(context, 'capabilities'), 'add').includes('CAP_SYS_ADMIN')
+    );
+  });
+
+/** Each exemption, the gate that grants it, and the pod specs that get it. */
+const EXEMPTIONS: readonly (readonly [Exemption, Gate, (spec: JsonObject) => boolean])[] = [
+  ['emptyImageReference', 'TemplateImageReferenceRequired', hasEmptyImageReference],
+  ['sysAdminWithoutEscalation', 'SysAdminAllowedOnUpdate', hasSysAdminWithoutEscalation],
 ];
 
 function namesServiceByDigit(spec: JsonObject): boolean {
@@ -40,11 +59,14 @@ export function gatesForUpdate(
   { group, resource }: Resource,
   old: KubeObject,
   gates: Features | undefined,
-): Features | undefined {
+): UpdateFeatures | undefined {
   const { path = [], uses = [] } = USES.get(`${group}/${resource}`) ?? {};
   const spec = path.reduce<JsonObject>(part, old);
   const kept = uses.filter(([gate, isUsed]) => !isEnabled(gates, gate) && isUsed(spec));
-  if (kept.length === 0) return gates;
+  const exemptions = (uses === POD_SPEC ? EXEMPTIONS : [])
+    .filter(([, gate, applies]) => isEnabled(gates, gate) && applies(spec))
+    .map(([exemption]) => exemption);
+  if (kept.length + exemptions.length === 0) return gates;
   const featureGates = { ...gates?.featureGates, ...Object.fromEntries(kept.map(([gate]) => [gate, true])) };
-  return { kubernetesVersion: gates?.kubernetesVersion, featureGates };
+  return { kubernetesVersion: gates?.kubernetesVersion, featureGates, exemptions };
 }

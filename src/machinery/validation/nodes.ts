@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { KubeObject, ObjectMeta } from '../api/object.ts';
 import { each, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { cidrErrors, parseCidr } from '../meta/cidr.ts';
@@ -119,7 +120,9 @@ function fixedFaults(node: KubeObject, old: KubeObject): StatusCause[] {
   const out = changes.map(() => causes.forbidden('spec.podCIDRs', why('podCIDR')));
   const [id, oldId] = [node, old].map((each) => text(part(each, 'spec').providerID));
   if (oldId === '' || oldId === id) return out;
-  return [...out, causes.forbidden('spec.providerID', why('providerID'))];
+  const at = 'spec.providerID';
+  if (!isOn('ProviderIDUpdateErrors')) return [...out, causes.forbidden(at, why('providerID'))];
+  return [...out, causes.invalid(at, null, `field cannot be ${id === '' ? 'cleared' : 'modified'} once set`)];
 }
 
 /** What upstream checks in the change of a node, of its status as well. */

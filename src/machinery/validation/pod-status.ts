@@ -137,6 +137,13 @@ function validateIPs(status: JsonObject, old: JsonObject, key: string): StatusCa
   ];
 }
 
+/** Defaulting makes `podIP` and `podIPs` agree, unless the first address is empty. */
+function validatePodIP(status: JsonObject): StatusCause[] {
+  if (!isOn('PodIPConsistency') || text(status.podIP) !== '' || parts(status, 'podIPs').length === 0) return [];
+  const why = 'podIP and podIPs must either both be set or both be unset';
+  return [causes.invalid('status.podIPs', structure('PodIP', status.podIPs), why)];
+}
+
 function validateHostIP(status: JsonObject): StatusCause[] {
   const [first] = parts(status, 'hostIPs');
   if (first === undefined || text(first.ip) === text(status.hostIP)) return [];
@@ -162,6 +169,7 @@ export function validatePodStatus(pod: KubeObject, old: KubeObject): StatusCause
     ...validateClaims(status, spec),
     ...validateExtendedClaim(status, spec),
     ...validateIPs(status, before, 'podIPs'),
+    ...validatePodIP(status),
     ...validateHostIP(status),
     ...validateIPs(status, before, 'hostIPs'),
     ...userFaults(status, spec),

@@ -1,10 +1,12 @@
 import { isNumeric } from '../../util/go-numbers.ts';
+import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import { each, has, missing, oneOf, part, parts, text, texts, textsAt } from '../meta/checks.ts';
 import { templateMetadataFaults } from '../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isExempt } from './exemptions.ts';
 import { fieldReferenceFaults, resourceReferenceFaults, VOLUME_FIELDS } from './field-references.ts';
 import {
   azureDiskFaults,
@@ -169,7 +171,8 @@ function ephemeralFaults(source: JsonObject, at: string, { name, pod }: VolumeCo
 }
 
 function imageFaults(source: JsonObject, at: string, { pod }: VolumeContext): StatusCause[] {
-  const out = pod === '' ? [] : missing(source, at, ['reference']);
+  const isRequired = isOn('TemplateImageReferenceRequired') ? !isExempt('emptyImageReference') : pod !== '';
+  const out = isRequired ? missing(source, at, ['reference']) : [];
   return [...out, ...oneOf(source.pullPolicy, `${at}.pullPolicy`, PULL_POLICIES)];
 }
 

@@ -74,7 +74,9 @@ function validateTolerations(spec: JsonObject, old: JsonObject): StatusCause[] {
 
 function validateGates(spec: JsonObject, old: JsonObject): StatusCause[] {
   const before = byName(parts(old, 'schedulingGates'));
-  return parts(spec, 'schedulingGates').flatMap(({ name }, i) => {
+  // A repeated name is reported once, at its last position.
+  const positions = new Map(parts(spec, 'schedulingGates').map(({ name }, i) => [name, i]));
+  return [...positions].flatMap(([name, i]) => {
     if (before.has(name)) return [];
     const why = `only deletion is allowed, but found new scheduling gate '${text(name)}'`;
     return [causes.forbidden(`spec.schedulingGates[${i}].name`, why)];

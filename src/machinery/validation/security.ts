@@ -4,6 +4,7 @@ import type { JsonObject } from '../api/object.ts';
 import { has, oneOf, part, parts, text } from '../meta/checks.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { isExempt } from './exemptions.ts';
 import { descendingPathFaults } from './paths.ts';
 import { windowsOptionFaults } from './windows.ts';
 
@@ -24,11 +25,11 @@ const labelChoices = (old: JsonObject): typeof POD_CHOICES => {
 };
 
 /** Causes in the ids of users and groups at these keys. */
-export function idFaults(context: JsonObject, keys: readonly string[], at: string): StatusCause[] {
+export function idFaults(context: JsonObject, keys: readonly string[], at: string, max = MAX_ID): StatusCause[] {
   return keys.flatMap((key) => {
     const id = context[key];
-    if (!isNumeric(id) || (id >= 0 && id <= MAX_ID)) return [];
-    return [causes.invalid(`${at}.${key}`, id, `must be between 0 and ${MAX_ID}, inclusive`)];
+    if (!isNumeric(id) || (id >= 0 && id <= max)) return [];
+    return [causes.invalid(`${at}.${key}`, id, `must be between 0 and ${max}, inclusive`)];
   });
 }
 
@@ -76,7 +77,7 @@ function escalationFaults(context: JsonObject, at: string): StatusCause[] {
   if (context.privileged === true)
     out.push(causes.invalid(at, structure('SecurityContext', context), clash('`privileged` to true')));
   const added = part(context, 'capabilities').add;
-  if (Array.isArray(added) && added.includes('CAP_SYS_ADMIN')) {
+  if (Array.isArray(added) && added.includes('CAP_SYS_ADMIN') && !isExempt('sysAdminWithoutEscalation')) {
     out.push(causes.invalid(at, structure('SecurityContext', context), clash('`capabilities.Add` CAP_SYS_ADMIN')));
   }
   return out;
@@ -131,6 +132,12 @@ function sysctlFaults(context: JsonObject, pod: JsonObject, path: string): Statu
 const choiceFaults = (context: JsonObject, choices: typeof POD_CHOICES, at: string) =>
   choices.flatMap(([key, known]) => (has(context, key) ? oneOf(context[key], `${at}.${key}`, known) : []));
 
+function sharedProcessFaults(pod: JsonObject, path: string): StatusCause[] {
+  if (pod.hostPID !== true || pod.shareProcessNamespace !== true) return [];
+  const why = 'ShareProcessNamespace and HostPID cannot both be enabled';
+  return [causes.invalid(`${path}.shareProcessNamespace`, true, why)];
+}
+
 /** Causes in the security context of a pod, whose spec is at a path; `old` is the spec before a change. */
 export function podSecurityFaults(pod: JsonObject, path: string, old: JsonObject = {}): StatusCause[] {
   const context = part(pod, 'securityContext');
@@ -143,12 +150,10 @@ export function podSecurityFaults(pod: JsonObject, path: string, old: JsonObject
       return idFaults({ [key]: id }, [key], at);
     }),
   ];
-  if (pod.hostPID === true && pod.shareProcessNamespace === true) {
-    const why = 'ShareProcessNamespace and HostPID cannot both be enabled';
-    out.push(causes.invalid(`${at}.shareProcessNamespace`, true, why));
-  }
+  const isInSpec = isOn('HostNamespacesInPodSpec');
   return [
     ...out,
+    ...(isInSpec ? [] : sharedProcessFaults(pod, at)),
     ...sysctlFaults(context, pod, at),
     ...choiceFaults(context, POD_CHOICES, at),
     ...seccompFaults(context, at),
@@ -156,5 +161,6 @@ export function podSecurityFaults(pod: JsonObject, path: string, old: JsonObject
     ...appArmorFaults(context, at),
     ...choiceFaults(context, LATER_CHOICES, at),
     ...choiceFaults(context, labelChoices(old), at),
+    ...(isInSpec ? sharedProcessFaults(pod, path) : []),
   ];
 }

@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { at } from '../api/fields.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { each, has, part, pointer, text } from '../meta/checks.ts';
@@ -96,6 +97,11 @@ const POD_SETTINGS = [
   ...['securityContext.supplementalGroups', 'securityContext.supplementalGroupsPolicy'],
   'securityContext.seLinuxChangePolicy',
 ];
+const isInContext = (key: string): boolean => key.startsWith('securityContext.');
+const contextFirst = (keys: readonly string[]) => [
+  ...keys.filter(isInContext),
+  ...keys.filter((key) => !isInContext(key)),
+];
 const CONTAINER_SETTINGS = [
   ...['appArmorProfile', 'seLinuxOptions', 'seccompProfile', 'capabilities', 'readOnlyRootFilesystem', 'privileged'],
   ...['allowPrivilegeEscalation', 'procMount', 'runAsUser', 'runAsGroup'],
@@ -114,7 +120,7 @@ const faultsOf = (owner: JsonObject, keys: readonly string[], path: string) =>
     .map((key) => causes.forbidden(`${path}.${key}`, 'cannot be set for a windows pod'));
 
 const windowsFaults = (spec: JsonObject, path: string): StatusCause[] => [
-  ...faultsOf(spec, POD_SETTINGS, path),
+  ...faultsOf(spec, isOn('HostNamespacesInPodSpec') ? contextFirst(POD_SETTINGS) : POD_SETTINGS, path),
   ...containersOf(spec, path).flatMap(([container, here]) =>
     faultsOf(part(container, 'securityContext'), CONTAINER_SETTINGS, `${here}.securityContext`),
   ),

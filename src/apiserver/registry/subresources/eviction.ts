@@ -1,4 +1,5 @@
 import { recordsOf } from '../../../keyspace/pages.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { objectAt, objectsAt, text } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import { deepCopy, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
@@ -34,9 +35,16 @@ import { success } from './success.ts';
 const MAX_DISRUPTED = 2000;
 const ATTEMPTS = 20;
 
+const BLOCKED = 'does not allow evicting pods currently';
+
+const budgetCause = (budget: string, why: string) => ({
+  reason: 'DisruptionBudget',
+  message: `The disruption budget ${budget} ${why}`,
+});
+
 const refusal = (budget: string, why: string, retryAfterSeconds = 0) =>
   tooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", retryAfterSeconds, [
-    { reason: 'DisruptionBudget', message: `The disruption budget ${budget} ${why}` },
+    budgetCause(budget, why),
   ]);
 
 /** Whether a pod counts in no budget: it never ran, has ended, or is going already. */
@@ -71,11 +79,10 @@ const ALLOWED = 'DisruptionAllowed';
 function exhausted(status: JsonObject): string {
   const [desired, healthy] = [Number(status.desiredHealthy ?? 0), Number(status.currentHealthy ?? 0)];
   const condition = objectsAt(status, 'conditions').find(({ type }) => type === ALLOWED);
-  const none = 'does not allow evicting pods currently';
   const said = condition?.status === 'False' && text(condition.message) !== '' ? condition : undefined;
-  if (said?.reason === 'SyncFailed') return `${none} because it failed sync: ${text(said.message)}`;
+  if (said?.reason === 'SyncFailed') return `${BLOCKED} because it failed sync: ${text(said.message)}`;
   if (healthy <= desired) return `needs ${desired} healthy pods and has ${healthy} currently`;
-  return said === undefined ? none : `${none} (${text(said.reason)}): ${text(said.message)}`;
+  return said === undefined ? BLOCKED : `${BLOCKED} (${text(said.reason)}): ${text(said.message)}`;
 }
 
 /** The conditions of a budget that has just spent its last disruption. */
@@ -94,7 +101,8 @@ function withoutDisruptions(status: JsonObject, now: Date): JsonObject[] {
 }
 
 /** The budget with one disruption less. Throws 429 when it has none, 403 when it keeps account of too many. */
-function decremented(pdb: KubeObject, pod: string, now: Date): KubeObject {
+function decremented(pdb: KubeObject, pod: string, ctx: RequestContext): KubeObject {
+  const now = ctx.now();
   const name = pdb.metadata.name ?? '';
   const out = deepCopy(pdb);
   const status = objectAt(out, 'status');
@@ -103,10 +111,18 @@ function decremented(pdb: KubeObject, pod: string, now: Date): KubeObject {
   if (Number(status.observedGeneration ?? 0) < (pdb.metadata.generation ?? 0)) {
     throw refusal(name, 'is still being processed by the server.', 10);
   }
-  const about = { group: 'policy', name: 'poddisruptionbudget' };
-  if (allowed < 0) throw forbidden(about, name, 'pdb disruptions allowed is negative');
+  const forbid = (why: string, cause = why) => {
+    const details = isEnabled(ctx.config, 'EvictionForbiddenCauses')
+      ? [budgetCause(name, `${BLOCKED}: ${cause}`)]
+      : undefined;
+    return forbidden({ group: 'policy', name: 'poddisruptionbudget' }, name, why, details);
+  };
+  if (allowed < 0) throw forbid('pdb disruptions allowed is negative');
   if (Object.keys(disrupted).length > MAX_DISRUPTED) {
-    throw forbidden(about, name, 'DisruptedPods map too big - too many evictions not confirmed by PDB controller');
+    throw forbid(
+      'DisruptedPods map too big - too many evictions not confirmed by PDB controller',
+      'too many pending evictions not confirmed by PDB controller',
+    );
   }
   if (allowed === 0) throw refusal(name, exhausted(status));
   out.status = {
@@ -140,7 +156,7 @@ async function spend(scope: Scope, pdbs: Resource, pod: KubeObject): Promise<str
   }
   const own: Scope = { ...scope, resource: pdbs, subresource: 'status', name: budget.metadata.name ?? '' };
   const transform = (pdb: KubeObject | undefined) =>
-    managed(own, { fieldManager: 'kube-apiserver' }, pdb, decremented(pdb!, scope.name, ctx.now()));
+    managed(own, { fieldManager: 'kube-apiserver' }, pdb, decremented(pdb!, scope.name, ctx));
   await updateObject(own, { internal: true, transform });
   return undefined;
 }
