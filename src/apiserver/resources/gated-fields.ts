@@ -5,7 +5,9 @@ import { objectAt } from '../../machinery/api/fields.ts';
 import { isObject, type KubeObject } from '../../machinery/api/object.ts';
 import { POD_SPEC_PATHS } from '../../machinery/api/pod-spec-paths.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { dropInitContainerAnnotations } from './init-container-annotations.ts';
 import { hasPath, removePath, tablePath } from './paths.ts';
+import { defaultPodLevelRequests } from './pod-level-defaults.ts';
 
 /** `group/resource` and a path in its objects. */
 type Field = readonly [resource: string, path: string];
@@ -22,6 +24,10 @@ const inContainers = (path: string): Field[] =>
 const inContainerStatuses = (path: string): Field[] =>
   ['container', 'initContainer', 'ephemeralContainer'].map((kind) => ['/pods', `status.${kind}Statuses[].${path}`]);
 
+const inVolumes = (...paths: string[]): Field[] => inPodSpecs(...paths.map((path) => `volumes[].${path}`));
+
+const FILE_VOLUMES = ['secret', 'configMap', 'downwardAPI'];
+
 const CLAIMS = 'resource.k8s.io/resourceclaims';
 const SLICES = 'resource.k8s.io/resourceslices';
 
@@ -35,8 +41,23 @@ const inDevices = (...paths: string[]): Field[] => fields(SLICES, 'spec.devices[
 const inResults = (...paths: string[]): Field[] => fields(CLAIMS, 'status.allocation.devices.results[]', ...paths);
 
 const FIELDS: Readonly<Partial<Record<Gate, readonly Field[]>>> = {
-  ClusterTrustBundleProjection: inPodSpecs('volumes[].projected.sources[].clusterTrustBundle'),
+  AtomicWriteVolumeUserFields: inVolumes(
+    'projected.defaultUser',
+    ...FILE_VOLUMES.flatMap((type) => [
+      `${type}.defaultUser`,
+      `${type}.items[].user`,
+      `projected.sources[].${type}.items[].user`,
+    ]),
+    ...['serviceAccountToken', 'clusterTrustBundle', 'podCertificate'].map(
+      (type) => `projected.sources[].${type}.user`,
+    ),
+  ),
+  ClusterTrustBundleProjection: inVolumes('projected.sources[].clusterTrustBundle'),
   ContainerStopSignals: inContainers('lifecycle.stopSignal'),
+  CSIVolumeHealth: [
+    ['/pods', 'status.volumeHealth'],
+    ['/persistentvolumeclaims', 'status.healthStatus'],
+  ],
   DeploymentReplicaSetTerminatingReplicas: [
     ['apps/deployments', 'status.terminatingReplicas'],
     ['apps/replicasets', 'status.terminatingReplicas'],
@@ -55,7 +76,7 @@ const FIELDS: Readonly<Partial<Record<Gate, readonly Field[]>>> = {
   DRADeviceTaints: [...inDevices('taints'), ...inRequests('tolerations')],
   DRAListTypeAttributes: fields(SLICES, 'spec.devices[].attributes[]', 'bools', 'ints', 'strings', 'versions'),
   DRANodeAllocatableResources: [
-    ...inDevices('nodeAllocatableResourceMappings'),
+    ...inDevices('nodeAllocatableResourceMappings', 'nodeAllocatableResources'),
     ['/pods', 'status.nodeAllocatableResourceClaimStatuses'],
   ],
   DRAPartitionableDevices: [
@@ -75,6 +96,7 @@ const FIELDS: Readonly<Partial<Record<Gate, readonly Field[]>>> = {
   InPlacePodLevelResourcesVerticalScaling: fields('/pods', 'status', 'resources', 'allocatedResources'),
   MatchLabelKeysInPodTopologySpread: inPodSpecs('topologySpreadConstraints[].matchLabelKeys'),
   MaxUnavailableStatefulSet: [['apps/statefulsets', 'spec.updateStrategy.rollingUpdate.maxUnavailable']],
+  PodCertificateRequest: inVolumes('projected.sources[].podCertificate'),
   PodLevelResources: inPodSpecs('resources'),
   ResourceHealthStatus: inContainerStatuses('allocatedResourcesStatus'),
   ResourceHealthStatusMessage: inContainerStatuses('allocatedResourcesStatus[].resources[].message'),
@@ -94,12 +116,13 @@ const byResource = Map.groupBy(
 
 /** Removes the fields of disabled features, in place. An object that already uses a feature keeps it. */
 export function dropGatedFields(
-  { group, resource }: Resource,
+  resource: Resource,
   object: KubeObject,
   old: KubeObject | undefined,
   gates: Features | undefined,
 ): void {
-  const features = byResource.get(`${group}/${resource}`);
+  dropInitContainerAnnotations(resource, object, old);
+  const features = byResource.get(`${resource.group}/${resource.resource}`);
   if (features === undefined) return;
   const before = old && devicesToV1(old);
   changeAsV1(object, (v1) => {
@@ -111,7 +134,11 @@ export function dropGatedFields(
 }
 
 /** Defaults that only an enabled gate gives a built-in kind, in place. */
-export function applyGatedDefaults({ kind }: Resource, object: KubeObject, gates: Features | undefined): void {
+export function applyGatedDefaults(resource: Resource, object: KubeObject, gates: Features | undefined): void {
+  const { kind } = resource;
+  if (!isEnabled(gates, 'InitContainerAnnotationsDroppedLate')) dropInitContainerAnnotations(resource, object);
+  if (kind === 'Pod' && isEnabled(gates, 'PodLevelResources') && !isEnabled(gates, 'PodLevelResourcesFixDefaulting'))
+    defaultPodLevelRequests(objectAt(object, 'spec'));
   if (kind === 'CSIDriver' && isEnabled(gates, 'VolumeLimitScaling'))
     objectAt(object, 'spec').preventPodSchedulingIfMissing ??= false;
   if (kind === 'StatefulSet' && isEnabled(gates, 'MaxUnavailableStatefulSet')) {

@@ -2,9 +2,6 @@
 import { objects } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue } from '../../machinery/api/object.ts';
 import { isObject } from '../../machinery/api/object.ts';
-import { addInto, maxInto } from '../../machinery/api/resource-lists.ts';
-
-type Resources = Record<string, string>;
 
 /** Sets a field that is absent or null. */
 export function fill(target: JsonObject, field: string, value: JsonValue): void {
@@ -32,7 +29,6 @@ export function defaultPodSpec(spec: JsonObject): void {
 export function defaultPod(spec: JsonObject): void {
   const containers = [...objects(spec.containers), ...objects(spec.initContainers)];
   for (const container of containers) defaultRequests(container);
-  if (isObject(spec.resources)) defaultPodResources(spec, spec.resources);
   fill(spec, 'enableServiceLinks', true);
   if (Number(spec.terminationGracePeriodSeconds ?? 0) < 0) spec.terminationGracePeriodSeconds = 1;
   if (spec.hostNetwork !== true) return;
@@ -75,52 +71,4 @@ function defaultRequests(container: JsonObject): void {
   const resources = container.resources;
   if (!isObject(resources) || !isObject(resources.limits)) return;
   resources.requests = { ...resources.limits, ...(isObject(resources.requests) ? resources.requests : {}) };
-}
-
-/** KEP-2837: limits and requests of the whole pod, where it sets some. */
-function defaultPodResources(spec: JsonObject, resources: JsonObject): void {
-  const limits: Resources = { ...(resources.limits as Resources | undefined) };
-  const requests: Resources = { ...(resources.requests as Resources | undefined) };
-  if (Object.keys(limits).length + Object.keys(requests).length === 0) return;
-  for (const [name, amount] of Object.entries(aggregate(spec, 'limits'))) {
-    if (name.startsWith('hugepages-') && requests[name] === undefined) limits[name] ??= amount;
-  }
-  if (Object.keys(limits).length === 0) return;
-  resources.limits = limits;
-  for (const [name, amount] of Object.entries(aggregate(spec, 'requests'))) {
-    if (name === 'cpu' || name === 'memory') requests[name] ??= amount;
-  }
-  for (const [name, amount] of Object.entries(limits)) if (isPodLevel(name)) requests[name] ??= amount;
-  if (Object.keys(requests).length > 0) resources.requests = requests;
-}
-
-function isPodLevel(name: string): boolean {
-  return name === 'cpu' || name === 'memory' || name.startsWith('hugepages-');
-}
-
-/** What all containers need at once: the sum of the running ones, or the most that start-up takes (KEP-753). */
-function aggregate(spec: JsonObject, which: 'limits' | 'requests'): Resources {
-  const total: Resources = {};
-  for (const container of objects(spec.containers)) addInto(total, amounts(container, which));
-  const sidecars: Resources = {};
-  const startup: Resources = {};
-  for (const container of objects(spec.initContainers)) {
-    const own = amounts(container, which);
-    if (container.restartPolicy === 'Always') {
-      addInto(total, own);
-      addInto(sidecars, own);
-      maxInto(startup, sidecars);
-    } else {
-      const needed = { ...own };
-      addInto(needed, sidecars);
-      maxInto(startup, needed);
-    }
-  }
-  maxInto(total, startup);
-  return total;
-}
-
-function amounts(container: JsonObject, which: 'limits' | 'requests'): Resources {
-  const resources = isObject(container.resources) ? container.resources[which] : undefined;
-  return isObject(resources) ? (resources as Resources) : {};
 }

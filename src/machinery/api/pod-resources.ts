@@ -1,3 +1,4 @@
+import { type Features, isEnabled } from './features.ts';
 import { mapOf, objects, text } from './fields.ts';
 import type { JsonObject, JsonValue } from './object.ts';
 import { compareQuantities } from './quantity.ts';
@@ -11,6 +12,8 @@ export interface Counting {
   whole?: boolean;
   /** The pod's status: what its containers really have counts where it is more. */
   status?: JsonObject;
+  /** The cluster's gates, which decide how the status counts. */
+  gates?: Features | undefined;
 }
 
 /** Resources that a pod may ask for as a whole. */
@@ -35,12 +38,7 @@ function statusesOf(status: JsonObject): Map<string, JsonObject> {
 }
 
 /** All containers together; init containers count while they run, those that go on running from then on. */
-function ofContainers(spec: JsonObject, part: Part, { status = {} }: Counting): ResourceList {
-  const [statuses, infeasible] = [statusesOf(status), isInfeasible(status)];
-  const ofOne = (container: JsonObject, counts: boolean) => {
-    const asked = listOf(mapOf(container.resources)[part]);
-    return effective(part, asked, counts ? statuses.get(text(container.name)) : undefined, infeasible);
-  };
+function aggregate(spec: JsonObject, ofOne: (container: JsonObject, stays: boolean) => ResourceList): ResourceList {
   const [total, sidecars, peak]: [ResourceList, ResourceList, ResourceList] = [{}, {}, {}];
   for (const container of objects(spec.containers)) addInto(total, ofOne(container, true));
   for (const container of objects(spec.initContainers)) {
@@ -52,6 +50,28 @@ function ofContainers(spec: JsonObject, part: Part, { status = {} }: Counting): 
     maxInto(peak, stays ? beside : add(own, beside));
   }
   return maxInto(total, peak);
+}
+
+const askedBy = (container: JsonObject, part: Part): ResourceList => listOf(mapOf(container.resources)[part]);
+
+/** The requests or limits in the specs of a pod's containers, in total. */
+export const containerTotals = (spec: JsonObject, part: Part): ResourceList =>
+  aggregate(spec, (container) => askedBy(container, part));
+
+function ofContainers(spec: JsonObject, part: Part, { status = {}, gates }: Counting): ResourceList {
+  const [statuses, infeasible] = [statusesOf(status), isInfeasible(status)];
+  if (statuses.size === 0 && !infeasible) return containerTotals(spec, part);
+  const statusOf = (container: JsonObject) => statuses.get(text(container.name));
+  if (!isEnabled(gates, 'PodResourcesSummedFirst')) {
+    return aggregate(spec, (container, stays) =>
+      effective(part, askedBy(container, part), stays ? statusOf(container) : undefined, infeasible),
+    );
+  }
+  const asked = (container: JsonObject) => (infeasible ? undefined : mapOf(container.resources)[part]);
+  const allocated = (container: JsonObject) =>
+    (part === 'requests' ? statusOf(container)?.allocatedResources : undefined) ?? asked(container);
+  const actual = (container: JsonObject) => mapOf(statusOf(container)?.resources)[part] ?? allocated(container);
+  return [asked, allocated, actual].map((view) => aggregate(spec, (container) => listOf(view(container)))).reduce(max);
 }
 
 const podLevel = (value: JsonValue | undefined, counting: Counting): ResourceList =>

@@ -1,5 +1,7 @@
+import { type Features, isEnabled } from './features.ts';
 import { objectAt, objectsAt } from './fields.ts';
 import { isObject, type JsonObject, type KubeObject } from './object.ts';
+import { hasPodLevelResources } from './pod-resources.ts';
 import { addQuantities, compareQuantities } from './quantity.ts';
 
 const QOS_RESOURCES = ['cpu', 'memory'] as const;
@@ -18,10 +20,13 @@ function add(totals: Map<string, string>, amounts: JsonObject): number {
 }
 
 /** The quality-of-service class of a pod: of its own resources when it has some, else of all its containers'. */
-export function qosClass(pod: KubeObject): 'BestEffort' | 'Burstable' | 'Guaranteed' {
+export function qosClass(pod: KubeObject, gates?: Features): 'BestEffort' | 'Burstable' | 'Guaranteed' {
   const spec = objectAt(pod, 'spec');
-  const holders = isObject(spec.resources)
-    ? [spec.resources]
+  const isPodLevel = isEnabled(gates, 'PodLevelResourcesFixKubeletQOSClass')
+    ? hasPodLevelResources(spec)
+    : isObject(spec.resources);
+  const holders = isPodLevel
+    ? [objectAt(spec, 'resources')]
     : [...objectsAt(spec, 'containers'), ...objectsAt(spec, 'initContainers')].map((c) => objectAt(c, 'resources'));
   const requests = new Map<string, string>();
   const limits = new Map<string, string>();

@@ -1,4 +1,4 @@
-import { isOn } from '../api/features.ts';
+import { currentFeatures, isOn } from '../api/features.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { qosClass } from '../api/qos.ts';
 import { copyFields, has, part, parts, text } from '../meta/checks.ts';
@@ -36,7 +36,9 @@ const rest = ({ resources: _, ...container }: JsonObject) => container;
 const isSame = (now: JsonObject, before: JsonObject) =>
   deepEqual(rest(now), rest(before)) &&
   deepEqual(fixedPart(resourcesOf(now)), fixedPart(resourcesOf(before))) &&
-  !has(resourcesOf(before), 'claims');
+  (isOn('ResizeKeepsClaims')
+    ? deepEqual(parts(resourcesOf(now), 'claims'), parts(resourcesOf(before), 'claims'))
+    : !has(resourcesOf(before), 'claims'));
 
 const isSet = (resources: JsonObject): boolean => USES.some((use) => Object.keys(part(resources, use)).length > 0);
 
@@ -100,8 +102,8 @@ export function validateResize(pod: KubeObject, old: KubeObject, whole: StatusCa
   if (isMirror(old.metadata)) return [causes.forbidden(NO_PATH, 'static pods cannot be resized')];
   if (part(before, 'os').name === 'windows') return [causes.forbidden(NO_PATH, 'windows pods cannot be resized')];
   const out = [...whole];
-  const was = text(part(old, 'status').qosClass) || qosClass(old);
-  if (was !== qosClass(pod)) {
+  const was = text(part(old, 'status').qosClass) || qosClass(old, currentFeatures());
+  if (was !== qosClass(pod, currentFeatures())) {
     const shown = text(part(pod, 'status').qosClass);
     out.push(causes.invalid('spec', shown, 'Pod QOS Class may not change as a result of resizing'));
   }
@@ -124,6 +126,7 @@ export function validateResize(pod: KubeObject, old: KubeObject, whole: StatusCa
   }
   if (out.length > 0) return out;
   const others = { ...spec };
-  copyFields(before, others, [...LISTS, 'resources']);
+  const hasOwnResources = isSet(resourcesOf(spec)) || isSet(resourcesOf(before));
+  copyFields(before, others, hasOwnResources ? [...LISTS, 'resources'] : LISTS);
   return deepEqual(others, before) ? [] : [causes.forbidden('spec', `${ONLY} are mutable`)];
 }

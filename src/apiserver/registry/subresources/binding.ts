@@ -1,15 +1,18 @@
-import { isEnabled } from '../../../machinery/api/features.ts';
-import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
+import { type Features, isEnabled } from '../../../machinery/api/features.ts';
+import { objectAt, objectsAt, text } from '../../../machinery/api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { knownApis, type Resource } from '../../../machinery/api/resource.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
+import { each } from '../../../machinery/meta/checks.ts';
 import { validateAnnotations, validateLabels } from '../../../machinery/meta/metadata.ts';
+import { dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { badRequest, causes, conflict, invalid, plainError } from '../../../machinery/status/status.ts';
 import { podAnnotationChanges, podAnnotationFaults } from '../../../machinery/validation/pod-annotations.ts';
 import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { writeOptions } from '../../request/options.ts';
+import { dropInitContainerAnnotations } from '../../resources/init-container-annotations.ts';
 import { ensureNamespace, OPTIMISTIC_LOCK, type Scope, subject } from '../../resources/scope.ts';
 import { formOf, respondObject } from '../present.ts';
 import { updateObject } from '../update.ts';
@@ -34,7 +37,7 @@ export function setPodCondition(pod: KubeObject, condition: JsonObject, now: Dat
 const refused = (name: string, why: string) => conflict({ group: '', name: 'pods/binding' }, name, why);
 
 /** The pod as bound to a node. Throws 409 for one that cannot be bound, 422 for annotations that it may not get. */
-function bound(pod: KubeObject, binding: KubeObject, node: string, ctx: RequestContext): KubeObject {
+function bound(pod: KubeObject, binding: KubeObject, node: string, { ctx, resource }: Scope): KubeObject {
   const gates = ctx.config;
   const name = pod.metadata.name ?? '';
   const out = deepCopy(pod);
@@ -51,6 +54,7 @@ function bound(pod: KubeObject, binding: KubeObject, node: string, ctx: RequestC
     delete out.status.nominatedNodeName;
   const { annotations, labels } = binding.metadata;
   if (annotations !== undefined) out.metadata.annotations = { ...out.metadata.annotations, ...annotations };
+  dropInitContainerAnnotations(resource, out, pod);
   if (labels !== undefined && Object.keys(labels).length > 0 && isEnabled(gates, 'PodTopologyLabelsAdmission'))
     out.metadata.labels = { ...out.metadata.labels, ...labels };
   setPodCondition(out, { type: 'PodScheduled', status: 'True' }, ctx.now());
@@ -77,7 +81,7 @@ export async function serveBinding(ctx: RequestContext, resource: Resource): Pro
   const pods = knownApis(releaseOf(ctx.config)).get('v1')!.get('pods')!;
   const scope: Scope = { ctx, resource: pods, subresource: '', namespace, name, options };
   await admitAndFill({ ...scope, resource, subresource: ctx.info.subresource }, binding, async (validated) => {
-    validateBinding(binding);
+    validateBinding(binding, ctx.config);
     await validated(binding);
     await bind(scope, binding);
   });
@@ -85,13 +89,13 @@ export async function serveBinding(ctx: RequestContext, resource: Resource): Pro
 }
 
 /** Throws 500, as upstream does for a Binding that is invalid by itself. */
-function validateBinding(binding: KubeObject): void {
+function validateBinding(binding: KubeObject, gates: Features | undefined): void {
   const target = objectAt(binding, 'target');
+  const [name, isNode] = [text(target.name), !target.kind || target.kind === 'Node'];
+  const nameErrors = isNode && isEnabled(gates, 'BindingTargetValidation') ? dnsSubdomainErrors(name) : [];
   const faults = [
-    ...(target.kind && target.kind !== 'Node'
-      ? [causes.notSupported('target.kind', target.kind, ['Node', '<empty>'])]
-      : []),
-    ...(target.name ? [] : [causes.required('target.name')]),
+    ...(isNode ? [] : [causes.notSupported('target.kind', target.kind, ['Node', '<empty>'])]),
+    ...(name === '' ? [causes.required('target.name')] : each('target.name', name, nameErrors)),
     ...validateAnnotations(binding.metadata.annotations, ANNOTATIONS),
     ...validateLabels(binding.metadata.labels, 'metadata.labels'),
   ];
@@ -121,7 +125,7 @@ async function bind(scope: Scope, binding: KubeObject): Promise<void> {
       if (resourceVersion !== undefined && resourceVersion !== pod!.metadata.resourceVersion) {
         throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
       }
-      return bound(pod!, binding, String(target.name), scope.ctx);
+      return bound(pod!, binding, String(target.name), scope);
     },
   });
 }

@@ -50,6 +50,18 @@ const withoutNew =
     if (objectAt(old, part)[key] === undefined) delete objectAt(object, part)[key];
   };
 
+const nodeStatus: StrategyHooks = {
+  prepareForUpdate: (node, old, context) => {
+    withoutNew('status', 'config')(node, old, context);
+    const [info, before] = [
+      objectAt(objectAt(node, 'status'), 'nodeInfo'),
+      objectAt(objectAt(old, 'status'), 'nodeInfo'),
+    ];
+    if (!isEnabled(context.gates, 'KubeletInUserNamespace') && before.runningInUserNamespace === undefined)
+      delete info.runningInUserNamespace;
+  },
+};
+
 const SNAPSHOTS = 'snapshot.storage.k8s.io';
 
 /** Data sources of a claim: what is no claim or snapshot is dropped, and the two fields that say it are made to agree. */
@@ -122,7 +134,7 @@ export const coreHooks: readonly (readonly [string, StrategyHooks])[] = [
   ['/limitranges', { defaultName: () => crypto.randomUUID() }],
   ['/serviceaccounts', serviceAccount],
   ['/nodes', { prepareForUpdate: withoutNew('spec', 'configSource') }],
-  ['/nodes/status', { prepareForUpdate: withoutNew('status', 'config') }],
+  ['/nodes/status', nodeStatus],
   ['/persistentvolumeclaims', claim],
   ['/persistentvolumes', volume],
   ['/persistentvolumes/status', volumeStatus],

@@ -1,8 +1,9 @@
-import { isEnabled } from '../../../machinery/api/features.ts';
-import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
-import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import { type Features, isEnabled } from '../../../machinery/api/features.ts';
+import { objectAt, objectsAt, text } from '../../../machinery/api/fields.ts';
+import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { qosClass } from '../../../machinery/api/qos.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
+import { defaultPodLevelResources } from '../pod-level-defaults.ts';
 import { takeAppArmorAnnotations } from './app-armor.ts';
 import { assign, resetMetadata, type StrategyHooks } from './hooks.ts';
 import { fillInFromLabels } from './match-label-keys.ts';
@@ -18,15 +19,25 @@ function gatedCondition(now: Date): JsonObject {
   };
 }
 
+/** A client that does not know pod-level resources omits them. */
+function keepPodLevelResources(pod: KubeObject, old: KubeObject, gates: Features | undefined): void {
+  const { resources } = objectAt(old, 'spec');
+  if (resources !== undefined && isEnabled(gates, 'PodLevelResourcesFixDefaulting'))
+    objectAt(pod, 'spec').resources ??= deepCopy(resources);
+}
+
 /** Pods: begin as Pending; a gate is shown as a condition; the spec says which quality of service they get. */
 export const podHooks: StrategyHooks = {
   ownsOnCreate: ['status'],
   prepareForCreate: (pod, { now, warnings, gates }) => {
-    pod.status = { phase: 'Pending', qosClass: qosClass(pod) };
+    if (isEnabled(gates, 'PodLevelResourcesFixDefaulting')) defaultPodLevelResources(objectAt(pod, 'spec'));
+    const sent = isEnabled(gates, 'ComputedQosClass') ? '' : text(objectAt(pod, 'status').qosClass);
+    pod.status = { phase: 'Pending', qosClass: sent || qosClass(pod, gates) };
     if (objectsAt(objectAt(pod, 'spec'), 'schedulingGates').length > 0) pod.status.conditions = [gatedCondition(now)];
     fillInFromLabels(pod, isEnabled(gates, 'MatchLabelKeysInPodTopologySpreadSelectorMerge'));
     takeAppArmorAnnotations(pod, warnings);
   },
+  prepareForUpdate: (pod, old, { gates }) => keepPodLevelResources(pod, old, gates),
 };
 
 function keepObservedGenerations(pod: KubeObject, old: KubeObject): void {
@@ -40,11 +51,16 @@ function keepObservedGenerations(pod: KubeObject, old: KubeObject): void {
   }
 }
 
+const CLAIM_STATUSES = ['resourceClaimStatuses', 'extendedResourceClaimStatus', 'nodeAllocatableResourceClaimStatuses'];
+
 /** A pod's status: the class stays, and a generation once observed is not forgotten. */
 export const podStatusHooks: StrategyHooks = {
-  prepareForUpdate: (pod, old) => {
-    const status = objectAt(pod, 'status');
-    if (!status.qosClass) assign(status, 'qosClass', objectAt(old, 'status').qosClass);
+  prepareForUpdate: (pod, old, { gates }) => {
+    const [status, before] = [objectAt(pod, 'status'), objectAt(old, 'status')];
+    if (!status.qosClass) assign(status, 'qosClass', before.qosClass);
+    // An explicit empty list still clears the field.
+    if (isEnabled(gates, 'ClaimStatusesKept'))
+      for (const key of CLAIM_STATUSES) assign(status, key, status[key] ?? before[key]);
     if (isObject(pod.status)) keepObservedGenerations(pod, old);
   },
 };
@@ -71,21 +87,28 @@ function resized(containers: JsonObject[], old: JsonObject[]): JsonObject[] | un
   });
 }
 
+function dropAllButResize(pod: KubeObject, old: KubeObject, gates: Features | undefined): void {
+  const spec = objectAt(pod, 'spec');
+  const before = objectAt(old, 'spec');
+  const containers = objectsAt(spec, 'containers');
+  const initContainers = objectsAt(spec, 'initContainers');
+  if (containers.length !== objectsAt(before, 'containers').length) return;
+  if (initContainers.length !== objectsAt(before, 'initContainers').length) return;
+  pod.spec = { ...before, containers: resized(containers, objectsAt(before, 'containers')) ?? containers };
+  const { resources } = isEnabled(gates, 'InPlacePodLevelResourcesVerticalScaling') ? spec : deepCopy(before);
+  assign(pod.spec, 'resources', resources);
+  if (initContainers.length > 0) {
+    pod.spec.initContainers = resized(initContainers, objectsAt(before, 'initContainers')) ?? initContainers;
+  }
+  assign(pod, 'status', old.status);
+  resetMetadata(pod, old);
+}
+
 /** `pods/resize`: only resources and resize policies change; validation refuses what cannot be told apart from them. */
 export const resizeHooks: StrategyHooks = {
   prepareForUpdate: (pod, old, { gates }) => {
-    const spec = objectAt(pod, 'spec');
-    const before = objectAt(old, 'spec');
-    const containers = objectsAt(spec, 'containers');
-    const initContainers = objectsAt(spec, 'initContainers');
-    if (containers.length !== objectsAt(before, 'containers').length) return;
-    if (initContainers.length !== objectsAt(before, 'initContainers').length) return;
-    pod.spec = { ...before, containers: resized(containers, objectsAt(before, 'containers')) ?? containers };
-    if (isEnabled(gates, 'InPlacePodLevelResourcesVerticalScaling')) assign(pod.spec, 'resources', spec.resources);
-    if (initContainers.length > 0) {
-      pod.spec.initContainers = resized(initContainers, objectsAt(before, 'initContainers')) ?? initContainers;
-    }
-    assign(pod, 'status', old.status);
-    resetMetadata(pod, old);
+    dropAllButResize(pod, old, gates);
+    keepPodLevelResources(pod, old, gates);
+    if (isEnabled(gates, 'PodLevelResourcesFixDefaulting')) defaultPodLevelResources(objectAt(pod, 'spec'));
   },
 };

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { applyDefaults } from '../../../../src/apiserver/resources/defaults.ts';
+import { defaultPodLevelRequests } from '../../../../src/apiserver/resources/pod-level-defaults.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../../src/machinery/api/object.ts';
 import { arrange } from '../../../../src/machinery/codec/arrange.ts';
 import { plainValue } from '../../../../src/machinery/codec/json.ts';
@@ -87,12 +88,13 @@ describe('defaults with two causes', () => {
 
   test('pod-level requests are the sum of the containers, with sidecars and start-up', () => {
     const cpu = (amount: string, more: JsonObject = {}) => ({ resources: { requests: { cpu: amount } }, ...more });
-    const { resources } = pod({
+    const spec = pod({
       resources: { limits: { cpu: '4', memory: '1Gi' } },
       containers: [cpu('100m'), cpu('0.2')],
       initContainers: [cpu('50m', { restartPolicy: 'Always' }), cpu('600m')],
     });
-    expect(resources).toEqual({ limits: { cpu: '4', memory: '1Gi' }, requests: { cpu: '650m', memory: '1Gi' } });
+    defaultPodLevelRequests(spec);
+    expect(spec.resources).toEqual({ limits: { cpu: '4', memory: '1Gi' }, requests: { cpu: '650m', memory: '1Gi' } });
   });
 
   test('host ports follow the host network', () => {
