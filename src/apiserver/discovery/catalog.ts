@@ -1,4 +1,4 @@
-import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
+import type { AggregatedVersion, LocalVersion } from '../../machinery/api/api-service.ts';
 import { DEFAULT_RELEASE, type Release } from '../../machinery/api/releases.ts';
 import { type Apis, type Resource, resourceTable } from '../../machinery/api/resource.ts';
 import { compareVersions } from '../../machinery/api/version.ts';
@@ -13,6 +13,8 @@ export interface GroupVersionRows {
   rows: readonly Resource[];
   /** Who serves it, where that is not this server; then `rows` is empty. */
   aggregated?: AggregatedVersion;
+  /** The APIService that sets its priorities, unless the server maintains that. */
+  service?: LocalVersion;
 }
 
 /** One group with its versions, the preferred one first. */
@@ -98,26 +100,31 @@ const CUSTOM_PRIORITY = { group: 1000, version: 100 };
 /** The group of APIServices themselves goes before all that they can be of. */
 const OWN_PRIORITY = { group: 20_001, version: 0 };
 
-function priorityOf({ groupVersion, rows, aggregated }: GroupVersionRows): typeof CUSTOM_PRIORITY {
-  if (aggregated !== undefined) return { group: aggregated.groupPriority, version: aggregated.versionPriority };
+function priorityOf({ groupVersion, rows, service }: GroupVersionRows): typeof CUSTOM_PRIORITY {
+  if (service !== undefined) return { group: service.groupPriority, version: service.versionPriority };
   if (rows[0]?.custom !== undefined) return CUSTOM_PRIORITY;
   const spec = localApiService(groupVersion, rows[0]?.release ?? DEFAULT_RELEASE)?.spec;
   return spec === undefined ? OWN_PRIORITY : { group: spec.groupPriorityMinimum, version: spec.versionPriority };
 }
 
-/** Puts group versions of other servers among the groups: in the place of a version of the same name, or beside it. */
-function withAggregated(groups: readonly GroupRows[], aggregated: readonly AggregatedVersion[]): GroupRows[] {
+function entryOf(service: LocalVersion): GroupVersionRows {
+  const { group, version, groupVersion } = service;
+  return { group, version, groupVersion, rows: [], service };
+}
+
+/** Puts the group versions of APIServices among the groups: in the place of a version of the same name, or beside it. */
+function withServices(groups: readonly GroupRows[], added: readonly GroupVersionRows[]): GroupRows[] {
   const byName = new Map(groups.map(({ name, versions }) => [name, versions]));
-  for (const one of aggregated) {
-    const { group, version, groupVersion } = one;
+  for (const one of added) {
+    const { group, groupVersion } = one;
     const others = (byName.get(group) ?? []).filter((other) => other.groupVersion !== groupVersion);
-    byName.set(group, [...others, { group, version, groupVersion, rows: [], aggregated: one }]);
+    byName.set(group, [...others, one]);
   }
   const byPriority = (a: GroupVersionRows, b: GroupVersionRows) =>
     priorityOf(b).version - priorityOf(a).version || compareVersions(a.version, b.version);
   return [...byName].map(([name, versions]) => ({
     name,
-    versions: versions.some((one) => one.aggregated) ? versions.toSorted(byPriority) : versions,
+    versions: versions.some((one) => one.service) ? versions.toSorted(byPriority) : versions,
   }));
 }
 
@@ -145,12 +152,11 @@ function makeCatalog(custom: CustomRows, aggregated: readonly AggregatedVersion[
   );
   const ownLegacy = [...legacy, ...extra.toSorted(byServiceName)];
   const isAlone = aggregated.length === 0;
-  const groups = isAlone
-    ? own
-    : inOrder(withAggregated(own, aggregated), release, (a, b) => (a.name < b.name ? -1 : 1));
+  const remote = aggregated.map((one) => ({ ...entryOf(one), aggregated: one }));
+  const groups = isAlone ? own : inOrder(withServices(own, remote), release, (a, b) => (a.name < b.name ? -1 : 1));
   return {
     groups,
-    legacyGroups: isAlone ? ownLegacy : inOrder(withAggregated(ownLegacy, aggregated), release, byServiceName),
+    legacyGroups: isAlone ? ownLegacy : inOrder(withServices(ownLegacy, remote), release, byServiceName),
     byGroupVersion: new Map(groups.flatMap((g) => g.versions).map((v) => [v.groupVersion, v])),
     release,
     apis,
@@ -188,6 +194,13 @@ export function catalogOf(
   }
   byRows.set(custom, { aggregated, catalog });
   return catalog;
+}
+
+/** Discovery without aggregation lists every APIService, even one for which nothing is served. The result is not cached. */
+export function withLocalVersions(catalog: Catalog, local: readonly LocalVersion[] = []): Catalog {
+  if (local.length === 0) return catalog;
+  const groups = withServices(catalog.legacyGroups, local.map(entryOf));
+  return { ...catalog, legacyGroups: inOrder(groups, catalog.release, byServiceName), memo: new Map() };
 }
 
 const same = <T>(a: readonly T[], b: readonly T[]) => a.length === b.length && a.every((one, i) => one === b[i]);

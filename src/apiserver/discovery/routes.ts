@@ -18,7 +18,7 @@ import {
   wantsPretty,
 } from '../request/negotiate.ts';
 import { type Elsewhere, groupDiscoveryList } from './aggregated.ts';
-import { type Catalog, catalogOf, derived, isBuiltinGroup } from './catalog.ts';
+import { type Catalog, catalogOf, derived, isBuiltinGroup, withLocalVersions } from './catalog.ts';
 import { type Document, documentBody, gzipOf, makeDocument, sha512 } from './document.ts';
 import { apiGroup, apiGroupList, apiResourceList, apiVersions } from './groups.ts';
 import { answerCheck, answerHealth, checksOf, type HealthEndpoint, healthEndpoints } from './health.ts';
@@ -58,6 +58,8 @@ export function answerDiscovery(request: DiscoveryRequest, deps: DiscoveryDeps):
 const catalogFor = ({ custom, aggregated, config }: DiscoveryDeps): Catalog =>
   catalogOf(custom, aggregated, servedApis(config));
 
+const legacyCatalogFor = (deps: DiscoveryDeps): Catalog => withLocalVersions(catalogFor(deps), deps.localVersions);
+
 type Section = (request: DiscoveryRequest, deps: DiscoveryDeps, parts: string[]) => Answer;
 
 const health: Section = ({ path, query }, deps, parts) => {
@@ -95,14 +97,17 @@ const apis: Section = (request, deps, parts) => {
     if (request.path.endsWith('//')) return undefined;
     // upstream only offers the aggregated form on the very path
     const aggregated = request.path === '/apis' ? answerAggregated(request, catalog, false, deps.documents) : undefined;
-    const list = () => makeDocument(apiGroupList(catalog), 'v1', 'APIGroupList');
-    return aggregated ?? respond(request, derived(catalog, 'groups', list), endpoints.groups);
+    if (aggregated !== undefined) return aggregated;
+    const legacy = legacyCatalogFor(deps);
+    const list = () => makeDocument(apiGroupList(legacy), 'v1', 'APIGroupList');
+    return respond(request, derived(legacy, 'groups', list), endpoints.groups);
   }
   if (name === '' || parts.length > 3) return undefined;
   if (versionName !== undefined) return answerVersion(request, catalog, `${name}/${versionName}`);
-  const group = catalog.groups.find((g) => g.name === name);
+  const legacy = legacyCatalogFor(deps);
+  const group = legacy.legacyGroups.find((g) => g.name === name);
   if (group === undefined) return undefined;
-  const document = derived(catalog, `group ${name}`, () => makeDocument(apiGroup(group), 'v1', 'APIGroup'));
+  const document = derived(legacy, `group ${name}`, () => makeDocument(apiGroup(group), 'v1', 'APIGroup'));
   if (name === ROUTED_GROUP) onlyGet(request);
   return respond(request, document, name === ROUTED_GROUP ? endpoints.discovery : endpoints.groups);
 };
@@ -229,8 +234,7 @@ const fixedPaths = [
 ];
 
 function rootPaths(deps: DiscoveryDeps): string[] {
-  const named = catalogFor(deps).groups.filter((group) => group.name !== '');
-  const ofGroups = named.flatMap(({ name, versions }) => [
+  const ofGroups = legacyCatalogFor(deps).legacyGroups.flatMap(({ name, versions }) => [
     `/apis/${name}`,
     ...versions.map(({ groupVersion }) => `/apis/${groupVersion}`),
   ]);

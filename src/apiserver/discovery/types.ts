@@ -1,3 +1,4 @@
+import type { LocalVersion } from '../../machinery/api/api-service.ts';
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import type { ApiSettings } from '../config/served-apis.ts';
 import type { Metrics } from '../metrics/metrics.ts';
@@ -31,6 +32,7 @@ export interface DiscoveryDeps {
   custom: CustomRows;
   /** Group versions of other servers, of the same bundle. */
   aggregated: AggregatedVersions;
+  localVersions?: readonly LocalVersion[];
   /** What other servers say of themselves; absent where there are none. */
   documents?: AggregatedDocuments;
   health: HealthProbes;

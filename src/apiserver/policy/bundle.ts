@@ -1,6 +1,12 @@
 import { PAGE_BYTES, requestAfter } from '../../keyspace/pages.ts';
 import { passiveOf } from '../../keyspace/view.ts';
-import { type AggregatedVersion, aggregatedVersion } from '../../machinery/api/api-service.ts';
+import {
+  type AggregatedVersion,
+  aggregatedVersion,
+  isAggregated,
+  type LocalVersion,
+  localVersion,
+} from '../../machinery/api/api-service.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
@@ -39,6 +45,7 @@ interface Parts {
   readonly resources: ReadonlyMap<string, ReadonlyMap<string, Resource>>;
   /** Group versions that other API servers serve, by `group/version`. */
   readonly aggregated: ReadonlyMap<string, AggregatedVersion>;
+  readonly localVersions: readonly LocalVersion[];
   /** Limit ranges, by namespace. */
   readonly limitRanges: ReadonlyMap<string, readonly KubeObject[]>;
   /** Names of the quotas that may count something, by namespace: their records are read at need. */
@@ -60,6 +67,7 @@ interface Shares {
   rbac: RbacEntry;
   resources: Resource[];
   aggregated: AggregatedVersion;
+  localVersions: LocalVersion;
   limitRanges: KubeObject;
   quotas: { namespace: string; name: string };
   credentials: IssuedCredential;
@@ -77,6 +85,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
   rbac: (entries) => new RbacIndex(entries),
   resources: byGroupVersion,
   aggregated: (versions) => new Map(versions.map((version) => [version.groupVersion, version])),
+  localVersions: (versions) => versions,
   limitRanges: (limits) => Map.groupBy(limits, ({ metadata }) => metadata.namespace ?? ''),
   quotas: (quotas) =>
     new Map(
@@ -168,7 +177,10 @@ async function shareOf(record: StoredRecord): Promise<Share> {
     return { part: 'resources', share: await customResources(object), bytes };
   }
   if (object.kind === 'LimitRange') return { part: 'limitRanges', share: object as KubeObject };
-  if (object.kind === 'APIService') return { part: 'aggregated', share: aggregatedVersion(object as KubeObject) };
+  if (object.kind === 'APIService') {
+    if (isAggregated(object)) return { part: 'aggregated', share: aggregatedVersion(object as KubeObject) };
+    return { part: 'localVersions', share: localVersion(object as KubeObject) };
+  }
   if (isAdmissionPolicy(object.kind))
     return { part: 'admission', share: object as KubeObject, bytes: ADMISSION_EXPANSION * record.value.length };
   const flow = flowEntry(object);
@@ -306,6 +318,7 @@ function build(
     rbac: part('rbac'),
     resources: part('resources'),
     aggregated: part('aggregated'),
+    localVersions: part('localVersions'),
     flows: part('flows'),
     limitRanges: part('limitRanges'),
     quotas: part('quotas'),

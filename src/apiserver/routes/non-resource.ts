@@ -102,6 +102,7 @@ export async function serveNonResource(ctx: RequestContext, deps: AppDeps): Prom
       config: deps.config,
       custom: policy.bundle.resources,
       aggregated: policy.bundle.aggregated,
+      localVersions: policy.bundle.localVersions,
       ...(documents && { documents }),
       metrics: deps.metrics,
       flags: deps.config.flags,

@@ -66,6 +66,26 @@ export function aggregatedVersion(object: KubeObject): AggregatedVersion | undef
   };
 }
 
+/** An APIService without a Service that a user made or took over. It affects only discovery without aggregation. */
+export type LocalVersion = Pick<
+  AggregatedVersion,
+  'group' | 'version' | 'groupVersion' | 'groupPriority' | 'versionPriority'
+>;
+
+/** Reads a stored APIService without a Service; undefined for those that the server maintains. */
+export function localVersion({ metadata, spec }: KubeObject): LocalVersion | undefined {
+  if (metadata.labels?.[AUTOMANAGED] !== undefined) return undefined;
+  const { group, version, groupPriorityMinimum, versionPriority } = mapOf(spec);
+  if (text(group) === '') return undefined;
+  return {
+    group: text(group),
+    version: text(version),
+    groupVersion: `${text(group)}/${text(version)}`,
+    groupPriority: int(groupPriorityMinimum),
+    versionPriority: int(versionPriority),
+  };
+}
+
 /** The index term under which an APIService is found by its Service. */
 export const serviceTerm = ({ namespace, name }: Pick<ServiceReference, 'namespace' | 'name'>): string =>
   `apiservice:${namespace}/${name}`;
