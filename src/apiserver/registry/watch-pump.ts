@@ -4,10 +4,11 @@ import type { WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
 import type { SharedAnswer } from '../context/fan-out.ts';
+import { gzipInit } from '../request/compression.ts';
 import type { Encoded } from './encoded-events.ts';
 import type { WatchEncoder } from './watch-encoder.ts';
 import { WatchOutput } from './watch-output.ts';
-import { HttpTransport, type WatchTransport, WebSocketTransport } from './watch-transports.ts';
+import { GzipTransport, HttpTransport, type WatchTransport, WebSocketTransport } from './watch-transports.ts';
 
 /** Milliseconds between bookmarks of a watch that asked for them, as upstream's watch cache sends them. */
 const BOOKMARK_MS = 60_000;
@@ -43,13 +44,14 @@ export class WatchPump {
   }
 
   /** `shared`: where the front takes once what many watches get. */
-  toStream(contentType: string, shared?: SharedAnswer): Response {
+  toStream(contentType: string, shared?: SharedAnswer, compress = false): Response {
     const { readable, writable } = new IdentityTransformStream();
-    const transport = new HttpTransport(writable, shared);
+    const transport = new (compress ? GzipTransport : HttpTransport)(writable, shared);
     if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
     void this.#run(transport);
     const headers = { 'Content-Type': contentType, 'Cache-Control': 'no-cache, private, no-transform' };
-    return new Response(readable, { headers: [...Object.entries(headers), ...(shared ? [[...shared.header]] : [])] });
+    const all = [...Object.entries(headers), ...(shared ? [[...shared.header]] : [])];
+    return new Response(readable, compress ? gzipInit(all) : { headers: all });
   }
 
   toWebSocket(text: boolean, protocol: string | undefined): Response {

@@ -2,6 +2,7 @@
 
 import { isolateMemory } from '../../util/memory-budget.ts';
 import type { SharedAnswer } from '../context/fan-out.ts';
+import { gzipMember } from '../request/gzip-source.ts';
 
 /** The runtime copies each write, so this is what a client that stops reading holds of its own. */
 export const SLICE_BYTES = 64 << 10;
@@ -58,6 +59,16 @@ export class HttpTransport implements WatchTransport {
   abort(): void {
     this.#shared?.end();
     this.#writer.abort(new Error('the client stopped reading its watch')).catch(() => undefined);
+  }
+}
+
+export class GzipTransport extends HttpTransport {
+  override share(parts: readonly Uint8Array[]): void {
+    super.share(parts.map(gzipMember));
+  }
+
+  override write(bytes: Uint8Array): Promise<void> {
+    return super.write(gzipMember(bytes));
   }
 }
 

@@ -9,6 +9,7 @@ import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { leaseWatch } from '../flowcontrol/limits/watches.ts';
 import { remainingMs } from '../policy/issued-credentials.ts';
+import { acceptsGzip } from '../request/compression.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { endpoints, negotiateWatch } from '../request/negotiate.ts';
@@ -73,8 +74,15 @@ export async function serveWatch(ctx: RequestContext, resource: Resource, forceW
   if (issued && bare) pump.endOn((signal) => revocationOf(issued, bare, signal));
   return ctx.request.headers.get('upgrade')?.toLowerCase() === 'websocket'
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
-    : pump.toStream(form.contentType, ctx.fanOut?.answerTo(ctx.request));
+    : pump.toStream(form.contentType, ctx.fanOut?.answerTo(ctx.request), isCompressed(ctx, options));
 }
+
+/** Only a watch that streams a list. */
+const isCompressed = ({ request, config }: RequestContext, options: ListOptions): boolean =>
+  options.sendInitialEvents === true &&
+  options.allowWatchBookmarks &&
+  isEnabled(config, 'WatchListCompression') &&
+  acceptsGzip(request);
 
 function idleBytes({ url, policy }: RequestContext, resource: Resource): number {
   const conditions =

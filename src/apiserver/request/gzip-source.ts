@@ -31,7 +31,7 @@ export class GzipSource implements BodySource {
     const chunk = await this.#source.read();
     if (chunk === undefined) return this.#trailer();
     this.#checksum = crc32(chunk, this.#checksum);
-    return deflateRawSync(chunk, { level: 1, finishFlush: constants.Z_SYNC_FLUSH });
+    return deflate(chunk);
   }
 
   close(): void {
@@ -40,8 +40,34 @@ export class GzipSource implements BodySource {
 
   #trailer(): Uint8Array {
     this.#next = 'end';
-    return Uint8Array.of(...EMPTY_FINAL_BLOCK, ...littleEndian(this.#checksum), ...littleEndian(this.bytes));
+    return trailer(this.#checksum, this.bytes);
   }
 }
+
+const members = new WeakMap<Uint8Array, Uint8Array>();
+
+/**
+ * Part of an open-ended body as a gzip member of its own, cached for the other responses that send the same bytes. The
+ * flush before the final block lets Go's reader return the data without waiting for the next member.
+ */
+export function gzipMember(bytes: Uint8Array): Uint8Array {
+  let member = members.get(bytes);
+  if (member === undefined) {
+    const data = deflate(bytes);
+    const end = trailer(crc32(bytes), bytes.length);
+    member = new Uint8Array(HEADER.length + data.length + end.length);
+    member.set(HEADER);
+    member.set(data, HEADER.length);
+    member.set(end, HEADER.length + data.length);
+    members.set(bytes, member);
+  }
+  return member;
+}
+
+const deflate = (bytes: Uint8Array): Uint8Array =>
+  deflateRawSync(bytes, { level: 1, finishFlush: constants.Z_SYNC_FLUSH });
+
+const trailer = (checksum: number, length: number): Uint8Array =>
+  Uint8Array.of(...EMPTY_FINAL_BLOCK, ...littleEndian(checksum), ...littleEndian(length));
 
 const littleEndian = (value: number): number[] => [0, 8, 16, 24].map((shift) => (value >>> shift) & 0xff);
