@@ -1,4 +1,5 @@
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
+import { isEnabled } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
 import { countValues } from '../../machinery/codec/json.ts';
@@ -22,7 +23,6 @@ const MAX_DOCUMENT_VALUES = 300_000;
 
 const DISCOVERY_FORM = (version: string) =>
   `application/json;g=apidiscovery.k8s.io;v=${version};as=APIGroupDiscoveryList`;
-const DISCOVERY_FORMS = `${DISCOVERY_FORM('v2')},${DISCOVERY_FORM('v2beta1')}`;
 /** Who asks for a single group version, and for OpenAPI: nobody of a group. */
 const UNPRIVILEGED: UserInfo = { ...AGGREGATOR, groups: [] };
 const OPENAPI_USER: UserInfo = { name: 'system:aggregator', groups: [], extra: {} };
@@ -50,7 +50,7 @@ export const documentCache = (): DocumentCache => new ExpiringCache(MAX_DOCUMENT
 export interface DocumentRuntime {
   tenant: string;
   keyspace: Pick<Keyspace, 'get' | 'list'>;
-  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting'>;
+  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting' | 'kubernetesVersion' | 'featureGates'>;
   outbound: Outbound;
   now: () => Date;
   cache: DocumentCache;
@@ -75,8 +75,11 @@ export class AggregatedDocuments {
   }
 
   async #entry(version: AggregatedVersion): Promise<JsonObject> {
-    const whole = await this.#ask(version, '/apis', DISCOVERY_FORMS, AGGREGATOR);
-    if (whole?.status === 200 && whole.type.includes('as=APIGroupDiscoveryList')) {
+    const onlyV2 = isEnabled(this.#runtime.config, 'AggregatorRequiresDiscoveryV2');
+    const forms = (onlyV2 ? ['v2'] : ['v2', 'v2beta1']).map(DISCOVERY_FORM);
+    const whole = await this.#ask(version, '/apis', forms.join(','), AGGREGATOR);
+    const isObsolete = onlyV2 && whole?.type.includes('v=v2beta1');
+    if (whole?.status === 200 && whole.type.includes('as=APIGroupDiscoveryList') && !isObsolete) {
       return discoveryEntry(version, whole.value, undefined);
     }
     if (whole === undefined || whole.status === 503) return STALE(version);

@@ -1,3 +1,4 @@
+import { isEnabled } from '../../machinery/api/features.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { decodeBody, decodeObject, type Expected, type FieldValidation, typeOf } from '../../machinery/codec/body.ts';
 import { type Decoded, decodeTyped } from '../../machinery/codec/typed.ts';
@@ -8,6 +9,7 @@ import {
   type DeleteOptions,
   deleteOptionsOfQuery,
   type RawDeleteOptions,
+  UNSAFE_DELETE,
   validDeleteOptions,
 } from '../request/options.ts';
 import { receiveBody } from '../request/upload.ts';
@@ -33,13 +35,19 @@ export function contentType(request: ClientRequest): string {
  * Throws 400 for a body that is no DeleteOptions, 415 and 422.
  */
 export async function readDeleteOptions(ctx: RequestContext): Promise<DeleteOptions> {
+  const raw = await readRawDeleteOptions(ctx);
+  if (!isEnabled(ctx.config, 'AllowUnsafeMalformedObjectDeletion')) delete raw[UNSAFE_DELETE];
+  return validDeleteOptions(raw);
+}
+
+async function readRawDeleteOptions(ctx: RequestContext): Promise<RawDeleteOptions> {
   const bytes = await readBody(ctx.request);
-  if (bytes.byteLength === 0) return validDeleteOptions(deleteOptionsOfQuery(ctx.url.searchParams));
+  if (bytes.byteLength === 0) return deleteOptionsOfQuery(ctx.url.searchParams);
   const body = decodeBody(bytes, contentType(ctx.request), { groupVersion: 'meta.k8s.io/v1', kind: 'DeleteOptions' });
   if (body.format === 'protobuf') {
     if (body.decoded.kind !== 'DeleteOptions') throw notDeleteOptions(body.decoded.kind, body.decoded.groupVersion);
     ctx.audit?.requestObject({ ...(body.decoded.object as JsonObject), ...INTERNAL_OPTIONS });
-    return validDeleteOptions(body.decoded.object as RawDeleteOptions);
+    return body.decoded.object as RawDeleteOptions;
   }
   const { kind, apiVersion } = typeOf(body);
   // Every group has a DeleteOptions of its own that converts to this one.
@@ -48,7 +56,7 @@ export async function readDeleteOptions(ctx: RequestContext): Promise<DeleteOpti
   try {
     const decoded = decodeTyped({ ...body.parsed, value }, 'v1', 'DeleteOptions');
     ctx.audit?.requestObject({ ...decoded.object, ...INTERNAL_OPTIONS });
-    return validDeleteOptions(decoded.object as unknown as RawDeleteOptions);
+    return decoded.object as unknown as RawDeleteOptions;
   } catch (error) {
     if (error instanceof StatusError) throw error;
     throw badRequest(error instanceof Error ? error.message : String(error));

@@ -54,6 +54,12 @@ export interface CreateSteps {
   allocate?: Allocate | undefined;
 }
 
+/** Drops the metadata of a new object that only the server may set. */
+export function wipeSystemMetadata({ metadata }: KubeObject): void {
+  for (const key of ['uid', 'creationTimestamp', 'deletionTimestamp', 'deletionGracePeriodSeconds', 'selfLink'])
+    delete metadata[key];
+}
+
 /**
  * Creates an object. `object` is decoded and defaulted; the stored one is given back. Throws 404 or 403 for its
  * namespace, 409 when the name is taken, 422 when it is invalid, and what admission says.
@@ -61,8 +67,7 @@ export interface CreateSteps {
 export async function createObject(scope: Scope, object: KubeObject, steps: CreateSteps): Promise<Written> {
   const { ctx } = scope;
   const { metadata } = object;
-  for (const key of ['uid', 'deletionTimestamp', 'deletionGracePeriodSeconds', 'selfLink']) delete metadata[key];
-  delete metadata.creationTimestamp;
+  wipeSystemMetadata(object);
   ensureNamespace(scope, object);
   if (metadata.resourceVersion === '0' || metadata.resourceVersion === '') delete metadata.resourceVersion;
   dedupOwnerReferences(object, ctx.warnings, false);
@@ -128,7 +133,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
     throw forbidden(subject(scope), object.metadata.name ?? '', why);
   }
   const now = ctx.now();
-  delete object.metadata.selfLink;
+  if (!scope.options.dryRun) delete object.metadata.selfLink;
   object.metadata.uid = crypto.randomUUID();
   object.metadata.creationTimestamp = formatTime(now);
   ensureNamespace(scope, object);
@@ -143,7 +148,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   if (ctx.config?.allowPrivileged === false) own.push(...privilegeErrors(resource, '', object));
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
-  ctx.warnings.push(...warningsAbout(resource, '', object));
+  ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, '', object)));
   await validate(
     pluginsOf(ctx),
     attributesOf({ ...scope, name: object.metadata.name ?? '' }, 'CREATE', object, undefined),

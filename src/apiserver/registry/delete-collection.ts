@@ -12,6 +12,7 @@ import { deleteCursorOf, respondWithCursor } from './delete-cursor.ts';
 import { warnOfOrphans } from './deletes.ts';
 import { listError, listRequestOf, respondList, respondPage } from './list.ts';
 import { formOf, presenterOf } from './present.ts';
+import { requireSafeDelete } from './unsafe-delete.ts';
 
 const NOT_LISTED =
   'The objects were deleted, unless this was a dry run, but cannot be listed: their history was compacted meanwhile.';
@@ -25,6 +26,7 @@ export async function serveDeleteCollection(context: RequestContext, resource: R
   presenterOf(ctx, resource, formOf(ctx, resource, true));
   const selection = parseListOptions(ctx.url.searchParams, resource);
   const options = await readDeleteOptions(ctx);
+  requireSafeDelete(options);
   warnOfOrphans(ctx, resource, options);
   const request = listRequestOf(ctx, resource, selection);
   const confirmed = request.consistency.type === 'linearizable';

@@ -1,4 +1,5 @@
 import { writeInParallel } from '../../keyspace/parallel-writes.ts';
+import { isEnabled } from '../../machinery/api/features.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { conflict, notFound, StatusError } from '../../machinery/status/status.ts';
@@ -51,19 +52,21 @@ type Step =
 function requirePreconditions(scope: Scope, options: DeleteOptions, object: KubeObject): void {
   const { uid, resourceVersion } = options.preconditions ?? {};
   const { metadata } = object;
-  const own = isNamespace(scope);
+  const own = isNamespace(scope) || isDefinition(scope.resource);
+  const isLowerCase = isDefinition(scope.resource) && isEnabled(scope.ctx.config, 'LowerCaseDefinitionPreconditions');
+  const failed = isLowerCase ? 'precondition failed' : 'Precondition failed';
   const refuse = (why: string) => conflict(own ? subject(scope) : kindSubject(scope), scope.name, why);
   if (uid !== undefined && uid !== metadata.uid) {
     throw refuse(
       own
-        ? `Precondition failed: UID in precondition: ${uid}, UID in object meta: ${metadata.uid}`
+        ? `${failed}: UID in precondition: ${uid}, UID in object meta: ${metadata.uid}`
         : `the UID in the precondition (${uid}) does not match the UID in record (${metadata.uid}). The object might have been deleted and then recreated`,
     );
   }
   if (resourceVersion !== undefined && resourceVersion !== metadata.resourceVersion) {
     throw refuse(
       own
-        ? `Precondition failed: ResourceVersion in precondition: ${resourceVersion}, ResourceVersion in object meta: ${metadata.resourceVersion}`
+        ? `${failed}: ResourceVersion in precondition: ${resourceVersion}, ResourceVersion in object meta: ${metadata.resourceVersion}`
         : `the ResourceVersion in the precondition (${resourceVersion}) does not match the ResourceVersion in record (${metadata.resourceVersion}). The object might have been modified`,
     );
   }
@@ -154,8 +157,9 @@ export async function deleteObject(
   }
 }
 
-/** Undefined unless a Service is being deleted. */
+/** Undefined unless a Service is being deleted, and its Endpoints go with it. */
 function endpointsScope(scope: Scope): Scope | undefined {
+  if (isEnabled(scope.ctx.config, 'EndpointsOutliveService')) return undefined;
   if (scope.resource.group !== '' || scope.resource.resource !== 'services' || scope.options.dryRun) return undefined;
   const resource = builtinRow('v1', 'endpoints');
   return { ...scope, resource, subresource: '', deletion: 'own', options: { dryRun: false } };

@@ -2,13 +2,14 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { readDeleteOptions } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
-import type { DeleteOptions } from '../request/options.ts';
+import { type DeleteOptions, UNSAFE_DELETE } from '../request/options.ts';
 import { isDefinition } from '../resources/deletion.ts';
 import type { Scope } from '../resources/scope.ts';
 import { emptyDefinition, finishDefinition } from './definitions.ts';
 import { type Deleted, deletedStatus, deleteObject } from './delete.ts';
 import { deleteCursorOf, respondWithCursor } from './delete-cursor.ts';
 import { formOf, presenterOf, respond } from './present.ts';
+import { rejectUnsafeDelete } from './unsafe-delete.ts';
 
 /** Whether this delete leaves dependents behind that the client may not expect to stay. */
 export function warnOfOrphans(ctx: RequestContext, resource: Resource, options: DeleteOptions): void {
@@ -28,9 +29,10 @@ function answerOf(scope: Scope, { object, marked }: Deleted): KubeObject {
 export async function serveDelete(ctx: RequestContext, resource: Resource): Promise<Response> {
   const form = formOf(ctx, resource, false);
   const options = await readDeleteOptions(ctx);
-  warnOfOrphans(ctx, resource, options);
   const { namespace, name } = ctx.info;
   const scope: Scope = { ctx, resource, subresource: '', namespace, name, options };
+  if (options[UNSAFE_DELETE]) return rejectUnsafeDelete(scope);
+  warnOfOrphans(ctx, resource, options);
   const deleted = await deleteObject(scope, options);
   if (isDefinition(resource) && !options.dryRun) {
     const after = deleteCursorOf(ctx);

@@ -12,12 +12,12 @@ import type { Resource } from '../../machinery/api/resource.ts';
 import { goText } from '../../machinery/apply/go-text.ts';
 import { jsonPatch, jsonPatchUnknownFields } from '../../machinery/apply/json-patch.ts';
 import { mergePatch } from '../../machinery/apply/merge-patch.ts';
-import { kindText, nameText, serverSideApply } from '../../machinery/apply/server-side-apply.ts';
+import { bodyName, kindText, nameText, serverSideApply } from '../../machinery/apply/server-side-apply.ts';
 import { strategicMergePatch } from '../../machinery/apply/strategic-merge-patch.ts';
 import { otherKind } from '../../machinery/codec/body.ts';
 import { jsonPatchLiterals } from '../../machinery/codec/floats.ts';
-import { type ParsedValue, parseJson, plainValue, stringifyJson } from '../../machinery/codec/json.ts';
-import { MAX_BODY_BYTES, treeSize } from '../../machinery/codec/limits.ts';
+import { type ParsedValue, plainValue, stringifyJson } from '../../machinery/codec/json.ts';
+import { MAX_BODY_BYTES, MAX_FINDINGS, treeSize } from '../../machinery/codec/limits.ts';
 import { numberFault } from '../../machinery/codec/numbered.ts';
 import {
   type Decoded,
@@ -25,11 +25,9 @@ import {
   decodeTyped,
   decodeUntyped,
   isTyped,
-  refuseOverflow,
   restoreTyped,
   strictError,
 } from '../../machinery/codec/typed.ts';
-import { parseYaml } from '../../machinery/codec/yaml.ts';
 import {
   badRequest,
   causes,
@@ -50,6 +48,13 @@ import { pruneCustom } from '../resources/custom.ts';
 import { checkName, defaulted } from '../resources/endpoint.ts';
 import { fieldManagerOptions, kindTypeOf, managed } from '../resources/managers.ts';
 import { ensureNamespace, type Scope, subject } from '../resources/scope.ts';
+import {
+  checkSyntaxEarly,
+  parseApplyPatch,
+  parseJsonPatch,
+  parseMergePatch,
+  parseStrategicPatch,
+} from './patch-body.ts';
 
 export type PatchKind = 'json' | 'merge' | 'strategic' | 'apply';
 
@@ -75,16 +80,6 @@ export function patchKind(request: ClientRequest, resource: Resource): PatchKind
 
 const message = (error: unknown) => (error instanceof Error ? error.message : String(error));
 
-function parse(bytes: Uint8Array, how: (bytes: Uint8Array) => ParsedValue, what: string, target?: string): ParsedValue {
-  try {
-    const parsed = how(bytes);
-    refuseOverflow(parsed, target);
-    return parsed;
-  } catch (error) {
-    throw badRequest(`${what}${message(error)}`);
-  }
-}
-
 /** 422 of a patched object that is no object of its kind. */
 const badResult = (shown: string, why: string) =>
   invalid({ group: '', name: '' }, '', [causes.invalid('patch', shown, why)]);
@@ -100,22 +95,32 @@ function report(scope: Scope, options: WriteOptions, findings: readonly string[]
 const noTypeMeta = (value: JsonValue) =>
   `couldn't get version/kind; json parse error: json: cannot unmarshal ${Array.isArray(value) ? 'array' : typeof value} into Go value of type struct { APIVersion string "json:\\"apiVersion,omitempty\\""; Kind string "json:\\"kind,omitempty\\"" }`;
 
+/** Upstream decodes an object without a version as its internal type, whose fields have other names. */
+function withoutVersion({ groupVersion, kind }: Resource, tree: JsonObject): Decoded {
+  const unknown = Object.keys(tree).filter((key) => key !== 'kind' && key !== 'apiVersion');
+  return {
+    object: { apiVersion: groupVersion, kind, metadata: {} },
+    strict: unknown
+      .sort()
+      .slice(0, MAX_FINDINGS)
+      .map((key) => `unknown field ${JSON.stringify(key)}`),
+  };
+}
+
 function decodeResult(scope: Scope, tree: JsonValue, shown: () => string): Decoded {
   const { resource } = scope;
   if (!isObject(tree)) throw badResult(shown(), noTypeMeta(tree));
-  const { kind, apiVersion } = tree;
-  if (resource.custom !== undefined && apiVersion === undefined) {
-    throw internalError("Object 'apiVersion' is missing in 'object has no apiVersion field'");
-  }
-  // custom objects of another kind are found out by validation
-  const isAnother = kind !== resource.kind || apiVersion !== resource.groupVersion;
-  if (isAnother && (resource.custom === undefined || kind === undefined)) {
-    const why = resource.custom === undefined ? otherKind(text(apiVersion), text(kind), resource) : undefined;
-    if (why !== undefined || resource.custom !== undefined)
-      throw badResult(
-        shown(),
-        why ?? `${text(apiVersion)}, Kind=${text(kind)} cannot be handled as a ${resource.kind}`,
-      );
+  const apiVersion = text(tree.apiVersion);
+  const kind = text(tree.kind) || resource.kind;
+  if (resource.custom !== undefined) {
+    // custom objects of another kind are found out by validation
+    if (!tree.kind) throw badResult(shown(), `Object 'Kind' is missing in '${shown()}'`);
+    if (tree.apiVersion === undefined)
+      throw internalError("Object 'apiVersion' is missing in 'object has no apiVersion field'");
+  } else if (kind !== resource.kind || apiVersion !== resource.groupVersion) {
+    if (kind === resource.kind && apiVersion === '') return withoutVersion(resource, tree);
+    const why = otherKind(apiVersion, kind, resource);
+    if (why !== undefined) throw badResult(shown(), why);
   }
   try {
     if (resource.custom !== undefined) {
@@ -123,9 +128,7 @@ function decodeResult(scope: Scope, tree: JsonValue, shown: () => string): Decod
       return { object, strict: [...strict, ...pruneCustom(resource, object)] };
     }
     // The patch may have put it into another version of its kind.
-    const version = isTyped(text(apiVersion), resource.kind, resource.release)
-      ? text(apiVersion)
-      : resource.groupVersion;
+    const version = isTyped(apiVersion, resource.kind, resource.release) ? apiVersion : resource.groupVersion;
     const parsed = plainValue(tree);
     parsed.literals = scope.ctx.literals ?? parsed.literals;
     const { object, strict } = decodeTyped(parsed, version, resource.kind, resource.release);
@@ -146,7 +149,7 @@ const duplicates = (parsed: ParsedValue) => [
 ];
 
 function jsonMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
-  const parsed = parse(bytes, parseJson, 'error decoding patch: ', 'struct field jsonPatchOp.value');
+  const parsed = parseJsonPatch(bytes, options);
   scope.ctx.literals = jsonPatchLiterals(parsed);
   const own = [...duplicates(parsed), ...jsonPatchUnknownFields(parsed.value)].map(
     (finding) => `json patch ${finding}`,
@@ -163,14 +166,17 @@ function withinSize<T extends JsonValue>(patch: Uint8Array, merged: T): T {
 }
 
 function mergeMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
-  const parsed = parse(bytes, parseJson, 'error decoding patch: ');
+  const parsed = parseMergePatch(bytes, options);
   scope.ctx.literals = parsed.literals;
+  // A list replaces the object, which then fails to decode.
+  if (options.fieldValidation === 'Ignore' && Array.isArray(parsed.value))
+    return () => finish(scope, options, parsed.value, []);
   return (existing) =>
     finish(scope, options, withinSize(bytes, mergePatch(existing, parsed.value)), duplicates(parsed));
 }
 
 function strategicMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
-  const parsed = parse(bytes, parseJson, '');
+  const parsed = parseStrategicPatch(bytes);
   const kind = kindTypeOf(scope.resource);
   const shown = () => goText(parsed.value);
   return (existing) => {
@@ -230,7 +236,7 @@ function applied(resource: Resource, merged: KubeObject, config: JsonObject): De
 }
 
 function applyTransform(scope: Scope, bytes: Uint8Array, options: WriteOptions): Transform {
-  const { value: config, ...parsed } = parse(bytes, parseYaml, 'error decoding YAML: error converting YAML to JSON: ');
+  const { value: config, ...parsed } = parseApplyPatch(bytes, scope.ctx.config);
   reserveForTree(scope.ctx.request, config);
   const repeated = duplicates({ ...parsed, value: null });
   const finish = (merged: KubeObject): KubeObject => {
@@ -251,7 +257,8 @@ function applyTransform(scope: Scope, bytes: Uint8Array, options: WriteOptions):
     });
     if (repeated.length > 0 && options.fieldValidation === 'Strict') {
       const found = repeated.map((one) => `\n  ${one}`).join('');
-      throw badRequest(`error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:${found}`);
+      const why = `error converting YAML to JSON: yaml: unmarshal errors:${found}`;
+      throw badRequest(`error strict decoding ${bodyName(scope.ctx.config)}: ${why}`);
     }
     if (options.fieldValidation === 'Warn') scope.ctx.warnings.push(...repeated);
     return object;
@@ -270,6 +277,7 @@ function patchTransform(
   bytes: Uint8Array,
   options: WriteOptions,
 ): Transform {
+  checkSyntaxEarly(bytes, scope.ctx.config);
   let kept: Mechanism | undefined;
   const patch: Mechanism = (existing) => {
     const mechanism = kept ?? mechanisms[kind](scope, bytes, options);

@@ -1,4 +1,4 @@
-import { withGates } from '../../machinery/api/features.ts';
+import { isEnabled, withGates } from '../../machinery/api/features.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { keepTimesOfNoop } from '../../machinery/apply/managed-fields.ts';
@@ -36,10 +36,11 @@ import { prepareForUpdate, strategyOf } from '../resources/strategy.ts';
 import { releasesOf } from './allocation.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
-import { AllocationLost, commitNew, prepareNew } from './create.ts';
+import { AllocationLost, commitNew, prepareNew, wipeSystemMetadata } from './create.ts';
 import { deleteEndpointsOf } from './delete.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
+import { storageConflict } from './storage-conflict.ts';
 import { warningsAbout } from './warnings/index.ts';
 
 /** Milliseconds for which a write that names no version goes on trying against concurrent ones, as upstream's requests. */
@@ -58,7 +59,7 @@ export interface Update {
   version?: number | undefined;
   /** The client sent a patch: what it repeats is only looked at after admission, and taken for admission's. */
   patches?: boolean;
-  /** uid that the existing object must have. */
+  /** uid that the existing object must have. With it, a missing object is not created. */
   uid?: string;
   /** Creates the object when it is missing, whatever the resource says (apply). */
   createsMissing?: boolean;
@@ -225,6 +226,7 @@ async function decide(scope: Scope, update: Update, record: StoredRecord | undef
   if (old === undefined) {
     await update.authorizeCreate?.();
     delete object.metadata.resourceVersion;
+    if (isEnabled(ctx.config, 'CreateByUpdateWipesMetadata')) wipeSystemMetadata(object);
     const companions = await update.allocate?.(object, undefined);
     await prepareNew(scope, object);
     return { type: 'create', object, companions };
@@ -237,12 +239,12 @@ async function decide(scope: Scope, update: Update, record: StoredRecord | undef
 }
 
 function requireUid(scope: Scope, uid: string | undefined, old: KubeObject | undefined): void {
-  if (uid === undefined || uid === '' || old === undefined || old.metadata.uid === uid) return;
+  const storedUid = old?.metadata.uid ?? '';
+  if (uid === undefined || uid === '' || uid === storedUid) return;
   const stored = keyOf(scope.resource, scope.namespace, scope.name);
   const key = scope.options.dryRun ? stored.replace(/^\/registry/, '') : stored;
-  const why = `Precondition failed: UID in precondition: ${uid}, UID in object meta: ${old.metadata.uid}`;
-  const error = `StorageError: invalid object, Code: 4, Key: ${key}, ResourceVersion: 0, AdditionalErrorMsg: ${why}`;
-  throw conflict(subject(scope), scope.name, error);
+  const why = `Precondition failed: UID in precondition: ${uid}, UID in object meta: ${storedUid}`;
+  throw storageConflict(scope, key, why);
 }
 
 /** Compares versions, or takes the present one where the client names none and may do so. */
@@ -292,7 +294,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   const faults = isChecked ? await paramAccessFaults(ctx, resource, object, old) : own;
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
   const next = keepTimesOfNoop(old, object);
-  ctx.warnings.push(...warningsAbout(resource, subresource, next, old));
+  ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, subresource, next, old)));
   const { shows = (shown: KubeObject) => shown } = update;
   if (!update.internal) await validate(pluginsOf(ctx), attributesOf(scope, 'UPDATE', shows(next), shows(old)));
   return next;

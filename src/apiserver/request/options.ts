@@ -20,7 +20,11 @@ export interface DeleteOptions {
   propagationPolicy?: 'Orphan' | 'Background' | 'Foreground';
   orphanDependents?: boolean;
   preconditions?: { uid?: string; resourceVersion?: string };
+  ignoreStoreReadErrorWithClusterBreakingPotential?: boolean;
 }
+
+/** The delete option for an object that cannot be read from storage. */
+export const UNSAFE_DELETE = 'ignoreStoreReadErrorWithClusterBreakingPotential';
 
 /** The parts of metav1.DeleteOptions as they came, before validation. */
 export interface RawDeleteOptions {
@@ -86,11 +90,20 @@ export function deleteOptionsOfQuery(query: URLSearchParams): RawDeleteOptions {
   if (policy !== null) out.propagationPolicy = policy;
   const orphan = query.get('orphanDependents');
   if (orphan !== null) out.orphanDependents = queryFlag(orphan);
+  const unsafe = query.get(UNSAFE_DELETE);
+  if (unsafe !== null) out[UNSAFE_DELETE] = queryFlag(unsafe);
   const uid = query.get('uid') ?? '';
   const resourceVersion = query.get('resourceVersion') ?? '';
   if (uid !== '' || resourceVersion !== '')
     out.preconditions = { ...(uid === '' ? {} : { uid }), ...(resourceVersion === '' ? {} : { resourceVersion }) };
   return out;
+}
+
+function unsafeDeleteFaults(raw: RawDeleteOptions): StatusCause[] {
+  if (raw[UNSAFE_DELETE] !== true) return [];
+  return (['propagationPolicy', 'orphanDependents', 'gracePeriodSeconds', 'preconditions'] as const)
+    .filter((option) => raw[option] !== undefined)
+    .map((option) => causes.invalid(UNSAFE_DELETE, true, `cannot be set together with .${option}`));
 }
 
 /** Checks delete options. Throws 422 on `DeleteOptions.meta.k8s.io`. */
@@ -106,7 +119,7 @@ export function validDeleteOptions(raw: RawDeleteOptions): DeleteOptions {
     const message = `Unsupported value: ${JSON.stringify(policy)}: supported values: ${supported}`;
     faults.push({ reason: 'FieldValueNotSupported', message, field: 'propagationPolicy' });
   }
-  refuse('DeleteOptions', [...faults, ...dryRunFaults(dryRun)]);
+  refuse('DeleteOptions', [...faults, ...dryRunFaults(dryRun), ...unsafeDeleteFaults(raw)]);
   return {
     ...rest,
     dryRun: dryRun.length > 0,

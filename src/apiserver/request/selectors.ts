@@ -172,10 +172,14 @@ export function parseFieldSelector(text: string, resource: Resource): Requiremen
     .sort()
     .map((term) => fieldTerm(term, text));
   return terms.map(({ key, operator, value }) => {
-    if (!resource.fields.includes(key)) throw badRequest(resource.unknownFieldMessage.replaceAll('<field>', key));
+    if (!isSelectable(resource, key)) throw badRequest(resource.unknownFieldMessage.replaceAll('<field>', key));
     return { op: operator === '!=' ? 'notIn' : 'in', key, values: [value] };
   });
 }
+
+/** Unlike most built-in resources, a cluster-scoped custom resource cannot be selected by namespace. */
+const isSelectable = ({ fields, custom, namespaced }: Resource, key: string): boolean =>
+  fields.includes(key) && (key !== 'metadata.namespace' || namespaced || custom === undefined);
 
 function fieldTerm(term: string, whole: string): { key: string; operator: string; value: string } {
   const [, key, operator, raw] = /^((?:[^\\]|\\.)*?)(!=|==|=)(.*)$/s.exec(term) ?? [];

@@ -2,7 +2,7 @@ import { objects } from '../../machinery/api/fields.ts';
 import { deepCopy, isObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { coerceEmbedded } from '../../machinery/extensions/embedded.ts';
-import { unknownFormats } from '../../machinery/meta/formats.ts';
+import { schemaWarnings } from '../../machinery/extensions/schema-warnings.ts';
 import {
   applySchemaDefaults,
   defaultsFit,
@@ -118,21 +118,12 @@ function finalizerWarnings(object: KubeObject, old?: KubeObject): string[] {
   });
 }
 
-function formatsOf(definition: KubeObject | undefined): string[] {
-  const spec = isObject(definition?.spec) ? definition.spec : {};
-  const versions = objects(spec.versions);
-  const schemas = versions.map(({ schema }) => (isObject(schema) ? schema.openAPIV3Schema : undefined));
-  return [...new Set(schemas.filter(isObject).flatMap((schema) => [...unknownFormats(schema as Structural)]))];
-}
-
 /** Warnings about what a write brings to a custom object, or to the schemas of a definition. */
 export function writeWarnings(resource: Resource, object: KubeObject, old?: KubeObject): string[] {
   if (resource.custom !== undefined) return finalizerWarnings(object, old);
   if (!isDefinition(resource)) return [];
-  const known = new Set(formatsOf(old));
-  return formatsOf(object)
-    .filter((format) => !known.has(format))
-    .map((format) => `unrecognized format ${JSON.stringify(format)}`);
+  const known = new Set(old && schemaWarnings(old));
+  return schemaWarnings(object).filter((warning) => !known.has(warning));
 }
 
 /** Whether a definition, as stored, still makes the row that a client is served by. */

@@ -70,6 +70,7 @@ export function fieldManagerOptions(scope: Scope, options: Pick<WriteOptions, 'f
     groupVersion: resource.groupVersion,
     subresource,
     now: ctx.now(),
+    features: ctx.config,
     kind: kindTypeOf(resource),
     resetFields: resetFieldsOf(resource, subresource),
     otherVersion: otherVersion(resource),

@@ -1,3 +1,4 @@
+import { type Features, isEnabled } from '../api/features.ts';
 import type { JsonObject, KubeObject, ManagedFieldsEntry, ObjectMeta } from '../api/object.ts';
 import { deepEqual, omitEmpty } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
@@ -18,6 +19,7 @@ export interface FieldManagerOptions extends Versions {
   /** Name of the subresource, `''` for the object itself. */
   subresource: string;
   now: Date;
+  features?: Features | undefined;
 }
 
 /**
@@ -41,8 +43,9 @@ export function updateManagedFields(
   try {
     return withOwners(bare, ownersAfter(owners, before, omitEmpty(bare), options));
   } catch (error) {
-    if (error instanceof ItemError) return bare;
-    throw error;
+    if (!(error instanceof ItemError)) throw error;
+    const keeps = isEnabled(options.features, 'UntrackedUpdateKeepsManagedFields');
+    return keeps ? withManagedFields(bare, live?.metadata.managedFields) : bare;
   }
 }
 

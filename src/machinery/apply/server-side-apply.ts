@@ -1,3 +1,4 @@
+import { type Features, isEnabled } from '../api/features.ts';
 import { text } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { deepCopy, deepEqual, isObject } from '../api/object.ts';
@@ -63,10 +64,14 @@ export function serverSideApply(live: KubeObject | undefined, config: JsonValue,
   return finished(before, applied, outcome, options);
 }
 
+/** What errors call the body of an apply. */
+export const bodyName = (features: Features | undefined): string =>
+  isEnabled(features, 'EarlyPatchSyntaxCheck') ? 'patch' : 'YAML';
+
 function checkConfig(config: JsonValue, options: ApplyOptions): JsonObject {
   if (!isObject(config) && config !== null) {
     throw badRequest(
-      `error decoding YAML: error unmarshaling JSON: while decoding JSON: json: cannot unmarshal ${jsonTypeName(config)} into Go value of type map[string]interface {}`,
+      `error decoding ${bodyName(options.features)}: error unmarshaling JSON: while decoding JSON: json: cannot unmarshal ${jsonTypeName(config)} into Go value of type map[string]interface {}`,
     );
   }
   const applied = config ?? {};

@@ -4,6 +4,7 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import { dnsLabelErrors } from '../../../machinery/meta/names.ts';
 import { writeWarnings } from '../../resources/custom.ts';
 import { addressWarnings, eachAddress, eachRange, peerWarnings } from './addresses.ts';
+import { admissionWarnings } from './admission.ts';
 import { keyPairFault } from './key-pair.ts';
 import { expressionWarnings, labelAdvice, selectedLabelWarnings, termWarnings } from './node-labels.ts';
 import { podWarnings } from './pods.ts';
@@ -206,15 +207,6 @@ const podStatus: Warn = (object) =>
 /** More than the headers of a response hold. */
 const MAX_WARNINGS = 1_000;
 
-const STATIC_SUFFIX = '.static.k8s.io';
-/** Names that are kept for what comes from files. */
-const staticName: Warn = ({ metadata }) =>
-  (metadata.name ?? '').endsWith(STATIC_SUFFIX)
-    ? [
-        `metadata.name: names ending with "${STATIC_SUFFIX}" are reserved for static manifest-based configurations and cannot be managed via the API`,
-      ]
-    : [];
-
 /** By `group/resource`, with `/subresource` where it is warned of writes to one. */
 const rows: ReadonlyMap<string, Warn> = new Map<string, Warn>([
   ['/pods', pod],
@@ -245,14 +237,7 @@ const rows: ReadonlyMap<string, Warn> = new Map<string, Warn>([
   ['storage.k8s.io/csistoragecapacities', capacity],
   ['storage.k8s.io/storageclasses', storageClass],
   ['resource.k8s.io/resourceslices', resourceSlice],
-  ...[
-    'mutatingadmissionpolicies',
-    'mutatingadmissionpolicybindings',
-    'mutatingwebhookconfigurations',
-    'validatingadmissionpolicies',
-    'validatingadmissionpolicybindings',
-    'validatingwebhookconfigurations',
-  ].map((resource): [string, Warn] => [`admissionregistration.k8s.io/${resource}`, staticName]),
+  ...admissionWarnings,
 ]);
 
 /**
