@@ -35,6 +35,7 @@ import {
 import { prepareForUpdate, strategyOf } from '../resources/strategy.ts';
 import { releasesOf } from './allocation.ts';
 import { checkEscalation } from './auth/escalation.ts';
+import { checkPodCertificateSigner } from './auth/pod-certificate-signer.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 import { AllocationLost, commitNew, prepareNew, wipeSystemMetadata } from './create.ts';
 import { deleteEndpointsOf } from './delete.ts';
@@ -293,6 +294,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   const isChecked = own.length === 0 && subresource === '' && !update.internal;
   const faults = isChecked ? await paramAccessFaults(ctx, resource, object, old) : own;
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
+  if (!update.internal) await checkPodCertificateSigner(scope, object, old);
   const next = keepTimesOfNoop(old, object);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, subresource, next, old)));
   const { shows = (shown: KubeObject) => shown } = update;
