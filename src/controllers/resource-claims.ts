@@ -78,7 +78,8 @@ async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
   const status = {
     resourceClaimStatuses: podClaimsOf(pod)
       .map(({ name }) => statuses.get(name))
-      .filter((one) => one !== undefined),
+      .filter((one) => one !== undefined)
+      .sort((a, b) => (text(a.name) < text(b.name) ? -1 : 1)),
   };
   if (status.resourceClaimStatuses.some((one) => !before.includes(one))) {
     const { name, uid } = pod.metadata;

@@ -100,7 +100,7 @@ test('a disk follows its pod, and is never on two nodes', async () => {
   expect(await cluster.events()).toEqual(
     expect.arrayContaining([
       'SuccessfulAttachVolume: AttachVolume.Attach succeeded for volume "pv" ',
-      'FailedAttachVolume: Multi-Attach error for volume "pv" Volume is already used by pod(s) first',
+      'FailedAttachVolume: Waiting for detach for volume "pv" Volume is already used by pod(s) first',
     ]),
   );
   await stop('first');
