@@ -186,7 +186,7 @@ test('the Cluster controller works on when system has used up its limit', async 
 test('one run plans a bounded amount, whatever the workload asks for', () => {
   const volumeClaimTemplates = Array.from({ length: 500 }, (_, i) => ({ metadata: { name: `v${i}` } }));
   const set = workload('db', HUGE, { podManagementPolicy: 'Parallel', volumeClaimTemplates }) as never;
-  const observed = { set, members: [], claims: new Map(), current: 'r', update: 'r', now: 0, hasMaxUnavailable: false };
+  const observed = { set, members: [], claims: new Map(), current: 'r', update: 'r', now: 0, features: {} };
   expect(planStatefulSet(observed).flatMap(({ required, pod }) => [...required, pod])).toHaveLength(2 * 501);
   expect(burstOf(workload('big', HUGE, { padding: 'x'.repeat(1 << 20) }) as never)).toBe(8);
   const refusal = (limits: object | undefined, pods: number): string | undefined =>

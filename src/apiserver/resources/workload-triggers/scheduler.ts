@@ -84,7 +84,7 @@ export const schedulerTriggers: Triggers = {
   '/PersistentVolume': watching('spec', 'metadata.labels', 'status.phase'),
   'storage.k8s.io/StorageClass': watching('allowedTopologies'),
   'storage.k8s.io/CSINode': watching('spec'),
-  'storage.k8s.io/CSIDriver': watching('spec.storageCapacity'),
+  'storage.k8s.io/CSIDriver': watching('spec.storageCapacity', 'spec.preventPodSchedulingIfMissing'),
   'storage.k8s.io/CSIStorageCapacity': watching('capacity', 'maximumVolumeSize'),
   'storage.k8s.io/VolumeAttachment': ({ gone }) => [gone && schedulerWork()],
   '/Namespace': (change) => [edited(change, 'metadata', 'labels') && schedulerWork()],

@@ -63,7 +63,9 @@ export class AutoscalerRun {
       this.#resume(scale.replicas);
       status.currentReplicas = scale.replicas;
       status.currentMetrics = null;
-      delete status.observedGeneration;
+      if (isEnabled(this.#cluster.connection.config, 'HPAGeneration'))
+        status.observedGeneration = this.#autoscaler.metadata.generation ?? 0;
+      else delete status.observedGeneration;
       const decision = await this.#decide(scale);
       if (decision?.replicas === scale.replicas) status.desiredReplicas = scale.replicas;
       else if (decision !== undefined) await this.#rescale(scale, decision);

@@ -1,4 +1,5 @@
 /** Evaluates the metrics of an autoscaler, with upstream's statuses and messages. */
+import { type Features, isEnabled } from '../../../machinery/api/features.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { formatQuantity } from '../../../machinery/api/quantity.ts';
 import { printSelector } from '../deployments/budget-status.ts';
@@ -19,6 +20,7 @@ export interface Sources {
   workload: Workload;
   namespace: string;
   selector: string;
+  features?: Features;
 }
 
 export interface Reading {
@@ -85,13 +87,14 @@ function readTotal({ target, ...id }: CustomSource, isShared: boolean, total: bi
 const noTarget = (type: string): MetricError =>
   new MetricError(`invalid ${type} metric source: neither a value target nor an average value target was set`);
 
-async function readObject(source: CustomSource, { client, workload, namespace }: Sources): Promise<Reading> {
+async function readObject(source: CustomSource, { client, workload, namespace, features }: Sources): Promise<Reading> {
   const { metric, target, describedObject: object } = source;
   const isShared = target.type === 'AverageValue';
   if (target.type === 'Utilization' || (isShared ? target.averageValue : target.value) === undefined)
     throw noTarget('object');
-  // Upstream's message has its parts in this order.
-  const prefix = `unable to get metric ${metric.name}: ${object!.kind} on ${namespace} ${object!.name}/`;
+  const prefix = isEnabled(features, 'HPAObjectMetricErrorOrder')
+    ? `unable to get metric ${metric.name} on ${object!.kind} ${namespace}/${object!.name}: `
+    : `unable to get metric ${metric.name}: ${object!.kind} on ${namespace} ${object!.name}/`;
   return readTotal(source, isShared, await client.object(metric, object!).catch(prefixed(prefix)), workload);
 }
 

@@ -95,10 +95,14 @@ export async function recommend(
   if (labels === undefined) return { polls: false };
   const client = await MetricsClient.open(cluster, namespace, spec.metrics ?? []);
   const polls = client.isAvailable;
+  const features = cluster.connection.config;
   const rivals = await rivalsOf(cluster, autoscaler, selector);
   if (rivals.length > 0) {
-    const all = [...rivals, inNamespace(autoscaler)].sort().join(' ');
-    const message = `pods by selector ${selector} are controlled by multiple HPAs: [${all}]`;
+    const all = [...rivals, inNamespace(autoscaler)].sort();
+    const owners = isEnabled(features, 'HPAAmbiguityNamesTwo')
+      ? `more than one HPA (e.g. [${all.slice(0, 2).join(' ')}])`
+      : `multiple HPAs: [${all.join(' ')}]`;
+    const message = `pods by selector ${selector} are controlled by ${owners}`;
     report.warn('AmbiguousSelector', message);
     inactive(report, 'AmbiguousSelector', message);
     return { polls, rivals };
@@ -114,6 +118,6 @@ export async function recommend(
   const workload = { replicas, existing, pods, tolerance: toleranceOf(cluster, spec), now: cluster.now };
   const results: (Reading | Failure)[] = [];
   for (const metric of spec.metrics ?? [])
-    results.push(await evaluate(metric, { client, workload, namespace, selector }));
+    results.push(await evaluate(metric, { client, workload, namespace, selector, features }));
   return { best: choose(results, replicas, report), polls };
 }

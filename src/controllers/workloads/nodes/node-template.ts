@@ -37,6 +37,8 @@ const nodeAddresses = (index: number, families: readonly (4 | 6)[]): JsonObject[
   { type: 'Hostname', address: simulatedName(index) },
 ];
 
+export const kubeletVersion = (release: Release): string => `v${PATCH_VERSIONS[release]}`;
+
 export function simulatedNode(index: number, families: readonly (4 | 6)[], now: number, release: Release): KubeObject {
   const name = simulatedName(index);
   const podCIDRs = families.map((family) => simulatedPodRange(family, index));
@@ -67,7 +69,7 @@ export function simulatedNode(index: number, families: readonly (4 | 6)[], now: 
         osImage: 'Simulated',
         kernelVersion: 'simulated',
         containerRuntimeVersion: 'simulated://1',
-        kubeletVersion: `v${PATCH_VERSIONS[release]}`,
+        kubeletVersion: kubeletVersion(release),
       },
     },
   };

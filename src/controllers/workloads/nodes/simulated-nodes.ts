@@ -3,8 +3,8 @@
 import { familiesOf } from '../../../apiserver/config/fields/pod-ranges.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';
-import { condition } from '../../../machinery/api/fields.ts';
-import type { KubeObject } from '../../../machinery/api/object.ts';
+import { at, condition } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, simulatedIndex } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { Cluster } from '../../cluster.ts';
@@ -12,7 +12,7 @@ import { pathOf } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { collectPods } from '../../pod-collector.ts';
 import { isRenewed } from '../standby.ts';
-import { healthyConditions, simulatedNode } from './node-template.ts';
+import { healthyConditions, kubeletVersion, simulatedNode } from './node-template.ts';
 import { attempt, conditionsOf, inBatches, KUBELET, nodes, stamp, timeOf } from './objects.ts';
 
 /** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
@@ -22,13 +22,14 @@ async function reportStatus(cluster: Cluster, node: KubeObject, isMonitored: boo
   const before = conditionsOf(node);
   const ready = condition(before, 'Ready');
   const { now } = cluster;
-  // A status that a user has set stays, so that failures can be simulated.
-  if (ready?.reason === 'NodeStatusUnknown')
-    await cluster.patch(nodes, node, { status: { conditions: healthyConditions(before, now) } }, 'status');
-  else if (isMonitored && now - timeOf(ready?.lastHeartbeatTime) >= HEARTBEAT_MS) {
-    const conditions = before.map((one) => ({ ...one, lastHeartbeatTime: stamp(now) }));
-    await cluster.patch(nodes, node, { status: { conditions } }, 'status');
-  }
+  const status: JsonObject = {};
+  // A condition that a user has set stays, so that failures can be simulated.
+  if (ready?.reason === 'NodeStatusUnknown') status.conditions = healthyConditions(before, now);
+  else if (isMonitored && now - timeOf(ready?.lastHeartbeatTime) >= HEARTBEAT_MS)
+    status.conditions = before.map((one) => ({ ...one, lastHeartbeatTime: stamp(now) }));
+  const version = kubeletVersion(cluster.connection.config.kubernetesVersion);
+  if (at(node, 'status', 'nodeInfo', 'kubeletVersion') !== version) status.nodeInfo = { kubeletVersion: version };
+  if (Object.keys(status).length > 0) await cluster.patch(nodes, node, { status }, 'status');
 }
 
 export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {

@@ -140,7 +140,7 @@ export async function observe(
   holds: ReadonlyMap<string, Hold>,
   knownShapes: Map<string, Shape>,
 ): Promise<Observation> {
-  const snapshot = new Snapshot();
+  const snapshot = new Snapshot(cluster.connection.config);
   const unbound = await readPending(cluster);
   if (unbound.size === 0) return { snapshot, pending: [] };
   for (const node of (await read(cluster, core('nodes'), {}, slimNode)).values())

@@ -1,4 +1,5 @@
 /** Decides what becomes of each pending pod, without I/O. */
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { size } from '../../../machinery/api/fields.ts';
 import { describeRejections, filterFor, namedNodes } from './filters.ts';
 import { type Candidate, preempt } from './preemption.ts';
@@ -75,9 +76,14 @@ function decide(snapshot: Snapshot, pod: PendingPod): Decision {
   if (fitting.length > 0) return place(snapshot, pod, bestNode(snapshot, pod.shape, fitting));
   const message = describeRejections([...rejections.values()]);
   const found = preempt(snapshot, pod, rejections);
-  if ('victims' in found) return displace(snapshot, pod, found, message);
+  const namesPlan = isEnabled(snapshot.features, 'SchedulerPreemptionMessages');
+  if ('victims' in found) {
+    const outcome = `found a potential placement for pod on node ${found.node.name}, preempting ${found.victims.length} victims`;
+    return displace(snapshot, pod, found, namesPlan ? `${message} preemption: ${outcome}` : message);
+  }
   if (!found.keepsNomination) snapshot.nominate(pod, '');
-  return { type: 'wait', pod, message: `${message} no new claims to deallocate, preemption: ${found.message}` };
+  const claims = namesPlan ? '' : 'no new claims to deallocate, ';
+  return { type: 'wait', pod, message: `${message} ${claims}preemption: ${found.message}` };
 }
 
 /** One decision for each pod. A pod waits only once no other can be placed, since that one may be what it needs. */

@@ -1,4 +1,5 @@
 /** The cluster as one run sees it, with the placements that the run has made so far. */
+import type { Features } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { AffinityTerm, Amounts, Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
 
@@ -36,12 +37,15 @@ export interface Storage {
   capacities: Map<string, JsonObject[]>;
   /** By node: how many volumes each driver can attach, and the names of the attached ones. */
   limits: Map<string, { counts: Map<string, number>; attached: string[] }>;
+  /** For each driver that keeps pods off nodes without it, the nodes that have it. */
+  requiredDrivers: Map<string, Set<string>>;
 }
 
 /** Bounds the memory of cached counts, and the cost of each placement. */
 const MAX_COUNTERS = 64;
 
 export class Snapshot {
+  readonly features: Features | undefined;
   readonly nodes = new Map<string, Node>();
   readonly namespaceLabels = new Map<string, Labels>();
   readonly budgets: KubeObject[] = [];
@@ -50,6 +54,7 @@ export class Snapshot {
     volumes: new Map(),
     classes: new Map(),
     capacities: new Map(),
+    requiredDrivers: new Map(),
     limits: new Map(),
   };
   /** For pods without spread constraints: the selector of their Services and controller. */
@@ -57,6 +62,10 @@ export class Snapshot {
   /** The affinity terms of placed pods, and where those pods are. */
   readonly placedTerms = new Map<string, { term: AffinityTerm; counts: PodCounts }>();
   readonly #counters = new Map<string, { test: (pod: Pod) => boolean; counts: PodCounts }>();
+
+  constructor(features?: Features) {
+    this.features = features;
+  }
 
   add(pod: Pod, node: Node): void {
     node.pods.add(pod);

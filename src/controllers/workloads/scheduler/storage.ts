@@ -2,6 +2,7 @@
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
@@ -20,6 +21,14 @@ function slim({ metadata, ...rest }: KubeObject): KubeObject {
 
 async function readAll(cluster: Cluster, resource: Resource): Promise<Iterable<KubeObject>> {
   return (await readView(cluster, { name: 'scheduler', resource, filter: {}, summarize: slim })).values();
+}
+
+async function readRequiredDrivers(cluster: Cluster, { requiredDrivers }: Storage): Promise<void> {
+  for (const driver of await readAll(cluster, inStorageGroup('csidrivers')))
+    if (at(driver, 'spec', 'preventPodSchedulingIfMissing') === true) requiredDrivers.set(nameOf(driver), new Set());
+  if (requiredDrivers.size === 0) return;
+  for (const node of await readAll(cluster, inStorageGroup('csinodes')))
+    for (const { name } of objects(at(node, 'spec', 'drivers'))) requiredDrivers.get(text(name))?.add(nameOf(node));
 }
 
 async function readLimits(cluster: Cluster, storage: Storage): Promise<void> {
@@ -50,6 +59,7 @@ export async function readStorage(cluster: Cluster, storage: Storage, shapes: re
   const wanted = new Set(shapes.flatMap(({ namespace, claims }) => claims.map(({ name }) => `${namespace}/${name}`)));
   if (wanted.size === 0) return;
   await readLimits(cluster, storage);
+  if (isEnabled(cluster.connection.config, 'VolumeLimitScaling')) await readRequiredDrivers(cluster, storage);
   const keepsAll = storage.limits.size > 0;
   for (const claim of await readAll(cluster, core('persistentvolumeclaims')))
     if (keepsAll || wanted.has(inNamespace(claim))) storage.claims.set(inNamespace(claim), claim);

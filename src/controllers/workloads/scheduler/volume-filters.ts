@@ -85,11 +85,14 @@ export function volumeFilter(snapshot: Snapshot, shape: Shape): Filter {
   const volumes = claims.flatMap((claim) => volumeOf(storage, claim) ?? []);
   const isTaken = claims.some((claim) => isClaimedExclusively(snapshot, claim));
   const assign = volumeAssigner(storage, shape);
+  const drivers = attachablesOf(storage, shape).map(({ driver }) => driver);
   return (node): Rejection | undefined => {
     const isMounted = (disk: JsonObject): boolean =>
       [...node.pods].some((pod) => pod.shape.disks.some((other) => disksCollide(disk, other)));
     if (shape.disks.some(isMounted)) return resolvable('node(s) had no available disk');
     if (isTaken) return resolvable(IN_USE);
+    const missing = drivers.find((driver) => storage.requiredDrivers.get(driver)?.has(node.name) === false);
+    if (missing !== undefined) return resolvable(`${missing} CSI driver is not installed on the node`);
     if (exceedsLimit(storage, shape, node)) return resolvable('node(s) exceed max volume count');
     const assigned = assign(node);
     if ('reasons' in assigned) return assigned;

@@ -1,6 +1,7 @@
 /** What a StatefulSet needs next. */
 
 import { isDeleting, isTerminal, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { type Features, isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, present } from '../../../machinery/api/fields.ts';
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import { BURST, burstOf, isActive } from '../pods.ts';
@@ -27,8 +28,7 @@ export interface Observed {
   current: string;
   update: string;
   now: number;
-  /** The MaxUnavailableStatefulSet gate. */
-  hasMaxUnavailable: boolean;
+  features: Features;
 }
 
 type ClaimWrite =
@@ -128,17 +128,21 @@ function scaleDown(observed: Observed, surplus: readonly Member[]): readonly Mem
 
 /** The outdated pods to delete now. */
 function rollout(observed: Observed, replicas: readonly Member[]): Member[] {
-  const { set, update } = observed;
+  const { set, update, features } = observed;
   if (!isRolling(set)) return [];
   const { start, end } = ordinalRange(set);
   const rollingUpdate = at(set, 'spec', 'updateStrategy', 'rollingUpdate');
   const lowest = start + int(at(rollingUpdate, 'partition'));
   const candidates = replicas.filter(({ ordinal }) => ordinal >= lowest);
   const isOutdated = ({ pod, revision }: Member): boolean => revision !== update && !isDeleting(pod);
-  if (observed.hasMaxUnavailable) {
+  if (isEnabled(features, 'MaxUnavailableStatefulSet')) {
     const budget = Math.max(1, Math.floor(scaledValue(at(rollingUpdate, 'maxUnavailable'), end - start)));
     const unavailable = end - start - replicas.filter((member) => isServing(observed, member)).length;
-    return candidates.filter(isOutdated).slice(0, Math.max(0, budget - unavailable));
+    const exempts = isParallel(set) && isEnabled(features, 'StatefulSetReplacesUnavailableFirst');
+    const { exempt = [], limited = [] } = Object.groupBy(candidates.filter(isOutdated), (member) =>
+      exempts && !isServing(observed, member) ? 'exempt' : 'limited',
+    );
+    return [...exempt, ...limited.slice(0, Math.max(0, budget - unavailable))];
   }
   for (const [i, member] of candidates.entries()) {
     if (member.ordinal !== end - 1 - i) break;

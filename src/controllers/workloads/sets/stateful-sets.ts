@@ -40,14 +40,15 @@ async function observe(cluster: Cluster, set: KubeObject, current: string, updat
     summarize: (pod) => memberOf(set, pod),
     accepts: (pod) => ordinalOf(set, nameOf(pod)) !== undefined,
   });
-  const hasMaxUnavailable = isEnabled(cluster.connection.config, 'MaxUnavailableStatefulSet');
-  return { set, members, claims: await readClaims(cluster, set), current, update, now: cluster.now, hasMaxUnavailable };
+  const features = cluster.connection.config;
+  return { set, members, claims: await readClaims(cluster, set), current, update, now: cluster.now, features };
 }
 
-/** As upstream, conditions that others wrote last until the next change. */
 async function report(cluster: Cluster, set: KubeObject, status: JsonObject): Promise<void> {
-  const { conditions: _, ...before } = mapOf(set.status);
-  if (!deepEqual(before, status)) await cluster.updateStatus(statefulSets, set, status);
+  const { conditions, ...before } = mapOf(set.status);
+  if (deepEqual(before, status)) return;
+  const keeps = isEnabled(cluster.connection.config, 'StatefulSetKeepsConditions');
+  await cluster.updateStatus(statefulSets, set, { ...status, ...(keeps && { conditions }) });
 }
 
 /** The limit applies to the revisions that are not in use. A negative one keeps all. */

@@ -1,4 +1,5 @@
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { isRolling, type Observed } from './stateful-plan.ts';
@@ -13,7 +14,8 @@ export function statefulSetStatus(observed: Observed, deleted: ReadonlySet<numbe
   const countAt = (revision: string): number =>
     members.filter((one) => one.revision === revision && !isDeleting(one.pod) && !deleted.has(one.ordinal)).length;
   const wanted = int(at(set, 'spec', 'replicas'));
-  const isComplete = isRolling(set) && [members.length, ready.length, countAt(update)].every((n) => n === wanted);
+  const completes = isRolling(set) || isEnabled(observed.features, 'StatefulSetOnDeleteCompletes');
+  const isComplete = completes && [members.length, ready.length, countAt(update)].every((n) => n === wanted);
   const currentRevision = isComplete ? update : current;
   return {
     observedGeneration: set.metadata.generation,
