@@ -23,6 +23,7 @@ export type Priority = 'essential' | 'cleanup' | 'ordinary';
 
 export function priorityOf(loop: Row['loop']): Priority {
   if (loop === 'job' || loop === 'simulated-pod') return 'cleanup';
+  if (loop === 'storage-version-migrator') return 'ordinary';
   return WORKLOAD_QUEUES.some((name) => name === loop) ? 'ordinary' : 'essential';
 }
 

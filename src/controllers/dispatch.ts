@@ -1,15 +1,10 @@
 /** The handlers of the control loops, and how an outbox row reaches them. */
 
+import { controllerUser } from '../apiserver/authn/loopback.ts';
+import { runsLoop } from '../apiserver/config/active-loops.ts';
 import { runsWorkloads } from '../apiserver/config/fields/workloads.ts';
 import type { Config } from '../apiserver/config/index.ts';
-import {
-  CONTROL_LOOPS,
-  type ControlLoop,
-  isLoopOn,
-  QUEUES,
-  type Queue,
-  type WorkloadQueue,
-} from '../protocol/control-loops.ts';
+import { CONTROL_LOOPS, type ControlLoop, QUEUES, type Queue, type WorkloadQueue } from '../protocol/control-loops.ts';
 import { parseControllerWork } from '../protocol/controller-work.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
@@ -26,10 +21,12 @@ import { createEphemeralClaims } from './ephemeral-volumes.ts';
 import { markDangling } from './flow-schemas.ts';
 import { GarbageCollector } from './garbage-collector.ts';
 import { cleanLegacyTokens } from './legacy-token-cleaner.ts';
+import { syncMigrations } from './migrations/index.ts';
 import { NamespaceTermination } from './namespace.ts';
 import { fillNamespace } from './namespace-content.ts';
 import { annotateNodeTtl } from './node-ttl.ts';
 import { type Outcome, type Result, resultOf } from './outcome.ts';
+import { cleanPodCertificateRequests } from './pod-certificate-cleaner.ts';
 import { collectPods } from './pod-collector.ts';
 import { checkPolicyTypes } from './policy-types.ts';
 import { syncResourceClaims } from './resource-claims.ts';
@@ -40,6 +37,7 @@ import { syncTokenSecrets } from './service-account-tokens.ts';
 import { syncServiceCidrs } from './service-cidrs.ts';
 import { protectAttributesClass, protectClaim, protectVolume, updateVolumePhase } from './storage.ts';
 import type { Pause } from './task.ts';
+import { publishTrustBundle } from './trust-bundle-publisher.ts';
 import type { Row } from './work-queue.ts';
 import { runWorkloadController } from './workloads/index.ts';
 
@@ -48,6 +46,8 @@ type Step = (item: string, connection: LoopConnection, pause: Pause) => Promise<
 function stepOf(handler: Handler, caller?: Caller): Step {
   return async (item, connection, pause) => (await handler(new Cluster(connection, pause, caller), item)) ?? 'done';
 }
+
+const asAccount = (account: string): Caller => ({ user: controllerUser(account) });
 
 /** Loops that share a queue run in this order. Workload controllers have their handlers in `workloads/index.ts`. */
 const handlers: Record<Exclude<ControlLoop['name'], WorkloadQueue>, Step> = {
@@ -78,6 +78,12 @@ const handlers: Record<Exclude<ControlLoop['name'], WorkloadQueue>, Step> = {
   'service-cidr': stepOf(syncServiceCidrs),
   podgc: stepOf(collectPods),
   ttl: stepOf(annotateNodeTtl),
+  'clustertrustbundle-publisher': stepOf(
+    publishTrustBundle,
+    asAccount('kube-apiserver-serving-clustertrustbundle-publisher'),
+  ),
+  'podcertificaterequest-cleaner': stepOf(cleanPodCertificateRequests, asAccount('podcertificaterequestcleaner')),
+  'storage-version-migrator': stepOf(syncMigrations, asAccount('storage-version-migrator-controller')),
 };
 const RUN_ORDER = Object.keys(handlers);
 
@@ -88,7 +94,7 @@ const LOOPS_BY_QUEUE: ReadonlyMap<Queue, readonly ControlLoop[]> = new Map(
 
 function isOn(loop: ControlLoop, config: Config): boolean {
   if (loop.kind === 'workload') return runsWorkloads(config);
-  return loop.kind === 'server' || isLoopOn(config.controlLoops, loop.name);
+  return loop.kind === 'server' || runsLoop(config, loop.name);
 }
 
 function enabledLoops(queue: Queue, config: Config): ControlLoop[] {

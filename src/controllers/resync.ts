@@ -10,6 +10,7 @@ import {
   type Synced,
   syncedFor,
 } from '../apiserver/bootstrap/marker.ts';
+import { startupWork } from '../apiserver/config/active-loops.ts';
 import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { keyOf } from '../apiserver/resources/keys.ts';
 import { workOfPut } from '../apiserver/resources/meta.ts';
@@ -38,6 +39,7 @@ function loopsBehind(before: Synced | undefined, now: Synced): LoopName[] {
 }
 
 async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<void> {
+  const { config } = cluster.connection;
   const behind = CONTROL_LOOPS.filter((loop) => loop.kind === 'optional' && loops.includes(loop.name));
   for (const resource of behind.length > 0 ? (await Resources.load(cluster.connection)).all() : []) {
     const name = resource.custom === undefined ? resource.resource : '*';
@@ -46,9 +48,13 @@ async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<vo
     if (queues.size === 0) continue;
     const filter = name === 'secrets' && !queues.has('garbage-collector') ? { selector: SECRETS } : {};
     await cluster.enqueueFor(resource, filter, (object) =>
-      workOfPut(keyOf(resource, object.metadata.namespace ?? '', object.metadata.name!), object, undefined).filter(
-        (work) => queues.has(parseControllerWork(work)?.controller ?? work.loop),
-      ),
+      workOfPut(
+        keyOf(resource, object.metadata.namespace ?? '', object.metadata.name!),
+        object,
+        undefined,
+        undefined,
+        config,
+      ).filter((work) => queues.has(parseControllerWork(work)?.controller ?? work.loop)),
     );
   }
 }
@@ -60,7 +66,9 @@ export async function resync(cluster: Cluster): Promise<Outcome> {
   const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');
   // A restore replaces the nodes without a change of settings.
   if (now.workloads !== undefined) await cluster.enqueue([controllerWork('simulated-nodes')]);
-  if (outcome !== 'done' || isSynced(before, config)) return outcome;
+  if (outcome !== 'done') return outcome;
+  await cluster.enqueue(startupWork(config));
+  if (isSynced(before, config)) return 'done';
   await catchUp(cluster, loopsBehind(before, now));
   if (now.workloads !== undefined && (before?.workloads !== now.workloads || before.apis !== now.apis))
     await catchUpWorkloads(cluster);

@@ -4,27 +4,47 @@ import { runsWorkloads } from '../apiserver/config/fields/workloads.ts';
 import {
   attributesClassesOf,
   claimUidOf,
+  isDeleting,
   PV_PROTECTION,
   PVC_PROTECTION,
   phaseOf,
   VAC_PROTECTION,
 } from '../apiserver/resources/controlled.ts';
-import { at, mapOf, text } from '../machinery/api/fields.ts';
+import { isEnabled } from '../machinery/api/features.ts';
+import { at, condition, mapOf, text } from '../machinery/api/fields.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
 import { type ClaimUser, usersOf } from './claim-users.ts';
 import { type Cluster, core } from './cluster.ts';
+import { conditionsOf, withCondition } from './workloads/nodes/objects.ts';
 
 const [claims, volumes] = [core('persistentvolumeclaims'), core('persistentvolumes')];
 const attributesClasses = builtinRow('storage.k8s.io/v1', 'volumeattributesclasses');
+
+const IN_USE = { status: 'False', reason: 'PodUsingPVC', message: 'A pod is currently referencing this PVC' };
+const UNUSED = { status: 'True', reason: 'NoPodsUsingPVC', message: 'No pods are currently referencing this PVC' };
+
+/** Keeps the `Unused` condition of a bound claim. Unscheduled pods count as users, and stopped ones do not. */
+async function markUnused(cluster: Cluster, claim: KubeObject): Promise<void> {
+  const { namespace = '', name = '' } = claim.metadata;
+  const isUsed = (await usersOf(cluster, namespace, name, claim)).some(({ hasStopped }) => !hasStopped);
+  const known = condition(conditionsOf(claim), 'Unused');
+  if (known !== undefined && (known.status === 'True') !== isUsed) return;
+  const conditions = withCondition(conditionsOf(claim), { type: 'Unused', ...(isUsed ? IN_USE : UNUSED) }, cluster.now);
+  await cluster.updateStatus(claims, claim, { ...mapOf(claim.status), conditions });
+}
 
 export async function protectClaim(cluster: Cluster, item: string): Promise<void> {
   const [namespace = '', name = ''] = item.split('/');
   // An unscheduled pod does not count: no kubelet starts it with a claim that is being deleted.
   const blocks = ({ node, named, isShutDown }: ClaimUser): boolean =>
     node !== '' && (named.includes(name) || !isShutDown);
-  await cluster.protect(claims, await cluster.get(claims, namespace, name), PVC_PROTECTION, async (claim) =>
+  const claim = await cluster.get(claims, namespace, name);
+  if (claim === undefined) return;
+  await cluster.protect(claims, claim, PVC_PROTECTION, async () =>
     (await usersOf(cluster, namespace, name, claim)).some(blocks),
   );
+  const tracksUnused = isEnabled(cluster.connection.config, 'PersistentVolumeClaimUnusedSinceTime');
+  if (tracksUnused && phaseOf(claim) === 'Bound' && !isDeleting(claim)) await markUnused(cluster, claim);
 }
 
 export async function protectVolume(cluster: Cluster, name: string): Promise<void> {

@@ -22,6 +22,8 @@ interface Loop<Kind extends string, Name extends string, Queue extends string> {
   queues: readonly Queue[];
   /** When the loop is switched on, it gets the work of every object of these resources; `*` stands for all. */
   inputs: readonly string[];
+  /** The loop runs only in clusters that serve this built-in resource. */
+  requires?: string;
 }
 
 /** A loop of the API server itself, which is never off. */
@@ -36,6 +38,11 @@ function optional<Name extends string, Queue extends string = Name>(
   ...queues: Queue[]
 ): Loop<'optional', Name, NoInfer<Queue>> {
   return { kind: 'optional', name, queues: queues.length > 0 ? queues : [name as string as Queue], inputs };
+}
+
+/** An optional loop for a resource that not every cluster serves. */
+function gated<Name extends string>(name: Name, resource: string): Loop<'optional', Name, Name> {
+  return { ...optional(name, [resource]), requires: resource };
 }
 
 /** A loop of `--workload-controllers`. These are switched on together. */
@@ -73,6 +80,9 @@ export const CONTROL_LOOPS = [
   optional('service-cidr', ['servicecidrs']),
   optional('podgc', ['pods', 'nodes']),
   optional('ttl', ['nodes']),
+  gated('clustertrustbundle-publisher', 'clustertrustbundles'),
+  gated('podcertificaterequest-cleaner', 'podcertificaterequests'),
+  gated('storage-version-migrator', 'storageversionmigrations'),
 
   workload('standby'),
   workload('adoption'),

@@ -1,6 +1,7 @@
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { controllerWork, enqueue } from '../../protocol/controller-work.ts';
 import type { Batch, Condition, Keyspace, Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import { startupWork } from '../config/active-loops.ts';
 import type { Config } from '../config/index.ts';
 import { portRecord } from '../registry/services/allocation.ts';
 import { MARKER, markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
@@ -75,6 +76,7 @@ function missingObjects(
       operations.push(portRecord(config.kubernetesServiceNodePort, 'default', 'kubernetes'));
   }
   operations.push(markerOperation(marker === undefined ? syncedFor(config) : undefined));
-  if (config.simulatedNodes > 0) operations.push(enqueue([controllerWork('simulated-nodes')]));
+  const work = [...startupWork(config), ...(config.simulatedNodes > 0 ? [controllerWork('simulated-nodes')] : [])];
+  if (work.length > 0) operations.push(enqueue(work));
   return { conditions, operations };
 }

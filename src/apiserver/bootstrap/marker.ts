@@ -1,9 +1,10 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 
 import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
-import { isLoopOn, type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
+import { type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
+import { isGatedLoop, runsLoop } from '../config/active-loops.ts';
 import { rootCA } from '../config/agents.ts';
 import { apisDigest, digest, MARKER } from '../config/bootstrap-marker.ts';
 import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
@@ -31,6 +32,14 @@ interface Marker {
   synced?: Synced;
 }
 
+/**
+ * Gated loops are stored beside `synced`. A release that does not know them compares all of `synced` with its own, so
+ * two releases would keep rewriting the marker.
+ */
+interface StoredMarker extends Marker {
+  gatedLoops?: LoopName[];
+}
+
 export function syncedFor(config: Config): Synced {
   const { serviceClusterIPRange, kubernetesServiceNodePort, endpointReconcilerType, advertiseAddress, securePort } =
     config;
@@ -46,7 +55,7 @@ export function syncedFor(config: Config): Synced {
     server: digest(network, authenticationData({ config })),
     serverCA: digest(rootCA(config)),
     apis: apisDigest(config),
-    loops: loopNames.filter((loop) => isLoopOn(config.controlLoops, loop)),
+    loops: loopNames.filter((loop) => runsLoop(config, loop)),
     ...(runsWorkloads(config) && {
       workloads: digest(
         Object.keys(workloadFields).map((name) => config[name as keyof Config]),
@@ -59,11 +68,18 @@ export function syncedFor(config: Config): Synced {
 export const isSynced = (synced: Synced | undefined, config: Config): boolean =>
   JSON.stringify(synced) === JSON.stringify(syncedFor(config));
 
-export const parseMarker = (record: StoredRecord | undefined): Marker | undefined =>
-  record && (JSON.parse(new TextDecoder().decode(record.value)) as Marker);
+export function parseMarker(record: StoredRecord | undefined): Marker | undefined {
+  if (record === undefined) return undefined;
+  const { version, synced, gatedLoops = [] } = JSON.parse(new TextDecoder().decode(record.value)) as StoredMarker;
+  return { version, ...(synced && { synced: { ...synced, loops: [...synced.loops, ...gatedLoops] } }) };
+}
 
 export function markerOperation(synced: Synced | undefined): Operation {
-  const value = new TextEncoder().encode(JSON.stringify({ version: VERSION, synced }));
+  const { loops = [], gatedLoops } = Object.groupBy(synced?.loops ?? [], (loop) =>
+    isGatedLoop(loop) ? 'gatedLoops' : 'loops',
+  );
+  const stored = { version: VERSION, synced: synced && { ...synced, loops }, gatedLoops };
+  const value = new TextEncoder().encode(JSON.stringify(stored));
   return { type: 'put', key: MARKER, value, meta: PLAIN_META };
 }
 

@@ -1,4 +1,5 @@
 /** A write, as the triggers of controllers see it. */
+import type { Features } from '../../machinery/api/features.ts';
 import { at, groupOf } from '../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
@@ -11,6 +12,8 @@ export interface Change {
   gone?: boolean;
   /** The time of a write through the API. Undefined for an object that is copied or looked at again. */
   now?: Date | undefined;
+  /** The cluster's gates. Undefined for a deletion, and for the server's own objects. */
+  features?: Features | undefined;
 }
 
 /** Entries that are false or undefined are dropped. */

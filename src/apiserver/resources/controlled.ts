@@ -32,6 +32,24 @@ export const phaseOf = (object: KubeObject): string => text(at(object, 'status',
 export const nodeNameOf = (pod: KubeObject): string => text(at(pod, 'spec', 'nodeName'));
 export const isTerminal = (pod: KubeObject): boolean => ['Succeeded', 'Failed'].includes(phaseOf(pod));
 
+/** The signer of the ClusterTrustBundle that holds the API server's CA. */
+export const SERVING_SIGNER = 'kubernetes.io/kube-apiserver-serving';
+
+/** Whether a StorageVersionMigration has this condition with the status True. */
+export const migrationIs = ({ status }: KubeObject, type: 'Running' | 'Succeeded' | 'Failed'): boolean =>
+  condition(at(status, 'conditions'), type)?.status === 'True';
+
+export const migrationHasEnded = (migration: KubeObject): boolean =>
+  migrationIs(migration, 'Succeeded') || migrationIs(migration, 'Failed');
+
+/** `GROUP/RESOURCE` of the objects to migrate. */
+export const migrationTarget = ({ spec }: KubeObject): string =>
+  `${text(at(spec, 'resource', 'group'))}/${text(at(spec, 'resource', 'resource'))}`;
+
+/** When a PodCertificateRequest is due for deletion, whatever its state. */
+export const podCertificateRequestExpiry = ({ metadata }: KubeObject): number =>
+  (Date.parse(metadata.creationTimestamp ?? '') || 0) + 900_000;
+
 /** Deleted without a grace period: only finalizers keep it. */
 export const isShutDown = (pod: KubeObject): boolean =>
   isDeleting(pod) && pod.metadata.deletionGracePeriodSeconds === 0;

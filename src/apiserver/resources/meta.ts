@@ -1,4 +1,5 @@
 import { convertTo, storageVersion } from '../../machinery/api/conversion.ts';
+import type { Features } from '../../machinery/api/features.ts';
 import { condition, int } from '../../machinery/api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
@@ -220,8 +221,14 @@ const countAgain = (object: KubeObject): WorkItem => ({
  * Work for the control loops that storing `object` makes, to be written in the same batch: owners to look for, dependents
  * to wait for or to orphan, a namespace to empty. `now` is given for writes through the API.
  */
-export function workOfPut(key: string, object: KubeObject, old: KubeObject | undefined, now?: Date): WorkItem[] {
-  const work = triggeredWork({ object, old, now });
+export function workOfPut(
+  key: string,
+  object: KubeObject,
+  old: KubeObject | undefined,
+  now?: Date,
+  features?: Features,
+): WorkItem[] {
+  const work = triggeredWork({ object, old, now, features });
   const { metadata } = object;
   const known = new Set(old === undefined ? [] : uidsOfOwners(old));
   if (uidsOfOwners(object).some((uid) => !known.has(uid))) {

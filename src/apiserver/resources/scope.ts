@@ -119,7 +119,7 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
   const ttlSeconds = ttlOf(scope.resource, scope.ctx.config?.eventTTLSeconds);
   const { config, user } = scope.ctx;
   const now = scope.ctx.now();
-  const own = workOfPut(key, object, old, now);
+  const own = workOfPut(key, object, old, now, config);
   const shared = runsWorkloads(config) ? withSharedOwnerCheck(own, object, user.name) : own;
   const change = { object, old, now, writer: user.name, scale: scope.resource.custom?.scale };
   const work = [...shared, ...workloadWork(change, config)];

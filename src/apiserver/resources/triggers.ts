@@ -1,4 +1,5 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
+import { isEnabled } from '../../machinery/api/features.ts';
 import { at, condition, list, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
@@ -16,6 +17,7 @@ import {
   type Triggered,
 } from './change.ts';
 import * as is from './controlled.ts';
+import { hasStopped } from './workload-triggers/attachments.ts';
 import { autoscalerTerms } from './workload-triggers/autoscaling.ts';
 
 type Trigger = (change: Change) => Triggered;
@@ -27,6 +29,10 @@ const QUOTA_RESET_MS = 30_000;
 const QUARANTINE_MS = 40_000;
 /** Pods that are deleted within this interval share an item. */
 const POD_BATCH_MS = 5_000;
+/** Pod certificate requests of a namespace that expire within this interval share an item. */
+const CERTIFICATE_BATCH_MS = 300_000;
+
+const tracksUnused = ({ features }: Change): boolean => isEnabled(features, 'PersistentVolumeClaimUnusedSinceTime');
 
 const nonEmpty = (names: Iterable<string>): string[] => [...new Set(names)].filter((name) => name !== '');
 
@@ -59,7 +65,8 @@ function terminatingPod(pod: KubeObject): WorkItem | undefined {
 
 const pod: Trigger = (change) => {
   const { object, gone } = change;
-  const volumes = gone || became(change, is.isShutDown) ? nonEmpty(claimNames(object)) : [];
+  const changesUse = tracksUnused(change) && (isNew(change) || became(change, hasStopped));
+  const volumes = gone || changesUse || became(change, is.isShutDown) ? nonEmpty(claimNames(object)) : [];
   const devices = gone || became(change, is.isPodDone) ? nonEmpty(resourceClaimNames(object)) : [];
   const claimsDevices = list(at(object, 'spec', 'resourceClaims')).length > 0;
   return [
@@ -87,8 +94,11 @@ const node: Trigger = (change) => {
 const persistentVolumeClaim: Trigger = (change) => {
   const { object, gone } = change;
   const [volume, owner] = [text(at(object, 'spec', 'volumeName')), is.owningPod(object)];
+  const isBound = (claim: KubeObject): boolean => is.phaseOf(claim) === 'Bound' && !is.isDeleting(claim);
+  const isMarked = condition(at(object, 'status', 'conditions'), 'Unused') !== undefined;
+  const needsMark = tracksUnused(change) && isBound(object) && (became(change, isBound) || !isMarked);
   return [
-    needsProtection(change, is.PVC_PROTECTION) && work('pvc-protection', inNamespace(object)),
+    (needsMark || needsProtection(change, is.PVC_PROTECTION)) && work('pvc-protection', inNamespace(object)),
     gone && volume !== '' && work('persistentvolume', volume),
     gone && owner && work('ephemeral-volume', inNamespace(object, owner.name)),
     ...releasedClasses(change),
@@ -195,6 +205,23 @@ const definition: Trigger = (change) => [
     work('resourcequota-status', `count/${nameOf(change.object)}`),
 ];
 
+const trustBundle: Trigger = ({ object }) => [
+  at(object, 'spec', 'signerName') === is.SERVING_SIGNER && work('clustertrustbundle-publisher'),
+];
+
+const podCertificateRequest: Trigger = (change) => {
+  const due = Math.ceil(is.podCertificateRequestExpiry(change.object) / CERTIFICATE_BATCH_MS) * CERTIFICATE_BATCH_MS;
+  return [isNew(change) && work('podcertificaterequest-cleaner', change.object.metadata.namespace, due)];
+};
+
+/** Not for a new message, so that a changing error does not bypass the backoff. */
+const migration: Trigger = ({ object, old }) => {
+  const stateOf = (one: KubeObject): boolean[] => [is.migrationIs(one, 'Running'), is.migrationHasEnded(one), at(one, 'status', 'resourceVersion') !== undefined];
+  const [isRunning, hasEnded] = stateOf(object);
+  const isDue = old === undefined ? isRunning || !hasEnded : !deepEqual(stateOf(object), stateOf(old));
+  return [isDue && work('storage-version-migrator', is.migrationTarget(object))];
+};
+
 const endpoints: Trigger = (change) => [repairIfNamed(change, 'default/kubernetes')];
 
 const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
@@ -224,6 +251,9 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
   ['networking.k8s.io/IPAddress', ipAddress],
   ['flowcontrol.apiserver.k8s.io/FlowSchema', flowControl],
   ['flowcontrol.apiserver.k8s.io/PriorityLevelConfiguration', flowControl],
+  ['certificates.k8s.io/ClusterTrustBundle', trustBundle],
+  ['certificates.k8s.io/PodCertificateRequest', podCertificateRequest],
+  ['storagemigration.k8s.io/StorageVersionMigration', migration],
   ['resource.k8s.io/ResourceClaim', resourceClaim],
   [
     'resource.k8s.io/ResourceClaimTemplate',
