@@ -28,6 +28,7 @@ import { parameterNamesTable } from './tables/parameter-names.ts';
 import { resourcesTable } from './tables/resources.ts';
 import { strategiesTable } from './tables/strategies.ts';
 import { typesTable } from './tables/types.ts';
+import { validationsTable } from './tables/validations.ts';
 
 const [version = '', programs = '', module = '', folder = ''] = process.argv.slice(2);
 const release: Release = { version, programs, module };
@@ -60,6 +61,7 @@ async function fromServerWithAllApis({ client, etcdUrl, authority, flags }: Cont
   const openApi = await readOpenApi(client, discovery);
   const types = typesTable(openApi);
   save('types.json', formatSorted(types, 2));
+  save('validations.json', format(validationsTable(module, types.definitions), 1));
   save('operations.json', formatSorted(operationsTable(openApi), 2));
   save('parameter-names.json', format(parameterNamesTable(openApi), 1, { spaced: true }));
   save('fieldorder.json', format(fieldOrderTable(await inspect(release, 'field-order'), types.definitions), 1));

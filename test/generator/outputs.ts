@@ -13,6 +13,7 @@ export const OUTPUTS = {
   'resources.json': TABLES,
   'tables.json': TABLES,
   'types.json': TABLES,
+  'validations.json': TABLES,
   'fieldorder.json': TABLES,
   'gotypes.json': TABLES,
   'parameter-names.json': TABLES,

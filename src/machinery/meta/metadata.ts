@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { mapOf } from '../api/fields.ts';
 import {
   deepEqual,
@@ -6,10 +7,12 @@ import {
   type JsonValue,
   type KubeObject,
   type ObjectMeta,
+  type OwnerReference,
 } from '../api/object.ts';
 import type { Resource } from '../api/resource.ts';
 import { limitingCauses } from '../status/cause-limit.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { distinctCauses } from './distinct-causes.ts';
 import { labelValueErrors, qualifiedNameErrors } from './labels.ts';
 import { dnsLabelErrors, type NameRule, nameRule, pathSegment, trustBundleName } from './names.ts';
 
@@ -52,6 +55,8 @@ const repeats: ReadonlyMap<string, Repeats> = new Map([
   ['resource.k8s.io/resourceclaims', ['create', 'update']],
   ['resource.k8s.io/deviceclasses', ['create', 'update']],
   [TRUST_BUNDLES, ['create', 'update']],
+  ['storagemigration.k8s.io/storageversionmigrations', ['create', 'update']],
+  ['certificates.k8s.io/podcertificaterequests', ['update']],
   ['coordination.k8s.io/leasecandidates', ['update']],
   ['resource.k8s.io/devicetaintrules', ['update']],
   ['policy/poddisruptionbudgets', []],
@@ -117,20 +122,34 @@ export function templateMetadataFaults(metadata: JsonObject, at: string): Status
 
 const text = (value: unknown) => (typeof value === 'string' ? value : '');
 
+const NOT_EMPTY = 'must not be empty';
+
+function ownerVersionFault(apiVersion: string, at: string): StatusCause {
+  if (!isOn('RevisedMetadataErrors')) return causes.invalid(at, apiVersion, `version ${NOT_EMPTY}`);
+  if (apiVersion === '') return causes.required(at, NOT_EMPTY);
+  return causes.invalid(at, apiVersion, 'must be <group>/<version> or <version>');
+}
+
+function validateOwnerReference(ref: OwnerReference, field: string, index: number): StatusCause[] {
+  const isRevised = isOn('RevisedMetadataErrors');
+  const at = isRevised ? `${field}[${index}]` : field;
+  const apiVersion = text(ref.apiVersion);
+  // more than one slash is no group and version at all
+  const version = apiVersion.split('/').length > 2 ? '' : apiVersion.slice(apiVersion.indexOf('/') + 1);
+  const out = version === '' ? [ownerVersionFault(apiVersion, `${at}.apiVersion`)] : [];
+  for (const key of ['kind', 'name', 'uid'] as const) {
+    if (text(ref[key]) !== '') continue;
+    out.push(isRevised ? causes.required(`${at}.${key}`, NOT_EMPTY) : causes.invalid(`${at}.${key}`, '', NOT_EMPTY));
+  }
+  if (!['v1', '/v1'].includes(apiVersion) || ref.kind !== 'Event') return out;
+  return [...out, causes.invalid(at, ref, '/v1, Kind=Event is disallowed from being an owner')];
+}
+
 function validateOwnerReferences(meta: ObjectMeta, field: string): StatusCause[] {
   const out: StatusCause[] = [];
   let controller: string | undefined;
-  for (const ref of meta.ownerReferences ?? []) {
-    const apiVersion = text(ref.apiVersion);
-    // more than one slash is no group and version at all
-    const version = apiVersion.split('/').length > 2 ? '' : apiVersion.slice(apiVersion.indexOf('/') + 1);
-    if (version === '') out.push(causes.invalid(`${field}.apiVersion`, apiVersion, 'version must not be empty'));
-    for (const key of ['kind', 'name', 'uid'] as const) {
-      if (text(ref[key]) === '') out.push(causes.invalid(`${field}.${key}`, '', 'must not be empty'));
-    }
-    if (apiVersion === 'v1' && ref.kind === 'Event') {
-      out.push(causes.invalid(field, ref, '/v1, Kind=Event is disallowed from being an owner'));
-    }
+  for (const [index, ref] of (meta.ownerReferences ?? []).entries()) {
+    out.push(...validateOwnerReference(ref, field, index));
     if (ref.controller !== true) continue;
     const current = `${text(ref.kind)}/${text(ref.name)}`;
     if (controller !== undefined) {
@@ -173,13 +192,16 @@ export function validateFieldManager(manager: string, field: string): StatusCaus
   return out;
 }
 
+function operationFaults(operation: string, at: string): StatusCause[] {
+  if (operation === 'Apply' || operation === 'Update') return [];
+  if (!isOn('RevisedMetadataErrors')) return [causes.invalid(at, operation, 'must be `Apply` or `Update`')];
+  return [operation === '' ? causes.required(at, NOT_EMPTY) : causes.notSupported(at, operation, ['Apply', 'Update'])];
+}
+
 function validateManagedFields(meta: ObjectMeta, field: string): StatusCause[] {
   return (meta.managedFields ?? []).flatMap((entry, i) => {
     const at = `${field}[${i}]`;
-    const out: StatusCause[] = [];
-    if (entry.operation !== 'Apply' && entry.operation !== 'Update') {
-      out.push(causes.invalid(`${at}.operation`, entry.operation ?? '', 'must be `Apply` or `Update`'));
-    }
+    const out = operationFaults(text(entry.operation), `${at}.operation`);
     if (text(entry.fieldsType) !== '' && entry.fieldsType !== 'FieldsV1') {
       out.push(causes.invalid(`${at}.fieldsType`, entry.fieldsType, 'must be `FieldsV1`'));
     }
@@ -264,15 +286,19 @@ function validateFinalizerForms(resource: Resource, meta: ObjectMeta): StatusCau
 }
 
 const keyOf = (resource: Resource) => `${resource.group}/${resource.resource}`;
-const repeatsOf = (resource: Resource): Repeats =>
-  repeats.get(keyOf(resource)) ?? (resource.custom === undefined ? ['update', 'create'] : ['update']);
+
+function repeatsOf(resource: Resource): Repeats {
+  const key = keyOf(resource);
+  if (key === 'batch/jobs') return isOn('JobUpdateValidatedOnce') ? ['update'] : ['create', 'update'];
+  return repeats.get(key) ?? (resource.custom === undefined ? ['update', 'create'] : ['update']);
+}
 
 function validateAsNew(resource: Resource, { metadata: meta, spec }: KubeObject): StatusCause[] {
   const rule =
     keyOf(resource) === TRUST_BUNDLES
       ? trustBundleName(text(mapOf(spec).signerName))
       : nameRule(resource.group, resource.resource);
-  return [...validateNew(meta, resource.namespaced, rule), ...validateFinalizerForms(resource, meta)];
+  return [...distinctCauses(validateNew(meta, resource.namespaced, rule)), ...validateFinalizerForms(resource, meta)];
 }
 
 /** Causes in the metadata of a new object, as the resource's own validation finds them; empty when it is valid. */
@@ -307,7 +333,7 @@ function validateUpdated(resource: Resource, object: KubeObject, old: KubeObject
   const own: Repeats = subresource === '' ? repeatsOf(resource) : ['update'];
   for (const check of own) {
     if (check === 'create') out.push(...validateAsNew(resource, object));
-    else out.push(...validateChange(meta, old.metadata), ...validateFinalizerForms(resource, meta));
+    else out.push(...distinctCauses(validateChange(meta, old.metadata)), ...validateFinalizerForms(resource, meta));
   }
   return out;
 }

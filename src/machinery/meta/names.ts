@@ -73,9 +73,9 @@ const dnsSubdomain: NameRule = (name, prefix) => dnsSubdomainErrors(prefix ? wit
 const serviceName: NameRule = (name, prefix) => serviceNameErrors(prefix ? withoutTrailingDash(name) : name);
 const ipAddress: NameRule = (name) => canonicalAddressErrors(name);
 
-/** The same rule in the words of upstream's newer validation. */
-const longName: NameRule = (name, prefix) =>
-  dnsSubdomain(name, prefix).map((why) => why.replace(/^(must be no more than \d+) characters$/, '$1 bytes'));
+/** An error in the words of upstream's newer validation. */
+export const inBytes = (why: string): string => why.replace(/^(must be no more than \d+) characters$/, '$1 bytes');
+const longName: NameRule = (name, prefix) => dnsSubdomain(name, prefix).map(inBytes);
 
 /** Resources whose names follow another rule than DNS subdomains, by `group/resource`. */
 const rules: ReadonlyMap<string, NameRule> = new Map([

@@ -78,7 +78,7 @@ export function poolNameFaults(name: string, at: string): StatusCause[] {
   return [...out, ...name.split('/').flatMap((segment) => each(at, segment, dnsSubdomainErrors(segment)))];
 }
 
-function identifierFaults(id: string, at: string): StatusCause[] {
+export function identifierFaults(id: string, at: string): StatusCause[] {
   const out = id.length > MAX_IDENTIFIER ? [causes.tooLong(at, MAX_IDENTIFIER)] : [];
   return identifierPattern.test(id) ? out : [...out, causes.invalid(at, id, IDENTIFIER_RULE)];
 }

@@ -13,6 +13,7 @@ import { certificateValidators } from './certificates.ts';
 import { configurationValidators } from './configuration.ts';
 import { coordinationValidators } from './coordination.ts';
 import { customFaults, typeFaults } from './custom.ts';
+import { withDeclarativeErrors } from './declarative/index.ts';
 import { deviceClaimValidators } from './device-claims.ts';
 import { deviceSliceValidators } from './device-slices.ts';
 import { deviceStatusValidators } from './device-status.ts';
@@ -30,6 +31,7 @@ import { rbacValidators } from './rbac.ts';
 import { runtimeClassValidators } from './runtime-classes.ts';
 import { schedulingValidators } from './scheduling.ts';
 import { serviceValidators } from './services.ts';
+import { reservingStaticNames } from './static-names.ts';
 import { storageValidators } from './storage.ts';
 import { trustBundleValidators } from './trust-bundles.ts';
 import type { Validator } from './validator.ts';
@@ -69,8 +71,7 @@ const validators: ReadonlyMap<string, Validator> = new Map<string, Validator>([
   ...coordinationValidators,
   ...autoscalingValidators,
   ...apiRegistrationValidators,
-  ...admissionPolicyValidators,
-  ...webhookConfigurationValidators,
+  ...[...admissionPolicyValidators, ...webhookConfigurationValidators].map(reservingStaticNames),
 ]);
 
 const validatorOf = (resource: Resource, subresource: string): Validator | undefined => {
@@ -125,7 +126,7 @@ export function validateCreate(resource: Resource, object: KubeObject): StatusCa
     ...validateMetadata(resource, { ...object, metadata }),
     ...validateOwn(resource, '', object),
   ];
-  return own.length > 0 ? own : validateCommonMetadata(resource, object);
+  return withDeclarativeErrors(own.length > 0 ? own : validateCommonMetadata(resource, object), resource, object);
 }
 
 /** Causes of a changed object that is invalid; `subresource` is empty for the object itself. */
@@ -139,5 +140,6 @@ export function validateUpdate(
   const foreign = foreignKind(resource, object);
   if (foreign.length > 0) return foreign;
   const own = validateOwn(resource, subresource, object, old, warnings);
-  return [...validateMetadataUpdate(resource, object, old, subresource), ...own];
+  const handwritten = [...validateMetadataUpdate(resource, object, old, subresource), ...own];
+  return withDeclarativeErrors(handwritten, resource, object, old);
 }
