@@ -50,7 +50,7 @@ function compile(strategy: Strategy, key: string): Compiled {
     disabled: removes.filter(([first]) => first!.key !== 'status' && first!.key !== 'metadata'),
     sets: others.filter(([, value]) => value !== null).map(([path, value]) => [tablePath(path), value as JsonValue]),
     clearsStatus: status,
-    generation: 'metadata.generation' in strategy.onCreate,
+    generation: entries.some(([path]) => path === 'metadata.generation'),
     keeps: strategy.keepsOld.map((path) => tablePath(path.replace(/\[\]$/, ''))),
   };
 }
@@ -146,7 +146,7 @@ export function prepareForUpdate(
   if (strategy.generationRises.some((part) => hasChanged(resource, part, object, old))) {
     object.metadata.generation = (old.metadata.generation ?? 0) + 1;
   }
-  hooks.afterGeneration?.(object, old);
+  hooks.afterGeneration?.(object, old, context);
 }
 
 const isNothing = (value: unknown) =>

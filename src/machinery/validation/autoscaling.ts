@@ -252,8 +252,15 @@ function validateAutoscaler(object: KubeObject, old?: KubeObject): StatusCause[]
   return validateSpec(spec, leniencyOf(spec, old === undefined ? undefined : specOf(old)));
 }
 
-const statusOf = (object: JsonObject): JsonObject => part(object, 'status');
-const COUNTS: readonly string[] = ['currentReplicas', 'desiredReplicas'];
+function validateStatus(object: KubeObject): StatusCause[] {
+  const status = part(convertTo(object, 'autoscaling/v2'), 'status');
+  return [
+    ...parts(status, 'conditions').flatMap((one, i) =>
+      nonNegative(one, `status.conditions[${i}]`, ['observedGeneration']),
+    ),
+    ...nonNegative(status, 'status', ['currentReplicas', 'desiredReplicas']),
+  ];
+}
 
 /** Horizontal pod autoscalers of any version. */
 export const autoscalingValidators: readonly [string, Validator][] = [
@@ -261,8 +268,5 @@ export const autoscalingValidators: readonly [string, Validator][] = [
     'autoscaling/horizontalpodautoscalers',
     { create: (object) => validateAutoscaler(object), update: (object, old) => validateAutoscaler(object, old) },
   ],
-  [
-    'autoscaling/horizontalpodautoscalers/status',
-    { update: (object) => nonNegative(statusOf(object), 'status', COUNTS) },
-  ],
+  ['autoscaling/horizontalpodautoscalers/status', { update: validateStatus }],
 ];

@@ -44,16 +44,22 @@ function validateJobSpec(spec: JsonObject): StatusCause[] {
   ];
 }
 
-function validateJob(job: KubeObject): StatusCause[] {
+/** The pods of an indexed Job get its name and their index as host name. */
+function validateHostNames(job: KubeObject): StatusCause[] {
   const spec = part(job, 'spec');
-  const out = [...validateGenerated(job), ...validateJobSpec(spec)];
   const completions = integer(spec.completions);
-  if (spec.completionMode !== 'Indexed' || completions <= 0) return out;
+  if (spec.completionMode !== 'Indexed' || completions <= 0) return [];
   const name = job.metadata.name ?? '';
   const host = `${name}-${completions - 1}`;
-  if (dnsLabelErrors(host).length === 0) return out;
-  return [...out, causes.invalid('metadata.name', name, `will not able to create pod with invalid DNS label: ${host}`)];
+  if (dnsLabelErrors(host).length === 0) return [];
+  return [causes.invalid('metadata.name', name, `will not able to create pod with invalid DNS label: ${host}`)];
 }
+
+const validateJob = (job: KubeObject): StatusCause[] => [
+  ...validateGenerated(job),
+  ...validateJobSpec(part(job, 'spec')),
+  ...validateHostNames(job),
+];
 
 function validateCompletions(spec: JsonObject, old: JsonObject): StatusCause[] {
   const at = 'spec.completions';
@@ -121,13 +127,15 @@ const FIXED: readonly [key: string, type?: string][] = [
 
 function validateJobUpdate(job: KubeObject, old: KubeObject): StatusCause[] {
   const [spec, before] = [part(job, 'spec'), part(old, 'spec')];
+  const isOnce = isOn('JobUpdateValidatedOnce');
   return [
-    ...validateJob(job),
+    ...(isOnce ? [] : validateJob(job)),
     ...validateJobSpec(spec),
     ...validateCompletions(spec, before),
     ...unchanged(spec.selector, before.selector, 'spec.selector'),
     ...validateTemplateUpdate(job, old),
     ...FIXED.flatMap(([key, type]) => unchanged(spec[key], before[key], `spec.${key}`, type)),
+    ...(isOnce ? validateHostNames(job) : []),
   ];
 }
 

@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { each, has, integer, oneOf, parts, text } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
@@ -18,14 +19,17 @@ function validateReason(condition: JsonObject, at: string): StatusCause[] {
 
 /** Causes in the metav1.Conditions of a status at `path`. */
 export function conditionFaults(status: JsonObject, path: string): StatusCause[] {
+  const isRevised = isOn('RevisedConditionErrors');
   const seen = new Set<string>();
   return parts(status, 'conditions').flatMap((condition, i) => {
     const at = `${path}.conditions[${i}]`;
     const type = text(condition.type);
-    const out = seen.has(type) ? [causes.duplicate(`${at}.type`, type)] : [];
+    const out = seen.has(type) ? [causes.duplicate(isRevised ? at : `${at}.type`, type)] : [];
     seen.add(type);
-    out.push(...each(`${at}.type`, type, qualifiedNameErrors(type)));
-    out.push(...oneOf(condition.status, `${at}.status`, ['False', 'True', 'Unknown']));
+    if (isRevised && type === '') out.push(causes.required(`${at}.type`, 'is required'));
+    else out.push(...each(`${at}.type`, type, qualifiedNameErrors(type)));
+    if (isRevised && text(condition.status) === '') out.push(causes.required(`${at}.status`));
+    else out.push(...oneOf(condition.status, `${at}.status`, ['False', 'True', 'Unknown']));
     const observed = integer(condition.observedGeneration);
     if (observed < 0) {
       out.push(causes.invalid(`${at}.observedGeneration`, observed, 'must be greater than or equal to zero'));

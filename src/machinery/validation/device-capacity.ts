@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { addQuantities, compareQuantities, formatQuantity, unitsOf } from '../api/quantity.ts';
 import { has, part, text, texts } from '../meta/checks.ts';
@@ -7,6 +8,7 @@ import { listFaults } from './device-checks.ts';
 /** How much of a device's capacity may be asked for (pkg/apis/resource/validation). */
 
 const MAX_VALUES = 10;
+const MAX_INT64 = '9223372036854775807';
 
 function valuesFaults(policy: JsonObject, path: string, capacity: string): StatusCause[] {
   const at = `${path}.validValues`;
@@ -37,28 +39,41 @@ function stepFaults(value: string, { min, step }: Step, at: string): StatusCause
   return [causes.invalid(at, value, `value is not a multiple of a given step (${step}) from (${min})`)];
 }
 
+function int64Faults(quantities: Readonly<Record<string, string | undefined>>, at: string): StatusCause[] {
+  return Object.entries(quantities).flatMap(([key, value = '0']) => {
+    if (compareQuantities(value, '0') < 0)
+      return [causes.invalid(`${at}.${key}`, value, 'must be greater than or equal to 0')];
+    if (compareQuantities(value, MAX_INT64) <= 0) return [];
+    return [causes.invalid(`${at}.${key}`, value, `must not be larger than ${MAX_INT64}`)];
+  });
+}
+
 function rangeFaults(policy: JsonObject, path: string, capacity: string): StatusCause[] {
   const at = `${path}.validRange`;
   const range = part(policy, 'validRange');
   if (!has(range, 'min')) return [causes.required(`${at}.min`, 'required when validRange is defined')];
   const [min, standard] = [text(range.min), text(policy.default)];
+  const isStrict = isOn('StrictCapacityRange');
   const out: StatusCause[] = [];
   const bound = (key: string, shown: string, other: string, exceeds: boolean, why: string) => {
     if (exceeds) out.push(causes.invalid(`${at}.${key}`, shown, `${why}: ${other}`));
   };
   const more = (a: string, b: string) => compareQuantities(a, b) > 0;
   bound('min', min, capacity, more(min, capacity), 'min is larger than capacity value');
-  bound('min', standard, min, more(min, standard), 'default is less than min');
+  bound(isStrict ? 'default' : 'min', standard, min, more(min, standard), 'default is less than min');
   const max = has(range, 'max') ? text(range.max) : undefined;
   if (max !== undefined) {
     bound('max', min, max, more(min, max), 'min is larger than max');
     bound('max', max, capacity, more(max, capacity), 'max is larger than capacity value');
-    bound('max', standard, max, more(standard, max), 'default is more than max');
+    bound(isStrict ? 'default' : 'max', standard, max, more(standard, max), 'default is more than max');
   }
   if (!has(range, 'step')) return out;
   const step = text(range.step);
+  if (isStrict && !more(step, '0')) return [...out, causes.invalid(`${at}.step`, step, 'must be greater than zero')];
   const first = formatQuantity(addQuantities(min, step));
   bound('step', step, capacity, more(first, capacity), `one step ${first} is larger than capacity value`);
+  const outside = isStrict ? int64Faults({ default: standard, min, max, step }, at) : [];
+  if (outside.length > 0) return [...out, ...outside];
   for (const value of max === undefined ? [standard] : [standard, max]) {
     out.push(...stepFaults(value, { min, step }, `${at}.step`));
   }

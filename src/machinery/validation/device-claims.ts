@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { deepEqual } from '../api/object.ts';
 import { each, has, integer, oneOf, part, parts, text, texts, unchanged } from '../meta/checks.ts';
@@ -159,8 +160,9 @@ const specStays = (type: string, object: KubeObject, old: KubeObject): StatusCau
 function classFaults(object: KubeObject, old?: KubeObject): StatusCause[] {
   const [spec, before] = [part(object, 'spec'), part(old ?? {}, 'spec')];
   const stored = old !== undefined && deepEqual(spec.config ?? null, before.config ?? null);
+  const keepsSelectors = old !== undefined && deepEqual(spec.selectors, before.selectors);
   const out = [
-    ...selectorFaults(spec, 'spec'),
+    ...(keepsSelectors && isOn('DeviceValidationRatcheting') ? [] : selectorFaults(spec, 'spec')),
     ...listFaults(parts(spec, 'config'), 'spec.config', (config, at) => deviceConfigurationFaults(config, at, stored), {
       max: MAX_ITEMS,
     }),

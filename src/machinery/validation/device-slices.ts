@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { each, has, integer, part, parts, text, unchanged } from '../meta/checks.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
@@ -161,10 +162,12 @@ function deviceFaults(device: JsonObject, at: string, old: JsonObject | undefine
   }
   const multiple = device.allowMultipleAllocations === true;
   const kept = old !== undefined && deepEqual(old.taints ?? [], device.taints ?? []);
+  const keepsCapacity =
+    old !== undefined && isOn('DeviceValidationRatcheting') && deepEqual(old.capacity, device.capacity);
   return [
     ...out,
     ...mapFaults(attributes, `${at}.attributes`, { key: attributeNameFaults, value: attributeFaults, shown: MAX_KEY }),
-    ...mapFaults(capacity, `${at}.capacity`, {
+    ...mapFaults(keepsCapacity ? {} : capacity, `${at}.capacity`, {
       key: attributeNameFaults,
       value: (value, here) => capacityFaults(part({ value }, 'value'), here, multiple),
       shown: MAX_KEY,

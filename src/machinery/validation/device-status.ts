@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { deepEqual, flatKey, type JsonObject, type KubeObject } from '../api/object.ts';
 import { has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { addressText, parseCidr } from '../meta/cidr.ts';
@@ -6,6 +7,7 @@ import { causes, type StatusCause } from '../status/status.ts';
 import { conditionFaults } from './conditions.ts';
 import {
   bindingConditionFaults,
+  deviceTolerationFaults,
   dnsLabelFaults,
   listFaults,
   poolNameFaults,
@@ -100,6 +102,9 @@ function resultFaults(result: JsonObject, at: string, requests: Requests): Statu
     ...requestReferenceFaults(text(result.request), `${at}.request`, requests),
     ...deviceNameFaults(result, at),
     ...bindingConditionFaults(result, at),
+    ...(isOn('AllocatedTolerationValidation')
+      ? listFaults(parts(result, 'tolerations'), `${at}.tolerations`, deviceTolerationFaults)
+      : []),
     ...shareFaults(result, at),
   ];
 }

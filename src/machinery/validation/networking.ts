@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { each, has, oneOf, part, parts, requiredText, text, texts, unchanged } from '../meta/checks.ts';
 import { canonicalCidrErrors, cidrErrors, isStrictSubset, parseCidr } from '../meta/cidr.ts';
@@ -18,7 +19,8 @@ function validatePort(port: JsonObject, at: string): StatusCause[] {
   if (typeof number === 'number') {
     out.push(...portFaults(number, `${at}.port`));
     if (typeof endPort !== 'number') return out;
-    if (endPort < number) out.push(causes.invalid(end, number, 'must be greater than or equal to `port`'));
+    const shown = isOn('EndPortInError') ? endPort : number;
+    if (endPort < number) out.push(causes.invalid(end, shown, 'must be greater than or equal to `port`'));
     return [...out, ...portFaults(endPort, end)];
   }
   const named = typeof number === 'string';

@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import { list, text } from '../api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
@@ -86,7 +87,8 @@ const binding = (namespaced: boolean): Validator => ({
     if (deepEqual(object.roleRef, old.roleRef)) return faults;
     const ref = isObject(object.roleRef) ? object.roleRef : {};
     const shown = { APIGroup: text(ref.apiGroup), Kind: text(ref.kind), Name: text(ref.name) };
-    return [...faults, causes.invalid('roleRef', shown, 'cannot change roleRef')];
+    const why = isOn('UniformImmutabilityErrors') ? 'field is immutable' : 'cannot change roleRef';
+    return [...faults, causes.invalid('roleRef', shown, why)];
   },
 });
 

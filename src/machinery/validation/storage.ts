@@ -1,5 +1,6 @@
 import { isNumeric } from '../../util/go-numbers.ts';
 import { repeatedIndexes } from '../../util/lists.ts';
+import { isOn } from '../api/features.ts';
 import { deepEqual, inKeyOrder, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
 import {
@@ -118,7 +119,8 @@ function errorFaults(status: JsonObject, key: string): StatusCause[] {
   const error = part(status, key);
   const code = error.errorCode;
   const out: StatusCause[] = [];
-  if (text(error.message).length > MAX_MESSAGE) out.push(causes.tooLong(`status.${key}.message`, MAX_PARAMETER_BYTES));
+  const shownLimit = isOn('VolumeErrorLimitInError') ? MAX_MESSAGE : MAX_PARAMETER_BYTES;
+  if (text(error.message).length > MAX_MESSAGE) out.push(causes.tooLong(`status.${key}.message`, shownLimit));
   if (typeof code !== 'number' || code >= 0) return out;
   return [...out, causes.invalid(`status.${key}.errorCode`, code, `must be between 0 and ${MAX_INT32}, inclusive`)];
 }
@@ -147,7 +149,7 @@ function validateAttachment(object: KubeObject): StatusCause[] {
   return [...out, ...each('spec.source.persistentVolumeName', volume, dnsSubdomainErrors(volume))];
 }
 
-function driverFaults(driver: JsonObject, at: string): StatusCause[] {
+function driverFaults(driver: JsonObject, at: string, isDuplicate: boolean): StatusCause[] {
   const id = text(driver.nodeID);
   const out = driverNameFaults(text(driver.name), `${at}.name`);
   if (id === '') out.push(causes.required(`${at}.nodeID`));
@@ -155,6 +157,7 @@ function driverFaults(driver: JsonObject, at: string): StatusCause[] {
     out.push(causes.invalid(`${at}.nodeID`, id, `must be ${MAX_NODE_ID} characters or less`));
   }
   out.push(...nonNegative(part(driver, 'allocatable'), `${at}.allocatable`, ['count']));
+  if (isDuplicate) out.push(causes.duplicate(`${at}.name`, text(driver.name)));
   const keys = texts(driver, 'topologyKeys');
   const again = repeatedIndexes(keys);
   return [
@@ -169,19 +172,17 @@ function driverFaults(driver: JsonObject, at: string): StatusCause[] {
 
 function validateNode(object: KubeObject): StatusCause[] {
   const drivers = parts(part(object, 'spec'), 'drivers');
-  const at = (i: number) => `spec.drivers[${i}]`;
-  const names = drivers.map(({ name }) => text(name));
-  return [...drivers.flatMap((driver, i) => driverFaults(driver, at(i))), ...duplicates(names, (i) => `${at(i)}.name`)];
+  const repeated = repeatedIndexes(drivers.map(({ name }) => text(name)));
+  return drivers.flatMap((driver, i) => driverFaults(driver, `spec.drivers[${i}]`, repeated.has(i)));
 }
 
 function validateNodeChange(object: KubeObject, old: KubeObject): StatusCause[] {
   const out = validateNode(object);
-  const known = new Map(parts(part(old, 'spec'), 'drivers').map((driver) => [text(driver.name), driver]));
-  for (const driver of parts(part(object, 'spec'), 'drivers')) {
-    const before = known.get(text(driver.name));
-    if (before === undefined) continue;
-    const fixed = ({ allocatable: _, ...rest }: JsonObject): JsonObject => rest;
-    out.push(...unchanged(fixed(driver), fixed(before), 'spec.drivers', 'CSINodeDriver'));
+  const named = Map.groupBy(parts(part(object, 'spec'), 'drivers'), ({ name }) => text(name));
+  const fixed = ({ allocatable: _, ...rest }: JsonObject): JsonObject => rest;
+  for (const before of parts(part(old, 'spec'), 'drivers')) {
+    for (const driver of named.get(text(before.name)) ?? [])
+      out.push(...unchanged(fixed(driver), fixed(before), 'spec.drivers', 'CSINodeDriver'));
   }
   return out;
 }

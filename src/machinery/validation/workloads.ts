@@ -1,4 +1,5 @@
 import { isNumeric } from '../../util/go-numbers.ts';
+import { isOn } from '../api/features.ts';
 import { mapOf } from '../api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { each, has, integer, nonNegative, oneOf, part, parts, text, unchanged } from '../meta/checks.ts';
@@ -259,11 +260,24 @@ const MUTABLE = [
   'minReadySeconds',
 ];
 
+/** Claim templates as upstream's internal type shows them. */
+const shownClaims = (claims: JsonValue | undefined): JsonValue => structure('PersistentVolumeClaimTemplate', claims);
+
+function statefulImmutabilityFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
+  return ['selector', 'volumeClaimTemplates', 'serviceName', 'podManagementPolicy']
+    .filter((key) => !deepEqual(spec[key], old[key]))
+    .map((key) => {
+      const shown = key === 'volumeClaimTemplates' ? shownClaims(spec[key]) : spec[key];
+      return causes.invalid(`spec.${key}`, shown, 'field is immutable');
+    });
+}
+
 function validateStatefulUpdate(object: KubeObject, old: KubeObject): StatusCause[] {
   const [spec, before] = [part(object, 'spec'), part(old, 'spec')];
   const fixed = (from: JsonObject) =>
     Object.fromEntries(Object.entries(from).filter(([key]) => !MUTABLE.includes(key)));
   const out = validateStatefulSpec(spec, before);
+  if (isOn('UniformImmutabilityErrors')) return [...out, ...statefulImmutabilityFaults(spec, before)];
   if (deepEqual(fixed(spec), fixed(before))) return out;
   const names = `${MUTABLE.slice(0, -1)
     .map((key) => `'${key}'`)

@@ -1,6 +1,8 @@
+import { isOn, withGates } from '../../../machinery/api/features.ts';
 import { objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { distinctCauses } from '../../../machinery/meta/distinct-causes.ts';
 import { badRequest, causes, invalid, type StatusCause } from '../../../machinery/status/status.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
 import { fieldRequirements } from '../../authz/attributes.ts';
@@ -31,18 +33,19 @@ interface AccessReview {
 /** How internal attributes are shown in a cause. */
 const shownPath = (a: JsonObject) => ({ Path: text(a.path), Verb: text(a.verb) });
 
+/** The error of a review that has both kinds of attributes, or neither. */
+function attributesFault(path: JsonObject | undefined): StatusCause {
+  const why = 'exactly one of nonResourceAttributes or resourceAttributes must be specified';
+  if (isOn('AccessReviewUnionError')) return causes.invalid('spec', path && shownPath(path), why);
+  if (path === undefined) return causes.invalid('spec.resourceAttributes', null, why);
+  const both = 'cannot be specified in combination with resourceAttributes';
+  return causes.invalid('spec.nonResourceAttributes', shownPath(path), both);
+}
+
 function specFaults(spec: JsonObject, review: AccessReview): StatusCause[] {
   const resource = object(spec.resourceAttributes);
   const path = object(spec.nonResourceAttributes);
-  const faults: StatusCause[] = [];
-  if (resource !== undefined && path !== undefined) {
-    const why = 'cannot be specified in combination with resourceAttributes';
-    faults.push(causes.invalid('spec.nonResourceAttributes', shownPath(path), why));
-  }
-  if (resource === undefined && path === undefined) {
-    const why = 'exactly one of nonResourceAttributes or resourceAttributes must be specified';
-    faults.push(causes.invalid('spec.resourceAttributes', null, why));
-  }
+  const faults = (resource === undefined) === (path === undefined) ? [attributesFault(path)] : [];
   if (review.named && text(spec.user) === '' && texts(spec.groups).length === 0) {
     faults.push(causes.invalid('spec.user', '', 'at least one of user or group must be specified'));
   }
@@ -175,7 +178,9 @@ async function currentPolicy(ctx: RequestContext): Promise<RequestPolicy> {
 async function accessReview(ctx: RequestContext, body: KubeObject, review: AccessReview): Promise<KubeObject> {
   const spec = object(body.spec) ?? {};
   const { namespace } = ctx.info;
-  const faults = [...specFaults(spec, review), ...metadataFaults(body, spec, review, namespace)];
+  const faults = withGates(ctx.config, () =>
+    distinctCauses([...specFaults(spec, review), ...metadataFaults(body, spec, review, namespace)]),
+  );
   if (faults.length > 0) throw invalid({ group: GROUP, name: '' }, '', faults);
   const { attributes, notes } = reviewAttributes(spec, review.named ? subjectOf(spec) : ctx.user);
   const policy = await currentPolicy(ctx);

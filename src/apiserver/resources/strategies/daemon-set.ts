@@ -1,6 +1,6 @@
 import { TEMPLATE_GENERATION } from '../../../machinery/api/annotations.ts';
 import { objectAt } from '../../../machinery/api/fields.ts';
-import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
+import { deepEqual, isObject, type KubeObject } from '../../../machinery/api/object.ts';
 import type { StrategyHooks } from './hooks.ts';
 
 const generationOf = ({ metadata }: KubeObject): number => Number(metadata.annotations?.[TEMPLATE_GENERATION] ?? 0);
@@ -9,8 +9,13 @@ function setGeneration(object: KubeObject, generation: number): void {
   object.metadata.annotations = { ...object.metadata.annotations, [TEMPLATE_GENERATION]: String(generation) };
 }
 
-/** Every DaemonSet has the annotation from the moment it is read. */
-const applyDefaults = (object: KubeObject): void => setGeneration(object, generationOf(object));
+/** Upstream's internal type has no absent value for the annotation, nor for the limits of a rolling update. */
+function applyDefaults(object: KubeObject): void {
+  setGeneration(object, generationOf(object));
+  const strategy = objectAt(objectAt(object, 'spec'), 'updateStrategy');
+  if (isObject(strategy.rollingUpdate))
+    strategy.rollingUpdate = { maxUnavailable: 0, maxSurge: 0, ...strategy.rollingUpdate };
+}
 
 /** DaemonSets count the changes of their template. */
 export const daemonSetHooks: StrategyHooks = {

@@ -20,7 +20,7 @@ export interface StrategyHooks {
   /** Runs after the table, before the generation is compared and before validation. */
   prepareForUpdate?: (object: KubeObject, old: KubeObject, context: StrategyContext) => void;
   /** Runs once the generation has been compared. */
-  afterGeneration?: (object: KubeObject, old: KubeObject) => void;
+  afterGeneration?: (object: KubeObject, old: KubeObject, context: StrategyContext) => void;
   /** Defaults that depend on more than the table of defaults can say; part of decoding. */
   applyDefaults?: (object: KubeObject) => void;
   /** The table's paths of these roots are the hook's business. */

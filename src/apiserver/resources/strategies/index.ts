@@ -1,12 +1,13 @@
-import { convertTo } from '../../../machinery/api/conversion.ts';
 import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
 import { deepEqual, EmptyMap, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { LOCAL, withAvailability } from '../api-service-availability.ts';
 import { labelsOfTemplate } from '../defaults.ts';
+import { autoscalerHooks, autoscalerStatusHooks } from './autoscaler.ts';
 import { certificateHooks } from './certificates.ts';
 import { coreHooks } from './core.ts';
 import { daemonSetHooks, daemonSetStatusHooks } from './daemon-set.ts';
+import { disruptionBudgetHooks } from './disruption-budget.ts';
 import type { StrategyHooks } from './hooks.ts';
 
 function withoutTopology(slice: JsonObject): void {
@@ -92,14 +93,6 @@ const apiService: StrategyHooks = {
   },
 };
 
-/** Autoscalers of v1 keep in annotations what only v2 has fields for, from the moment they are read. */
-const autoscaler: StrategyHooks = {
-  applyDefaults: (object) => {
-    if (object.apiVersion !== 'autoscaling/v1') return;
-    Object.assign(object, convertTo(convertTo(object, 'autoscaling/v2'), 'autoscaling/v1'));
-  },
-};
-
 /** Hooks by `group/resource` or `group/resource/subresource`. */
 export const strategyHooks: ReadonlyMap<string, StrategyHooks> = new Map([
   ...coreHooks,
@@ -108,8 +101,9 @@ export const strategyHooks: ReadonlyMap<string, StrategyHooks> = new Map([
   ['resource.k8s.io/devicetaintrules', deviceTaintRule],
   ['apps/daemonsets', daemonSetHooks],
   ['apps/daemonsets/status', daemonSetStatusHooks],
-  ['autoscaling/horizontalpodautoscalers', autoscaler],
-  ['autoscaling/horizontalpodautoscalers/status', autoscaler],
+  ['autoscaling/horizontalpodautoscalers', autoscalerHooks],
+  ['autoscaling/horizontalpodautoscalers/status', autoscalerStatusHooks],
+  ['policy/poddisruptionbudgets', disruptionBudgetHooks],
   ['batch/jobs', job],
   ['batch/jobs/status', lentLabels],
   ['/replicationcontrollers/status', lentLabels],
