@@ -21,6 +21,7 @@ import {
 } from './network-volumes.ts';
 import { backstepFaults, fileModeFaults, filePathFaults } from './paths.ts';
 import { driverNameFaults } from './persistent-sources.ts';
+import { checkPodCertificateProjection } from './pod-certificate-projection.ts';
 import { trustBundleProjectionErrors } from './trust-bundles.ts';
 import { claimSpecFaults } from './volumes.ts';
 
@@ -96,7 +97,7 @@ function tokenFaults(token: JsonObject, at: string, here: string): StatusCause[]
   return [...out, ...(path === '' ? [causes.required(`${at}.path`)] : filePathFaults(path, `${at}.path`))];
 }
 
-const PROJECTED = ['secret', 'configMap', 'downwardAPI', 'serviceAccountToken', 'clusterTrustBundle'];
+const PROJECTED = ['secret', 'configMap', 'downwardAPI', 'serviceAccountToken', 'clusterTrustBundle', 'podCertificate'];
 
 /** Causes in what a volume brings together: its parts, and paths that several of them fill. */
 function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
@@ -124,6 +125,11 @@ function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
       const bundle = part(source, 'clusterTrustBundle');
       out.push(...trustBundleProjectionErrors(bundle, `${here}.clusterTrustBundle`));
       collide(text(bundle.path), text(bundle.path));
+    }
+    if (has(source, 'podCertificate')) {
+      checkPodCertificateProjection(part(source, 'podCertificate'), `${here}.podCertificate`, out, (path) =>
+        collide(path, path),
+      );
     }
     if (PROJECTED.filter((key) => has(source, key)).length > 1) {
       out.push(causes.forbidden(here, 'may not specify more than 1 volume type per source'));
