@@ -5,6 +5,7 @@ import { awaitsScheduling } from '../../../apiserver/resources/workload-triggers
 import { at, mapOf, objects, size } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Release } from '../../../machinery/api/releases.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { type Cluster, core, type Filter, fieldIs } from '../../cluster.ts';
 import { readView } from '../../views.ts';
@@ -40,20 +41,29 @@ const read = <T>(
   cluster: Cluster,
   resource: Resource,
   filter: Filter,
-  summarize: (object: KubeObject) => T | undefined,
-): Promise<ReadonlyMap<string, T>> => readView(cluster, { name: 'scheduler', resource, filter, summarize });
+  summarize: (object: KubeObject, release: Release) => T | undefined,
+): Promise<ReadonlyMap<string, T>> => {
+  const version = cluster.connection.config.kubernetesVersion;
+  return readView(cluster, {
+    name: 'scheduler',
+    version,
+    resource,
+    filter,
+    summarize: (one) => summarize(one, version),
+  });
+};
 
 /** By storage key. The pods are copies, which planning may change. */
 async function readPending(cluster: Cluster): Promise<Map<string, PendingPod>> {
-  const stored = await read(cluster, pods, { selector: fieldIs('spec.nodeName', '') }, (pod) =>
-    awaitsScheduling(pod) ? summarizePending(pod) : undefined,
+  const stored = await read(cluster, pods, { selector: fieldIs('spec.nodeName', '') }, (pod, release) =>
+    awaitsScheduling(pod) ? summarizePending(pod, release) : undefined,
   );
   const shapes = new Map<string, Shape>();
   return new Map([...stored].map(([key, pod]) => [key, withShape(pod, shapes)]));
 }
 
-const summarizeBound = (pod: KubeObject): { node: string; pod: Stored<Pod> } | undefined =>
-  nodeNameOf(pod) === '' || isTerminal(pod) ? undefined : { node: nodeNameOf(pod), pod: summarizePod(pod) };
+const summarizeBound = (pod: KubeObject, release: Release): { node: string; pod: Stored<Pod> } | undefined =>
+  nodeNameOf(pod) === '' || isTerminal(pod) ? undefined : { node: nodeNameOf(pod), pod: summarizePod(pod, release) };
 
 async function ownerSelector(cluster: Cluster, { namespace, owner }: Shape): Promise<JsonObject> {
   const resource = SPREAD_OWNERS.get(`${owner?.apiVersion} ${owner?.kind}`);

@@ -6,6 +6,7 @@ import { at, condition, int, mapOf, objects, quantity, text, texts } from '../..
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { podResources } from '../../../machinery/api/pod-resources.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
+import type { Release } from '../../../machinery/api/releases.ts';
 import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
 
 export type Labels = Readonly<Record<string, string>>;
@@ -185,7 +186,8 @@ const CONSTRAINTS = [
   'schedulingGroup',
 ];
 
-function encodeShape(pod: KubeObject): string {
+/** The release decides how requests add up. It is part of the text, by which decoded shapes are cached. */
+function encodeShape(pod: KubeObject, release: Release | undefined): string {
   const spec = mapOf(pod.spec);
   const { namespace = '', name, labels = {} } = pod.metadata;
   const volumes = objects(spec.volumes);
@@ -209,12 +211,16 @@ function encodeShape(pod: KubeObject): string {
     features: featuresOf(spec),
     owner: owner && { apiVersion: owner.apiVersion, kind: owner.kind, name: owner.name },
   };
-  return stringifyJson([plain, resourceFields(pod)] as unknown as JsonValue);
+  return stringifyJson([plain, { ...resourceFields(pod), release }] as unknown as JsonValue);
 }
 
 function decodeShape(json: string): Shape {
-  const [plain, { spec, status }] = parseTree(json) as unknown as [Shape, { spec: JsonObject; status: JsonObject }];
-  const requestsOf = (of: JsonObject): Amounts => amountsOf(podResources(of, { whole: true, status }).requests);
+  const [plain, { spec, status, release }] = parseTree(json) as unknown as [
+    Shape,
+    { spec: JsonObject; status: JsonObject; release?: Release },
+  ];
+  const gates = { kubernetesVersion: release };
+  const requestsOf = (of: JsonObject): Amounts => amountsOf(podResources(of, { whole: true, status, gates }).requests);
   return { ...plain, requests: requestsOf(spec), scoredRequests: requestsOf(withAssumedRequests(spec)) };
 }
 
@@ -227,21 +233,21 @@ export function withShape<T extends { shape: string }>(
   return { ...pod, shape: known.get(pod.shape)! };
 }
 
-export function summarizePod(pod: KubeObject): Stored<Pod> {
+export function summarizePod(pod: KubeObject, release?: Release): Stored<Pod> {
   const disruption = condition(at(pod, 'status', 'conditions'), 'DisruptionTarget');
   return {
     name: pod.metadata.name ?? '',
     uid: pod.metadata.uid ?? '',
-    shape: encodeShape(pod),
+    shape: encodeShape(pod, release),
     startedAt: Date.parse(text(at(pod, 'status', 'startTime'))) || Number.MAX_SAFE_INTEGER,
     terminating: isDeleting(pod),
     preempted: isDeleting(pod) && disruption?.status === 'True' && disruption.reason === PREEMPTION_REASON,
   };
 }
 
-export function summarizePending(pod: KubeObject): Stored<PendingPod> {
+export function summarizePending(pod: KubeObject, release?: Release): Stored<PendingPod> {
   const metadata = pick(pod.metadata, 'name', 'namespace', 'uid', 'resourceVersion', 'generation', 'creationTimestamp');
   const status = pick(mapOf(pod.status), 'conditions', 'nominatedNodeName');
   const object = { apiVersion: 'v1', kind: 'Pod', metadata, status } as KubeObject;
-  return { ...summarizePod(pod), object, nominated: text(status.nominatedNodeName), failedAt: 0 };
+  return { ...summarizePod(pod, release), object, nominated: text(status.nominatedNodeName), failedAt: 0 };
 }
