@@ -1,4 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
+import { servedApis } from '../../../src/apiserver/config/served-apis.ts';
+import type { Outbound } from '../../../src/apiserver/outbound/index.ts';
 import { decodeStored } from '../../../src/machinery/codec/stored.ts';
 import { NS } from './objects.ts';
 import { type Call, Cluster } from './support.ts';
@@ -11,7 +13,7 @@ const SUCCEEDED = ['Running False Migration completed', 'Succeeded True Migratio
 
 let cluster: Cluster;
 beforeEach(async () => {
-  cluster = await Cluster.make('all', undefined, { kubernetesVersion: '1.37' });
+  cluster = await Cluster.make('all', undefined, { kubernetesVersion: '1.37', serverCA: '' });
 });
 
 const versions = (stored: string) =>
@@ -173,4 +175,49 @@ test('a migration waits while its loop is off, and leaves no work after a rollba
   await cluster.restart({ kubernetesVersion: '1.37' });
   await cluster.idle(1_000);
   expect(await conditionsOf('m')).toEqual(SUCCEEDED);
+});
+
+test("an aggregated server's objects are listed page by page and patched", async () => {
+  const patched: string[] = [];
+  const outbound: Outbound = async (request) => {
+    const { pathname, searchParams } = new URL(request.url);
+    if (request.method === 'PATCH') patched.push(pathname);
+    const resources = [{ name: 'widgets', kind: 'Widget', namespaced: true, verbs: ['list', 'patch', 'update'] }];
+    if (!pathname.endsWith('/widgets')) return Response.json({ resources });
+    const name = searchParams.get('continue') ?? 'a';
+    const items = [{ metadata: { namespace: 'default', name, resourceVersion: '5' } }];
+    return Response.json({ metadata: { resourceVersion: '7', continue: name === 'a' ? 'b' : '' }, items });
+  };
+  const serviceRoutes = { 'default/widgets': 'widgets.example:443' };
+  cluster = await Cluster.make('all', outbound, { kubernetesVersion: '1.37', serverCA: '', serviceRoutes });
+  const service = { namespace: 'default', name: 'widgets' };
+  await cluster.api.create('/apis/apiregistration.k8s.io/v1/apiservices', {
+    metadata: { name: 'v1.example.com' },
+    spec: {
+      group: 'example.com',
+      version: 'v1',
+      service,
+      insecureSkipTLSVerify: true,
+      groupPriorityMinimum: 1,
+      versionPriority: 1,
+    },
+  });
+  await cluster.settle();
+  await migrate('m');
+  await cluster.settle();
+  await cluster.pass(1_000);
+  expect(patched).toEqual([`${WIDGETS}/a`, `${WIDGETS}/b`]);
+  expect(await conditionsOf('m')).toEqual(SUCCEEDED);
+  expect((await cluster.find(`${MIGRATIONS}/m`)).status.resourceVersion).toBe('7');
+});
+
+test("every built-in resource can be migrated, with the server's own objects", async () => {
+  const rows = [...servedApis(cluster.connection.config).values()].flatMap((version) => [...version.values()]);
+  const stored = new Map(
+    rows.filter(({ verbs }) => verbs.has('patch')).map((row) => [`${row.resource}.${row.group || 'core'}`, row]),
+  );
+  for (const [name, { resource, group }] of stored) await migrate(name, resource, group);
+  await cluster.idle(10_000);
+  const results = await Promise.all([...stored.keys()].map(async (name) => [name, await conditionsOf(name)]));
+  expect(results).toEqual([...stored.keys()].map((name) => [name, SUCCEEDED]));
 });

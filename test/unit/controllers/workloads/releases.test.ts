@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { policyRules } from '../../../../src/apiserver/policy/rbac-index.ts';
 import { uncoveredRules } from '../../../../src/apiserver/registry/auth/escalation.ts';
 import { PATCH_VERSIONS } from '../../../../src/machinery/api/releases.ts';
-import { createPod, NODES, NS, PODS } from '../objects.ts';
+import { createPod, createService, NODES, NS, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import { conditionsOf, createAutoscaler, createTarget, HPAS } from './autoscaler-support.ts';
 import { APPS, items, setReady, template, workloadCluster } from './support.ts';
@@ -70,8 +70,33 @@ describe.each([
     await cluster.api.mergePatch(`${HPAS}/a`, { spec: { maxReplicas: 4 } });
     await cluster.idle();
     expect((await cluster.find(`${HPAS}/a`)).status.observedGeneration).toBe(isNew ? 2 : undefined);
-    const owners = isNew ? 'more than one HPA (e.g. [default/a default/b])' : 'multiple HPAs: [default/a default/b default/c]';
+    const owners = isNew
+      ? 'more than one HPA (e.g. [default/a default/b])'
+      : 'multiple HPAs: [default/a default/b default/c]';
     expect((await conditionsOf(cluster, 'a'))[1]!.message).toBe(`pods by selector app=web are controlled by ${owners}`);
+  });
+
+  test('the room that a pod takes while it moves CPU between its containers', async () => {
+    const cluster = await withNode(kubernetesVersion);
+    const cpu = (name: string, amount: string) => ({ name, image: 'i', resources: { requests: { cpu: amount } } });
+    await createPod(cluster, 'resizing', { containers: [cpu('a', '900m'), cpu('b', '100m')], nodeName: 'n' });
+    const containerStatuses = [cpu('a', '100m'), cpu('b', '900m')];
+    await cluster.api.mergePatch(`${PODS}/resizing/status`, { status: { containerStatuses } });
+    await createPod(cluster, 'next', { containers: [cpu('c', '1')] });
+    await cluster.settle();
+    expect((await cluster.find(`${PODS}/next`)).spec.nodeName).toBe(isNew ? 'n' : undefined);
+    await cluster.restart({ kubernetesVersion: '1.37' });
+    expect((await cluster.find(`${PODS}/next`)).spec.nodeName).toBe('n');
+  });
+
+  test('Endpoints go with their Service', async () => {
+    const cluster = await workloadCluster({ kubernetesVersion });
+    await createService(cluster, 'manual');
+    await cluster.api.create(`${NS}/endpoints`, { metadata: { name: 'manual' } });
+    await cluster.idle();
+    await cluster.api.delete(`${NS}/services/manual`, {});
+    await cluster.idle(10_000);
+    expect(await cluster.names(`${NS}/endpoints`)).toEqual(['kubernetes']);
   });
 
   test("the scheduler's messages about preemption", async () => {
@@ -94,16 +119,25 @@ test('a CSI driver keeps pods off the nodes that lack it', async () => {
   const cluster = await withNode('1.37');
   const STORAGE = '/apis/storage.k8s.io/v1';
   const [accessModes, size] = [['ReadWriteOnce'], { storage: '1Gi' }];
-  await cluster.api.create(`${STORAGE}/csidrivers`, { metadata: { name: 'd' }, spec: { preventPodSchedulingIfMissing: true } });
+  await cluster.api.create(`${STORAGE}/csidrivers`, {
+    metadata: { name: 'd' },
+    spec: { preventPodSchedulingIfMissing: true },
+  });
   await cluster.api.create('/api/v1/persistentvolumes', {
     metadata: { name: 'v' },
     spec: { accessModes, capacity: size, csi: { driver: 'd', volumeHandle: 'h' } },
   });
-  await cluster.api.create(`${NS}/persistentvolumeclaims`, { metadata: { name: 'c' }, spec: { accessModes, resources: { requests: size } } });
+  await cluster.api.create(`${NS}/persistentvolumeclaims`, {
+    metadata: { name: 'c' },
+    spec: { accessModes, resources: { requests: size } },
+  });
   await cluster.settle();
   const volumes = [{ name: 'v', persistentVolumeClaim: { claimName: 'c' } }];
   expect(await schedulingMessage(cluster, 'p', { volumes })).toContain('1 d CSI driver is not installed on the node.');
-  await cluster.api.create(`${STORAGE}/csinodes`, { metadata: { name: 'n' }, spec: { drivers: [{ name: 'd', nodeID: 'n' }] } });
+  await cluster.api.create(`${STORAGE}/csinodes`, {
+    metadata: { name: 'n' },
+    spec: { drivers: [{ name: 'd', nodeID: 'n' }] },
+  });
   await cluster.settle();
   await cluster.pass(2_000);
   expect((await cluster.find(`${PODS}/p`)).spec.nodeName).toBe('n');
@@ -125,7 +159,9 @@ test('an upgrade and a rollback restart no pod, and bring the nodes, roles and A
   }
   await cluster.idle(60_000);
   const children = async (): Promise<string[]> => {
-    const lists = await Promise.all([PODS, `${APPS}/replicasets`, `${APPS}/controllerrevisions`].map((path) => items(cluster, path)));
+    const lists = await Promise.all(
+      [PODS, `${APPS}/replicasets`, `${APPS}/controllerrevisions`].map((path) => items(cluster, path)),
+    );
     return lists.flat().map(({ metadata }) => `${metadata.name} ${metadata.uid} ${metadata.generation}`);
   };
   const before = await children();
@@ -134,7 +170,8 @@ test('an upgrade and a rollback restart no pod, and bring the nodes, roles and A
     await cluster.restart({ kubernetesVersion });
     await cluster.idle(60_000);
     // A write stores the release's defaults.
-    for (const app of kinds) await cluster.api.mergePatch(`${APPS}/${app}/${app}`, { metadata: { labels: { kubernetesVersion } } });
+    for (const app of kinds)
+      await cluster.api.mergePatch(`${APPS}/${app}/${app}`, { metadata: { labels: { kubernetesVersion } } });
     await cluster.idle(60_000);
     expect(await children()).toEqual(before);
     const kubelets = (await items(cluster, NODES)).map(({ status }) => status.nodeInfo.kubeletVersion);
@@ -151,7 +188,11 @@ test('an upgraded cluster has the permissions of a new one', async () => {
   const RBAC = '/apis/rbac.authorization.k8s.io/v1';
   for (const resource of ['clusterroles', 'clusterrolebindings', 'roles', 'rolebindings']) {
     const [actual, wanted] = [await items(upgraded, `${RBAC}/${resource}`), await items(fresh, `${RBAC}/${resource}`)];
-    expect(actual.map(({ metadata, subjects }) => [metadata.name, subjects])).toEqual(wanted.map(({ metadata, subjects }) => [metadata.name, subjects]));
-    expect(wanted.flatMap(({ rules }, i) => uncoveredRules(policyRules(actual[i].rules), policyRules(rules)))).toEqual([]);
+    expect(actual.map(({ metadata, subjects }) => [metadata.name, subjects])).toEqual(
+      wanted.map(({ metadata, subjects }) => [metadata.name, subjects]),
+    );
+    expect(wanted.flatMap(({ rules }, i) => uncoveredRules(policyRules(actual[i].rules), policyRules(rules)))).toEqual(
+      [],
+    );
   }
 });
