@@ -7,6 +7,7 @@
  * - POST `part?cluster=NAME&id=ID&from=LINE`: writes whole lines, and may be repeated.
  * - POST `finish?cluster=NAME`: lets the cluster serve.
  */
+
 import * as v from 'valibot';
 import { beginRebuild } from '../apiserver/management/backup/begin.ts';
 import { type DeploymentInfo, headSchema } from '../apiserver/management/backup/protocol.ts';
@@ -20,6 +21,7 @@ import { receiveBody } from '../apiserver/request/upload.ts';
 import { requestUrl } from '../apiserver/request/url.ts';
 import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
 import { fingerprintOf, rootKeysOf } from '../apiserver/tenants/root-key.ts';
+import { RELEASES } from '../machinery/api/releases.ts';
 import { badRequest, methodNotAllowed } from '../machinery/status/status.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
@@ -27,7 +29,13 @@ import type { TenantRuntime } from './runtime.ts';
 
 const count = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 ** 50));
 const id = v.pipe(v.string(), v.regex(/^[\w-]{1,64}$/));
-const beginSchema = v.strictObject({ id, whole: v.boolean(), revision: count, head: v.optional(headSchema) });
+const beginSchema = v.strictObject({
+  id,
+  whole: v.boolean(),
+  revision: count,
+  kubernetesVersion: v.optional(v.picklist(RELEASES)),
+  head: v.optional(headSchema),
+});
 const finishSchema = v.strictObject({ id, lines: count });
 const partSchema = v.object({ id, from: v.pipe(v.string(), v.digits(), v.transform(Number), count) });
 

@@ -1,4 +1,5 @@
 /** Routes a request to its cluster. */
+
 import { isSameSecret } from '../apiserver/authn/static-token.ts';
 import { bootstrap, isBootstrapped } from '../apiserver/bootstrap/index.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
@@ -6,15 +7,17 @@ import { answerError } from '../apiserver/request/error-response.ts';
 import { releaseMemory } from '../apiserver/request/memory.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import { requestUrl, writtenPath } from '../apiserver/request/url.ts';
-import { serveCluster } from '../apiserver/routes/cluster.ts';
+import { serveCluster, serveVersion } from '../apiserver/routes/cluster.ts';
 import { serveCodeVersion, withCodeVersion } from '../apiserver/routes/code-version.ts';
 import { newEncryption } from '../apiserver/tenants/encryption/settings.ts';
-import { CLUSTER_PATH, CLUSTERS } from '../apiserver/tenants/management.ts';
+import { CLUSTER_PATH, CLUSTERS, VERSION_PATH } from '../apiserver/tenants/management.ts';
 import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
 import { operatorTokens } from '../apiserver/tenants/root-key.ts';
+import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
 import { passiveOf } from '../keyspace/view.ts';
+import { DEFAULT_RELEASE, releaseOf } from '../machinery/api/releases.ts';
 import { conflict, noSuchResource, tooManyRequests, unauthorized } from '../machinery/status/status.ts';
 import { CODE_VERSION_PATH } from '../protocol/code-version.ts';
 import { CreationRecordError } from '../protocol/creation.ts';
@@ -23,6 +26,7 @@ import type { Members } from '../protocol/members.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { consoleRedirect } from './browser.ts';
 import type { ClientCall } from './call.ts';
+import { applyConfiguredVersion, reportVersion } from './default-version.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
 import { noSuchCluster } from './not-serving.ts';
@@ -39,7 +43,8 @@ export const errorResponse = (error: unknown, request: ClientRequest): Response 
 
 export class Router {
   readonly deployment: IsolateDeployment;
-  #defaultCreated = false;
+  /** The source that `default` has been created for, or brought in line with. */
+  #defaultSource: TenantSource | undefined;
   #systemCreated = false;
 
   constructor(deployment: IsolateDeployment) {
@@ -52,6 +57,7 @@ export class Router {
     const name = clusterNameOf(original.url, baseHost);
     const path = writtenPath(original.url);
     if (name === undefined && path === CLUSTER_PATH) return this.#manageDefault(original);
+    if (name === undefined && path === VERSION_PATH) return this.#manageVersion(original);
     if (name === undefined && path === CODE_VERSION_PATH) return this.#serveCodeVersion(original);
     const operatorRoute = operatorRouteOf(path);
     if (operatorRoute !== undefined) return this.#serveOperator(original, name, operatorRoute);
@@ -94,9 +100,17 @@ export class Router {
     const { ref, source } = this.deployment.defaultRuntime;
     if (source.changeError !== undefined) throw conflict(CLUSTERS, 'default', source.changeError);
     await this.#requireOperator(request);
-    const response = await serveCluster(request, this.deployment.open(ref));
-    if (request.method === 'PUT') await this.#recordExisting(this.deployment.defaultRuntime);
-    return response;
+    return serveCluster(request, this.deployment.open(ref), async (hasNewVersion) => {
+      await this.#recordExisting(this.deployment.defaultRuntime);
+      if (hasNewVersion) reportVersion(this.deployment);
+    });
+  }
+
+  async #manageVersion(request: ClientRequest): Promise<Response> {
+    const { ref, source } = this.deployment.defaultRuntime;
+    await this.#requireOperator(request);
+    if (!source.needsRecord && this.#defaultSource !== source) await this.#createDefault();
+    return serveVersion(request, this.deployment.open(ref), () => reportVersion(this.deployment));
   }
 
   /** For a cluster that an earlier release may have created. It has served already, so a failure does not stop it. */
@@ -163,7 +177,7 @@ export class Router {
   #serveDefault(request: ReplayableRequest): Promise<Response> {
     const runtime = this.deployment.defaultRuntime;
     const serve = (access: ClientCall['access']): Promise<Response> => this.#serveClient(runtime, { access, request });
-    if (runtime.source.needsRecord || this.#defaultCreated) return serve('client');
+    if (runtime.source.needsRecord || this.#defaultSource === runtime.source) return serve('client');
     return this.#createDefault().then(
       () => serve('client'),
       (error: Error) => {
@@ -180,12 +194,19 @@ export class Router {
   async #createDefault(): Promise<void> {
     const { defaultRef, rootKey } = this.deployment.environment;
     const tenant = this.deployment.open(defaultRef);
+    const { source } = tenant;
     if (!(await isBootstrapped(passiveOf(tenant.keyspace()))) && !(await isBootstrapped(tenant.keyspace()))) {
       await this.deployment.recordCreation(this.deployment.defaultRuntime);
-      if (rootKey !== undefined) await tenant.updateSettings((stored) => ({ encryption: newEncryption(), ...stored }));
-      await bootstrap(tenant.source.load(defaultRef, undefined), defaultRef.uid, tenant.keyspace(), new Date());
-    }
-    this.#defaultCreated = true;
+      const config = source.requestedVersion;
+      const first = {
+        encryption: newEncryption(),
+        ...(config && { kubernetesVersion: config, requestedVersions: { config } }),
+      };
+      const isStored = rootKey !== undefined || releaseOf(first) !== DEFAULT_RELEASE;
+      const stored = isStored ? await tenant.updateSettings((current) => ({ ...first, ...current })) : undefined;
+      await bootstrap(source.load(defaultRef, stored), defaultRef.uid, tenant.keyspace(), new Date());
+    } else await applyConfiguredVersion(this.deployment);
+    this.#defaultSource = source;
   }
 
   async #serveSystem(request: ReplayableRequest): Promise<Response> {

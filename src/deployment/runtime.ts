@@ -8,7 +8,15 @@ import { isSameRef } from '../apiserver/tenants/directory.ts';
 import { DataKeys } from '../apiserver/tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../apiserver/tenants/encryption/keyspace.ts';
 import { PacedReads } from '../apiserver/tenants/paced-reads.ts';
-import { decryptSettings, decryptSettingsWith, ifAbsent, type StoredSettings } from '../apiserver/tenants/settings.ts';
+import {
+  decodeVersionOnly,
+  decryptSettings,
+  decryptSettingsWith,
+  encodeVersionOnly,
+  encryptSettings,
+  ifAbsent,
+  type StoredSettings,
+} from '../apiserver/tenants/settings.ts';
 import type { SettingsSource, TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import { configOf, type DeploymentConfig } from '../apiserver/tenants/tenant-config.ts';
@@ -146,13 +154,21 @@ export class TenantRuntime {
     return requireRootKey(this.#deps.platform.env);
   }
 
-  /** Without a key there can be no settings record. */
+  /** Without a key, the settings record holds only the version, if it exists. */
   get #hasKeys(): boolean {
     const { rootKey, delegated } = this.#deps.environment;
     return (rootKey ?? delegated) !== undefined;
   }
 
-  decrypt({ value }: StoredRecord): Promise<StoredSettings> {
+  async encrypt(stored: StoredSettings): Promise<Uint8Array> {
+    const isKeyless = !this.#hasKeys && !this.source.needsRecord && stored.kubernetesVersion !== undefined;
+    return isKeyless ? encodeVersionOnly(stored) : encryptSettings(stored, this.rootKey, this.#ref.uid);
+  }
+
+  async decrypt({ value }: StoredRecord): Promise<StoredSettings> {
+    const version = this.source.needsRecord ? undefined : decodeVersionOnly(value);
+    if (version !== undefined)
+      return { ...(await this.source.firstRecord(this.#ref, async () => undefined)), ...version };
     const { delegated } = this.#deps.environment;
     if (delegated !== undefined) return decryptSettingsWith(value, delegated.settingsKeys);
     return decryptSettings(value, this.rootKey, this.#ref.uid);
@@ -221,7 +237,7 @@ export class TenantRuntime {
       stored,
       keyspace: this.keyspace,
       shards: this.shards,
-      settingsRevision: this.#hasKeys ? revision : undefined,
+      settingsRevision: this.#hasKeys || revision > 0 ? revision : undefined,
       onError: this.noteError,
       deployment,
       fanOut,

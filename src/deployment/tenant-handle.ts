@@ -1,33 +1,65 @@
+import * as v from 'valibot';
+import { isBootstrapped } from '../apiserver/bootstrap/index.ts';
+import { gateFields } from '../apiserver/config/fields/gates.ts';
 import type { Config } from '../apiserver/config/index.ts';
+import type { ApiSettings } from '../apiserver/config/served-apis.ts';
+import type { VersionChange } from '../apiserver/management/versions/change.ts';
+import type { Transition } from '../apiserver/management/versions/transition.ts';
 import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
+import { CLUSTER_RESOURCE } from '../apiserver/tenants/cluster-resource.ts';
 import {
   capacityError,
-  encryptSettings,
   ifAbsent,
+  normalized,
   type StoredSettings,
   tenantSettingsError,
 } from '../apiserver/tenants/settings.ts';
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
-import type { FirstBatch, SettingsChange, Tenant, TenantRef } from '../apiserver/tenants/tenant.ts';
+import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } from '../apiserver/tenants/tenant.ts';
 import { SharedRound } from '../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
-import { badRequest, tooManyRequests } from '../machinery/status/status.ts';
+import { releaseOf } from '../machinery/api/releases.ts';
+import { badRequest, conflict, type StatusError, tooManyRequests } from '../machinery/status/status.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { noSuchCluster } from './not-serving.ts';
 import type { TenantRuntime } from './runtime.ts';
 
 const ATTEMPTS = 20;
 
-const configurationOf = ({ settings, inherited, deployment, keys, nodeAgents, limits }: StoredSettings): string =>
-  JSON.stringify([settings, inherited, deployment, keys, nodeAgents, limits?.simulatedNodes]);
+const configurationOf = ({
+  settings,
+  inherited,
+  deployment,
+  keys,
+  nodeAgents,
+  limits,
+  kubernetesVersion,
+}: StoredSettings): string =>
+  JSON.stringify([
+    releaseOf({ kubernetesVersion }),
+    settings,
+    inherited,
+    deployment,
+    keys,
+    nodeAgents,
+    limits?.simulatedNodes,
+  ]);
 
 /** A change of settings and the end of a restore or suspension are to a tenant what a restart is to kube-apiserver. */
 const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>
   after.state === undefined &&
   (before.state === 'restoring' || before.state === 'suspended' || configurationOf(before) !== configurationOf(after));
+
+const versions = () => import('../apiserver/management/versions/transition.ts');
+
+interface Existing {
+  stored: StoredSettings;
+  revision: Revision;
+}
 
 /** The steps of a tenant's first change of settings. */
 export interface Creation {
@@ -102,34 +134,100 @@ export class TenantHandle implements Tenant {
     return (await this.#read())?.stored;
   }
 
-  async updateSettings(change: SettingsChange, alongside: Operation[] = []): Promise<StoredSettings> {
-    const key = SETTINGS_KEY;
+  async updateSettings(
+    change: SettingsChange,
+    alongside: Operation[] = [],
+    { dryRun, warnings, rebuild }: UpdateOptions = {},
+  ): Promise<StoredSettings> {
+    let transition: Transition | undefined;
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const existing = await this.#read();
       const state = existing?.stored.state;
-      const stored = await change(existing?.stored ?? (await this.#creation.settings()));
+      const stored = normalized(await change(existing?.stored ?? (await this.#creation.settings())));
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
+      const versionChange = rebuild === 'begin' ? undefined : await this.#versionChange(existing?.stored, stored);
+      if (versionChange !== undefined) {
+        if ((existing?.stored.interrupted ?? state) === 'restoring' && rebuild === undefined)
+          throw conflict(CLUSTER_RESOURCE, this.ref.name, 'its version cannot change until the restore is complete');
+        transition ??= new (await versions()).Transition(this, warnings);
+        if (!(await this.#clear(transition, versionChange, { existing, stored, dryRun }))) continue;
+      }
       const operations = await this.#operations(stored, state !== undefined && stored.state === undefined);
-      if (existing ? needsResync(existing.stored, stored) : stored.nodeAgents) operations.push(resyncOperation());
+      if (dryRun) return stored;
+      if (existing ? needsResync(existing.stored, stored) : stored.nodeAgents || versionChange)
+        operations.push(resyncOperation());
+      if (versionChange !== undefined) operations.push((await versions()).leftoversMarker(versionChange));
       if (existing === undefined) await this.#creation.record();
-      const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
-        conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
-        operations: [...operations, ...alongside],
-      });
-      notePolicyRevision(this.ref.uid, result.policyRevision);
-      if (result.ok) return stored;
+      if (!(await this.#replace(existing, [...operations, ...alongside]))) continue;
+      if (versionChange !== undefined) await this.#removeLeftovers();
+      return stored;
     }
     throw tooManyRequests('the settings keep changing, please try again', 1);
   }
 
-  async #read(): Promise<{ stored: StoredSettings; revision: Revision } | undefined> {
+  /** False if the record has changed since it was read. */
+  async #replace(existing: Existing | undefined, operations: Operation[]): Promise<boolean> {
+    const key = SETTINGS_KEY;
+    const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
+      conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
+      operations,
+    });
+    notePolicyRevision(this.ref.uid, result.policyRevision);
+    return result.ok;
+  }
+
+  /** Undefined if the version stays, or the cluster is new. A cluster that needs no record can exist without one. */
+  async #versionChange(before: StoredSettings | undefined, after: StoredSettings): Promise<VersionChange | undefined> {
+    if (releaseOf(before) === releaseOf(after)) return undefined;
+    if (before === undefined && (this.source.needsRecord || !(await isBootstrapped(this.keyspace())))) return undefined;
+    return { from: this.#apiSettings(before), to: this.#apiSettings(after) };
+  }
+
+  /** Not validated against the release: the check names what does not fit. */
+  #apiSettings(stored: StoredSettings | undefined): ApiSettings {
+    const given = { ...this.source.given(stored), kubernetesVersion: stored?.kubernetesVersion };
+    const { success, output, issues } = v.safeParse(v.object(gateFields), given);
+    if (success) return output;
+    throw badRequest(`configuration: ${v.getDotPath(issues[0])}: ${issues[0].message}`);
+  }
+
+  /** Checks a change of version. False if it has put up a fence, behind which the check must be repeated. */
+  async #clear(
+    transition: Transition,
+    change: VersionChange,
+    { existing, stored, dryRun }: { existing: Existing | undefined; stored: StoredSettings; dryRun?: boolean },
+  ): Promise<boolean> {
+    const setFence = async (fence: StoredSettings['fence']): Promise<void> => {
+      const value = await this.#runtime().encrypt({ ...existing!.stored, fence });
+      await this.#replace(existing, [{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
+    };
+    const invalid = await this.#validate(stored).then(
+      () => undefined,
+      ({ message }: StatusError) => message,
+    );
+    await transition.check(change, stored, invalid).catch(async (error: unknown) => {
+      if (!dryRun && existing?.stored.fence !== undefined) await setFence(undefined);
+      throw error;
+    });
+    const fence = dryRun ? undefined : existing && transition.missingFence(change, existing.stored);
+    if (fence !== undefined) await setFence(fence);
+    return fence === undefined;
+  }
+
+  /** The version has changed already. After a failure, the control loops finish this. */
+  async #removeLeftovers(): Promise<void> {
+    const { removeLeftovers } = await versions();
+    await removeLeftovers(this.keyspace()).catch((error: unknown) => logPlatformError('finishing a rollback', error));
+  }
+
+  async #read(): Promise<Existing | undefined> {
     const record = (await this.keyspace().get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
     return record && { stored: await this.#runtime().decrypt(record), revision: record.modRevision };
   }
 
   async #operations(stored: StoredSettings, resumes: boolean): Promise<Operation[]> {
     const limits = encodeStorageLimits(await this.#validate(stored));
-    const value = await encryptSettings(stored, this.#runtime().rootKey, this.ref.uid);
+    const value = await this.#runtime().encrypt(stored);
     return [
       { type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META, ...(resumes && { work: WAKE_LOOPS }) },
       { type: 'put', key: STORAGE_LIMITS_KEY, value: limits, meta: PLAIN_META },
@@ -139,7 +237,9 @@ export class TenantHandle implements Tenant {
   async #validate(stored: StoredSettings): Promise<Config> {
     const excess = capacityError(stored.settings);
     if (excess !== undefined) throw excess;
-    const error = traitsOfName(this.ref.name).hasDeploymentSettings ? undefined : tenantSettingsError(stored.settings);
+    const error = traitsOfName(this.ref.name).hasDeploymentSettings
+      ? undefined
+      : tenantSettingsError(stored.settings, stored.kubernetesVersion);
     if (error !== undefined) throw badRequest(error);
     try {
       return await this.#runtime().configOf(stored);

@@ -4,6 +4,7 @@
  */
 
 import * as v from 'valibot';
+import { releaseOf } from '../../machinery/api/releases.ts';
 import { badRequest, conflict, methodNotAllowed, notFound } from '../../machinery/status/status.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { bootstrap } from '../bootstrap/index.ts';
@@ -11,40 +12,97 @@ import { expressionLimitError } from '../config/expression-limits.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { answerError } from '../request/error-response.ts';
 import { releaseMemory } from '../request/memory.ts';
-import { CLUSTERS, type ClusterInfo, type ClusterUpdate, clusterUpdateSchema } from '../tenants/management.ts';
-import { generateAdminToken, type StoredSettings } from '../tenants/settings.ts';
+import { requestUrl } from '../request/url.ts';
+import { warningHeaders } from '../request/warnings.ts';
+import {
+  CLUSTERS,
+  type ClusterInfo,
+  type ClusterUpdate,
+  clusterUpdateSchema,
+  versionUpdateSchema,
+} from '../tenants/management.ts';
+import { generateAdminToken, normalized, type StoredSettings } from '../tenants/settings.ts';
 import type { Tenant } from '../tenants/tenant.ts';
 
 const NAME = 'default';
 
+/** Runs after an update that was not a dry run. */
+type Updated = (hasNewVersion: boolean) => unknown;
+
 /** The caller has checked the operator token. */
-export async function serveCluster(request: ClientRequest, tenant: Tenant): Promise<Response> {
+export function serveCluster(request: ClientRequest, tenant: Tenant, updated: Updated): Promise<Response> {
+  return respond(request, async (warnings): Promise<ClusterInfo> => {
+    const stored =
+      request.method === 'PUT'
+        ? await apply(await readUpdate(request), tenant, warnings, updated)
+        : await tenant.settings();
+    if (stored === undefined) throw notFound(CLUSTERS, NAME);
+    const { placement, adminToken, settings } = stored;
+    const clientCertificates = settings.edgeClientCertificates === true;
+    return { name: NAME, placement, adminToken, clientCertificates, kubernetesVersion: releaseOf(stored) };
+  });
+}
+
+/** The caller has checked the operator token. */
+export function serveVersion(request: ClientRequest, tenant: Tenant, changed: () => void): Promise<Response> {
+  return respond(request, async (warnings): Promise<Pick<ClusterInfo, 'kubernetesVersion'>> => {
+    const existing = await tenant.settings();
+    if (existing === undefined && tenant.source.needsRecord) throw notFound(CLUSTERS, NAME);
+    if (request.method === 'GET') return { kubernetesVersion: releaseOf(existing) };
+    const { kubernetesVersion, dryRun } = await readJson(request, versionUpdateSchema);
+    if (kubernetesVersion !== releaseOf(existing)) {
+      await tenant.updateSettings((stored) => ({ ...stored, kubernetesVersion }), [], { dryRun, warnings });
+      if (!dryRun) changed();
+    }
+    return { kubernetesVersion };
+  });
+}
+
+/** A refusal carries the warnings too. */
+async function respond(request: ClientRequest, handle: (warnings: string[]) => Promise<object>): Promise<Response> {
   if (request.method !== 'GET' && request.method !== 'PUT') throw methodNotAllowed();
-  const stored = request.method === 'PUT' ? await apply(await readUpdate(request), tenant) : await tenant.settings();
-  if (stored === undefined) throw notFound(CLUSTERS, NAME);
-  const { placement, adminToken, settings } = stored;
-  const info: ClusterInfo = {
-    name: NAME,
-    placement,
-    adminToken,
-    clientCertificates: settings.edgeClientCertificates === true,
-  };
-  return Response.json(info, { headers: { 'Cache-Control': 'no-store' } });
+  const warnings: string[] = [];
+  const response = await handle(warnings).then(
+    (body) => Response.json(body, { headers: { 'Cache-Control': 'no-store' } }),
+    (error: unknown) => {
+      if (warnings.length === 0) throw error;
+      return answerError(error, request, new URLSearchParams());
+    },
+  );
+  for (const value of warningHeaders(warnings)) response.headers.append('Warning', value);
+  return response;
+}
+
+async function readJson<T extends { dryRun: boolean }>(
+  request: ClientRequest,
+  schema: v.GenericSchema<unknown, T>,
+): Promise<T> {
+  const body = await readBody(request).finally(() => releaseMemory(request));
+  const result = v.safeParse(
+    v.pipe(v.string(), v.parseJson(undefined, 'not JSON'), schema),
+    new TextDecoder().decode(body),
+  );
+  if (!result.success) throw badRequest(`${v.getDotPath(result.issues[0]) ?? 'body'}: ${result.issues[0].message}`);
+  return { ...result.output, dryRun: result.output.dryRun || requestUrl(request.url).searchParams.has('dryRun') };
 }
 
 async function readUpdate(request: ClientRequest): Promise<ClusterUpdate> {
-  const schema = v.pipe(v.string(), v.parseJson(undefined, 'not JSON'), clusterUpdateSchema);
-  const body = await readBody(request).finally(() => releaseMemory(request));
-  const result = v.safeParse(schema, new TextDecoder().decode(body));
-  if (!result.success) throw badRequest(`${v.getDotPath(result.issues[0]) ?? 'body'}: ${result.issues[0].message}`);
-  const unknown = Object.keys(result.output.settings).find((name) => !SETTING_NAMES.includes(name));
+  const update = await readJson(request, clusterUpdateSchema);
+  const unknown = Object.keys(update.settings).find((name) => !SETTING_NAMES.includes(name));
   if (unknown !== undefined) throw badRequest(`unknown setting ${JSON.stringify(unknown)}`);
-  return result.output;
+  return update;
 }
 
 /** Idempotent, so that repeating it completes an interrupted creation. */
-async function apply(update: ClusterUpdate, tenant: Tenant): Promise<StoredSettings> {
+async function apply(
+  update: ClusterUpdate,
+  tenant: Tenant,
+  warnings: string[],
+  updated: Updated,
+): Promise<StoredSettings> {
+  const { dryRun } = update;
   const change = (before: StoredSettings): StoredSettings => {
     const created = JSON.stringify(before.placement);
     if (created !== JSON.stringify(tenant.ref.placement))
@@ -56,17 +114,19 @@ async function apply(update: ClusterUpdate, tenant: Tenant): Promise<StoredSetti
     const settings = { ...(update.replace ? {} : before.settings), ...update.settings };
     const excess = expressionLimitError(settings, before.settings);
     if (excess !== undefined) throw badRequest(excess);
-    return {
+    return normalized({
       ...before,
       settings,
-      adminToken: update.rotateAdminToken ? generateAdminToken() : before.adminToken,
-    };
+      adminToken: update.rotateAdminToken && !dryRun ? generateAdminToken() : before.adminToken,
+    });
   };
   const existing = await tenant.settings();
   const unchanged = existing !== undefined && JSON.stringify(existing) === JSON.stringify(change(existing));
-  const stored = unchanged ? existing : await tenant.updateSettings(change);
+  const stored = unchanged ? existing : await tenant.updateSettings(change, [], { dryRun, warnings });
+  if (dryRun) return stored;
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), new Date());
   // A deploy restarts the server. Changed settings have requested the resync already.
   if (unchanged) await tenant.keyspace().propose({ conditions: [], operations: [resyncOperation()] });
+  await updated(releaseOf(existing) !== releaseOf(stored));
   return stored;
 }

@@ -6,6 +6,7 @@ import { type Filter, type FilterVariables, timed } from '../audit/filter.ts';
 import type { AuditRecord } from '../audit/index.ts';
 import { AuthorizerError } from '../authz/index.ts';
 import type { Plugin, RequestContext } from '../context/context.ts';
+import { versionFence } from '../management/versions/fence.ts';
 import { unreachable } from '../outbound/index.ts';
 import { createNamespace } from '../registry/create-namespace.ts';
 import { answerError, plainInternalError } from '../request/error-response.ts';
@@ -21,7 +22,9 @@ export type Env = { Variables: RequestVariables & FilterVariables };
 const OBJECT_VERBS: ReadonlySet<string> = new Set(['get', 'create', 'update', 'patch', 'delete']);
 
 export const dispatch: Filter<AppDeps> = (deps) => {
-  const plugins = enabledPlugins(deps.config);
+  const fence = deps.stored?.fence;
+  const enabled = enabledPlugins(deps.config);
+  const plugins = fence === undefined ? enabled : [...enabled, versionFence(deps.config, fence)];
   const { deployment } = deps;
   const serveOrdinary = (ctx: RequestContext): Promise<Response> => serveResource(ctx, deps.config);
   const serve: typeof serveOrdinary =

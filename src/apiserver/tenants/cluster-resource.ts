@@ -1,5 +1,7 @@
 /** The `Cluster` resource of the management API, as the Worker and the CLI see it. */
+
 import type { ObjectMeta } from '../../machinery/api/object.ts';
+import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';
 import type { Placement } from '../../protocol/placement.ts';
 
@@ -60,6 +62,8 @@ export interface ClusterLimits {
 }
 
 export interface ClusterSpec extends Partial<Placement> {
+  /** The Kubernetes release. Absent: the one that the cluster has. */
+  version?: Release;
   /** A duration such as `2h`, counted from creation. */
   ttl?: string;
   /** The cluster to clone. Immutable. */
@@ -89,6 +93,8 @@ export interface ClusterCondition {
 export interface ClusterStatus {
   observedGeneration?: number;
   conditions?: ClusterCondition[];
+  /** The Kubernetes release that the cluster serves. */
+  version?: Release;
   url?: string;
   expiresAt?: string;
   /** As last reported by the cluster's leader. */

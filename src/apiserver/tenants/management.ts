@@ -1,8 +1,12 @@
 /** The operator's route, as both the Worker and the CLI see it. */
+
 import * as v from 'valibot';
+import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import type { Placement } from '../../protocol/placement.ts';
 
 export const CLUSTER_PATH = '/gunwale/v1/clusters/default';
+/** Unlike the route above, it also serves a cluster whose settings come from `GUNWALE_CONFIG`. */
+export const VERSION_PATH: string = `${CLUSTER_PATH}/version`;
 export const CLUSTERS = { group: '', name: 'clusters' };
 /** Limit on a cluster's settings as JSON. Every isolate reads them. */
 export const MAX_SETTINGS_BYTES = 1 << 20;
@@ -10,9 +14,16 @@ export const MAX_SETTINGS_BYTES = 1 << 20;
 export const clusterUpdateSchema = v.strictObject({
   /** Top-level fields of the configuration. Each replaces the stored one. */
   settings: v.optional(v.record(v.string(), v.unknown()), {}),
-  /** Resets the fields that are not given. */
+  /** Resets the fields that are not given, except `kubernetesVersion`. */
   replace: v.optional(v.boolean(), false),
   rotateAdminToken: v.optional(v.boolean(), false),
+  /** Only checks the update. */
+  dryRun: v.optional(v.boolean(), false),
+});
+
+export const versionUpdateSchema = v.strictObject({
+  kubernetesVersion: v.picklist(RELEASES),
+  dryRun: v.optional(v.boolean(), false),
 });
 
 export type ClusterUpdate = v.InferInput<typeof clusterUpdateSchema>;
@@ -22,4 +33,6 @@ export interface ClusterInfo {
   placement: Placement;
   adminToken: string;
   clientCertificates: boolean;
+  /** Absent in the responses of earlier releases, which serve 1.36. */
+  kubernetesVersion?: Release;
 }

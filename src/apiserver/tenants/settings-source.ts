@@ -1,4 +1,5 @@
 /** Where clusters get their settings. `src/deployment/environment.ts` chooses the implementation. */
+import type { Release } from '../../machinery/api/releases.ts';
 import type { Config } from '../config/index.ts';
 import type { KeyKind } from './credentials.ts';
 import type { StoredSettings } from './settings.ts';
@@ -27,6 +28,8 @@ export interface TenantSource {
   readonly restartsWithIsolate: boolean;
   /** Besides `main`. */
   readonly shards: Config['tenant']['shards'];
+  /** The Kubernetes release that the source asks for. The cluster has the one that is stored. */
+  readonly requestedVersion?: Release | undefined;
   /** What a backup must hold besides the record. */
   readonly backup?: string;
   /** Throws an Error that names an invalid field. */

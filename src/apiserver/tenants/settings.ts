@@ -2,6 +2,7 @@
 
 import { CompactEncrypt, compactDecrypt, decodeProtectedHeader } from 'jose';
 import type { TenantUid } from '../../machinery/api/identity.ts';
+import { DEFAULT_RELEASE, isRelease, type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { keyPairFault } from '../../machinery/certificates/key-pair.ts';
 import {
   badRequest,
@@ -13,6 +14,7 @@ import { ShardAbsentError } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
+import type { ApiSettings } from '../config/served-apis.ts';
 import type { ClusterSpec } from './cluster-resource.ts';
 import type { EncryptionSettings } from './encryption/settings.ts';
 import { MAX_SETTINGS_BYTES } from './management.ts';
@@ -23,13 +25,27 @@ import { randomSecret, settingsKeys } from './root-key.ts';
 export const DEFAULT_TENANT = 'default' as TenantUid;
 export const SYSTEM_TENANT = 'system' as TenantUid;
 
-const HEADER = { alg: 'A256KW', enc: 'A256GCM', version: 1 };
+const HEADER = { alg: 'A256KW', enc: 'A256GCM' };
+/** Code that knows only the default release reads only format 1, so it refuses a cluster of any other release. */
+const FORMATS = { defaultRelease: 1, otherRelease: 2 };
+
+/** While a change of version is checked: writes that would prevent it are refused. See `management/versions/fence.ts`. */
+export interface VersionFence {
+  to: ApiSettings;
+  /** In ms since the epoch. */
+  until: number;
+}
 
 export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** While set, clients and control loops are refused. `deleted` is final. */
   state?: 'provisioning' | 'restoring' | 'suspended' | 'deleted';
   /** While suspended: the state to resume in. */
   interrupted?: 'provisioning' | 'restoring';
+  /** Absent: the default release. It is not among `settings`, so that replacing those cannot change it. */
+  kubernetesVersion?: Release;
+  /** In `default`, whose version has several sources: what each has last asked for. Each request is applied once. */
+  requestedVersions?: { config?: Release; spec?: Release };
+  fence?: VersionFence;
   /** A digest of the owner's name. Absent for the operator's clusters. */
   owner?: string;
   /** As created. */
@@ -68,6 +84,14 @@ export function withState(stored: StoredSettings, state: StoredSettings['interru
   return stored.state === 'suspended' ? { ...stored, interrupted: state } : { ...stored, state };
 }
 
+/** What a change of the record stores: no fence, and the setting `kubernetesVersion` in its own field. */
+export function normalized({ fence: _, ...stored }: StoredSettings): StoredSettings {
+  const { kubernetesVersion, ...settings } = stored.settings;
+  return kubernetesVersion === undefined
+    ? stored
+    : { ...stored, settings, kubernetesVersion: kubernetesVersion as Release };
+}
+
 const OF_DEPLOYMENT = 'it belongs to the deployment';
 /** Settings that only `default` takes, and why. */
 const RESERVED: Readonly<Record<string, string>> = {
@@ -85,7 +109,10 @@ export const portableSettings = ({ serverCA: _, ...settings }: Record<string, un
   Object.fromEntries(Object.entries(settings).filter(([name]) => SETTING_NAMES.includes(name) && !(name in RESERVED)));
 
 /** Why these cannot be the settings of a cluster other than `default`; undefined if they can. */
-export function tenantSettingsError(settings: Record<string, unknown>): string | undefined {
+export function tenantSettingsError(
+  settings: Record<string, unknown>,
+  kubernetesVersion?: Release,
+): string | undefined {
   for (const name of Object.keys(settings)) {
     if (!SETTING_NAMES.includes(name)) return `unknown setting ${JSON.stringify(name)}`;
     if (name in RESERVED) return `${name} cannot be set: ${RESERVED[name]}`;
@@ -94,7 +121,7 @@ export function tenantSettingsError(settings: Record<string, unknown>): string |
   const clusterSigning = settings.clusterSigning && { certificate: '', key: '', ...settings.clusterSigning };
   try {
     const tenant = { uid: 'any', name: 'any', replicas: [1] };
-    const config = parseConfig(JSON.stringify({ ...settings, clusterSigning, tenant }));
+    const config = parseConfig(JSON.stringify({ kubernetesVersion, ...settings, clusterSigning, tenant }));
     const { certificate, key } = (settings.clusterSigning ?? {}) as Partial<Identity>;
     return (
       pairError('clusterSigning', (certificate ?? key) === undefined ? undefined : config.clusterSigning) ??
@@ -149,7 +176,8 @@ export async function encryptSettings(
   tenant = DEFAULT_TENANT,
 ): Promise<Uint8Array> {
   const encoder = new TextEncoder();
-  const jwe = new CompactEncrypt(encoder.encode(JSON.stringify(stored))).setProtectedHeader(HEADER);
+  const version = releaseOf(stored) === DEFAULT_RELEASE ? FORMATS.defaultRelease : FORMATS.otherRelease;
+  const jwe = new CompactEncrypt(encoder.encode(JSON.stringify(stored))).setProtectedHeader({ ...HEADER, version });
   return encoder.encode(await jwe.encrypt((await settingsKeys(rootKey, tenant))[0]!));
 }
 
@@ -165,7 +193,7 @@ export async function decryptSettings(
 export async function decryptSettingsWith(value: Uint8Array, keys: Uint8Array[]): Promise<StoredSettings> {
   const decoder = new TextDecoder();
   const jwe = decoder.decode(value);
-  if (decodeProtectedHeader(jwe).version !== HEADER.version)
+  if (!Object.values(FORMATS).includes(decodeProtectedHeader(jwe).version as number))
     throw serviceUnavailable('The settings were stored by a newer version of Gunwale: deploy that version again.');
   const options = { keyManagementAlgorithms: [HEADER.alg] };
   const opened = await Promise.any(keys.map((key) => compactDecrypt(jwe, key, options))).catch(() => undefined);
@@ -173,5 +201,24 @@ export async function decryptSettingsWith(value: Uint8Array, keys: Uint8Array[])
     throw serviceUnavailable(
       'GUNWALE_ROOT_KEY is not the root key that this cluster was created with: upload the original one with "wrangler secret put GUNWALE_ROOT_KEY".',
     );
-  return JSON.parse(decoder.decode(opened.plaintext)) as StoredSettings;
+  return withKnownRelease(JSON.parse(decoder.decode(opened.plaintext)) as StoredSettings);
+}
+
+/** Throws 503 for a release that this code lacks. */
+export function withKnownRelease<T extends Pick<StoredSettings, 'kubernetesVersion'>>(stored: T): T {
+  if (isRelease(releaseOf(stored))) return stored;
+  throw serviceUnavailable(
+    `The cluster is Kubernetes ${stored.kubernetesVersion}, which needs a newer version of Gunwale: deploy that version again.`,
+  );
+}
+
+/** A deployment without a root key stores nothing but the version, as plain JSON. Older code refuses such a record. */
+export const encodeVersionOnly = ({ kubernetesVersion, fence }: StoredSettings): Uint8Array =>
+  new TextEncoder().encode(JSON.stringify({ kubernetesVersion, fence }));
+
+/** Undefined for an encrypted record. */
+export function decodeVersionOnly(value: Uint8Array): Pick<StoredSettings, 'kubernetesVersion' | 'fence'> | undefined {
+  if (value[0] !== '{'.charCodeAt(0)) return undefined;
+  const { kubernetesVersion, fence } = JSON.parse(new TextDecoder().decode(value)) as StoredSettings;
+  return withKnownRelease({ kubernetesVersion, fence });
 }

@@ -34,6 +34,7 @@ function storedConfig(ref: TenantRef, stored: StoredSettings, deployment: Partia
         proxyClientIssuer: { certificate: keys.frontProxyCA.cert, key: keys.frontProxyCA.key },
       }),
       ...settings,
+      kubernetesVersion: stored.kubernetesVersion,
       kubelet: { identity: keys.retiringKubeletClient, ...(settings.kubelet as object) },
       clusterSigning: { certificate: keys.ca.cert, key: keys.ca.key, ...(settings.clusterSigning as object) },
       clientCA: append(settings.clientCA, keys.ca.cert + (keys.retiringCA ?? '')),

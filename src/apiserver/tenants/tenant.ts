@@ -12,6 +12,15 @@ export type { TenantRef };
 
 export type SettingsChange = (current: StoredSettings) => StoredSettings | Promise<StoredSettings>;
 
+export interface UpdateOptions {
+  /** Validates and checks the change, and stores nothing. */
+  dryRun?: boolean;
+  /** Receives what the check of a version change reports without refusing it. */
+  warnings?: string[];
+  /** Only a rebuild changes the version of a cluster that is `restoring`. Its beginning clears all objects, so it needs no check. */
+  rebuild?: 'begin' | 'finish';
+}
+
 /** Gets generated keys, and a function that validates settings. */
 export type FirstBatch = (
   generated: StoredSettings,
@@ -31,8 +40,13 @@ export interface Tenant {
   /**
    * Validates and stores changed settings in one batch with `alongside`, retrying on conflict. The first call creates the
    * keys, and the shard unless its creation is on record. The change holds for the next request in every isolate.
+   * A change of the Kubernetes version is checked first, and refused with 422.
    */
-  updateSettings(change: SettingsChange, alongside?: Batch['operations']): Promise<StoredSettings>;
+  updateSettings(
+    change: SettingsChange,
+    alongside?: Batch['operations'],
+    options?: UpdateOptions,
+  ): Promise<StoredSettings>;
   /**
    * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. False if it
    * has settings already.

@@ -1,13 +1,14 @@
 /** The first step of a cluster's rebuild: gives it storage and its saved keys, and leaves it empty and not serving. */
 
 import { visitPage } from '../../../keyspace/single-page.ts';
+import { type Release, releaseOf } from '../../../machinery/api/releases.ts';
 import { badRequest, conflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { PLAIN_META, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
 import { firstMembers } from '../../../protocol/placement.ts';
 import { isBootstrapped } from '../../bootstrap/index.ts';
 import { CLUSTER_RESOURCE, isBuiltIn } from '../../tenants/cluster-resource.ts';
-import { encryptSettings, type StoredSettings, withState } from '../../tenants/settings.ts';
+import { encryptSettings, type StoredSettings, withKnownRelease, withState } from '../../tenants/settings.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { clearObjects, deletesOf } from '../snapshots/writer.ts';
 import { Progress, type Rebuild } from './progress.ts';
@@ -49,16 +50,28 @@ export async function beginRebuild(
   }
   const suspended = saved?.state === 'suspended';
   const placement = head?.ref.placement;
-  const fresh: Rebuild = { id, whole, revision, phase: 'Clearing', lines: 0, suspended, placement };
+  const finalVersion = head ? undefined : isUnfinished ? earlier.value.finalVersion : await versionOf(tenant);
+  const fresh: Rebuild = { id, whole, revision, phase: 'Clearing', lines: 0, suspended, placement, finalVersion };
   const progress = (missing ? await Progress.read(tenant) : earlier) ?? new Progress(tenant, fresh);
   // Isolates take settings only at a revision above those that they have cached.
   await progress.update(fresh, progress.advance(deployment.now()));
-  await storeSettings(deployment, progress, saved && { ...saved, origin: saved.origin && origin });
+  await storeSettings(
+    deployment,
+    progress,
+    saved && { ...saved, origin: saved.origin && origin },
+    head ? releaseOf(saved) : releaseOf(request),
+  );
   await deployment.publish(tenant.ref);
   await clear(deployment, progress);
   if (head !== undefined) await clearCredentials(progress);
   await progress.update({ phase: 'Writing' });
   return progress.status;
+}
+
+/** Undefined if it was lost with the storage. */
+async function versionOf(tenant: Tenant): Promise<Release | undefined> {
+  const stored = await tenant.settings();
+  return stored ? releaseOf(stored) : tenant.source.requestedVersion;
 }
 
 /** A crash may come between a cluster's release and the record of it. */
@@ -79,7 +92,7 @@ async function savedSettings(
   if (head.ref.name !== name) throw badRequest(`this part of the backup belongs to cluster ${head.ref.name}`);
   const secrets = await unseal(head, env.GUNWALE_ROOT_KEY!);
   if (secrets === undefined) throw badRequest('the backup was saved under another root key');
-  return secrets.settings;
+  return secrets.settings && withKnownRelease(secrets.settings);
 }
 
 async function requireBegun({ system }: Deployment, id: string): Promise<void> {
@@ -109,11 +122,15 @@ async function requireEmptyDefault(deployment: Deployment): Promise<void> {
   if (!(await missingStorage(tenant, tenant.source.shards))?.includesMain) await requireEmpty(tenant, true);
 }
 
-/** A cluster without saved settings gets new keys, unless its source supplies them. */
+/**
+ * A cluster without saved settings gets new keys, unless its source supplies them. It takes the version of the
+ * objects that will be written.
+ */
 async function storeSettings(
   { env }: Deployment,
   progress: Progress,
   saved: StoredSettings | undefined,
+  kubernetesVersion: Release,
 ): Promise<void> {
   const { tenant } = progress;
   if (saved !== undefined) {
@@ -125,7 +142,8 @@ async function storeSettings(
     const value = await encryptSettings(stored, env.GUNWALE_ROOT_KEY!, tenant.ref.uid);
     await progress.commit([{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
   }
-  await tenant.updateSettings((current) => withState(current, 'restoring'), [beginEpoch(Date.now())]);
+  const restoring = (current: StoredSettings) => withState({ ...current, kubernetesVersion }, 'restoring');
+  await tenant.updateSettings(restoring, [beginEpoch(Date.now())], { rebuild: 'begin' });
 }
 
 async function clear(deployment: Deployment, progress: Progress): Promise<void> {

@@ -1,5 +1,6 @@
 /** How far a cluster's rebuild has come. Every write of objects is conditional on this record. */
 
+import type { Release } from '../../../machinery/api/releases.ts';
 import { conflict } from '../../../machinery/status/status.ts';
 import type { Operation } from '../../../protocol/keyspace.ts';
 import type { Placement } from '../../../protocol/placement.ts';
@@ -13,7 +14,9 @@ import type { RebuildRequest, RebuildStatus } from './protocol.ts';
 
 const KEY = '/gunwale/rebuild';
 
-export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head'> {
+export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head' | 'kubernetesVersion'> {
+  /** The version that the cluster had before a plain snapshot was written, to which it returns. */
+  finalVersion?: Release | undefined;
   /** As saved. */
   suspended: boolean;
   placement: Placement | undefined;

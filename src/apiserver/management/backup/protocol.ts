@@ -3,10 +3,12 @@
  *
  * A cluster's section is JSON Lines: a head, the server's own records and the bootstrap tokens, then a whole snapshot.
  */
+
 import { Buffer } from 'node:buffer';
 import { CompactEncrypt, compactDecrypt } from 'jose';
 import * as v from 'valibot';
 import type { TenantUid } from '../../../machinery/api/identity.ts';
+import type { Release } from '../../../machinery/api/releases.ts';
 import { type Placement, parsePlacement } from '../../../protocol/placement.ts';
 import { deriveKey, withAnyRootKey } from '../../tenants/root-key.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
@@ -78,6 +80,8 @@ export interface RebuildRequest {
   whole: boolean;
   /** Of the snapshot. */
   revision: number;
+  /** Of a plain snapshot. Absent: the default release. */
+  kubernetesVersion?: Release | undefined;
   /** Absent for a plain snapshot. */
   head?: SectionHead | undefined;
 }

@@ -15,7 +15,7 @@ import { CLUSTER_RESOURCE, CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from
 import { ifAbsent, type StoredSettings } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { readCluster } from '../lifecycle/objects.ts';
-import { applySettings } from '../lifecycle/provision.ts';
+import { withSpec } from '../lifecycle/provision.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
 import { linesOf } from '../snapshots/format.ts';
 import { writeEntries } from '../snapshots/writer.ts';
@@ -94,7 +94,11 @@ export async function finishRebuild(
   if (value.phase === 'Done') return progress.status;
   if (lines !== value.lines) throw conflict(CLUSTER_RESOURCE, name, `${value.lines} of ${lines} lines are written`);
   const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
-  if (cluster !== undefined) await applySettings({ deployment, cluster, tenant });
+  const specified = (stored: StoredSettings): StoredSettings => {
+    const next = { ...stored, kubernetesVersion: value.finalVersion ?? stored.kubernetesVersion };
+    return cluster === undefined ? next : withSpec(next, cluster);
+  };
+  await tenant.updateSettings(specified, [], { rebuild: 'finish' });
   // Adds nothing unless a plain snapshot came without the marker.
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now());
   const suspended = cluster === undefined ? value.suspended : cluster.spec.suspended === true;

@@ -4,6 +4,7 @@ import { shardSize } from '../../../keyspace/size.ts';
 import { at, int, list } from '../../../machinery/api/fields.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import { DEFAULT_RELEASE } from '../../../machinery/api/releases.ts';
 import { invalid } from '../../../machinery/status/status.ts';
 import { JURISDICTIONS, LOCATIONS_WITHIN, type Placement } from '../../../protocol/placement.ts';
 import { refusal } from '../../admission/chain.ts';
@@ -29,6 +30,7 @@ import { setMarks } from './marks.ts';
 import { isServer, ownerId } from './owners.ts';
 import { costlyChange, mayEscalate, objectBytes, privilegedChange, requireEscalate } from './privileges.ts';
 import { differs, jurisdictionErrors, lostReplicaErrors, nameErrors, specErrors } from './validation.ts';
+import { checkVersion, takeVersionSetting } from './version.ts';
 
 /** Enough to suspend a cluster or change its TTL. */
 const SMALL_CHANGE_BYTES = 1024;
@@ -43,7 +45,10 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     await setMetadata(object, old, attributes.ctx.user);
     object.spec ??= {};
     if (!isObject(object.spec)) return;
+    takeVersionSetting(object.spec, old);
     if (old === undefined) await admitClone(attributes, object.spec, deployment);
+    const version = old === undefined ? DEFAULT_RELEASE : at(old, 'spec', 'version');
+    if (version !== undefined && !isServer(attributes.ctx.user)) object.spec.version ??= version;
     setSpecDefaults(object.spec, old, deployment.placement);
     await setMarks(attributes.ctx, object, old);
   },
@@ -98,7 +103,18 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
     ...(differs(cluster.spec, old?.spec) ? specErrors(cluster, old) : []),
   ];
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
-  if (isSuperuser(ctx.user)) return;
+  if (!isSuperuser(ctx.user)) await requirePrivileges(ctx, deployment, cluster, old);
+  // Last, because it reads the cluster's objects and names them.
+  await checkVersion(attributes, deployment);
+}
+
+async function requirePrivileges(
+  ctx: RequestContext,
+  deployment: Deployment,
+  cluster: ClusterObject,
+  old: ClusterObject | undefined,
+): Promise<void> {
+  const { name } = cluster.metadata;
   const change =
     (name === 'system' && differs(cluster.spec, old?.spec) ? 'changing "system"' : undefined) ??
     privilegedChange(cluster, old, ctx.user.name) ??

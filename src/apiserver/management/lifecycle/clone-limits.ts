@@ -7,7 +7,10 @@ import { limitsOf } from '../../tenants/limits.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { publishedTenant, readCluster } from './objects.ts';
 
-async function findSource(deployment: Deployment, { metadata, spec }: ClusterObject): Promise<Tenant | undefined> {
+export async function findSource(
+  deployment: Deployment,
+  { metadata, spec }: ClusterObject,
+): Promise<Tenant | undefined> {
   const source = await deployment.find(spec.from!);
   return source?.ref.uid === metadata.annotations?.[SOURCE_ANNOTATION] ? source : undefined;
 }

@@ -43,7 +43,8 @@ export async function admitClone(attributes: Attributes, spec: JsonObject, deplo
   if (outside !== undefined) throw reject(causes.forbidden('spec.jurisdiction', outside));
   spec.settings ??= {};
   if (!isObject(spec.settings)) return;
-  const range = (await tenant.config()).serviceClusterIPRange;
+  const { serviceClusterIPRange: range, kubernetesVersion } = await tenant.config();
+  spec.version ??= kubernetesVersion;
   spec.settings.serviceClusterIPRange ??= range;
   if (spec.settings.serviceClusterIPRange !== range)
     throw reject(causes.invalid(RANGE_FIELD, spec.settings.serviceClusterIPRange, `must be the source's, ${range}`));

@@ -5,7 +5,7 @@ import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 3;
+export const DEFINITION_VERSION = 4;
 
 const field =
   (type: string) =>
@@ -34,6 +34,10 @@ const placement = {
 };
 
 const spec = object('The desired state. Every field is optional.', {
+  version: string(
+    'The Kubernetes release, for example "1.37". Defaults to a clone\'s source\'s, or else 1.36. It changes by one minor ' +
+      'release at a time, after a check that a dry run also makes. An update that leaves it out keeps it.',
+  ),
   ...placement,
   ttl: string('Deletes the cluster this long after its creation, for example 90m or 48h. Can be changed or removed.'),
   from: string(
@@ -107,6 +111,7 @@ const status = object('The observed state. Reading it does not wake the cluster.
     'x-kubernetes-list-type': 'map',
     'x-kubernetes-list-map-keys': ['type'],
   }),
+  version: string('The Kubernetes release that the cluster serves.'),
   url: string("Address of the cluster's API server."),
   expiresAt: time('When the TTL ends.'),
   sizeBytes: integer("Size of one replica's database, as last reported by the cluster's leader.", { format: 'int64' }),
@@ -127,6 +132,7 @@ const status = object('The observed state. Reading it does not wake the cluster.
 
 const additionalPrinterColumns: JsonObject[] = [
   { name: 'Ready', type: 'string', jsonPath: '.status.conditions[?(@.type=="Ready")].status' },
+  { name: 'Version', type: 'string', jsonPath: '.status.version' },
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
   // A date column cannot show a time in the future.
   { name: 'Expires', type: 'string', jsonPath: '.status.expiresAt' },

@@ -30,8 +30,8 @@ export async function installManagement(deployment: Deployment): Promise<void> {
   if (Number(version) <= DEFINITION_VERSION && digest !== wanted) {
     for (const definition of DEFINITIONS) await applyDefinition(deployment, definition);
     await Promise.all(BUILT_IN_CLUSTERS.map((name) => addBuiltIn(deployment, name)));
-    // The controller opens an account in the usage ledger for each cluster that has none.
-    const work = digest === undefined ? await workForAllClusters(keyspace) : [];
+    // The controller fills in new parts of the status, and opens a usage account for each cluster that has none.
+    const work = digest === undefined || Number(version) < DEFINITION_VERSION ? await workForAllClusters(keyspace) : [];
     const operations: Operation[] = [
       { type: 'put', key: VERSION_KEY, value: encode(String(DEFINITION_VERSION)), meta: PLAIN_META },
       { type: 'put', key: DIGEST_KEY, value: encode(wanted), meta: PLAIN_META, work },

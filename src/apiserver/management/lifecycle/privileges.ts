@@ -11,6 +11,7 @@ import {
   CLUSTER_RESOURCE,
   type ClusterObject,
   type ClusterSpec,
+  isBuiltIn,
   KEEP_SNAPSHOTS_ANNOTATION,
   LOST_REPLICAS_ANNOTATION,
   OWNER_ANNOTATION,
@@ -81,6 +82,7 @@ export function privilegedChange(
     return `changing the annotation ${KEEP_SNAPSHOTS_ANNOTATION}`;
   if (metadata.annotations?.[LOST_REPLICAS_ANNOTATION] !== earlier[LOST_REPLICAS_ANNOTATION])
     return 'declaring replicas lost';
+  if (isBuiltIn(metadata.name) && spec.version !== before.version) return 'changing the version of a built-in cluster';
   const allowed = new Set(before.egress?.allow);
   if (spec.egress?.allow?.some((destination) => !allowed.has(destination))) return 'adding to spec.egress';
   if (traitsOfName(metadata.name).trusted && before.egress?.allow !== undefined && spec.egress?.allow === undefined)

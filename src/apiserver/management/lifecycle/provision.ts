@@ -1,7 +1,6 @@
 /** Creates a cluster's tenant and keeps its stored settings equal to the spec. */
 
 import { putLayout } from '../../../keyspace/layout-store.ts';
-import { deepEqual, type JsonObject } from '../../../machinery/api/object.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
 import { firstLayout } from '../../../protocol/layout.ts';
 import { bootstrap, firstObjects } from '../../bootstrap/index.ts';
@@ -14,6 +13,7 @@ import { cloneInto } from '../snapshots/clone.ts';
 import { sourceOf } from './clone-source.ts';
 import { initialRef, publishedTenant } from './objects.ts';
 import { applySuspension } from './suspension.ts';
+import { differs } from './validation.ts';
 
 /** The settings of `default` are not in its Cluster object. */
 function specified({ metadata, spec }: ClusterObject): Partial<StoredSettings> {
@@ -23,20 +23,44 @@ function specified({ metadata, spec }: ClusterObject): Partial<StoredSettings> {
   return { owner, limits, egress, ...(!traitsOfName(metadata.name).hasDeploymentSettings && { settings }) };
 }
 
-export async function applySettings({ cluster, tenant }: ManagedCluster): Promise<void> {
-  const wanted = specified(cluster);
-  const stored = (await tenant.settings()) as JsonObject | undefined;
-  if (Object.entries(wanted as JsonObject).some(([name, value]) => !deepEqual(value, stored?.[name])))
-    await tenant.updateSettings((current) => ({ ...current, ...wanted }));
+/** The version of `default` also has other sources, so only a new value in its spec changes it. */
+export function withSpec(stored: StoredSettings, cluster: ClusterObject): StoredSettings {
+  const { version } = cluster.spec;
+  const next = { ...stored, ...specified(cluster) };
+  if (!traitsOfName(cluster.metadata.name).hasDeploymentSettings)
+    return version ? { ...next, kubernetesVersion: version } : next;
+  if (version === stored.requestedVersions?.spec) return next;
+  const requestedVersions = { ...stored.requestedVersions, spec: version };
+  return { ...next, kubernetesVersion: version ?? stored.kubernetesVersion, requestedVersions };
+}
+
+const isChanged = (before: StoredSettings, after: StoredSettings): boolean =>
+  (Object.keys(after) as (keyof StoredSettings)[]).some((name) => differs(after[name], before[name]));
+
+/** Returns the settings that are stored afterwards. */
+export async function applySettings({ cluster, tenant }: ManagedCluster): Promise<StoredSettings | undefined> {
+  let stored = await tenant.settings();
+  const current = stored ?? ({} as StoredSettings);
+  if (isChanged(current, withSpec(current, cluster)))
+    stored = await tenant
+      .updateSettings((each) => withSpec(each, cluster))
+      .catch(async (error: unknown) => {
+        // A refused version must not hold back the operator's limits.
+        const { settings: _, ...restrictions } = specified(cluster);
+        if (isChanged(current, { ...current, ...restrictions }))
+          await tenant.updateSettings((each) => ({ ...each, ...restrictions }));
+        throw error;
+      });
   // Provisioning, a restore and a resumption write the ConfigMap themselves.
-  if (wanted.settings !== undefined && stored?.state === undefined) await publishAuthentication(tenant);
+  if (specified(cluster).settings !== undefined && stored?.state === undefined) await publishAuthentication(tenant);
+  return stored;
 }
 
 /** The first attempt stores all that it can in one batch. Undefined if an earlier one has stored settings. */
 async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<'complete' | 'begun' | undefined> {
   let isComplete = false;
   const created = await tenant.create(async (first, configOf) => {
-    const stored = { ...first, ...specified(cluster) };
+    const stored = withSpec(first, cluster);
     const config = await configOf(stored);
     // Simulated nodes are work for the control loops, which the end of `provisioning` wakes.
     isComplete = cluster.spec.from === undefined && config.simulatedNodes === 0;
@@ -63,7 +87,7 @@ export async function provision(deployment: Deployment, cluster: ClusterObject):
   const created = isFirstAttempt ? await create(managed) : undefined;
   if (published === undefined) {
     if (created === undefined)
-      await tenant.updateSettings((current) => withState({ ...current, ...specified(cluster) }, 'provisioning'));
+      await tenant.updateSettings((current) => withState(withSpec(current, cluster), 'provisioning'));
     await deployment.publish(tenant.ref);
   } else if (!cluster.spec.suspended) await applySettings(managed);
   const conditions = await applySuspension(managed);

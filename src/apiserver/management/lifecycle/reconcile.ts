@@ -1,8 +1,15 @@
 /** The Cluster controller. A run works only from what is stored, so it can be interrupted and repeated at any point. */
+import { DEFAULT_RELEASE, releaseOf } from '../../../machinery/api/releases.ts';
 import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
 import { StorageLostError } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
-import { CLUSTERS_PATH, type ClusterObject, type ClusterStatus, isReady } from '../../tenants/cluster-resource.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  type ClusterStatus,
+  isBuiltIn,
+  isReady,
+} from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { isApart } from '../jurisdiction.ts';
 import { type ManagedCluster, PermanentError, type ReconcileStep, type RunResult } from '../operations.ts';
@@ -81,10 +88,21 @@ async function finishNew(managed: ManagedCluster, steps: Steps, status: ClusterS
 }
 
 const settingsStep: ReconcileStep = async (managed) => {
-  const { metadata, status } = managed.cluster;
-  if (!managed.isNew && status?.observedGeneration !== metadata.generation) await applySettings(managed);
-  return { status: { observedGeneration: metadata.generation, url: await managed.deployment.urlOf(metadata.name) } };
+  const { metadata, spec, status } = managed.cluster;
+  let version = managed.isNew ? spec.version : status?.version;
+  // An older controller reports a generation without applying its version.
+  const isBehind = status?.observedGeneration !== metadata.generation || (spec.version ?? version) !== version;
+  if (!managed.isNew && (isBehind || isBuiltIn(metadata.name))) version = releaseOf(await applySettings(managed));
+  if (spec.version !== undefined && spec.version !== version) await withdrawVersion(managed);
+  const url = await managed.deployment.urlOf(metadata.name);
+  return { status: { observedGeneration: metadata.generation, version: version ?? DEFAULT_RELEASE, url } };
 };
+
+/** A deploy or a restart has given `default` another version since its spec was applied. */
+async function withdrawVersion({ deployment, cluster: { metadata } }: ManagedCluster): Promise<void> {
+  const patch = { metadata: { resourceVersion: metadata.resourceVersion }, spec: { version: null } };
+  await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${metadata.name}`, patch);
+}
 
 /** A step that fails does not stop the later ones. */
 async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterStatus = {}): Promise<RunResult> {

@@ -1,5 +1,7 @@
 /** The status of a Cluster object. */
+
 import { deepEqual, type JsonValue } from '../../../machinery/api/object.ts';
+import { DEFAULT_RELEASE } from '../../../machinery/api/releases.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import {
@@ -35,10 +37,18 @@ export const expiryOf = ({ metadata, spec }: ClusterObject): number =>
 /** The status of a cluster that has just been provisioned. */
 export async function readyStatus(
   deployment: Deployment,
-  { metadata }: ClusterObject,
+  { metadata, spec }: ClusterObject,
   { placement, members }: TenantRef,
 ): Promise<ClusterStatus> {
-  return { observedGeneration: metadata.generation, url: await deployment.urlOf(metadata.name), placement, members };
+  // The controller reads the version of a built-in cluster from its settings.
+  const version = isBuiltIn(metadata.name) ? undefined : (spec.version ?? DEFAULT_RELEASE);
+  return {
+    observedGeneration: metadata.generation,
+    version,
+    url: await deployment.urlOf(metadata.name),
+    placement,
+    members,
+  };
 }
 
 function withConditions({ metadata, status }: ClusterObject, changes: Condition[], now: Date): ClusterCondition[] {

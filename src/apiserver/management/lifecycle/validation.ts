@@ -1,6 +1,8 @@
 /** The rules for a Cluster beyond its schema, which has been checked before. */
+
 import { at, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
+import { isRelease, RELEASES } from '../../../machinery/api/releases.ts';
 import { estimateValues, MAX_VALUES, treeSize } from '../../../machinery/codec/limits.ts';
 import { dnsLabelErrors } from '../../../machinery/meta/names.ts';
 import { causes, type StatusCause } from '../../../machinery/status/status.ts';
@@ -47,6 +49,10 @@ export function lostReplicaErrors({ metadata }: ClusterObject): StatusCause[] {
 
 export function specErrors(cluster: ClusterObject, old: ClusterObject | undefined): StatusCause[] {
   const { spec } = cluster;
+  if (spec.version !== undefined && !isRelease(spec.version))
+    return [causes.notSupported('spec.version', spec.version, RELEASES)];
+  if (spec.settings?.kubernetesVersion !== undefined)
+    return [causes.forbidden('spec.settings.kubernetesVersion', 'use spec.version')];
   return [
     ...ttlErrors(cluster),
     ...scheduleErrors(cluster),
@@ -98,7 +104,7 @@ function locationErrors({ jurisdiction, locations = [] }: ClusterSpec): StatusCa
 }
 
 function settingsErrors(
-  { metadata, spec: { settings = {} } }: ClusterObject,
+  { metadata, spec: { settings = {}, version } }: ClusterObject,
   old: ClusterObject | undefined,
 ): StatusCause[] {
   if (Object.keys(settings).length === 0 || (old !== undefined && !differs(settings, old.spec.settings))) return [];
@@ -122,7 +128,9 @@ function settingsErrors(
     return [causes.forbidden('spec.settings.auditPolicy', `may have at most ${MAX_VALUES} lines, maps and list items`)];
   if (abacLines(settings) > Math.max(MAX_ABAC_LINES, abacLines(old?.spec.settings)))
     return [causes.forbidden('spec.settings.authorization.abacPolicy', `may have at most ${MAX_ABAC_LINES} lines`)];
-  const error = tenantSettingsError(settings) ?? expressionLimitError(settings, old?.spec.settings);
+  const error =
+    tenantSettingsError(settings, version ?? old?.status?.version) ??
+    expressionLimitError(settings, old?.spec.settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
     return [{ reason: 'FieldValueInvalid', field: 'spec.settings', message: `Invalid value: ${error}` }];

@@ -8,7 +8,16 @@ import { encodeBody } from '../../../protocol/records.ts';
 import { fitsRow, MAX_PROPOSAL_BYTES } from '../../../protocol/sizes.ts';
 import { type Config, parseConfig } from '../../config/index.ts';
 import { compile } from '../../policy/bundle.ts';
-import { checkTypes, entryFrom, isMisplaced, isOversized, nameOf, type ParsedLine, parseLine } from './entries.ts';
+import {
+  checkTypes,
+  type Entry,
+  entryFrom,
+  isMisplaced,
+  isOversized,
+  nameOf,
+  type ParsedLine,
+  parseLine,
+} from './entries.ts';
 import { SnapshotError } from './format.ts';
 import { isBootstrapToken } from './reader.ts';
 import { storedBytes } from './storage-limit.ts';
@@ -28,6 +37,8 @@ export interface CheckOptions {
   target?: Config;
   /** Is awaited before an object is handled that only an earlier release accepted, and may throw to refuse it. */
   beyondLimits?: (message: string) => unknown;
+  /** Sees each object that will be written. */
+  inspect?: (entry: Entry) => void;
 }
 
 let defaults: Config | undefined;
@@ -62,16 +73,17 @@ export async function checkObject(
   if (isMisplaced(parsed)) return undefined;
   if ((await naming(() => checkTypes(parsed))) > MAX_TYPED_DEPTH)
     await options.beyondLimits?.(`${subject} exceeded the depth of ${MAX_TYPED_DEPTH}`);
-  return naming(() => measure(parsed, options.target ?? defaultTarget()));
+  return naming(() => measure(parsed, options));
 }
 
-async function measure(line: ParsedLine, target: Config): Promise<ObjectSize> {
+async function measure(line: ParsedLine, { target = defaultTarget(), inspect }: CheckOptions): Promise<ObjectSize> {
   const entry = entryFrom(line);
   if (isBootstrapToken(entry)) throw new SnapshotError('bootstrap tokens cannot be restored');
   const operations = operationsOf(entry, target);
   const bytes = storedBytes(operations);
   if (bytes > MAX_PROPOSAL_BYTES - BATCH_MARGIN || !operations.every(isStorable))
     throw new SnapshotError('it is too large');
+  inspect?.(entry);
   const policy = isPolicyKey(entry.key) ? await compile({ ...entry, createRevision: 0, modRevision: 0 }) : undefined;
   return { bytes, policyBytes: policy?.bytes ?? 0 };
 }

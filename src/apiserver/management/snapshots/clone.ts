@@ -11,6 +11,8 @@ import type { Config } from '../../config/index.ts';
 import { formatBytes } from '../../tenants/limits.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
+import { addFinding, messagesOf, noFindings } from '../versions/check.ts';
+import { adaptedEntries, entryBlocker } from '../versions/copies.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { type Job, runJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
@@ -99,6 +101,8 @@ async function* copy(target: Tenant, source: Tenant): Job {
   } finally {
     await reader.close();
   }
+  if ((await target.config()).kubernetesVersion !== config.kubernetesVersion)
+    throw new Error('the version of the clone has changed during the copy');
   await commit([{ type: 'delete', key: ATTEMPT_KEY }, ...(marker === undefined ? [] : bootstrapped(marker, config))]);
   return {};
 }
@@ -111,8 +115,19 @@ async function* copyObjects(
 ): AsyncGenerator<void, void> {
   const size: CopySize = { bytes: 0 };
   const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
-  const copied = (records: StoredRecord[]): AsyncIterable<Entry> | Iterable<Entry> =>
-    config.simulatedNodes > 0 ? withoutRealNodes(entriesOf(records), config.simulatedNodes) : entriesOf(records);
+  const change =
+    reader.config.kubernetesVersion === config.kubernetesVersion ? undefined : { from: reader.config, to: config };
+  const blockers = noFindings();
+  function* checked(records: StoredRecord[]): Generator<Entry> {
+    for (const entry of entriesOf(records)) {
+      addFinding(blockers, change && entryBlocker(change, entry));
+      if (blockers.count === 0) yield entry;
+    }
+  }
+  const copied = (records: StoredRecord[]): AsyncIterable<Entry> => {
+    const entries = adaptedEntries(checked(records), change);
+    return config.simulatedNodes > 0 ? withoutRealNodes(entries, config.simulatedNodes) : entries;
+  };
   for (let quota = config.storageQuotaBytes; !reader.done; yield) {
     await reader.nextPage((records) => writeEntries(copied(records), config, commit, measure));
     // The limit may have been raised meanwhile.
@@ -123,6 +138,11 @@ async function* copyObjects(
       `the source's objects do not fit the storage limit of ${formatBytes(quota)}: raise spec.limits.storage, or delete this cluster`,
     );
   }
+  if (blockers.count === 0) return;
+  yield* clearObjects(target.keyspace(), commit);
+  throw new PermanentError(
+    `the source's objects do not fit Kubernetes ${config.kubernetesVersion}; change spec.version, or delete this cluster: ${messagesOf(blockers).join('; ')}`,
+  );
 }
 
 function bootstrapped(marker: StoredRecord, config: Config): Operation[] {

@@ -2,7 +2,8 @@
  * The snapshot file, version 1: UTF-8 JSON Lines. Runs in Node.js and in the Worker. Every later release must read this
  * version; the samples are in `test/unit/apiserver/management/snapshots/testdata`.
  *
- * - Header: `format`, `version`, `cluster`, `createdAt`, `revision` and `settings.serviceClusterIPRange`.
+ * - Header: `format`, `version`, `cluster`, `createdAt`, `revision`, and `settings` with `serviceClusterIPRange` and
+ *   `kubernetesVersion`. Without the latter it is 1.36. Any other release makes the file version 2, which older code refuses.
  * - One line per object. It starts with `{"resource":` and the plural name, and its `object` has no resourceVersion. A
  *   custom resource also has `definition`: its CRD's `generation`, and the `selectableFields` when it was last written.
  * - Trailer: `objects` (the count) and `checksum`. A download that fails ends with `error` instead.
@@ -10,11 +11,18 @@
  * The checksum starts as the empty string. For each line before the trailer it becomes `hex(SHA-256(checksum + line))`.
  * Line ends, trailing whitespace, blank lines and a byte order mark do not count. `envelope.ts` describes encrypted files.
  */
+
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
+import { DEFAULT_RELEASE, RELEASES, type Release } from '../../../machinery/api/releases.ts';
 
 export const FORMAT = { format: 'gunwale-snapshot', version: 1 } as const;
+const OTHER_RELEASE_VERSION = 2;
+
+export const formatFor = (release: Release): { format: string; version: number } =>
+  release === DEFAULT_RELEASE ? FORMAT : { ...FORMAT, version: OTHER_RELEASE_VERSION };
+
 /** The largest object is 3 MiB. */
 export const MAX_LINE_BYTES: number = (3 << 20) + (64 << 10);
 
@@ -40,7 +48,10 @@ const headerSchema = v.object({
   createdAt: v.pipe(v.string(), v.isoTimestamp()),
   // A cluster that was restored at the highest revision goes beyond it, and its files must still open.
   revision: v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(2 * MAX_REVISION), v.toMaxValue(MAX_REVISION)),
-  settings: v.object({ serviceClusterIPRange: v.pipe(v.string(), v.regex(/^[\da-f.:/,]{1,100}$/i)) }),
+  settings: v.object({
+    serviceClusterIPRange: v.pipe(v.string(), v.regex(/^[\da-f.:/,]{1,100}$/i)),
+    kubernetesVersion: v.optional(v.picklist(RELEASES), DEFAULT_RELEASE),
+  }),
 });
 
 export type SnapshotHeader = v.InferOutput<typeof headerSchema>;
@@ -72,14 +83,16 @@ export function fieldsOf(line: Buffer): Record<string, unknown> {
   return parsed.success ? parsed.output : {};
 }
 
-export function requireFormat({ format, version }: Record<string, unknown>): void {
+export function requireFormat({ format, version, settings }: Record<string, unknown>): void {
   if (format !== FORMAT.format || typeof version !== 'number')
     throw new SnapshotError(
       'this is not a Gunwale snapshot, or it was compressed, reformatted or converted from UTF-8',
     );
-  if (version !== FORMAT.version)
+  const { kubernetesVersion = DEFAULT_RELEASE } = (settings ?? {}) as Partial<SnapshotHeader['settings']>;
+  const expected = formatFor(kubernetesVersion).version;
+  if (version !== expected)
     throw new SnapshotError(
-      `the snapshot has format version ${version}, and this Gunwale reads version ${FORMAT.version}: upgrade it`,
+      `the snapshot has format version ${version}, and this Gunwale reads version ${expected}: upgrade it`,
     );
 }
 
@@ -88,6 +101,9 @@ function parseHeader(line: Buffer): SnapshotHeader {
   requireFormat(fields);
   const parsed = v.safeParse(headerSchema, fields);
   if (parsed.success) return parsed.output;
+  const [{ input }] = parsed.issues;
+  if (v.getDotPath(parsed.issues[0]) === 'settings.kubernetesVersion' && /^\d{1,3}\.\d{1,3}$/.test(String(input)))
+    throw new SnapshotError(`the snapshot is of Kubernetes ${input}, which this Gunwale lacks: upgrade it`);
   throw new SnapshotError(`the snapshot is damaged: its header has no valid ${v.getDotPath(parsed.issues[0])}`);
 }
 

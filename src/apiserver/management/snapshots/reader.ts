@@ -1,8 +1,10 @@
 /** Reads all objects of a cluster at one revision per shard, while it takes writes. */
+
 import type { Buffer } from 'node:buffer';
 import { randomInt } from 'node:crypto';
 import { prefixesOf } from '../../../keyspace/shards.ts';
 import { visitPage } from '../../../keyspace/single-page.ts';
+import { releaseOf } from '../../../machinery/api/releases.ts';
 import { expired, serviceUnavailable } from '../../../machinery/status/status.ts';
 import {
   CompactedError,
@@ -16,7 +18,7 @@ import {
 import type { Config } from '../../config/index.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
-import { FORMAT, joinLines, jsonLine, nextChecksum } from './format.ts';
+import { formatFor, joinLines, jsonLine, nextChecksum } from './format.ts';
 
 const AFTER_ALL_KEYS = '\u{10ffff}';
 
@@ -68,6 +70,8 @@ export class ObjectReader {
     const state = stored?.state === 'suspended' ? stored.interrupted : stored?.state;
     if (state !== undefined)
       throw serviceUnavailable(`cluster ${tenant.ref.name} cannot be copied while it is ${state}`);
+    if (releaseOf(stored) !== config.kubernetesVersion)
+      throw serviceUnavailable(`the version of cluster ${tenant.ref.name} has just changed: try again`);
     const ranges = shards.flatMap((prefixes, i) =>
       prefixes.map((prefix) => ({ prefix, revision: revisions[i]!, pin: randomInt(1, 2 ** 32) })),
     );
@@ -114,14 +118,14 @@ export async function* snapshotChunks(
   now: Date,
   signal?: AbortSignal,
 ): AsyncGenerator<Buffer, void> {
-  const { tenant, serviceClusterIPRange } = reader.config;
+  const { tenant, serviceClusterIPRange, kubernetesVersion } = reader.config;
   const { revision } = reader;
   const header = jsonLine({
-    ...FORMAT,
+    ...formatFor(kubernetesVersion),
     cluster: tenant.name,
     createdAt: now.toISOString(),
     revision,
-    settings: { serviceClusterIPRange },
+    settings: { serviceClusterIPRange, kubernetesVersion },
   });
   const trailer = { objects: 0, checksum: nextChecksum('', header) };
   const chunks = [joinLines([header])];

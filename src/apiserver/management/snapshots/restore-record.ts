@@ -1,13 +1,17 @@
 /** The state of a cluster's latest restore. Every write of a restore is conditional on this record. */
 
+import type { Release } from '../../../machinery/api/releases.ts';
 import { applyConflict } from '../../../machinery/status/status.ts';
 import { STAGING_PREFIX } from '../../../protocol/keyspace.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { GuardedRecord, readJson } from '../guarded-record.ts';
+import type { Findings } from '../versions/check.ts';
 import type { ReadState } from './format.ts';
 import type { CopySize } from './storage-limit.ts';
 
 export const RESTORE_KEY = '/gunwale/restore';
+
+export const VERSION_CHANGED = "the cluster's Kubernetes version has changed since the upload began";
 
 export const partKey = (index: number): string => `${STAGING_PREFIX}${index}`;
 
@@ -26,6 +30,10 @@ export interface Restore extends RestoreStatus, CopySize {
   policyBytes: number;
   /** The snapshot is of another cluster, whose real nodes give way to simulated ones. */
   replacesNodes?: boolean;
+  /** The cluster's version, for which the objects are checked. Absent in the uploads of earlier releases. */
+  kubernetesVersion?: Release;
+  /** The objects so far that do not fit that version. */
+  blockers?: Findings;
   /** Identifies the last part, so that a client can repeat it. */
   lastPart: string;
   /** When it is aborted unless committed. */

@@ -1,6 +1,8 @@
 /** The controller's part of a restore: it replaces the objects with a verified upload, or removes an abandoned one. */
+
 import { gunzipSync } from 'node:zlib';
 import { visitPage } from '../../../keyspace/single-page.ts';
+import { releaseOf } from '../../../machinery/api/releases.ts';
 import { applyConflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { type Operation, STAGING_PREFIX, type StoredRecord, UnavailableError } from '../../../protocol/keyspace.ts';
@@ -9,13 +11,15 @@ import { isolateMemory } from '../../../util/memory-budget.ts';
 import type { Config } from '../../config/index.ts';
 import { withState } from '../../tenants/settings.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { changeInto } from '../versions/change.ts';
+import { adaptedEntries } from '../versions/copies.ts';
 import { type Entry, entryOf } from './entries.ts';
 import { linesOf } from './format.ts';
 import { type Job, runJob } from './jobs.ts';
 import { restoreMarker } from './marker.ts';
 import { shardKeys } from './reader.ts';
 import { withoutRealNodes } from './real-nodes.ts';
-import { isCommitted, partKey, RESTORE_KEY, RestoreRecord } from './restore-record.ts';
+import { isCommitted, partKey, RESTORE_KEY, RestoreRecord, VERSION_CHANGED } from './restore-record.ts';
 import { clearObjects, deletesOf, putJson, writeEntries } from './writer.ts';
 
 /** A part as bytes, text, tree, records and proposal. */
@@ -55,6 +59,8 @@ async function* settle(managed: ManagedCluster): Job {
 
 /** The last point at which a restore can fail: every replica must be able to advance its revision. */
 async function decide(record: RestoreRecord, config: Config): Promise<void> {
+  if (releaseOf(record.value) !== config.kubernetesVersion)
+    return record.update({ phase: 'Aborted', message: VERSION_CHANGED });
   try {
     await record.commit(shardKeys(config).map((key) => ({ type: 'compact', key })));
   } catch (error) {
@@ -87,9 +93,11 @@ async function* rollForward(
     yield* clearObjects(tenant.keyspace(), commit);
     await record.update({ phase: 'Writing' });
   }
+  // The version cannot change from here on.
+  const change = changeInto(await tenant.config(), record.value.read.header!.settings.kubernetesVersion);
   for (let part = record.value.partsWritten; part < record.value.parts; part++) {
     const memory = await isolateMemory.reserve(PART_MEMORY);
-    const staged = stagedEntries(managed, part);
+    const staged = adaptedEntries(stagedEntries(managed, part), change);
     const entries = record.value.replacesNodes ? withoutRealNodes(staged, config.simulatedNodes) : staged;
     await writeEntries(entries, config, commit).finally(memory.release);
     await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);

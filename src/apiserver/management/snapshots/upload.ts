@@ -1,6 +1,8 @@
 /** Subresource `restore`: receives a snapshot in parts, and stages it without touching any object. */
+
 import type { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
+import { releaseOf } from '../../../machinery/api/releases.ts';
 import { badRequest, conflict, forbidden } from '../../../machinery/status/status.ts';
 import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
@@ -9,7 +11,12 @@ import { receiveBody } from '../../request/upload.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
+import { changeInto, type VersionChange } from '../versions/change.ts';
+import { addFinding, messagesOf, noFindings, requireNoBlockers } from '../versions/check.ts';
+import { entryBlocker } from '../versions/copies.ts';
+import { stepBlockers } from '../versions/settings.ts';
 import { checkObject } from './checks.ts';
+import type { Entry } from './entries.ts';
 import {
   initialReadState,
   joinLines,
@@ -20,7 +27,14 @@ import {
   SnapshotError,
 } from './format.ts';
 import { markRestore } from './marker.ts';
-import { isCommitted, partKey, type Restore, RestoreRecord, type RestoreStatus } from './restore-record.ts';
+import {
+  isCommitted,
+  partKey,
+  type Restore,
+  RestoreRecord,
+  type RestoreStatus,
+  VERSION_CHANGED,
+} from './restore-record.ts';
 import { resumeRestore } from './resume.ts';
 import { addObject, fitsQuota } from './storage-limit.ts';
 
@@ -54,6 +68,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     await resumeRestore(managed, current);
     throw conflictOf(managed, 'another restore is in progress');
   }
+  const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const fresh: Restore = {
     id: crypto.randomUUID(),
     phase: 'Uploading',
@@ -63,7 +78,8 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     read: initialReadState(),
     bytes: 0,
     policyBytes: 0,
-    replacesNodes: managed.url.searchParams.get('clone') === 'true' && (await tenant.config()).simulatedNodes > 0,
+    replacesNodes: managed.url.searchParams.get('clone') === 'true' && simulatedNodes > 0,
+    kubernetesVersion,
     lastPart: '',
     expiresAt: expiry(managed),
     previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
@@ -138,9 +154,15 @@ async function acceptLines(
     const { name } = request.cluster.metadata;
     throw forbidden(CLUSTER_RESOURCE, name, `${message}: restoring it requires the verb "escalate"`);
   };
+  if (releaseOf(restore) !== config.kubernetesVersion) throw conflictOf(request, VERSION_CHANGED);
+  restore.blockers ??= noFindings();
+  const { blockers } = restore;
+  let change: VersionChange | undefined;
+  const inspect = (entry: Entry): void => addFinding(blockers, change && entryBlocker(change, entry));
   for await (const line of linesOf([body])) {
     if (!readLine(read, line)) continue;
-    const size = await checkObject(line, read.objects, { target: config, beyondLimits });
+    change ??= changeInto(config, read.header!.settings.kubernetesVersion);
+    const size = await checkObject(line, read.objects, { target: config, beyondLimits, inspect });
     if (size === undefined) {
       restore.message = 'the objects of a CRD that is named like a built-in resource are left out';
       continue;
@@ -154,7 +176,11 @@ async function acceptLines(
       throw overLimit(config, `policy size limit of ${policySize} bytes`);
     accepted.push(line);
   }
-  if (read.complete) restore.phase = 'Verified';
+  if (change !== undefined) requireNoBlockers(request.cluster.metadata.name, stepBlockers(change));
+  if (read.complete) {
+    requireNoBlockers(request.cluster.metadata.name, messagesOf(blockers));
+    restore.phase = 'Verified';
+  }
   const [saved, own] = [read.header?.settings.serviceClusterIPRange, config.serviceClusterIPRange];
   if (saved !== undefined && saved !== own)
     restore.message ??= `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;

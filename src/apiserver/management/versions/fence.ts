@@ -1,0 +1,25 @@
+/**
+ * Keeps an object from being written between the check and the change of version. The fence is stored in the settings, so
+ * it holds for the next write in every isolate. The check then only has to read what changed before it went up.
+ */
+import { toStorage } from '../../../machinery/api/conversion.ts';
+import { conflict } from '../../../machinery/status/status.ts';
+import type { ApiSettings } from '../../config/served-apis.ts';
+import type { Plugin } from '../../context/context.ts';
+import type { VersionFence } from '../../tenants/settings.ts';
+
+export function versionFence(from: ApiSettings, { to, until }: VersionFence): Plugin {
+  const change = { from, to };
+  return {
+    name: 'KubernetesVersionChange',
+    operations: ['CREATE', 'UPDATE'],
+    async validate({ resource, object, name }) {
+      const isStored = resource.custom === undefined && resource.storage !== undefined;
+      if (!isStored || object?.kind !== resource.kind || Date.now() > until) return;
+      const blocker = (await import('./objects.ts')).objectBlocker(change, resource, toStorage(object, resource));
+      if (blocker === undefined) return;
+      const why = `the cluster is changing to Kubernetes ${to.kubernetesVersion}: ${blocker}`;
+      throw conflict({ group: resource.group, name: resource.resource }, name, why);
+    },
+  };
+}
