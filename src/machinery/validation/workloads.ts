@@ -1,6 +1,6 @@
 import { isNumeric } from '../../util/go-numbers.ts';
 import { isOn } from '../api/features.ts';
-import { mapOf } from '../api/fields.ts';
+import { mapOf, objects } from '../api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { each, has, integer, nonNegative, oneOf, part, parts, text, unchanged } from '../meta/checks.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
@@ -260,8 +260,11 @@ const MUTABLE = [
   'minReadySeconds',
 ];
 
-/** Claim templates as upstream's internal type shows them. */
-const shownClaims = (claims: JsonValue | undefined): JsonValue => structure('PersistentVolumeClaimTemplate', claims);
+/** Claim templates as upstream's internal type shows them, which leaves out their kind and version. */
+function shownClaims(claims: JsonValue | undefined): JsonValue {
+  const shown = structure('PersistentVolumeClaim', claims);
+  return shown === null ? null : objects(shown).map(({ Kind: _, APIVersion: __, ...claim }) => claim);
+}
 
 function statefulImmutabilityFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
   return ['selector', 'volumeClaimTemplates', 'serviceName', 'podManagementPolicy']

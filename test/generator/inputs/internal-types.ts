@@ -11,6 +11,7 @@ export const INTERNAL_TYPE_ROOTS: readonly string[] = [
   'core.EventSource',
   'core.HostIP',
   'core.NodeAddress',
+  'core.PersistentVolumeClaim',
   'core.PersistentVolumeSource',
   'core.PodIP',
   'core.PodTemplateSpec',
