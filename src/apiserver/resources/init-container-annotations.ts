@@ -1,5 +1,5 @@
 import { objectAt } from '../../machinery/api/fields.ts';
-import { EmptyMap, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { deepEqual, EmptyMap, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { POD_SPEC_PATHS } from '../../machinery/api/pod-spec-paths.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 
@@ -8,26 +8,29 @@ const OBSOLETE = ['alpha', 'beta'].flatMap((stage) => [
   `pod.${stage}.kubernetes.io/init-container-statuses`,
 ]);
 
+const annotationsOf = (pod: JsonObject): JsonObject => objectAt(objectAt(pod, 'metadata'), 'annotations');
+const hasObsolete = (pod: JsonObject): boolean => OBSOLETE.some((key) => key in annotationsOf(pod));
+
+function withoutObsolete(pod: JsonObject): JsonObject {
+  const kept = Object.entries(annotationsOf(pod)).filter(([key]) => !OBSOLETE.includes(key));
+  const annotations = kept.length === 0 ? new EmptyMap() : Object.fromEntries(kept);
+  return { ...pod, metadata: { ...objectAt(pod, 'metadata'), annotations } };
+}
+
 /**
- * Removes the annotations that once declared init containers from a pod or pod template, in place. Those that `old`
- * was stored with keep their values, because a Job's template may not change.
+ * Removes the annotations that once declared init containers from a pod or pod template, in place. A template that was
+ * stored with them keeps them until it changes: their removal alone would start a rollout, and is invalid for a Job.
  */
 export function dropInitContainerAnnotations(
   { group, resource }: Resource,
   object: KubeObject,
   old?: KubeObject,
 ): void {
-  const specPath = POD_SPEC_PATHS[`${group}/${resource}`];
-  if (specPath === undefined) return;
-  const path = [...specPath.split('.').slice(0, -1), 'metadata'];
-  const metadata = path.reduce<JsonObject>(objectAt, object);
-  const annotations = objectAt(metadata, 'annotations');
-  const stored = objectAt(path.reduce<JsonObject>(objectAt, old ?? {}), 'annotations');
-  if (!OBSOLETE.some((key) => key in annotations || key in stored)) return;
-  const kept = { ...annotations };
-  for (const key of OBSOLETE) {
-    if (key in stored) kept[key] = stored[key];
-    else delete kept[key];
-  }
-  metadata.annotations = Object.keys(kept).length === 0 ? new EmptyMap() : kept;
+  const path = POD_SPEC_PATHS[`${group}/${resource}`]?.split('.').slice(0, -1);
+  if (path === undefined) return;
+  const [pod, stored] = [path.reduce<JsonObject>(objectAt, object), path.reduce<JsonObject>(objectAt, old ?? {})];
+  if (!hasObsolete(pod) && !hasObsolete(stored)) return;
+  const cleaned = withoutObsolete(pod);
+  const isUnchanged = hasObsolete(stored) && deepEqual(cleaned, withoutObsolete(stored));
+  objectAt(pod, 'metadata').annotations = isUnchanged ? { ...annotationsOf(stored) } : annotationsOf(cleaned);
 }

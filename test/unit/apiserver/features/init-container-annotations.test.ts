@@ -8,8 +8,16 @@ const job = (annotations: Record<string, string>) => ({
   spec: { template: { metadata: { annotations } } },
 });
 
-it('an update keeps the obsolete annotations that a template was stored with, and adds none', () => {
-  const object = job({ a: 'b', [NEW]: '[]' });
-  dropInitContainerAnnotations(builtins.get('batch/v1')!.get('jobs')!, object, job({ [STORED]: '[]' }));
-  expect(object).toEqual(job({ a: 'b', [STORED]: '[]' }));
+function updated(annotations: Record<string, string>) {
+  const object = job(annotations);
+  dropInitContainerAnnotations(builtins.get('batch/v1')!.get('jobs')!, object, job({ a: 'b', [STORED]: '[]' }));
+  return object;
+}
+
+it('an unchanged template keeps the obsolete annotations that it was stored with, and gets no others', () => {
+  expect(updated({ a: 'b', [NEW]: '[]' })).toEqual(job({ a: 'b', [STORED]: '[]' }));
+});
+
+it('a changed template loses them', () => {
+  expect(updated({ a: 'c', [STORED]: '[]' })).toEqual(job({ a: 'c' }));
 });
