@@ -1,7 +1,7 @@
 /** The key of a PodCertificateRequest, and the proof that the requester holds it. */
 // The X.509 library needs the metadata API, and needs it first.
 import 'reflect-metadata';
-import { constants, createPublicKey, type KeyObject, verify } from 'node:crypto';
+import { constants, createPublicKey, createVerify, type KeyObject, verify } from 'node:crypto';
 import { Pkcs10CertificateRequest } from '@peculiar/x509';
 import type { JsonObject } from '../api/object.ts';
 import { text, withoutValue } from '../meta/checks.ts';
@@ -16,6 +16,9 @@ const UNKNOWN_TYPE = 'unknown public key type; supported types are Ed25519, ECDS
 
 /** The curves that Go can parse. */
 const CURVES: readonly string[] = ['secp224r1', 'prime256v1', 'secp384r1', 'secp521r1'];
+
+/** What the X.509 library calls an elliptic key on a curve that it does not know. */
+const OTHER_CURVE = '1.2.840.10045.2.1';
 
 /** The key type that each signature algorithm takes. */
 const KEY_TYPES: ReadonlyMap<string, string> = new Map([
@@ -61,21 +64,27 @@ function keySizeFault(key: KeyObject, at: string, curves: string): StatusCause |
   return causes.invalid(at, `${bits}-bit modulus`, 'RSA keys must have modulus size 3072 or 4096');
 }
 
-const withPss = (key: KeyObject, saltLength: number) => ({ key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength });
+/** With `saltLength`, the padding is PSS, which workerd supports only in `createVerify` and with a PEM key. */
+function verifies(key: KeyObject, data: Uint8Array, signature: Buffer, digest: string, saltLength?: number): boolean {
+  if (key.asymmetricKeyType === 'ed25519') return verify(null, data, key, signature);
+  const pss = saltLength !== undefined && { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength };
+  const pem = key.export({ type: 'spki', format: 'pem' });
+  return createVerify(digest).update(data).verify({ key: pem, ...pss }, signature);
+}
 
 function isSigned(stub: Pkcs10CertificateRequest, bytes: Buffer, key: KeyObject): boolean {
-  const { name, hash } = stub.signatureAlgorithm as { name: string; hash: { name: string } };
+  const { name, hash } = stub.signatureAlgorithm as { name: string; hash?: { name: string } };
   if (KEY_TYPES.get(name) !== key.asymmetricKeyType) return false;
-  const digest = name === 'Ed25519' ? null : hash.name.replace('SHA-', 'sha');
-  const verifier = name === 'RSA-PSS' ? withPss(key, constants.RSA_PSS_SALTLEN_DIGEST) : key;
-  return verify(digest, signedPart(bytes), verifier, Buffer.from(stub.signature));
+  const digest = hash?.name.replace('SHA-', 'sha') ?? '';
+  const saltLength = name === 'RSA-PSS' ? constants.RSA_PSS_SALTLEN_DIGEST : undefined;
+  return verifies(key, signedPart(bytes), Buffer.from(stub.signature), digest, saltLength);
 }
 
 function stubFault(bytes: Buffer): StatusCause | undefined {
   if (bytes.length > MAX_BYTES) return causes.tooLong(STUB, MAX_BYTES);
   const stub = parseStub(bytes);
   const algorithm = attempt(() => stub?.publicKey.algorithm.name);
-  if (algorithm !== undefined && !KEY_TYPES.has(algorithm)) return withoutValue(STUB, UNKNOWN_TYPE);
+  if (algorithm !== undefined && algorithm !== OTHER_CURVE && !KEY_TYPES.has(algorithm)) return withoutValue(STUB, UNKNOWN_TYPE);
   const key = stub && keyOfStub(stub);
   if (stub === undefined || key === undefined) return withoutValue(STUB, 'must be a valid PKCS#10 CSR');
   if (!isSupported(key)) return withoutValue(STUB, UNKNOWN_TYPE);
@@ -93,11 +102,10 @@ function proofFault(spec: JsonObject): StatusCause | undefined {
   const key = parseKey(spki);
   if (key === undefined) return causes.invalid(KEY, spec.pkixPublicKey, 'must be a valid PKIX-serialized public key');
   if (!isSupported(key)) return causes.invalid(KEY, spec.pkixPublicKey, UNKNOWN_TYPE);
-  const digest = key.asymmetricKeyType === 'ed25519' ? null : 'sha256';
-  const verifier = key.asymmetricKeyType === 'rsa' ? withPss(key, constants.RSA_PSS_SALTLEN_AUTO) : key;
+  const saltLength = key.asymmetricKeyType === 'rsa' ? constants.RSA_PSS_SALTLEN_AUTO : undefined;
   return (
     keySizeFault(key, KEY, 'P256 or P384') ??
-    (attempt(() => verify(digest, Buffer.from(text(spec.podUID)), verifier, proof))
+    (attempt(() => verifies(key, Buffer.from(text(spec.podUID)), proof, 'sha256', saltLength))
       ? undefined
       : withoutValue(PROOF, 'could not verify proof-of-possession signature'))
   );
