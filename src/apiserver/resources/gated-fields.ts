@@ -57,6 +57,7 @@ const FIELDS: Readonly<Partial<Record<Gate, readonly Field[]>>> = {
   CSIVolumeHealth: [
     ['/pods', 'status.volumeHealth'],
     ['/persistentvolumeclaims', 'status.healthStatus'],
+    ['storage.k8s.io/csinodes', 'status.storageHealth'],
   ],
   DeploymentReplicaSetTerminatingReplicas: [
     ['apps/deployments', 'status.terminatingReplicas'],
@@ -79,6 +80,7 @@ const FIELDS: Readonly<Partial<Record<Gate, readonly Field[]>>> = {
     ...inDevices('nodeAllocatableResourceMappings', 'nodeAllocatableResources'),
     ['/pods', 'status.nodeAllocatableResourceClaimStatuses'],
   ],
+  DRAOptionalNodeOperations: inResults('skipNodeOperations'),
   DRAPartitionableDevices: [
     ...fields(SLICES, 'spec', 'sharedCounters', 'perDeviceNodeSelection'),
     ...inDevices('consumesCounters', 'nodeName', 'nodeSelector', 'allNodes'),
