@@ -1,4 +1,5 @@
 /** One cluster: its heading, its tabs and the page that is chosen. */
+
 import type { VNode } from 'preact';
 import { CLUSTERS_PATH, type ClusterObject, isReady } from '../apiserver/tenants/cluster-resource.ts';
 import { failureOf, isSettled, progressOf } from '../apiserver/tenants/conditions.ts';
@@ -10,6 +11,7 @@ import { useSource } from './api/subscription.ts';
 import { ActionButtons } from './clusters/actions.tsx';
 import { Credentials } from './clusters/credentials.tsx';
 import { Facts, Phase } from './clusters/summary.tsx';
+import { ServedVersion } from './clusters/version.tsx';
 import { Loaded, Notice } from './components/states.tsx';
 import { type Tab, Tabs } from './components/tabs.tsx';
 import { EventsPage } from './contents/events.tsx';
@@ -35,6 +37,7 @@ export function ClusterPage(props: Props): VNode {
     <>
       <div class="heading">
         <h1>{props.name}</h1>
+        <ServedVersion api={props.access.own} />
       </div>
       <Sections {...props} />
     </>

@@ -33,7 +33,7 @@ test('the list is live, and can be searched and sorted', async () => {
   const names = () => page.locator('td.name').allTextContents();
   await expect
     .poll(() => row(page, 'base').innerText())
-    .toMatch(/Ready\s+weur\s+enam\s+wnam\s+3\s+[\d.]+ [KM]iB\s+in 1h 5\dm/);
+    .toMatch(/Ready\s+1\.36\s+weur\s+enam\s+wnam\s+3\s+[\d.]+ [KM]iB\s+in 1h 5\dm/);
   await server.create('pr-9', '--ttl=10m');
   await expect.poll(names).toEqual(['base', 'default', 'pr-9', 'system']);
   await audit(page, 'clusters');
@@ -74,10 +74,10 @@ test('a cluster is created by keyboard alone; a rejected form keeps its input; i
   await sees(dialog.getByRole('alert'), 'already exists');
   await page.keyboard.press('ControlOrMeta+a');
   await page.keyboard.type('made');
-  for (const key of ['Tab', '3', 'h', 'Tab', '1', 'Tab', 'Enter', 'Tab', 'Tab', 'Space'])
+  for (const key of ['Tab', 'ArrowDown', 'Tab', '3', 'h', 'Tab', '1', 'Tab', 'Enter', 'Tab', 'Tab', 'Space'])
     await page.keyboard.press(key);
   const command = (await commandOf(dialog))!;
-  expect(command).toBe('gunwale cluster create made --ttl 3h --replicas 1 --locations enam');
+  expect(command).toBe('gunwale cluster create made --kubernetes-version 1.37 --ttl 3h --replicas 1 --locations enam');
   await audit(page, 'create');
   await page.keyboard.press('Enter');
   await sees(page, 'Raft group main');
@@ -98,6 +98,25 @@ test('a clone has the objects of its source, and rolls workloads out if asked to
   await link(page, 'Nodes').click();
   await expect.poll(() => row(page, 'Ready').count()).toBe(3);
   expect(await server.client('copy', (await server.issue('copy')).token).text('GET', MAPS)).toContain('kept');
+});
+
+test('the version is upgraded after a check, and a rollback names what prevents it', async () => {
+  const client = await server.create('versions');
+  const { page, expectErrors } = await visit(await server.link());
+  expectErrors(/422/);
+  const dialog = await choose(page, 'versions', 'Change version');
+  await sees(dialog, 'found nothing that prevents');
+  expect(await commandOf(dialog)).toBe('gunwale cluster update versions --kubernetes-version 1.37');
+  await audit(page, 'version');
+  await button(dialog, 'Upgrade').click();
+  await sees(row(page, 'versions'), '1.37');
+  await client.json('POST', '/apis/resource.k8s.io/v1/devicetaintrules', {
+    metadata: { name: 'only-in-new' },
+    spec: { taint: { key: 'example.com/broken', effect: 'NoSchedule' } },
+  });
+  await choose(page, 'versions', 'Change version');
+  await sees(dialog, 'only-in-new');
+  expect(await button(dialog, 'Roll back').isDisabled()).toBe(true);
 });
 
 test('the TTL is extended, removed and set', async () => {

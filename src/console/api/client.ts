@@ -9,9 +9,12 @@ export const NAME_RULE = 'A cluster name has up to 63 lowercase letters, digits 
 /** `status` is 0 if no response arrived. */
 export class ApiError extends Error {
   readonly status: number;
+  /** The messages of the Status's causes. */
+  readonly causes: readonly string[];
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, causes: readonly string[] = []) {
     super(message);
+    this.causes = causes;
     this.status = status;
   }
 
@@ -63,12 +66,18 @@ export function parseJson<T>(text: string): T {
 async function errorOf(response: Response): Promise<ApiError> {
   const text = await response.text();
   let message: unknown;
+  let details: { causes?: { message?: unknown }[] } | undefined;
   try {
-    ({ message } = JSON.parse(text) as { message?: unknown });
+    ({ message, details } = JSON.parse(text) as { message?: unknown; details?: typeof details });
   } catch {
     message = response.headers.get('content-type')?.includes('html') ? undefined : text.slice(0, 500).trim();
   }
-  return new ApiError(response.status, typeof message === 'string' && message ? message : `HTTP ${response.status}`);
+  const causes = Array.isArray(details?.causes) ? details.causes.map((cause) => String(cause?.message)) : [];
+  return new ApiError(
+    response.status,
+    typeof message === 'string' && message ? message : `HTTP ${response.status}`,
+    causes,
+  );
 }
 
 export class Api {

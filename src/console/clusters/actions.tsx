@@ -1,4 +1,5 @@
 /** What can be done to a cluster, as buttons and as a menu. The server decides what the user may do. */
+
 import type { ComponentType, VNode } from 'preact';
 import { useId } from 'preact/hooks';
 import { type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
@@ -8,6 +9,7 @@ import { href } from '../route.ts';
 import { CreateDialog } from './create.tsx';
 import { KubeconfigDialog, SnapshotDialog } from './downloads.tsx';
 import { type ClusterProps, DeleteDialog, ExtendDialog } from './lifetime.tsx';
+import { VersionDialog, versionOf } from './version.tsx';
 
 interface Action {
   label: string;
@@ -23,6 +25,7 @@ function actionsOf(cluster: ClusterObject): Action[] {
     isReady(cluster) && { label: 'Kubeconfig', Dialog: KubeconfigDialog },
     copyable && { label: 'Snapshot', Dialog: SnapshotDialog },
     copyable && { label: 'Clone', Dialog: CreateDialog },
+    copyable && versionOf(cluster) !== undefined && { label: 'Change version', Dialog: VersionDialog },
     !isBuiltIn(name) && { label: cluster.spec.ttl ? 'Extend TTL' : 'Set TTL', Dialog: ExtendDialog },
     !isBuiltIn(name) && { label: 'Delete', Dialog: DeleteDialog, danger: true },
   ];

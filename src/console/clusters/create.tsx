@@ -6,6 +6,7 @@ import {
   type ClusterObject,
   TENANCY_VERSION,
 } from '../../apiserver/tenants/cluster-resource.ts';
+import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
 import type { Location } from '../../protocol/placement.ts';
 import type { Access } from '../access.ts';
 import { NAME_RULE } from '../api/client.ts';
@@ -15,6 +16,7 @@ import { Check, Field } from '../components/form.tsx';
 import { notify } from '../components/toast.tsx';
 import { REGIONS } from '../format.ts';
 import { href } from '../route.ts';
+import { versionOf } from './version.tsx';
 
 const REPLICAS: [string, string][] = [
   ['', "The deployment's default"],
@@ -27,6 +29,9 @@ const REPLICAS: [string, string][] = [
 export function CreateDialog({ access, cluster }: { access: Access; cluster?: ClusterObject }): VNode {
   const from = cluster?.metadata.name;
   const [nameText, setName] = useState('');
+  const inherited = (cluster && versionOf(cluster)) ?? DEFAULT_RELEASE;
+  const [release, setRelease] = useState<string>(inherited);
+  const version = release === inherited ? undefined : release;
   const [ttlText, setTtl] = useState('');
   const [replicas, setReplicas] = useState('');
   const [locations, setLocations] = useState<Location[]>([]);
@@ -36,6 +41,7 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
     if (!CLUSTER_NAME.test(name)) throw new Error(NAME_RULE);
     const spec = {
       from,
+      version,
       ttl: ttl || undefined,
       replicas: Number(replicas) || undefined,
       locations: locations.length > 0 ? locations : undefined,
@@ -49,6 +55,7 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
   const command = commandLine(
     ...['gunwale', 'cluster', 'create', name || 'NAME'],
     ...flag('--from', from),
+    ...flag('--kubernetes-version', version),
     ...flag('--ttl', ttl),
     ...flag('--replicas', replicas),
     ...flag('--locations', locations.join()),
@@ -64,7 +71,21 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
       onSubmit={submit}
     >
       {from && <p>The new cluster gets a copy of every object, and keys and credentials of its own.</p>}
-      <Field label="Name" value={nameText} onChange={setName} required hint="Lowercase letters, digits and hyphens." />
+      <div class="columns">
+        <Field
+          label="Name"
+          value={nameText}
+          onChange={setName}
+          required
+          hint="Lowercase letters, digits and hyphens."
+        />
+        <Field
+          label="Kubernetes version"
+          value={release}
+          onChange={setRelease}
+          options={RELEASES.map((one) => [one, one])}
+        />
+      </div>
       <div class="columns">
         <Field
           label="Time to live"

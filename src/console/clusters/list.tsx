@@ -1,4 +1,5 @@
 /** All clusters, from one list and one watch of `system`. It sends nothing to the clusters themselves. */
+
 import type { VNode } from 'preact';
 import { CLUSTERS_PATH, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { phaseOf } from '../../apiserver/tenants/conditions.ts';
@@ -15,6 +16,7 @@ import { href } from '../route.ts';
 import { ActionMenu } from './actions.tsx';
 import { CreateDialog } from './create.tsx';
 import { Locations, ownerOf, Phase, placementOf } from './summary.tsx';
+import { versionOf } from './version.tsx';
 
 const locationsOf = (cluster: ClusterObject): string => placementOf(cluster).locations?.join(' ') ?? '';
 
@@ -22,6 +24,7 @@ const searchText = (cluster: ClusterObject): string =>
   [
     cluster.metadata.name,
     phaseOf(cluster),
+    versionOf(cluster),
     locationsOf(cluster),
     ownerOf(cluster),
     ...Object.entries(cluster.metadata.labels ?? {})
@@ -37,6 +40,7 @@ const COLUMNS: TableColumn<ClusterObject>[] = [
     cell: ({ metadata: { name } }) => <a href={href(['clusters', name])}>{name}</a>,
   },
   { title: 'State', order: phaseOf, cell: (cluster) => <Phase cluster={cluster} /> },
+  { title: 'Version', class: 'optional', order: (cluster) => versionOf(cluster) ?? '', cell: versionOf },
   { title: 'Locations', class: 'optional', order: locationsOf, cell: (cluster) => <Locations cluster={cluster} /> },
   {
     title: 'Replicas',

@@ -1,9 +1,11 @@
 /** What a Cluster object says, without a request to the cluster itself. */
+
 import type { VNode } from 'preact';
 import { type ClusterObject, OWNER_ANNOTATION } from '../../apiserver/tenants/cluster-resource.ts';
 import { failureOf, phaseOf } from '../../apiserver/tenants/conditions.ts';
 import { Age, Badge, Expiry, type Tone } from '../components/values.tsx';
 import { REGIONS } from '../format.ts';
+import { versionOf } from './version.tsx';
 
 const TONES: Record<string, Tone> = { Ready: 'good', Deleting: 'warn' };
 
@@ -32,6 +34,7 @@ export function Locations({ cluster }: { cluster: ClusterObject }): VNode {
 export function Facts({ cluster }: { cluster: ClusterObject }): VNode {
   const { metadata, spec, status } = cluster;
   const facts: [string, VNode | string | undefined][] = [
+    ['Kubernetes', versionOf(cluster)],
     ['Age', <Age key="age" time={metadata.creationTimestamp} />],
     ['Expires', <Expiry key="expiry" time={status?.expiresAt} />],
     ['Replicas', String(placementOf(cluster).replicas ?? '')],
