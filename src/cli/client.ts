@@ -1,18 +1,18 @@
 /** HTTPS client of the commands. Honors HTTPS_PROXY and NO_PROXY, as kubectl and wrangler do. */
+
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { Agent, type AgentOptions, type RequestOptions, request } from 'node:https';
 import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
-import * as v from 'valibot';
 import type { Connection } from '../apiserver/outbound/connection.ts';
 import { UsageError } from '../local/usage.ts';
+import { type Status, statusOf } from '../local/version-report.ts';
 import { oneLine } from './terminal.ts';
 
 const REQUEST_MS = 30_000;
 /** workerd closes a connection that was idle for 5 s. */
 const MAX_IDLE_MS = 3000;
-const STATUS = v.pipe(v.string(), v.parseJson(), v.object({ kind: v.literal('Status'), message: v.string() }));
 const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
 
 export const isLoopback = (url: string): boolean => LOOPBACK.test(new URL(url).hostname);
@@ -45,7 +45,14 @@ export class RequestError extends UsageError {
 }
 
 /** An error that the cluster sent, and not something in front of it. */
-export class ApiError extends RequestError {}
+export class ApiError extends RequestError {
+  readonly body: Status;
+
+  constructor(status: number | undefined, message: string, details?: Status['details']) {
+    super(status, message);
+    this.body = { message, details };
+  }
+}
 
 export function hasStatus(error: unknown, ...statuses: number[]): boolean {
   return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
@@ -156,6 +163,6 @@ const excerpt = (content: string): string =>
     .slice(0, 300);
 
 function errorOf(status: number | undefined, content: string): RequestError {
-  const parsed = v.safeParse(STATUS, content);
-  return parsed.success ? new ApiError(status, parsed.output.message) : new RequestError(status, excerpt(content));
+  const body = statusOf(content);
+  return body ? new ApiError(status, body.message, body.details) : new RequestError(status, excerpt(content));
 }

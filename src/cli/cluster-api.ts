@@ -1,8 +1,10 @@
 /** Gunwale's own routes: the settings of cluster `default`, and the members of its shards. */
 
 import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../apiserver/tenants/management.ts';
+import type { VersionChange } from '../local/version-report.ts';
 import type { Layout } from '../protocol/layout.ts';
 import { ApiError, type Client } from './client.ts';
+import { checkedWrite } from './version-check.ts';
 
 export interface Members {
   leader: number;
@@ -24,8 +26,8 @@ export interface MembersResponse {
 
 export const membersPath = (shard: string): string => `/gunwale/shards/${encodeURIComponent(shard)}/replicas`;
 
-export function putCluster(operator: Client, update: ClusterUpdate): Promise<ClusterInfo> {
-  return operator.json('PUT', CLUSTER_PATH, update);
+export function putCluster(operator: Client, update: ClusterUpdate, change?: VersionChange): Promise<ClusterInfo> {
+  return checkedWrite(operator.transfer('PUT', CLUSTER_PATH, { body: update }), 'default', change);
 }
 
 /** Undefined if the cluster has not been created. */

@@ -1,6 +1,8 @@
 /** `gunwale run` and `gunwale envtest`. */
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
+import { releaseType } from '../local/flags/release.ts';
 import { UsageError } from '../local/usage.ts';
+import { DEFAULT_RELEASE, type Release } from '../machinery/api/releases.ts';
 
 const RUN_USAGE = `usage: gunwale run [flags of start] -- COMMAND [ARGUMENT...]
 
@@ -17,6 +19,7 @@ controller-runtime's envtest then starts Gunwale in place of both binaries:
   eval "$(gunwale envtest bin/gunwale)"    # sets TEST_ASSET_ETCD and TEST_ASSET_KUBE_APISERVER
   go test ./...
 
+GUNWALE_ENVTEST_VERSION overrides the folder's Kubernetes release.
 With GUNWALE_ENVTEST_GC=true, dependents are garbage collected and deleted namespaces disappear.`;
 
 /** `withFlags` handles the flags of start that need no cluster, and otherwise calls `run`. */
@@ -42,12 +45,21 @@ export function declareRun(
   });
 }
 
+function release(text: string): Release {
+  try {
+    return releaseType.read(text);
+  } catch (error) {
+    throw new InvalidArgumentError(`${(error as Error).message.replace(/^t/, 'T')}.`);
+  }
+}
+
 export function declareEnvtest(program: Command): void {
   program
     .command('envtest <dir>')
     .description('write etcd and kube-apiserver launchers for envtest')
+    .option(`--kubernetes-version <${releaseType.placeholder}>`, `the Kubernetes release (${DEFAULT_RELEASE})`, release)
     .addHelpText('after', ENVTEST_HELP)
-    .action(async (dir: string) => {
-      process.stdout.write((await import('../local/envtest/launchers.ts')).writeLaunchers(dir));
+    .action(async (dir: string, { kubernetesVersion }: { kubernetesVersion?: Release }) => {
+      process.stdout.write((await import('../local/envtest/launchers.ts')).writeLaunchers(dir, kubernetesVersion));
     });
 }

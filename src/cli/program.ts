@@ -1,10 +1,15 @@
 /** The commands of `gunwale`. Each is loaded when it runs. */
+import { join } from 'node:path';
 import { Command } from 'commander';
 import manifest from '../../package.json' with { type: 'json' };
 import { USAGE as EGRESS_USAGE } from '../local/commands/egress.ts';
+import { DEVELOPMENT, lastRelease } from '../local/data-folder.ts';
+import { envtestVersion } from '../local/envtest/defaults.ts';
 import { localNotices } from '../local/flags/commands.ts';
 import { usage, versionText } from '../local/flags/describe.ts';
 import { parseFlags, printNotices } from '../local/flags/parse.ts';
+import { processFlags } from '../local/flags/process.ts';
+import { releasesOf } from '../local/flags/release.ts';
 import { managementCommands } from './commands.ts';
 import { declareDeployFlags } from './deploy/flags.ts';
 import { declareDestroy } from './destroy/command.ts';
@@ -61,7 +66,7 @@ function addLocalCommands(program: Command): void {
   const egress: Run = async (args) => (await import('../local/commands/egress.ts')).egress(args);
   const login: Run = async (args) => (await import('./deploy/wrangler.ts')).login(args);
   add('start', serverCommand('start', start), 'run a cluster on this machine', usage());
-  declareRun(program, (flags, run) => serverCommand('start', run)(flags));
+  declareRun(program, (flags, run) => serverCommand('run', run)(flags));
   declareEnvtest(program);
   add('dev', serverCommand('dev', dev), 'run a cluster under wrangler dev', DEV_USAGE);
   add('egress', egress, 'call webhooks and kubelets on behalf of a deployment', EGRESS_USAGE);
@@ -72,7 +77,9 @@ function addLocalCommands(program: Command): void {
     'usage: gunwale login [flags of wrangler login]',
   );
   const apiserver: Run = async (args) => (await import('../local/envtest/apiserver.ts')).apiserver(args);
-  add('envtest-kube-apiserver', serverCommand('start', apiserver));
+  add('envtest-kube-apiserver', (args) =>
+    serverCommand('run', apiserver)([...envtestVersion(parseFlags(args), process.env), ...args]),
+  );
   add('envtest-etcd', async (args) => (await import('../local/envtest/etcd.ts')).etcd(args));
   add('script', async (args) => (await import('../local/commands/script.ts')).script(args));
   add('configure-wrangler-dev', async () =>
@@ -80,15 +87,18 @@ function addLocalCommands(program: Command): void {
   );
 }
 
-/** Handles `--version` and prints the notices about flags. */
-function serverCommand(name: 'start' | 'dev', run: Run): Run {
+/** Handles `--version` and prints the notices about flags. `run` has no default data folder. */
+function serverCommand(name: 'start' | 'dev' | 'run', run: Run): Run {
   return async (args) => {
-    const parsed = parseFlags(args);
+    const given = parseFlags(args);
+    const folder = join(processFlags.values(given).data, name === 'dev' ? DEVELOPMENT : '');
+    const isKept = name !== 'run' || 'data' in given.given;
+    const parsed = { ...given, existing: isKept ? lastRelease(folder) : undefined };
     if (parsed.values.version) {
-      process.stdout.write(`${versionText(parsed.values.version === 'raw')}\n`);
+      process.stdout.write(`${versionText(releasesOf(parsed)[0]!, parsed.values.version === 'raw')}\n`);
       return 0;
     }
-    printNotices(localNotices(name, parsed));
+    printNotices(localNotices(name === 'dev' ? name : 'start', parsed));
     return run(args);
   };
 }

@@ -17,10 +17,11 @@ import { readChecked, writePrivately } from './files.ts';
 import { flagzOf } from './flags/describe.ts';
 import { http2Flags } from './flags/lifecycle.ts';
 import { processFlags } from './flags/process.ts';
+import { chosenRelease } from './flags/release.ts';
 import { servingFlags } from './flags/tls.ts';
 import { openFolderBucket } from './folder-bucket.ts';
 import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
-import { dataFlag, localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
+import { dataFlag, KUBECONFIG, localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
 import { planProcesses } from './layout.ts';
 import { checkPort, listenError } from './listening.ts';
 import { lostQuorum } from './lost-quorum.ts';
@@ -38,6 +39,7 @@ import { serviceAddresses } from './stored-network.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
 import { type Front, type FrontOptions, startFront } from './tls-proxy/front.ts';
 import { cfBlob } from './tls-proxy/request-head.ts';
+import { FolderVersion, forDataFolder } from './version-change.ts';
 import { WorkerClient } from './worker-client.ts';
 import { CLUSTER_SCRIPT, type ClusterWiring, workerdConfig } from './workerd-config.ts';
 
@@ -63,14 +65,16 @@ export interface LocalCluster {
 
 /**
  * Starts a cluster on the options' data folder and resolves when it is ready, or when `stopping` is aborted before. Throws
- * UsageError for what the user can mend; everything that was started is ended then.
+ * UsageError for what the user can mend; everything that was started is ended then. With `--dry-run`, the cluster only
+ * checks its version.
  */
 export async function startCluster(
-  options: Options,
+  given: Options,
   say: (line: string) => void,
   stopping?: AbortSignal,
   onLogLines?: (lines: string) => void,
 ): Promise<LocalCluster> {
+  const options = forDataFolder(given);
   const { data } = options;
   const settings = checkInputs(options);
   for (const warning of deployWarnings(settings)) say(warning);
@@ -103,13 +107,13 @@ export async function startCluster(
   const processStats = await openProcessStats(socket('stats'));
   const creations = await openCreations(data, socket('record'));
   const url = localUrl(options.bindAddress, front.port);
-  const { suspend = [] } = processFlags.values(options);
+  const { suspend = [], 'dry-run': isDryRun } = processFlags.values(options);
   const variables = {
     GUNWALE_ROOT_KEY: rootKey,
     GUNWALE_URL: url,
     GUNWALE_SYSTEM: JSON.stringify({ replicas: record.replicas, members: record.systemMembers }),
     GUNWALE_MARKER: `running-${randomBytes(8).toString('hex')}:`,
-    GUNWALE_HOLD: suspend.join(),
+    GUNWALE_HOLD: isDryRun ? 'dry-run' : suspend.join(),
   };
   const wiring: ClusterWiring = {
     plans,
@@ -123,7 +127,7 @@ export async function startCluster(
   };
   const writeKubeconfigs = ({ trust }: Setup): Promise<string> =>
     writeLocalKubeconfigs(data, url, trust, keys.admin, variables.GUNWALE_ROOT_KEY);
-  const kubeconfigFile = await writeKubeconfigs(files.value);
+  const kubeconfigFile = isDryRun ? join(data, KUBECONFIG) : await writeKubeconfigs(files.value);
 
   const reaper = startReaper();
   const runFile = join(data, 'run.json');
@@ -194,14 +198,29 @@ export async function startCluster(
     if (message !== undefined) say(message);
     return message === undefined ? undefined : 'lost';
   };
+  const version = new FolderVersion(
+    { address: { socketPath: socket('api') }, rootKey, signal: stopping },
+    options,
+    say,
+  );
   // Without a quorum the server must run all the same, because recovery goes through it.
   const readiness = async (): Promise<'ready' | 'suspended' | 'lost' | undefined> => {
+    const isSettled = await version.settle();
     const state = await worker.readiness(administrator);
+    if (state === 'ready' && !isSettled) return undefined;
     const isLate = performance.now() - startedAt > QUORUM_CHECK_MS && created.includes(DEFAULT_MAIN);
     return state ?? (isLate ? reportLoss(DEFAULT_MAIN) : undefined);
   };
+  const cluster: LocalCluster = {
+    kubeconfig: kubeconfigFile,
+    url,
+    get,
+    stop,
+    drain: (force) => drain(front, worker, options, { force, say }),
+  };
   supervisor.start();
   try {
+    if (isDryRun) return await version.untilSettled().then(() => cluster);
     const logFile = join(runFolder, 'api.log');
     if (suspend.length > 0 && (await ready(() => worker.suspend(suspend, stopping), logFile, stopping))) {
       // After a restart of the process, a cluster that was resumed meanwhile runs.
@@ -210,6 +229,7 @@ export async function startCluster(
       for (const name of suspend) say(`Cluster ${name} is suspended until "gunwale cluster resume ${name}".`);
     }
     const state = await ready(readiness, logFile, stopping);
+    if (state !== undefined) version.warnIfUnsettled();
     for (const entry of created) if (entry !== DEFAULT_MAIN) void reportLoss(entry);
     if (state === 'suspended' && !suspend.includes('default')) say('Cluster default is suspended.');
     if (state === 'ready')
@@ -221,13 +241,7 @@ export async function startCluster(
     throw error;
   }
   void files.watch({ apply, say }, stopped.signal);
-  return {
-    kubeconfig: kubeconfigFile,
-    url,
-    get,
-    stop,
-    drain: (force) => drain(front, worker, options, { force, say }),
-  };
+  return cluster;
 }
 
 function prepareFolders(runFolder: string, disks: string[]): string {
@@ -244,7 +258,9 @@ export function workerConfig(options: Options, tenant: object, keys: ClusterKeys
 
 function configText(options: Options, tenant: object, fields: Settings): string {
   const local = { auditLog: logsAudits(options), securePort: options.port, flags: flagzOf(options) };
-  return JSON.stringify({ tenant, ...fields, ...local });
+  // An existing cluster keeps its stored version, until FolderVersion changes it.
+  const kubernetesVersion = options.existing === undefined ? chosenRelease(options) : undefined;
+  return JSON.stringify({ tenant, ...fields, ...local, kubernetesVersion });
 }
 
 function logsAudits(options: Options): boolean {

@@ -3,6 +3,7 @@ import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSy
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { MAIN, shardsFault } from '../keyspace/shards.ts';
+import { DEFAULT_RELEASE, isRelease, RELEASES, type Release } from '../machinery/api/releases.ts';
 import { IGNORE_FILE, markDataFolder, writePrivately } from './files.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from './kubeconfig.ts';
 import type { Options } from './options.ts';
@@ -10,6 +11,8 @@ import { UsageError } from './options.ts';
 
 /** Format of the data folder; raised when an older launcher could not read what a newer one wrote. 2 added shards, 3 encrypted Secrets. */
 export const FORMAT = 3;
+/** The format while cluster `default` is not of the default release, as which an older launcher would serve it. */
+const RELEASE_FORMAT = 4;
 /** The folder of keys in a data folder. A user may fill it before the first start. */
 export const PKI = 'pki';
 /** The folder of `npm run dev` in a data folder. */
@@ -37,9 +40,11 @@ const schema = v.object({
   created: v.optional(v.array(v.string())),
   /** Fingerprint of the root key, so that a lost or swapped key is noticed. */
   rootKeyId: v.optional(v.string()),
+  /** The release of `default` as last seen; absent for the default one. Only a hint: the cluster stores its own. */
+  kubernetesVersion: v.optional(v.string()),
 });
 
-/** `DIR/cluster.json`: what cannot change over the life of a data folder. */
+/** `DIR/cluster.json`: what a data folder keeps from one start to the next. */
 export type ClusterRecord = v.InferOutput<typeof schema>;
 
 /**
@@ -106,9 +111,9 @@ export function readRecord(path: string): ClusterRecord {
     throw failure;
   }
   const format = v.safeParse(v.object({ format: v.number() }), json);
-  if (format.success && format.output.format > FORMAT) {
+  if (format.success && format.output.format > RELEASE_FORMAT) {
     throw new UsageError(
-      `${path} has format ${format.output.format}, this version of Gunwale reads format ${FORMAT}: use the version that made the folder, or another folder with --data.`,
+      `${path} has format ${format.output.format}, this version of Gunwale reads format ${RELEASE_FORMAT}: use the version that made the folder, or another folder with --data.`,
     );
   }
   const record = v.safeParse(schema, json);
@@ -116,6 +121,28 @@ export function readRecord(path: string): ClusterRecord {
   const fault = shardsFault(record.output.shards);
   if (fault !== undefined) throw new UsageError(`${path}: ${fault}`);
   return record.output;
+}
+
+function withFormat(record: ClusterRecord): ClusterRecord {
+  const isDefault = (record.kubernetesVersion ?? DEFAULT_RELEASE) === DEFAULT_RELEASE;
+  return { ...record, format: isDefault ? Math.min(record.format, FORMAT) : RELEASE_FORMAT };
+}
+
+/** False also if every start has failed before it created cluster `default`. */
+export function hasCluster(data: string): boolean {
+  const path = join(data, 'cluster.json');
+  return existsSync(path) && (readRecord(path).created?.includes(`default/${MAIN}`) ?? true);
+}
+
+/** The release that `default` last had; undefined for a new folder. Throws UsageError for one that this version lacks. */
+export function lastRelease(data: string): Release | undefined {
+  const path = join(data, 'cluster.json');
+  if (!existsSync(path)) return undefined;
+  const { kubernetesVersion = DEFAULT_RELEASE } = readRecord(path);
+  if (isRelease(kubernetesVersion)) return kubernetesVersion;
+  throw new UsageError(
+    `${data} holds a cluster of Kubernetes ${kubernetesVersion}, and this version of Gunwale serves ${RELEASES.join(', ')}: use the version that last ran it.`,
+  );
 }
 
 function matching(options: Options, record: ClusterRecord): ClusterRecord {
@@ -140,7 +167,7 @@ export function noteMembers(data: string, shard: string, members: number[]): voi
 
 export function updateRecord(data: string, change: Partial<ClusterRecord>): void {
   const path = join(data, 'cluster.json');
-  writePrivately(path, `${JSON.stringify({ ...readRecord(path), ...change }, null, 2)}\n`, { flush: true });
+  writePrivately(path, `${JSON.stringify(withFormat({ ...readRecord(path), ...change }), null, 2)}\n`, { flush: true });
 }
 
 function checkedProcesses(processes: number, replicas: number): number {

@@ -24,6 +24,8 @@ export async function lockFolder(data: string): Promise<Server> {
   return taken;
 }
 
+export const isLocked = async (data: string): Promise<boolean> => (await ownerOf(lockPath(data))) !== undefined;
+
 function lockPath(data: string): string {
   const path = join(data, 'lock.sock');
   if (Buffer.byteLength(path) <= MAX_SOCKET_PATH) return path;

@@ -1,8 +1,11 @@
 /** Turns flags into fields of the Worker's configuration (src/apiserver/config/index.ts). */
+
 import { expressionLimitError } from '../apiserver/config/expression-limits.ts';
 import { parseConfig } from '../apiserver/config/index.ts';
 import { capacityError } from '../apiserver/tenants/settings.ts';
 import type { FlagGroup, ParsedFlags, Settings } from './flags/group.ts';
+import { chosenRelease, releaseFlags } from './flags/release.ts';
+import { acceptingRelease } from './flags/release-check.ts';
 import { groupOf, groups } from './flags/table.ts';
 import { UsageError } from './usage.ts';
 
@@ -11,12 +14,15 @@ export { wantsAuditLog } from './flags/readers/audit.ts';
 
 export const sameGroup = (a: string, b: string): boolean => groupOf(a) === groupOf(b);
 
-const read = (chosen: readonly FlagGroup[], parsed: ParsedFlags): Settings =>
-  Object.assign({}, ...chosen.map((group) => group.settings?.(parsed)));
+function read(chosen: readonly FlagGroup[], parsed: ParsedFlags): Settings {
+  const checked = { ...parsed, existing: acceptingRelease(parsed) };
+  return Object.assign({}, ...chosen.map((group) => group.settings?.(checked)));
+}
 
 /** The fields that the given flags set, with the files they name read and validated. Throws UsageError. */
 export function settingsOf(parsed: ParsedFlags): Settings {
   const given = new Set(Object.keys(parsed.given).map(groupOf));
+  if (chosenRelease(parsed) === undefined) given.delete(releaseFlags);
   return read(
     groups.filter((group) => given.has(group)),
     parsed,

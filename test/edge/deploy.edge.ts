@@ -195,7 +195,7 @@ test('a machine with only the key upgrades and keeps data, settings, addresses, 
   const settings = { logpush: true, tail_consumers: [{ service: 'tail' }], placement: { mode: 'smart' } };
   Object.assign(cloudflare, dashboard);
   Object.assign(cloudflare.settings, settings);
-  await outputOf(deploy(['--data=ci'], { CI: 'true', GUNWALE_ROOT_KEY: read(KEY) }));
+  await outputOf(deploy(['--data=ci', '--kubernetes-version=1.37'], { CI: 'true', GUNWALE_ROOT_KEY: read(KEY) }));
   expect(cloudflare).toMatchObject({ ...dashboard, settings });
   expect(cloudflare.uploads.at(-1)!.bindings.filter(({ type }) => type === 'secret_text')).toEqual([]);
   expect(cloudflare.values).toEqual(before);
@@ -219,6 +219,14 @@ test('a later deploy resets settings, rotates the token and returns to the defau
   expect([cloudflare.workersDev, cloudflare.previewUrls]).toEqual([true, false]);
   expect([await statusFor(old), await statusFor('token-499'), await statusFor(null)]).toEqual([401, 401, 200]);
   expect(await kubectl('get', 'configmap', 'kept')).toContain('kept');
+});
+
+test('the Kubernetes version outlasts a reset and a dry run, and is checked before an upload', async () => {
+  const uploads = cloudflare.uploads.length;
+  expect(await outputOf(deploy(['--kubernetes-version=1.36', '--dry-run']))).toContain('can be rolled back');
+  expect(await errorOf(deploy(['--feature-gates=HostnameOverride=false']))).toContain('locked to true');
+  expect(cloudflare.uploads).toHaveLength(uploads);
+  expect(JSON.parse(await kubectl('get', '--raw=/version')).minor).toBe('37');
 });
 
 test('--isolate-clusters serves the same data from an isolate per cluster', async () => {

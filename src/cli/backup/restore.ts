@@ -12,6 +12,7 @@ import {
 import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
+import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { RECOVERY_GUIDE } from '../../protocol/keyspace.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { retry } from '../retry.ts';
@@ -53,6 +54,9 @@ class Rebuild {
 
   async begin({ name, head, header }: VerifiedSection): Promise<RebuildStatus['phase']> {
     const request: RebuildRequest = { id: this.#id, whole: this.#whole, revision: header.revision, head };
+    // A plain snapshot has no head to tell the version. Older servers reject the field, and know only the default.
+    const { kubernetesVersion } = header.settings;
+    if (head === undefined && kubernetesVersion !== DEFAULT_RELEASE) request.kubernetesVersion = kubernetesVersion;
     const status = await this.#call('begin', name, request);
     this.#begun.set(name, status);
     this.outcome.set(name, status.phase === 'Kept' ? 'Kept' : status.phase === 'Done' ? 'Unchanged' : 'Restored');

@@ -8,17 +8,20 @@ import {
 import { JURISDICTIONS } from '../../protocol/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
-import { clusterName, managementCommand, systemClient } from '../management.ts';
+import { clusterName, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson, say } from '../output.ts';
 import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
 import type { KeyFlags } from '../snapshot/source.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
+import { checkedWrite } from '../version-check.ts';
 import { deleteCluster } from './delete.ts';
 import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
 interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags {
+  from?: string;
   fromSnapshot?: string;
+  dryRun?: true;
   output?: 'json';
 }
 
@@ -28,15 +31,22 @@ export function declareCreate(parent: Command): void {
   )
     .addOption(outputOption())
     .option('--from <cluster>', "copy this cluster's objects", clusterName)
-    .addOption(new Option('--from-snapshot <file>', 'restore this snapshot into it').conflicts(['from', 'wait']))
+    .addOption(
+      new Option('--from-snapshot <file>', 'restore this snapshot into it').conflicts(['from', 'wait', 'dryRun']),
+    )
     .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS));
   const change = declareSpecFlags(withSnapshotKeyFlags(command));
   command.action(async (name: string, flags: CreateFlags) => {
     const system = systemClient(flags);
     if (flags.fromSnapshot !== undefined)
       return report(system, await createFromSnapshot(system, name, change, flags), flags);
-    const created = await postCluster(system, name, change({}));
-    report(system, flags.wait ? await untilSettled(system, created, flags) : created, flags);
+    const created = await postCluster(
+      system,
+      name,
+      change({}, flags.from === undefined ? undefined : 'unknown'),
+      flags,
+    );
+    report(system, flags.wait && !flags.dryRun ? await untilSettled(system, created, flags) : created, flags);
   });
 }
 
@@ -52,7 +62,8 @@ async function createFromSnapshot(
     import('../snapshot/restore.ts'),
   ]);
   const snapshot = await openSnapshot(flags.fromSnapshot!, flags);
-  const created = await postCluster(system, name, change({ settings: snapshot.header.settings }));
+  const { kubernetesVersion: version, ...settings } = snapshot.header.settings;
+  const created = await postCluster(system, name, change({ version, settings }, version));
   try {
     await untilSettled(system, created, flags);
     await restoreSnapshot(system, name, snapshot, { isClone: true });
@@ -66,14 +77,21 @@ async function createFromSnapshot(
   return untilSettled(system, created, flags);
 }
 
-export function postCluster(system: Client, name: string, spec: ClusterSpec): Promise<ClusterObject> {
+export function postCluster(
+  system: Client,
+  name: string,
+  spec: ClusterSpec,
+  { dryRun }: Pick<CreateFlags, 'dryRun'> = {},
+): Promise<ClusterObject> {
   const cluster = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name: clusterName(name) }, spec };
-  return system.json('POST', `${CLUSTERS_PATH}?fieldValidation=Strict`, cluster);
+  return checkedWrite(system.transfer('POST', CLUSTERS_PATH + writeQuery(dryRun), { body: cluster }), name);
 }
 
 function report(system: Client, cluster: ClusterObject, flags: CreateFlags): void {
   const { name } = cluster.metadata;
   if (flags.output === 'json') printJson(cluster);
+  else if (flags.dryRun)
+    process.stdout.write(`Dry run: cluster ${name} can be created with Kubernetes ${cluster.spec.version}.\n`);
   else if (!flags.wait) process.stdout.write(`Cluster ${name} is being created.\n`);
   else {
     process.stdout.write(`Cluster ${name} is ready on ${clusterUrl(system.target.server, name)}\n`);

@@ -4,7 +4,7 @@ import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../apiser
 import { conditionOf, isSettled, phaseOf, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
 import type { Client } from '../client.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { clusterPath, managementCommand, systemClient, versionOf } from '../management.ts';
 import { outputOption, printJson, printTable } from '../output.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
 
@@ -17,6 +17,7 @@ const COLUMNS: Fields = {
   Name: ({ metadata }) => metadata.name,
   Ready: (cluster) => conditionOf(cluster, 'Ready')?.status ?? 'False',
   Status: phaseOf,
+  Version: versionOf,
   Age: ({ metadata }) => humanDuration(Math.max(0, Date.now() - Date.parse(metadata.creationTimestamp!))),
   Expires: ({ status }) =>
     status?.expiresAt && `in ${humanDuration(Math.max(0, Date.parse(status.expiresAt) - Date.now()))}`,

@@ -31,11 +31,12 @@ interface SpecFlags extends Partial<Placement> {
   resetLimits?: true;
 }
 
-/** Applies the parsed flags to a spec. The server validates the result. */
-export type SpecChange = (current: ClusterSpec) => ClusterSpec;
+/** Applies the parsed flags to a spec. The server validates the result. `existing`: the cluster's release, or its source's. */
+export type SpecChange = (current: ClusterSpec, existing?: ParsedFlags['existing']) => ClusterSpec;
 
 export function declareSpecFlags(command: Command): SpecChange {
   command
+    .option('--dry-run', 'let the server check the request, and a change of version; nothing is changed')
     .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h')
     .option('--replicas <1|3|5>', "Raft replicas (the deployment's)", replicaCount)
     .option('--locations <list>', `location hints, the leader's first: ${LOCATIONS.join(', ')}`, locationList)
@@ -64,7 +65,7 @@ export function declareSpecFlags(command: Command): SpecChange {
     if (warning !== undefined) say(`Warning: ${warning}`);
   });
   const settingFlags = declareSettingFlags(command);
-  return (current) => specOf(current, command.opts<SpecFlags>(), settingFlags());
+  return (current, existing) => specOf(current, command.opts<SpecFlags>(), { ...settingFlags(), existing });
 }
 
 /** Follows {@link declareSpecFlags}. */
@@ -82,7 +83,9 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
   const { ttl, replicas, jurisdiction, from, allowEgress, clientCertificates } = flags;
   const kept = flags.resetSettings ? undefined : current.settings;
   const earlierFlags = (kept?.flags ?? {}) as Record<string, string>;
+  const { kubernetesVersion: version, ...settings } = deploySettings({ cluster, clientCertificates }, earlierFlags);
   const spec = merge(current, {
+    version,
     ttl,
     replicas,
     // Fewer replicas keep the first locations.
@@ -91,10 +94,7 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
     from,
     egress: allowEgress && { allow: allowEgress },
     snapshots: scheduleOf(current, flags),
-    settings: nonEmpty({
-      ...kept,
-      ...deploySettings({ cluster, clientCertificates }, earlierFlags),
-    }),
+    settings: nonEmpty({ ...kept, ...settings }),
   });
   return merge(spec, { limits: nonEmpty(limitsOf(current, flags)) });
 }

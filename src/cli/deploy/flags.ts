@@ -37,7 +37,10 @@ export interface DeployFlags extends Partial<Placement> {
 /** Adds the flags to `command`. The returned function reads them after parsing. */
 export function declareDeployFlags(command: Command): () => DeployFlags {
   command
-    .option('--dry-run', 'validate the flags and bundle the Worker; needs no login and changes nothing')
+    .option(
+      '--dry-run',
+      'validate the flags, check a version change and bundle the Worker; needs no login and changes nothing',
+    )
     .option('--outdir <dir>', 'also write the bundle to this folder')
     .option('--data <dir>', 'folder for the root key and the kubeconfigs', '.gunwale')
     .option('--name <name>', 'name of the Worker (gunwale)', workerName)

@@ -1,10 +1,12 @@
 /** `gunwale deploy`. Every check precedes the upload, and every step can be repeated. */
+
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { readEgressKey } from '../../local/commands/egress.ts';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { markDataFolder, writePrivately } from '../../local/files.ts';
+import { dependsOnRelease } from '../../local/flags/release-check.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
 import {
   dataFlag,
@@ -28,8 +30,9 @@ import { lookUpWorker } from './look-up.ts';
 import { locationWarning } from './placement.ts';
 import { type Inputs, type Plan, planDeploy } from './plan.ts';
 import { awaitReady, provision } from './provision.ts';
-import { deploySettings, warningsOf } from './settings.ts';
+import { deploySettings, recordedFlags, warningsOf } from './settings.ts';
 import { type DeploymentRecord, readRecord, readRootKey, rootKeyFile, saveRootKey, writeRecord } from './state.ts';
+import { checkVersion, type DeployedVersion, deployedVersion } from './version.ts';
 import { bundleOnly, upload } from './wrangler.ts';
 
 interface Uploaded {
@@ -43,7 +46,10 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   // A regular exit stops wrangler and removes its secrets file.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
   const record = readRecord(flags.data);
-  const settings = deploySettings(flags, flags.resetSettings ? {} : record.flags);
+  const settingsFor = (existing: DeployedVersion['existing']): Settings =>
+    deploySettings({ ...flags, cluster: { ...flags.cluster, existing } }, flags.resetSettings ? {} : record.flags);
+  // Most mistakes show before any request.
+  settingsFor('unknown');
   const rootKey = readRootKey(flags.data, process.env.GUNWALE_ROOT_KEY);
   const egressKey = flags.egressKeyFile === undefined ? undefined : readEgressKey(flags.egressKeyFile);
   const config = workerConfig(flags, record);
@@ -53,8 +59,11 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   const interactive = ci === undefined && process.stdin.isTTY && process.stderr.isTTY;
   const inputs: Inputs = { flags, config, record, rootKey, egressKey, ...found, ci, interactive };
   const plan = await planDeploy(inputs);
+  const version = await versionOf(inputs, plan);
+  const settings = settingsFor(version.existing);
   warn(inputs, plan, settings);
-  if (flags.dryRun) return dryRun(flags, plan, settings);
+  const outcome = await checkVersion(flags, version, settings);
+  if (flags.dryRun) return dryRun(flags, plan, settings, outcome);
 
   markDataFolder(flags.data);
   markDataFolder(join(flags.data, DEPLOYMENT));
@@ -67,6 +76,12 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   } finally {
     lock.close();
   }
+}
+
+/** Asks the deployment only if a flag depends on its version. */
+async function versionOf({ flags, record, rootKey, deployed }: Inputs, plan: Plan): Promise<DeployedVersion> {
+  if (!flags.dryRun && deployed === undefined) return {};
+  return dependsOnRelease(flags.cluster) ? deployedVersion(record.url ?? plan.url, rootKey) : { existing: 'unknown' };
 }
 
 function warn({ flags, deployed = [], dashboard, egressKey }: Inputs, { config }: Plan, settings: Settings): void {
@@ -105,12 +120,18 @@ function workerConfig(flags: DeployFlags, record: DeploymentRecord): WranglerCon
   };
 }
 
-async function dryRun(flags: DeployFlags, { config, url, cluster }: Plan, settings: Settings): Promise<void> {
+async function dryRun(
+  flags: DeployFlags,
+  { config, url, cluster }: Plan,
+  settings: Settings,
+  version: string,
+): Promise<void> {
   await bundleOnly(config, outdirArgs(flags));
   const lines = [
     `Worker:    ${config.name}`,
     `Address:   ${url ?? (flags.workersDev === false ? 'that of an earlier --domain or --server' : 'unchanged, or workers.dev')}`,
     ...(flags.workersDev === undefined ? [] : [`           workers.dev is ${flags.workersDev ? 'on' : 'off'}`]),
+    `Version:   ${version}`,
     `Placement: ${JSON.stringify(cluster?.placement) ?? 'unchanged'}`,
     ...(config.worker_loaders ? ['Isolates:  one per cluster'] : []),
     `Settings:  ${
@@ -182,7 +203,10 @@ async function finishCluster(
   await awaitVersion(operator, version, flags);
   const { adminToken } = await provision(operator, flags, settings);
   const record = readRecord(data);
-  writeRecord(data, { ...record, flags: { ...(!flags.resetSettings && record.flags), ...flags.cluster.given } });
+  writeRecord(data, {
+    ...record,
+    flags: { ...(!flags.resetSettings && record.flags), ...recordedFlags(flags.cluster) },
+  });
   // Written before the wait, because a rotated token is already in force.
   const configs = [
     kubeconfig(url, undefined, { token: adminToken }),

@@ -1,11 +1,14 @@
 /** The steps after the upload: create or update the cluster, and wait until it is ready. */
 
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
+import { chosenRelease } from '../../local/flags/release.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
+import { changeBetween, changeText } from '../../local/version-report.ts';
 import { RECOVERY_GUIDE } from '../../protocol/keyspace.ts';
 import { ApiError, type Client, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
+import { say } from '../output.ts';
 import { retry } from '../retry.ts';
 import type { DeployFlags } from './flags.ts';
 import { keyAdvice } from './plan.ts';
@@ -20,7 +23,14 @@ export function provision(operator: Client, flags: DeployFlags, settings: Settin
     const defaults = existing === undefined || replace ? edgeDefaults() : {};
     // An empty --root-ca-file asks for the default.
     const roots = 'serverCA' in settings && { serverCA: settings.serverCA ?? edgeDefaults().serverCA };
-    return putCluster(operator, { settings: { ...defaults, ...settings, ...roots }, replace, rotateAdminToken });
+    const update = { settings: { ...defaults, ...settings, ...roots }, replace, rotateAdminToken };
+    const change = changeBetween(existing?.kubernetesVersion, chosenRelease(flags.cluster));
+    const cluster = await putCluster(operator, update, change).catch((error: unknown) => {
+      if (error instanceof RequestError || !(error instanceof UsageError)) throw error;
+      throw new UsageError(`The code was uploaded, but the settings are unchanged. ${error.message}`);
+    });
+    if (change !== undefined) say(`Cluster default is ${changeText(change)}.`);
+    return cluster;
   });
 }
 
@@ -45,7 +55,7 @@ export async function untilLive<T>(
   try {
     return await retry(flags.timeoutMs, attempt, (error) => {
       if (!(error instanceof RequestError)) return false;
-      if (hasStatus(error, 400, 401, 403, 409, 413) && !isTemporary(error)) return false;
+      if (hasStatus(error, 400, 401, 403, 409, 413, 422) && !isTemporary(error)) return false;
       if (error.message.includes('is not the root key') || error.message.includes(RECOVERY_GUIDE)) return false;
       if (error.message !== shown) process.stderr.write(`Still waiting (${error.message})\n`);
       shown = error.message;

@@ -6,6 +6,9 @@ import { passedOver } from '../../apiserver/config/audit/policy.ts';
 import { parseTokenFile } from '../../apiserver/config/authn/token-file.ts';
 import { MAX_SETTINGS_BYTES } from '../../apiserver/tenants/management.ts';
 import { readCertificates } from '../../local/files.ts';
+import type { ParsedFlags } from '../../local/flags/group.ts';
+import { releaseFlags } from '../../local/flags/release.ts';
+import { acceptingRelease } from '../../local/flags/release-check.ts';
 import { type Settings, sameGroup, settingsOf, validateSettings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
@@ -21,20 +24,25 @@ export function edgeDefaults(): Settings {
   return { serverCA: `${roots.join('\n')}\n`, securePort: 443 };
 }
 
+/** The flags to keep beside the settings. The version is left out, because it also changes in other ways. */
+export const recordedFlags = ({ given }: ParsedFlags): Record<string, string> =>
+  Object.fromEntries(Object.entries(given).filter(([name]) => !(name in releaseFlags.flags)));
+
 /** The fields that this run's flags set, validated as the Worker will validate them. `previous`: flags of earlier runs. */
 export function deploySettings(
   flags: Pick<DeployFlags, 'cluster' | 'clientCertificates' | 'serverCaFile'>,
   previous: Record<string, string>,
 ): Settings {
   const { cluster, clientCertificates, serverCaFile } = flags;
-  rejectDroppedFlags(Object.keys(cluster.given), Object.keys(previous));
+  const given = recordedFlags(cluster);
+  rejectDroppedFlags(Object.keys(given), Object.keys(previous));
   const settings = {
     ...settingsOf(cluster),
-    ...(Object.keys(cluster.given).length > 0 && { flags: { ...previous, ...cluster.given } }),
+    ...(Object.keys(given).length > 0 && { flags: { ...previous, ...given } }),
     ...(clientCertificates !== undefined && { edgeClientCertificates: clientCertificates }),
     ...(serverCaFile !== undefined && { serverCA: readCertificates('server CA file', serverCaFile) }),
   };
-  if (Object.keys(settings).length > 0) validate(settings);
+  if (Object.keys(settings).length > 0) validate({ kubernetesVersion: acceptingRelease(cluster), ...settings });
   return settings;
 }
 

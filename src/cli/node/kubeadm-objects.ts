@@ -1,6 +1,4 @@
 /** What `kubeadm init` leaves in a cluster for `kubeadm join` to read. */
-import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
-import { versionInfo } from '../../machinery/api/version.ts';
 import type { ServiceNetwork } from './cluster-network.ts';
 
 export const BOOTSTRAP_GROUP = 'system:bootstrappers:kubeadm:default-node-token';
@@ -44,7 +42,11 @@ function permissions(): Placed[] {
   ];
 }
 
-export async function kubeadmObjects(address: string, { ranges, dnsAddress }: ServiceNetwork): Promise<Placed[]> {
+export async function kubeadmObjects(
+  address: string,
+  { ranges, dnsAddress }: ServiceNetwork,
+  kubernetesVersion: string,
+): Promise<Placed[]> {
   const { stringify } = await import('yaml');
   const configMap = (name: string, key: string, content: object): Placed => [
     '/api/v1/namespaces/kube-system/configmaps',
@@ -54,7 +56,7 @@ export async function kubeadmObjects(address: string, { ranges, dnsAddress }: Se
     configMap('kubeadm-config', 'ClusterConfiguration', {
       apiVersion: 'kubeadm.k8s.io/v1beta4',
       kind: 'ClusterConfiguration',
-      kubernetesVersion: versionInfo(DEFAULT_RELEASE).gitVersion,
+      kubernetesVersion,
       controlPlaneEndpoint: address,
       networking: { dnsDomain: 'cluster.local', serviceSubnet: ranges },
     }),

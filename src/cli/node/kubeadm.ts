@@ -29,14 +29,15 @@ export async function kubeadmJoinCommand(name: string, flags: TargetFlags, lifet
   const admin = system.at(clusterUrl(system.target.server, name));
   if (findTarget(flags).localData === undefined && (await getCluster(admin))?.clientCertificates === false)
     throw new UsageError(`kubeadm nodes need client certificates. Deploy with --client-certificates, ${USE_AGENT}.`);
-  const [address, authorities, network] = await Promise.all([
+  const [address, authorities, network, { gitVersion }] = await Promise.all([
     publicAddress(admin),
     authoritiesOf(admin),
     serviceNetwork(admin),
+    admin.json<{ gitVersion: string }>('GET', '/version'),
   ]);
   const authority = authorities.join('');
   const visitor = await anonymousClient(address, authority);
-  for (const [collection, object] of await kubeadmObjects(address, network)) {
+  for (const [collection, object] of await kubeadmObjects(address, network, gitVersion)) {
     await admin.text('POST', collection, object).catch((error: unknown) => {
       if (!hasStatus(error, 409)) throw error;
     });

@@ -80,8 +80,8 @@ export function declareVerify(parent: Command): void {
       if (flags.output === 'json') printJson({ ...header, objects });
       else
         printTable([
-          ['CLUSTER', 'TIME', 'REVISION', 'OBJECTS'],
-          [header.cluster, header.createdAt, header.revision, objects].map(String),
+          ['CLUSTER', 'TIME', 'REVISION', 'OBJECTS', 'VERSION'],
+          [header.cluster, header.createdAt, header.revision, objects, header.settings.kubernetesVersion].map(String),
         ]);
     });
 }

@@ -1,5 +1,6 @@
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { openEgress } from '../../egress/index.ts';
 import { openFront } from '../cluster.ts';
@@ -13,9 +14,15 @@ import { parseOptions, UsageError } from '../options.ts';
 import { serverTls } from '../pki/host-certificates.ts';
 import { projectFolder } from '../project.ts';
 import { checkInputs } from '../setup.ts';
+import { FolderVersion, forDataFolder } from '../version-change.ts';
 import { isCheckout, portableConfig, wranglerScript } from '../wrangler.ts';
+import { dryRunOfNewFolder } from './dry-run.ts';
 
 const DEFAULT_PORT = 8787;
+/** Where wrangler keeps the Durable Objects. */
+const STATE = 'state';
+
+const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /**
  * `npm run dev`: `wrangler dev` on plain HTTP, with a kubeconfig that holds an administrator's token. kubectl sends no
@@ -23,13 +30,21 @@ const DEFAULT_PORT = 8787;
  */
 export async function dev(args: string[]): Promise<number> {
   const chosen = parseOptions(['--port', String(DEFAULT_PORT), ...args]);
-  const options = { ...chosen, data: join(chosen.data, DEVELOPMENT) };
-  if (processFlags.values(options).suspend?.length)
-    throw new UsageError('--suspend applies only to gunwale start: omit it.');
+  const data = join(chosen.data, DEVELOPMENT);
+  const options = forDataFolder({ ...chosen, data }, existsSync(join(data, STATE)));
+  const { suspend, 'dry-run': isDryRun } = processFlags.values(options);
+  if (suspend?.length) throw new UsageError('--suspend applies only to gunwale start: omit it.');
+  if (isDryRun && options.existing === undefined) return dryRunOfNewFolder(options);
   checkInputs(options);
   const record = openDataFolder(options, 1);
   const lock = await lockFolder(options.data);
-  const { keys, setup, token, rootKey, variables: lines } = await developmentCluster(options, record);
+  const {
+    keys,
+    setup,
+    token,
+    rootKey,
+    variables: lines,
+  } = await developmentCluster(options, record, isDryRun ? { controlLoops: 'none' } : {});
   const variables = join(options.data, 'variables.env');
   const egressKey = randomBytes(32).toString('hex');
   const url = localUrl(options.bindAddress, options.port + 1);
@@ -41,9 +56,11 @@ export async function dev(args: string[]): Promise<number> {
     { ...options, port: options.port + 1 },
     { tls: serverTls(keys.ca, () => setup.certificates), upstream, cfBlobHeader: 'cf-unused' },
   );
-  const file = await writeLocalKubeconfigs(options.data, url, setup.trust, { token }, rootKey);
-  process.stdout.write(`\n${firstCommands(file)}\n`);
-  const code = await wrangler(options.data, [
+  if (!isDryRun) {
+    const file = await writeLocalKubeconfigs(options.data, url, setup.trust, { token }, rootKey);
+    process.stdout.write(`\n${firstCommands(file)}\n`);
+  }
+  const child = wrangler(options.data, [
     'dev',
     '--local-protocol=http',
     '--upstream-protocol=http',
@@ -54,16 +71,25 @@ export async function dev(args: string[]): Promise<number> {
     '--env-file',
     variables,
     '--persist-to',
-    join(options.data, 'state'),
+    join(data, STATE),
   ]);
-  front.close();
-  egress.close();
-  lock.close();
-  return code;
+  const exited = new AbortController();
+  const exitCode = new Promise<number>((resolve) => child.on('exit', (code) => resolve(code ?? 0)));
+  child.on('exit', () => exited.abort());
+  try {
+    await new FolderVersion({ address: upstream, rootKey, signal: exited.signal }, options, say).untilSettled();
+    return isDryRun && !exited.signal.aborted ? 0 : await exitCode;
+  } finally {
+    child.kill('SIGTERM');
+    await exitCode;
+    front.close();
+    egress.close();
+    lock.close();
+  }
 }
 
 /** An installed package may be read-only, so there wrangler runs in the data folder. */
-function wrangler(data: string, args: string[]): Promise<number> {
+function wrangler(data: string, args: string[]): ChildProcess {
   if (!isCheckout) writePrivately(join(data, 'wrangler.json'), JSON.stringify(portableConfig()));
   const child = spawn(process.execPath, [wranglerScript(), ...args], {
     stdio: 'inherit',
@@ -71,5 +97,5 @@ function wrangler(data: string, args: string[]): Promise<number> {
   });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => child.kill(signal));
   process.on('disconnect', () => child.kill('SIGTERM'));
-  return new Promise((resolve) => child.on('exit', (code) => resolve(code ?? 0)));
+  return child;
 }

@@ -24,6 +24,7 @@ export function run(flags: string[], command: readonly string[]): Promise<number
 
   return withTemporaryFolder(async (folder) => {
     const options = parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]);
+    if (options.values['dry-run']) return (await import('./dry-run.ts')).dryRun(options);
     const cluster = await startCluster(options, say, stopping.signal, webhookHint(say));
     try {
       await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);

@@ -11,6 +11,7 @@ const NODES_HINT = 'Pods stay Pending without nodes. To roll them out on simulat
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */
 export async function start(args: string[]): Promise<number> {
   const options = parseOptions(args);
+  if (options.values['dry-run']) return (await import('./dry-run.ts')).dryRun(options);
   // Frees the buffers of proxied responses every few MB instead of every 64. Other versions may lack the flag.
   if (process.versions.node.startsWith('24.')) setFlagsFromString('--scavenger-max-new-space-capacity-mb=2');
   const say = (line: string) => process.stderr.write(`${line}\n`);

@@ -2,6 +2,7 @@ import type { LoopName } from '../../protocol/control-loops.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { pluginFlags } from '../flags/admission.ts';
 import type { ParsedFlags } from '../flags/group.ts';
+import { chosenRelease, releaseType } from '../flags/release.ts';
 import { UsageError } from '../usage.ts';
 
 /** kube-apiserver's defaults, where Gunwale's differ. The bind address stays on loopback. */
@@ -25,6 +26,16 @@ const DELETION_LOOPS: readonly LoopName[] = [
   'pv-protection',
   'volumeattributesclass-protection',
 ];
+
+/** The flag for `GUNWALE_ENVTEST_VERSION`, unless the suite selects a release itself. */
+export function envtestVersion(parsed: ParsedFlags, { GUNWALE_ENVTEST_VERSION: text }: NodeJS.ProcessEnv): string[] {
+  if (!text || chosenRelease(parsed) !== undefined) return [];
+  try {
+    return [`--kubernetes-version=${releaseType.read(text)}`];
+  } catch (error) {
+    throw new UsageError(`GUNWALE_ENVTEST_VERSION is ${JSON.stringify(text)}, but ${(error as Error).message}.`);
+  }
+}
 
 /** The flags to add to a suite's own, so that the server behaves like a bare kube-apiserver. */
 export function envtestDefaults(parsed: ParsedFlags, env: NodeJS.ProcessEnv): string[] {

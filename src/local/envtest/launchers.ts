@@ -1,6 +1,8 @@
 /** `gunwale envtest DIR`: scripts that stand in for the binaries of controller-runtime's envtest. */
+
 import { lstatSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import type { Release } from '../../machinery/api/releases.ts';
 import { shellWord } from '../../util/shell.ts';
 import { projectFile } from '../project.ts';
 import { UsageError } from '../usage.ts';
@@ -10,9 +12,10 @@ const MAX_SCRIPT_BYTES = 65_536;
 const LAUNCHERS = { etcd: 'TEST_ASSET_ETCD', 'kube-apiserver': 'TEST_ASSET_KUBE_APISERVER' };
 
 /** envtest runs `--help` before every start, so that does not load Node.js. */
-function scriptOf(name: string): string {
+function scriptOf(name: string, release: Release | undefined): string {
+  const version = release ? `export GUNWALE_ENVTEST_VERSION="\${GUNWALE_ENVTEST_VERSION:-${release}}"\n` : '';
   return `${HEADER}[ "\${1-}" != --help ] || exec echo "Gunwale's ${name} for envtest; see gunwale envtest --help."
-node=${shellWord(process.execPath)}
+${version}node=${shellWord(process.execPath)}
 [ -x "$node" ] || node=node
 exec "$node" ${shellWord(projectFile('src/cli/gunwale.mjs'))} envtest-${name} "$@"
 `;
@@ -25,7 +28,7 @@ function isReplaceable(path: string): boolean {
 }
 
 /** Returns the shell commands that select the launchers. Throws UsageError if another file is in the way. */
-export function writeLaunchers(dir: string): string {
+export function writeLaunchers(dir: string, release?: Release): string {
   if (dir === '') throw new UsageError('The folder name is empty.');
   const folder = resolve(dir);
   const names = Object.keys(LAUNCHERS);
@@ -36,7 +39,7 @@ export function writeLaunchers(dir: string): string {
   for (const name of names) {
     // Other suites may be running the launcher.
     const temporary = join(folder, `.${name}.${process.pid}`);
-    writeFileSync(temporary, scriptOf(name), { mode: 0o755 });
+    writeFileSync(temporary, scriptOf(name, release), { mode: 0o755 });
     renameSync(temporary, join(folder, name));
   }
   return Object.entries(LAUNCHERS)

@@ -1,4 +1,5 @@
-import { choiceFault, order, type PluginChoice } from '../../apiserver/config/admission/order.ts';
+import { choiceFault, order, type PluginChoice, pluginNames } from '../../apiserver/config/admission/order.ts';
+import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle, type Values } from './group.ts';
 import { admissionOf } from './readers/admission.ts';
@@ -6,12 +7,22 @@ import { file, integer, list, oneOf, strings } from './values.ts';
 
 const PLUGINS = order.map(({ name }) => name);
 
+/** What `--admission-control` may turn off. The others have no effect, and naming them would prevent an upgrade. */
+const IN_EVERY_RELEASE = PLUGINS.filter((name) => RELEASES.every((release) => pluginNames(release).includes(name)));
+
+/** For plugins of other releases. {@link pluginChoiceOf} rejects the names that none has. */
+function releaseError(names: string[], release: Release): string | false {
+  const missing = PLUGINS.find((name) => names.includes(name) && !pluginNames(release).includes(name));
+  return missing !== undefined && `unknown admission plugin: ${missing}`;
+}
+
 const flags = {
-  'enable-admission-plugins': { type: strings, help: 'plugins to run in addition to the default ones' },
-  'disable-admission-plugins': { type: strings, help: 'plugins not to run' },
+  'enable-admission-plugins': { type: strings, help: 'plugins to run in addition to the default ones', releaseError },
+  'disable-admission-plugins': { type: strings, help: 'plugins not to run', releaseError },
   'admission-control': {
     type: list({ ...oneOf(...PLUGINS), placeholder: 'NAME' }),
     help: 'deprecated: the only plugins to run',
+    releaseError,
   },
   'admission-control-config-file': { type: file, help: 'AdmissionConfiguration with the settings of plugins' },
 };
@@ -26,9 +37,11 @@ export function pluginChoiceOf(values: Values<typeof flags>): PluginChoice {
     throw new UsageError(
       '--admission-control cannot be combined with --enable-admission-plugins or --disable-admission-plugins.',
     );
-  const choice = only ? { enable: only, disable: PLUGINS.filter((name) => !only.includes(name)) } : { enable, disable };
-  const error = choiceFault(choice);
-  if (error !== undefined) throw new UsageError(error);
+  const choice = only
+    ? { enable: only, disable: IN_EVERY_RELEASE.filter((name) => !only.includes(name)) }
+    : { enable, disable };
+  const errors = RELEASES.map((release) => choiceFault(choice, release));
+  if (!errors.includes(undefined)) throw new UsageError(errors[0]);
   return choice;
 }
 

@@ -1,5 +1,5 @@
 /** `--help`, `--version` and `/flagz`. */
-import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
+import type { Release } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import type { Flag, ParsedFlags } from './group.ts';
 import { canonicalName, flagTable, sections } from './table.ts';
@@ -41,9 +41,9 @@ export function usage(): string {
   return ['usage: npm start -- [flags]', '       gunwale start [flags]', ...lines].join('\n');
 }
 
-export function versionText(raw: boolean): string {
-  if (!raw) return `Kubernetes ${versionInfo(DEFAULT_RELEASE).gitVersion}`;
-  const fields = Object.entries(versionInfo(DEFAULT_RELEASE)).map(
+export function versionText(release: Release, raw: boolean): string {
+  if (!raw) return `Kubernetes ${versionInfo(release).gitVersion}`;
+  const fields = Object.entries(versionInfo(release)).map(
     ([name, value]) => `${name[0]!.toUpperCase()}${name.slice(1)}:"${value}"`,
   );
   return `version.Info{${fields.join(', ')}}`;

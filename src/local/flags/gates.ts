@@ -8,12 +8,12 @@ import {
   WILDCARDS,
 } from '../../apiserver/config/runtime-config.ts';
 import { changedGates, type FeatureGates, type GateSpec } from '../../machinery/api/features.ts';
-import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
-import { versionInfo } from '../../machinery/api/version.ts';
+import type { Release } from '../../machinery/api/releases.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { UsageError } from '../usage.ts';
-import { type FlagGroup, flagGroup, refused, setting } from './group.ts';
-import { bool, list, map, oneOf, reject, string, type ValueType } from './values.ts';
+import { type FlagGroup, flagGroup, type ParsedFlags, refused } from './group.ts';
+import { releaseFlags, releasesOf } from './release.ts';
+import { bool, map, reject, string, type ValueType } from './values.ts';
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -35,24 +35,24 @@ function leftOut(config: RuntimeConfig): string[] {
   return unimplementedKeys(config).filter((key) => !named.includes(key));
 }
 
+function runtimeConfigOf(texts: Texts): RuntimeConfig {
+  const requested = requestedApis(texts);
+  return { ...requested, ...Object.fromEntries(leftOut(requested).map((key) => [key, false])) };
+}
+
 const runtimeConfigFlag = flagGroup(
   {
     'runtime-config': {
       type: { ...map(string(), ''), placeholder: 'API=true|false,...' },
       help: 'APIs to serve or not: GROUP/VERSION, GROUP/VERSION/RESOURCE, api/all, api/ga, api/beta or api/alpha; see docs/features.md',
+      releaseError: (texts: Texts, release: Release) => runtimeConfigError(runtimeConfigOf(texts), release),
       notice(texts: Texts) {
         const keys = leftOut(requestedApis(texts));
         return keys.length > 0 && `not implemented, so not served: ${keys.join(', ')}`;
       },
     },
   },
-  ({ 'runtime-config': texts = {} }) => {
-    const requested = requestedApis(texts);
-    const runtimeConfig = { ...requested, ...Object.fromEntries(leftOut(requested).map((key) => [key, false])) };
-    const error = runtimeConfigError(runtimeConfig, DEFAULT_RELEASE);
-    if (error !== undefined) throw new UsageError(`--runtime-config: ${error}.`);
-    return { runtimeConfig };
-  },
+  ({ 'runtime-config': texts = {} }) => ({ runtimeConfig: runtimeConfigOf(texts) }),
 );
 
 interface GivenGates {
@@ -88,8 +88,8 @@ const IGNORED_REASONS: Readonly<Record<NonNullable<GateSpec['ignored']>, string>
   internals: 'internal to kube-apiserver',
 };
 
-function ignoredNotice({ gates }: GivenGates): string {
-  const changed = changedGates({ featureGates: gates });
+function ignoredNotice({ gates }: GivenGates, parsed: ParsedFlags): string {
+  const changed = changedGates({ kubernetesVersion: releasesOf(parsed)[0], featureGates: gates });
   return Object.entries(IGNORED_REASONS)
     .flatMap(([kind, reason]) => {
       const names = changed.filter(([, { ignored }]) => ignored === kind).map(([gate]) => gate);
@@ -99,44 +99,25 @@ function ignoredNotice({ gates }: GivenGates): string {
 }
 
 const featureGatesFlag = flagGroup(
-  { 'feature-gates': { type: gateList, help: 'features to switch; see docs/features.md', notice: ignoredNotice } },
-  ({ 'feature-gates': { gates } = { gates: {} } }) => {
-    const error = featureGatesError({ featureGates: gates });
-    if (error !== undefined) throw new UsageError(`--feature-gates: ${error}.`);
-    return { featureGates: gates };
+  {
+    'feature-gates': {
+      type: gateList,
+      help: 'features to switch; see docs/features.md',
+      releaseError: ({ gates }: GivenGates, kubernetesVersion: Release) =>
+        featureGatesError({ kubernetesVersion, featureGates: gates }),
+      notice: ignoredNotice,
+    },
   },
+  ({ 'feature-gates': { gates } = { gates: {} } }) => ({ featureGates: gates }),
 );
 
-/** `1.36` or `kube=1.36`, as `MAJOR.MINOR`. */
-const componentVersions = list({
-  placeholder: 'VERSION',
-  read(text: string): string {
-    const [, component = 'kube', version = ''] = /^(?:([^=]*)=)?(.*)$/s.exec(text)!.map((part) => part?.trim());
-    if (component !== 'kube') reject(`component not registered: ${component}`);
-    const [, release, patch = '0'] =
-      /^v?(\d+\.\d+)(?:\.(\d+))?$/.exec(version) ?? reject('must be a version such as 1.36');
-    return Number(patch) === 0 ? release! : reject(`patch version not allowed, got: kube=${version}`);
-  },
-});
-
-const { major, minor, minCompatibilityMinor } = versionInfo(DEFAULT_RELEASE);
-const NOT_EMULATING = 'it needs an emulated version, and no earlier release is emulated';
+const NOT_EMULATING = 'it needs an emulated version, and each release is served as itself';
 
 export const gateFlags: readonly FlagGroup[] = [
-  setting('kubernetes-version', 'kubernetesVersion', {
-    type: oneOf(...RELEASES),
-    default: DEFAULT_RELEASE,
-    help: 'the Kubernetes release to serve',
-  }),
+  releaseFlags,
   runtimeConfigFlag,
   featureGatesFlag,
   flagGroup({
-    'emulated-version': refused(componentVersions, 'no other release is emulated', `${major}.${minor}`),
-    'min-compatibility-version': refused(
-      componentVersions,
-      'storage versions and CEL libraries are fixed',
-      `${major}.${minCompatibilityMinor}`,
-    ),
     'emulation-forward-compatible': refused(bool, NOT_EMULATING, 'false'),
     'runtime-config-emulation-forward-compatible': refused(bool, NOT_EMULATING, 'false'),
   }),

@@ -1,4 +1,5 @@
 /** How flags are declared. */
+import type { Release } from '../../machinery/api/releases.ts';
 import { bool, type ValueType } from './values.ts';
 
 /** Top-level fields of the Worker's configuration (src/apiserver/config/index.ts). */
@@ -11,6 +12,8 @@ export interface ParsedFlags {
   values: Record<string, unknown>;
   /** Notices about values that used to mean something else. */
   corrections?: string[];
+  /** The release of the cluster that the flags apply to. Absent for a new one; `unknown` if only the server knows. */
+  existing?: Release | 'unknown' | undefined;
 }
 
 export interface Flag<T = unknown> {
@@ -23,6 +26,8 @@ export interface Flag<T = unknown> {
   status?: 'ignored' | 'refused';
   /** The flag that this one sets. */
   aliasOf?: string;
+  /** Why this release refuses the value. */
+  releaseError?(value: T, release: Release): string | false | undefined;
   /** A line to print about a valid value. */
   notice?(value: T, parsed: ParsedFlags): string | false | undefined;
 }

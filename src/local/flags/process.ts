@@ -15,7 +15,9 @@ const version: ValueType<boolean | 'raw'> = {
   placeholder: 'true|raw',
   bare: 'true',
   read: (text) =>
-    text === 'raw' ? text : (parseBool(text) ?? reject('must be true, false or raw; the reported version is fixed')),
+    text === 'raw'
+      ? text
+      : (parseBool(text) ?? reject('must be true, false or raw; to choose a release, use --kubernetes-version')),
 };
 
 export const processFlags = flagGroup({
@@ -35,6 +37,11 @@ export const processFlags = flagGroup({
   suspend: {
     type: list(clusterName),
     help: 'suspend these clusters before anything of them runs; "gunwale cluster resume" ends that',
+  },
+  'dry-run': {
+    type: bool,
+    default: 'false',
+    help: 'check the flags, and the upgrade or rollback that --kubernetes-version asks for, and exit',
   },
   version: { type: version, help: 'print the Kubernetes version and exit' },
 });

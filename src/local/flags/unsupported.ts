@@ -1,6 +1,9 @@
 /** kube-apiserver's flags for things that Gunwale does not have. */
+
 import { unitsOf } from '../../machinery/api/quantity.ts';
+import type { Release } from '../../machinery/api/releases.ts';
 import { flagGroup, ignored, refused } from './group.ts';
+import { previousMinorError } from './release.ts';
 import {
   bool,
   checked,
@@ -83,7 +86,10 @@ export const unsupportedFlags = flagGroup({
   'audit-webhook-batch-throttle-qps': ignored(float(), NO_THROTTLE),
   'audit-webhook-batch-throttle-burst': ignored(integer(), NO_THROTTLE),
   'permit-address-sharing': ignored(bool, 'SO_REUSEADDR is always set'),
-  'show-hidden-metrics-for-version': ignored(orEmpty(oneOf('1.35')), 'no metric is hidden'),
+  'show-hidden-metrics-for-version': {
+    ...ignored(orEmpty(string('VERSION')), 'no metric is hidden'),
+    releaseError: (version: string, release: Release) => previousMinorError([version], release),
+  },
 
   'encryption-provider-config': refused(
     file,

@@ -2,6 +2,7 @@
 
 import '../../util/freeze-prototypes.ts';
 import type { ClientRequest } from '../../apiserver/request/client-request.ts';
+import { VERSION_PATH } from '../../apiserver/tenants/management.ts';
 import { serve, useFanOut } from '../../deployment/index.ts';
 import { clusterScript } from '../../deployment/isolates/script.ts';
 import { RunningCluster } from '../../deployment/running.ts';
@@ -30,7 +31,9 @@ const running = new RunningCluster((name) => marker && console.log(marker + name
 
 function serveClient(request: ClientRequest, env: Bindings): Promise<Response> {
   const held = untilReleased();
-  return held ? held.then(() => serveClient(request, env)) : running.serve(request, (noting) => serve(noting, env));
+  // `--dry-run` holds everything but the check of a version change.
+  if (held && new URL(request.url).pathname !== VERSION_PATH) return held.then(() => serveClient(request, env));
+  return running.serve(request, (noting) => serve(noting, env));
 }
 
 export class ControlLoops {

@@ -70,3 +70,10 @@ test.each(['', '/', '/clusters/system', '/clusters/a/'])('cluster URLs follow fr
   const urls = ['default', 'b'].map((name) => clusterUrl(`https://k8s.test${path}`, name));
   expect(urls).toEqual(['https://k8s.test', 'https://k8s.test/clusters/b']);
 });
+
+test('the version is a field of the spec, which only its flags change', () => {
+  const upgraded = specAfter('--kubernetes-version v1.37.3', full);
+  expect(upgraded).toEqual({ ...full, version: '1.37' });
+  expect(specAfter('--reset-settings --event-ttl 2m', upgraded).version).toBe('1.37');
+  expect(specAfter('--emulated-version 1.36', upgraded)).toEqual({ ...full, version: '1.36' });
+});

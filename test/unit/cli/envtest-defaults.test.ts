@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { envtestDefaults } from '../../../src/local/envtest/defaults.ts';
+import { envtestDefaults, envtestVersion } from '../../../src/local/envtest/defaults.ts';
 import { parseFlags } from '../../../src/local/flags/parse.ts';
 import { parseOptions } from '../../../src/local/options.ts';
 
@@ -22,4 +22,12 @@ test('NodeRestriction is off unless it is asked for', () => {
 
 test('GUNWALE_ENVTEST_GC takes only a boolean', () => {
   expect(() => envtestDefaults(parseFlags([]), { GUNWALE_ENVTEST_GC: 'all' })).toThrow('must be true or false');
+});
+
+test('GUNWALE_ENVTEST_VERSION selects the release, unless the suite does', () => {
+  const flags = (text: string, ...args: string[]): string[] =>
+    envtestVersion(parseFlags(args), { GUNWALE_ENVTEST_VERSION: text });
+  expect(flags('1.37.x')).toEqual(['--kubernetes-version=1.37']);
+  expect([...flags(''), ...flags('1.37', '--emulated-version=1.36')]).toEqual([]);
+  expect(() => flags('1.30')).toThrow('GUNWALE_ENVTEST_VERSION is "1.30", but the supported');
 });

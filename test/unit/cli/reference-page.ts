@@ -21,8 +21,11 @@ const nameOf = (command: Command): string =>
   command.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
 const childrenOf = (command: Command): Command[] =>
   help.visibleCommands(command).filter((child) => command.commands.includes(child));
-const isSettingFlag = (option: Option): boolean =>
-  !option.negate && flagTable.has(option.name()) && isSetting(option.name());
+/** The flags of the server that a command takes. envtest has only one of them, which is listed as its own. */
+const settingFlagsOf = (command: Command): Option[] =>
+  command.name() === 'envtest'
+    ? []
+    : command.options.filter((option) => !option.negate && flagTable.has(option.name()) && isSetting(option.name()));
 
 /** The usage, and what `--help` prints besides commander's lists. */
 function synopsis(command: Command): string {
@@ -34,7 +37,8 @@ function synopsis(command: Command): string {
 }
 
 function optionTables(command: Command): string[] {
-  const own = command.options.filter((option) => !isSettingFlag(option));
+  const settings = settingFlagsOf(command);
+  const own = command.options.filter((option) => !settings.includes(option));
   return [...Map.groupBy(own, (option) => option.helpGroupHeading ?? 'Option')].map(([heading, options]) =>
     table(
       heading.replace(/:$/, ''),
@@ -63,7 +67,7 @@ function section(command: Command, heading: string): string[] {
     ),
     ...optionTables(command),
     SERVER_COMMANDS.includes(command.name()) ? 'It takes the [flags of the server](flags.md).' : '',
-    command.options.some(isSettingFlag) ? 'It also takes the [flags](flags.md) that are not marked "local".' : '',
+    settingFlagsOf(command).length > 0 ? 'It also takes the [flags](flags.md) that are not marked "local".' : '',
     ...childrenOf(command).flatMap((child) => section(child, `${heading}#`)),
   ];
 }

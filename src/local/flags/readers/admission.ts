@@ -105,6 +105,10 @@ const readers: Readonly<Record<keyof Given, Reader>> = {
   ValidatingAdmissionWebhook: webhooks,
 };
 
+/** Their only setting is `staticManifestsDir`. */
+const POLICY_PLUGINS: readonly string[] = ['MutatingAdmissionPolicy', 'ValidatingAdmissionPolicy'];
+const staticManifests = v.object({ staticManifestsDir: v.pipe(v.string(), v.nonEmpty()) });
+
 function readPlugin({ kinds, read }: Reader, value: unknown, folder: string): unknown {
   if (kinds !== undefined) {
     const { apiVersion, kind } = v.parse(v.object({ apiVersion: v.string(), kind: v.string() }), value);
@@ -134,13 +138,15 @@ function readFile(path: string): Given {
           path,
           `plugins: ${JSON.stringify(name)} is no admission plugin, so its entry has no effect`,
         );
-      if (!Object.hasOwn(readers, name)) continue;
+      if (!Object.hasOwn(readers, name) && !POLICY_PLUGINS.includes(name)) continue;
       at = `${path}, ${name}`;
       const own = resolve(dirname(path), file);
       const inner =
         configuration ??
         (file === '' ? undefined : (parseLenientFile(readGiven(`configuration of ${name}`, own)).value ?? null));
-      if (inner === undefined) continue;
+      if (v.is(staticManifests, inner))
+        throw new Error('staticManifestsDir is not supported: create these webhooks or policies through the API');
+      if (inner === undefined || POLICY_PLUGINS.includes(name)) continue;
       given[name] = readPlugin(readers[name as keyof Given], inner, dirname(configuration ? path : own));
       v.parse(settingsSchema, { [name]: given[name] });
     }

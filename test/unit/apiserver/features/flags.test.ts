@@ -34,10 +34,14 @@ test.each([
   expect(settingsFor(...flags)).toEqual({ featureGates });
 });
 
-test('every gate is accepted at its default, without a notice', () => {
-  const flag = `--feature-gates=${[...gateSpecs('1.36')].map(([name, spec]) => `${name}=${spec.default}`).join()}`;
-  expect(Object.keys(configOf(settingsFor(flag)).featureGates)).toHaveLength(240);
-  expect(noticesOf(parseFlags([flag]))).toEqual([]);
+test.each([
+  ['1.36', 240],
+  ['1.37', 252],
+] as const)('every gate of %s is accepted at its default, without a notice', (release, count) => {
+  const gates = [...gateSpecs(release)].map(([name, spec]) => `${name}=${spec.default}`);
+  const flags = [`--kubernetes-version=${release}`, `--feature-gates=${gates.join()}`];
+  expect(Object.keys(configOf(settingsFor(...flags)).featureGates)).toHaveLength(count);
+  expect(noticesOf(parseFlags(flags))).toEqual([]);
 });
 
 test.each([
@@ -69,7 +73,7 @@ test.each([
   ['--feature-gates=ClusterTrustBundleProjection=true', 'depends on features that are disabled: [ClusterTrustBundle]'],
   ['--feature-gates=CBORServingAndStorage=true', 'not supported: CBORServingAndStorage=true;'],
   ['--feature-gates=AllBeta=true', 'CoordinatedLeaderElection=true'],
-  ['--emulated-version=1.35', 'no other release is emulated'],
+  ['--emulated-version=1.35', 'the supported Kubernetes versions are 1.36, 1.37'],
   ['--emulated-version=1.36.3', 'patch version not allowed'],
   ['--emulated-version=wardle=1.2', 'component not registered: wardle'],
   ['--min-compatibility-version=1.34', 'storage versions and CEL libraries are fixed'],
@@ -79,13 +83,13 @@ test.each([
   expect(() => settingsFor(flag)).toThrow(message);
 });
 
-test('the versions of 1.36 are accepted', () => {
+test('the versions of 1.36 select it', () => {
   const flags = [
     '--emulated-version=kube=v1.36.0',
     '--min-compatibility-version=1.35',
     '--emulation-forward-compatible=false',
   ];
-  expect(settingsFor(...flags)).toEqual({});
+  expect(settingsFor(...flags)).toEqual({ kubernetesVersion: '1.36' });
 });
 
 test('what has no effect draws a notice', () => {

@@ -3,19 +3,46 @@
 import { REQUIRED, UNIMPLEMENTED } from '../../../../src/apiserver/config/runtime-config.ts';
 import { defaultApis } from '../../../../src/apiserver/config/served-apis.ts';
 import { type GateSpec, gateSpecs } from '../../../../src/machinery/api/features.ts';
+import { RELEASES, type Release } from '../../../../src/machinery/api/releases.ts';
 import { knownApis } from '../../../../src/machinery/api/resource.ts';
 
 const table = (head: string[], rows: string[][]): string =>
   [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 
-const gates = (test: (spec: GateSpec) => unknown): [string, GateSpec][] =>
-  [...gateSpecs('1.36')].filter(([, spec]) => test(spec));
-const gateNames = (test: (spec: GateSpec) => unknown): string =>
-  gates(test)
-    .map(([name]) => name)
-    .join(', ');
+/** The rows of all releases, each once and sorted. The last cell names the releases that have the row. */
+function merged(rowsOf: (release: Release) => string[][]): string[][] {
+  const all = RELEASES.flatMap((release) => rowsOf(release).map((cells) => ({ release, cells })));
+  return [...Map.groupBy(all, ({ cells }) => cells.join()).values()]
+    .map((same) => [...same[0]!.cells, same.map(({ release }) => release).join(', ')])
+    .toSorted(([a], [b]) => a!.localeCompare(b!, 'en'));
+}
 
-const optional = [...knownApis('1.36')].filter(([groupVersion]) => !defaultApis('1.36').has(groupVersion));
+const gates = (release: Release, test: (spec: GateSpec) => unknown): [string, GateSpec][] =>
+  [...gateSpecs(release)].filter(([, spec]) => test(spec));
+
+/** One list item for each set of releases. */
+function gateNames(test: (spec: GateSpec) => unknown): string {
+  const rows = merged((release) => gates(release, test).map(([name]) => [name]));
+  return [...Map.groupBy(rows, ([, releases]) => releases!)]
+    .toSorted(([a], [b]) => b.length - a.length || a.localeCompare(b, 'en'))
+    .map(([releases, same]) => `- In ${releases}: ${same.map(([name]) => name).join(', ')}.`)
+    .join('\n');
+}
+
+const optional = (release: Release): string[][] =>
+  [...knownApis(release)]
+    .filter(([groupVersion]) => !defaultApis(release).has(groupVersion))
+    .map(([groupVersion, rows]) => [groupVersion, [...rows.keys()].join(', ')]);
+
+const implemented = (release: Release): string[][] =>
+  gates(release, ({ effect, locked }) => effect && !locked).map(([name, spec]) => [
+    `${name}=${!spec.default}`,
+    spec.effect!,
+  ]);
+
+const otherComponents = RELEASES.map(
+  (release) => `${gates(release, ({ ignored }) => ignored === 'component').length} in ${release}`,
+);
 
 export const referencePage = (): string => `# APIs and feature gates
 
@@ -25,7 +52,7 @@ export const referencePage = (): string => `# APIs and feature gates
 gunwale start --runtime-config=certificates.k8s.io/v1beta1=true,autoscaling/v1=false --feature-gates=ClusterTrustBundle=true
 \`\`\`
 
-Both flags also apply to \`deploy\`, \`cluster create\` and \`cluster update\`. The settings \`runtimeConfig\` and \`featureGates\` are maps of the same keys to booleans.
+Both flags also apply to \`deploy\`, \`cluster create\` and \`cluster update\`, and are checked against the cluster's release. The settings \`runtimeConfig\` and \`featureGates\` are maps of the same keys to booleans.
 
 ## APIs
 
@@ -33,12 +60,9 @@ A key is \`GROUP/VERSION/RESOURCE\`, \`GROUP/VERSION\`, \`api/ga\`, \`api/beta\`
 
 Objects of a disabled resource stay stored and return when it is enabled. Meanwhile namespace deletion and garbage collection skip them.
 
-${table(
-  ['Off by default', 'Resources'],
-  optional.map(([groupVersion, rows]) => [groupVersion, [...rows.keys()].join(', ')]),
-)}
+${table(['Off by default', 'Resources', 'Releases'], merged(optional))}
 
-clustertrustbundles also needs the gate ClusterTrustBundle. No bundle is published for the server's own certificate.
+clustertrustbundles also needs the gate ClusterTrustBundle, which is off by default in 1.36.
 
 Not implemented: ${UNIMPLEMENTED.map((entry) => entry.join('/')).join(', ')}. Enabling one, or its version, is refused unless the resource is set to false. With \`api/all=true\` or \`api/alpha=true\`, the flag sets them to false and prints a notice.
 
@@ -49,18 +73,19 @@ ${table(
 
 ## Feature gates
 
-Every gate of 1.36.3 is accepted at its default, and locks and dependencies are checked as in kube-apiserver. An object that already uses a field keeps it when its gate is turned off.
+Every gate of the cluster's release is accepted at its default, and locks and dependencies are checked as in kube-apiserver. An object that already uses a field keeps it when its gate is turned off.
 
-${table(
-  ['Implemented', 'Effect'],
-  gates(({ effect }) => effect).map(([name, spec]) => [`${name}=${!spec.default}`, spec.effect!]),
-)}
+${table(['Implemented', 'Effect', 'Releases'], merged(implemented))}
 
-**Refused** at the other value, also through \`AllAlpha=true\` and \`AllBeta\`: ${gateNames(({ locked, effect, ignored }) => !(locked || effect || ignored))}.
+**Refused** at the other value, also through \`AllAlpha=true\` and \`AllBeta\`:
 
-**Accepted with a notice**: the ${gates(({ ignored }) => ignored === 'component').length} gates that only the kubelet, kube-proxy, the scheduler or controllers that Gunwale lacks read, and these, which switch internals of kube-apiserver: ${gateNames(({ ignored }) => ignored === 'internals')}.
+${gateNames(({ locked, effect, ignored }) => !(locked || effect || ignored))}
+
+**Accepted with a notice**: the gates that only the kubelet, kube-proxy, the scheduler or controllers that Gunwale lacks read (${otherComponents.join(', ')}), and these, which switch internals of kube-apiserver:
+
+${gateNames(({ ignored }) => ignored === 'internals')}
 
 ## Emulated versions
 
-Only \`--emulated-version=1.36\` and \`--min-compatibility-version=1.35\`, the defaults, are accepted.
+\`--emulated-version\` selects a release, as \`--kubernetes-version\` does. The cluster is then that release, not a newer one that emulates it: \`/version\` reports it, and newer fields are unknown. \`--min-compatibility-version\` accepts only its default, one minor version below.
 `;

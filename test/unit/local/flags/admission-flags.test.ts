@@ -75,6 +75,8 @@ describe('--admission-control-config-file', () => {
       /PodSecurity is wrong: v1 Pod is not pod-sec/,
     ],
     ['- {name: PodSecurity, path: missing.yaml}', /configuration of PodSecurity .* cannot be read/],
+    ['- {name: ValidatingAdmissionPolicy, configuration: {staticManifestsDir: /a}}', /staticManifestsDir is not supp/],
+    ['- {name: MutatingAdmissionWebhook, configuration: {staticManifestsDir: /a}}', /staticManifestsDir is not supp/],
     ['- {name: PodSecurity, colour: red}', /wrong: plugins\.0\.colour/],
     [
       '- {name: ImagePolicyWebhook, configuration: {imagePolicy: {kubeConfigFile: a, allowTTL: 9999}}}',

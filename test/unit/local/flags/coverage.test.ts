@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { flagTable } from '../../../../src/local/flags/table.ts';
 
-/** Recorded from kube-apiserver 1.36.3: `--help`, and `/flagz`, which adds the hidden and deprecated flags. */
+/** Recorded from kube-apiserver 1.36.8 and 1.37.3, which have the same flags: `--help`, and `/flagz`, which adds the hidden and deprecated flags. */
 const upstream = readFileSync(`${import.meta.dirname}/kube-apiserver-flags.txt`, 'utf8')
   .trim()
   .split('\n');

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import { describe, expect, test } from 'vitest';
-import { chosen } from '../../../../src/apiserver/config/admission/order.ts';
+import { absent, chosen } from '../../../../src/apiserver/config/admission/order.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
 import { tenantSettingsError } from '../../../../src/apiserver/tenants/settings.ts';
 import { declareSettingFlags } from '../../../../src/cli/setting-flags.ts';
@@ -134,10 +134,9 @@ test('empty values leave the defaults', () => {
 });
 
 test('--admission-control names all plugins that run', () => {
-  expect(chosen(parse('--admission-control=Priority,AlwaysAdmit').admissionPlugins)).toEqual([
-    'AlwaysAdmit',
-    'Priority',
-  ]);
+  const { admissionPlugins } = parse('--admission-control=Priority,AlwaysAdmit');
+  expect(chosen(admissionPlugins).filter((name) => !(name in absent))).toEqual(['AlwaysAdmit', 'Priority']);
+  expect(chosen(admissionPlugins, '1.37')).toEqual(['AlwaysAdmit', 'Priority']);
 });
 
 test.each([

@@ -1,7 +1,9 @@
 /** Generates docs/flags.md. */
+
 import { flagsByTitle, helpOf, IGNORED_TITLE, REFUSED_TITLE } from '../../../../src/local/flags/describe.ts';
 import type { Flag } from '../../../../src/local/flags/group.ts';
 import { groupOf, isSetting } from '../../../../src/local/flags/table.ts';
+import { PATCH_VERSIONS } from '../../../../src/machinery/api/releases.ts';
 
 type Entry = [name: string, flag: Flag];
 
@@ -9,7 +11,7 @@ const INTRODUCTION = `# Flags
 
 <!-- Generated from src/local/flags/table.ts by: npx vitest run test/unit/local/flags/table --update -->
 
-Names are those of kube-apiserver 1.36.3. Each flag is implemented, [accepted without effect](#accepted-without-effect) or [refused](#refused). [Configuration](configuration.md#flag-syntax) describes the syntax.
+Names are those of kube-apiserver ${Object.values(PATCH_VERSIONS).join(' and ')}, which have the same flags. Feature gates, APIs and admission plugins are checked against the cluster's release. Each flag is implemented, [accepted without effect](#accepted-without-effect) or [refused](#refused). [Configuration](configuration.md#flag-syntax) describes the syntax.
 
 "Setting" is the field in a Cluster's \`spec.settings\` or in \`GUNWALE_CONFIG\`. Flags with the same setting are stored together. \`deploy\`, \`cluster create\` and \`cluster update\` refuse the flags marked "local".`;
 
