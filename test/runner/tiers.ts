@@ -172,7 +172,7 @@ export function fullTier(): Groups {
       ...tables,
       dialing(upstreamSuite('manifests')),
       ...autoscalerSuites(),
-      dialing(workloadComparison()),
+      ...forEachRelease([dialing(workloadComparison())]),
       dialing(workloadMutations()),
       {
         name: 'bench',

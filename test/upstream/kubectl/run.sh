@@ -15,7 +15,6 @@
 set -uo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 reference=$here/../../reference
-export SUITES_BIN=${SUITES_BIN:-${XDG_CACHE_HOME:-$HOME/.cache}/gunwale-suites}
 source "$reference/lib.sh"
 
 fail() {
@@ -37,7 +36,7 @@ while [[ ${1-} == --* ]]; do
   shift
 done
 
-kube=$(cd "$reference" && go mod download k8s.io/kubernetes && go list -m -f '{{.Dir}}' k8s.io/kubernetes) || exit 2
+kube=$("$reference/build.sh" --source) || exit 2
 all=$(
   grep -oE '^ *record_command run_[A-Za-z0-9_]+' "$kube/test/cmd/legacy-script.sh" | awk '!seen[$2]++ {print $2}'
   echo inline
@@ -55,7 +54,7 @@ for name in "$@"; do
 done
 [ ${#functions[@]} -gt 0 ] || mapfile -t functions <<<"$all"
 "$reference/build.sh" kubectl kubectl-convert tokenproxy ${controllers:+kube-controller-manager} || exit 2
-SUITES_BIN=$(realpath "$SUITES_BIN")
+SUITES_BIN=$("$reference/build.sh" --paths | sed -n 1p)
 
 work=$(mktemp -d)
 logs=${logs:-$work/logs}

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Processes, type Server } from '../../bench/processes.ts';
 import { startReference } from '../../bench/reference.ts';
 import { Api, pause } from '../../e2e/api.ts';
-import { BINARIES } from '../../reference/release.ts';
+import { BINARIES, RELEASE } from '../../reference/release.ts';
 import { type StartedCluster, startLocalCluster } from '../../support/local-cluster.ts';
 import { freePort } from '../../support/ports.ts';
 import { Clock } from './clock.ts';
@@ -99,7 +99,8 @@ export class Clusters {
 
   async #startGunwale(): Promise<void> {
     this.#gunwale = undefined;
-    const flags = ['--workload-controllers', '--replicas=1', `--port=${this.#port}`, GRACE];
+    const version = `--kubernetes-version=${RELEASE}`;
+    const flags = ['--workload-controllers', '--replicas=1', `--port=${this.#port}`, version, GRACE];
     this.#gunwale = await startLocalCluster(flags, join(this.#folder, 'gunwale'), this.#root);
   }
 
