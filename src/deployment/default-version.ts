@@ -1,17 +1,22 @@
 /** Changes of the version of `default` that do not come from its Cluster object. */
 import { ifAbsent } from '../apiserver/tenants/settings.ts';
-import { passiveOf } from '../keyspace/view.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { StatusError } from '../machinery/status/status.ts';
-import { SETTINGS_KEY } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { IsolateDeployment } from './deployment.ts';
 
-/** Has the controller update the Cluster object. It does not wait for `system`, which may be down or absent. */
+/** Updates the Cluster object. It does not wait for `system`, which may be down or absent. */
 export function reportVersion(deployment: IsolateDeployment): void {
   if (deployment.environment.rootKey === undefined) return;
-  const request = deployment.requestReconcile('default').catch(ifAbsent);
-  deployment.keep(request.catch((error: unknown) => logPlatformError('reporting the version of "default"', error)));
+  const report = async (): Promise<void> => {
+    const { liveCluster, updateStatus } = await import('../apiserver/management/lifecycle/status.ts');
+    const tenant = deployment.open(deployment.defaultRuntime.ref);
+    const cluster = await liveCluster(deployment, tenant.ref).catch(ifAbsent);
+    if (cluster === undefined) return;
+    await updateStatus(deployment, cluster, { version: releaseOf(await tenant.settings()) });
+    await deployment.requestReconcile(tenant.ref.name);
+  };
+  deployment.keep(report().catch((error: unknown) => logPlatformError('reporting the version of "default"', error)));
 }
 
 /**
@@ -22,19 +27,17 @@ export async function applyConfiguredVersion(deployment: IsolateDeployment): Pro
   const runtime = deployment.defaultRuntime;
   const config = runtime.source.requestedVersion;
   if (config === undefined) return;
-  const [record] = (await passiveOf(runtime.keyspace()).get([SETTINGS_KEY], { type: 'linearizable' })).records;
-  const seen = record && (await runtime.decrypt(record));
+  const tenant = deployment.open(runtime.ref);
+  const seen = await tenant.settings('passive');
   // Without a root key there is no other route.
   if (config === (deployment.environment.rootKey === undefined ? releaseOf(seen) : seen?.requestedVersions?.config))
     return;
   try {
-    await deployment
-      .open(runtime.ref)
-      .updateSettings((stored) =>
-        stored.requestedVersions?.config === config
-          ? stored
-          : { ...stored, kubernetesVersion: config, requestedVersions: { ...stored.requestedVersions, config } },
-      );
+    await tenant.updateSettings((stored) =>
+      stored.requestedVersions?.config === config
+        ? stored
+        : { ...stored, kubernetesVersion: config, requestedVersions: { ...stored.requestedVersions, config } },
+    );
     if (releaseOf(seen) !== config) reportVersion(deployment);
   } catch (error) {
     if (!(error instanceof StatusError) || ![409, 422].includes(error.status.code!)) throw error;

@@ -205,6 +205,7 @@ export class Router {
       const isStored = rootKey !== undefined || releaseOf(first) !== DEFAULT_RELEASE;
       const stored = isStored ? await tenant.updateSettings((current) => ({ ...first, ...current })) : undefined;
       await bootstrap(source.load(defaultRef, stored), defaultRef.uid, tenant.keyspace(), new Date());
+      if (releaseOf(stored) !== DEFAULT_RELEASE) reportVersion(this.deployment);
     } else await applyConfiguredVersion(this.deployment);
     this.#defaultSource = source;
   }

@@ -17,12 +17,12 @@ import {
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } from '../apiserver/tenants/tenant.ts';
 import { SharedRound } from '../keyspace/shared-round.ts';
-import type { KeyspaceView } from '../keyspace/view.ts';
+import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { badRequest, conflict, type StatusError, tooManyRequests } from '../machinery/status/status.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
-import { type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { noSuchCluster } from './not-serving.ts';
@@ -130,8 +130,8 @@ export class TenantHandle implements Tenant {
     return runtime.configOf(stored);
   }
 
-  async settings(): Promise<StoredSettings | undefined> {
-    return (await this.#read())?.stored;
+  async settings(freshness?: 'passive'): Promise<StoredSettings | undefined> {
+    return (await this.#read(freshness && passiveOf(this.#runtime().keyspace())))?.stored;
   }
 
   async updateSettings(
@@ -159,7 +159,7 @@ export class TenantHandle implements Tenant {
       if (versionChange !== undefined) operations.push((await versions()).leftoversMarker(versionChange));
       if (existing === undefined) await this.#creation.record();
       if (!(await this.#replace(existing, [...operations, ...alongside]))) continue;
-      if (versionChange !== undefined) await this.#removeLeftovers();
+      if (versionChange !== undefined) await this.#removeLeftovers(versionChange);
       return stored;
     }
     throw tooManyRequests('the settings keep changing, please try again', 1);
@@ -215,13 +215,15 @@ export class TenantHandle implements Tenant {
   }
 
   /** The version has changed already. After a failure, the control loops finish this. */
-  async #removeLeftovers(): Promise<void> {
+  async #removeLeftovers({ to }: VersionChange): Promise<void> {
     const { removeLeftovers } = await versions();
-    await removeLeftovers(this.keyspace()).catch((error: unknown) => logPlatformError('finishing a rollback', error));
+    await removeLeftovers(this.keyspace(), to).catch((error: unknown) =>
+      logPlatformError('finishing a rollback', error),
+    );
   }
 
-  async #read(): Promise<Existing | undefined> {
-    const record = (await this.keyspace().get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
+  async #read(keyspace: Keyspace = this.keyspace()): Promise<Existing | undefined> {
+    const record = (await keyspace.get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
     return record && { stored: await this.#runtime().decrypt(record), revision: record.modRevision };
   }
 

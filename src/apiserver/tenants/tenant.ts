@@ -35,8 +35,8 @@ export interface Tenant {
   keyspace(): Keyspace;
   /** Read with a quorum. */
   config(): Promise<Config>;
-  /** Read with a quorum. Undefined if none are stored. */
-  settings(): Promise<StoredSettings | undefined>;
+  /** Read with a quorum, or `passive`: without waking the replicas. Undefined if none are stored. */
+  settings(freshness?: 'passive'): Promise<StoredSettings | undefined>;
   /**
    * Validates and stores changed settings in one batch with `alongside`, retrying on conflict. The first call creates the
    * keys, and the shard unless its creation is on record. The change holds for the next request in every isolate.

@@ -87,12 +87,17 @@ async function finishNew(managed: ManagedCluster, steps: Steps, status: ClusterS
   return result;
 }
 
+/** An older controller reports a generation without applying its version, and that of `default` has other sources. */
+async function isBehind({ cluster: { metadata, spec, status }, tenant }: ManagedCluster): Promise<boolean> {
+  if (status?.observedGeneration !== metadata.generation) return true;
+  if (spec.version !== undefined && spec.version !== status?.version) return true;
+  return isBuiltIn(metadata.name) && releaseOf(await tenant.settings('passive')) !== status?.version;
+}
+
 const settingsStep: ReconcileStep = async (managed) => {
   const { metadata, spec, status } = managed.cluster;
   let version = managed.isNew ? spec.version : status?.version;
-  // An older controller reports a generation without applying its version.
-  const isBehind = status?.observedGeneration !== metadata.generation || (spec.version ?? version) !== version;
-  if (!managed.isNew && (isBehind || isBuiltIn(metadata.name))) version = releaseOf(await applySettings(managed));
+  if (!managed.isNew && (await isBehind(managed))) version = releaseOf(await applySettings(managed));
   if (spec.version !== undefined && spec.version !== version) await withdrawVersion(managed);
   const url = await managed.deployment.urlOf(metadata.name);
   return { status: { observedGeneration: metadata.generation, version: version ?? DEFAULT_RELEASE, url } };

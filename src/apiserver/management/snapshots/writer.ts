@@ -90,7 +90,7 @@ export function operationsOf(entry: Entry, config: Config): Operation[] {
       value,
       meta,
       ttlSeconds,
-      work: [...workOfPut(key, object, undefined), ...workloadWork({ object }, config)],
+      work: [...workOfPut(key, object, undefined, undefined, config), ...workloadWork({ object }, config)],
     },
     ...ports.map((port) => putJson(portKey(port), { namespace, name })),
     ...(resource?.kind === 'ResourceQuota' ? [putJson(quotaMark(namespace, name), {})] : []),

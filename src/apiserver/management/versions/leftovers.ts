@@ -1,15 +1,15 @@
 /** After a rollback, removes from storage what the newer release wrote by itself. */
+
 import { decodeStored } from '../../../machinery/codec/stored.ts';
-import type { Keyspace, Operation, StoredRecord } from '../../../protocol/keyspace.ts';
+import type { Condition, Keyspace, Operation, StoredRecord } from '../../../protocol/keyspace.ts';
+import type { ApiSettings } from '../../config/served-apis.ts';
 import { workOfDelete, workOfPut } from '../../resources/meta.ts';
 import { putJson } from '../snapshots/writer.ts';
-import { isRollback, servingRow, type VersionChange } from './change.ts';
-import { lacksFields } from './lost-fields.ts';
+import { isRollback, type VersionChange } from './change.ts';
 import { adaptEntry } from './objects.ts';
-import { hasOwnWrites } from './own-objects.ts';
 import { scanObjects } from './scan.ts';
 
-/** Holds the change until the removal is complete, so that the control loops can finish it after a crash. */
+/** Holds the change until the control loops have finished the removal. */
 const KEY = '/gunwale/rollback';
 
 /** Goes in the batch that changes the version. It also stops the removal for an earlier change. */
@@ -23,14 +23,15 @@ function operationFor(change: VersionChange, record: StoredRecord): Operation | 
   if (adapted === entry) return undefined;
   if (adapted === undefined) return { type: 'delete', key, work: workOfDelete(entry.object) };
   const { value, meta, object } = adapted;
-  return { type: 'put', key, value, meta, work: workOfPut(key, object, entry.object) };
+  return { type: 'put', key, value, meta, work: workOfPut(key, object, entry.object, undefined, change.to) };
 }
 
-/** Idempotent, and one read if there is nothing to do. */
-export async function removeLeftovers(keyspace: Keyspace): Promise<void> {
+/** `current` has the cluster's gates as they are now. Returns the condition that no later change has taken over. */
+export async function removeLeftovers(keyspace: Keyspace, current: ApiSettings): Promise<Condition | undefined> {
   const [marker] = (await keyspace.get([KEY], { type: 'linearizable' })).records;
-  if (marker === undefined) return;
-  const change = JSON.parse(new TextDecoder().decode(marker.value)) as VersionChange;
+  const stored = marker && (JSON.parse(new TextDecoder().decode(marker.value)) as VersionChange);
+  if (marker === undefined || stored?.to.kubernetesVersion !== current.kubernetesVersion) return undefined;
+  const change = { from: stored.from, to: current };
   const unfinished = { type: 'revision', key: KEY, revision: marker.modRevision } as const;
   let isOvertaken = false;
   const rewrite = async (record: StoredRecord): Promise<void> => {
@@ -42,12 +43,15 @@ export async function removeLeftovers(keyspace: Keyspace): Promise<void> {
     if (result.failed === 0) isOvertaken = true;
     else if (result.current !== undefined) await rewrite(result.current);
   };
-  await scanObjects(keyspace, {
-    isWanted(resource) {
-      const row = servingRow(change.to, resource);
-      return row === undefined || hasOwnWrites(change, row.kind) || lacksFields(row);
-    },
-    visit: rewrite,
-  });
-  await keyspace.propose({ conditions: [unfinished], operations: [{ type: 'delete', key: KEY }] });
+  await scanObjects(keyspace, { isWanted: () => true, visit: rewrite });
+  return unfinished;
+}
+
+/**
+ * For the control loops, which repeat the removal: its first run may have failed, or their own work from before the
+ * rollback may have written since. One read if there is nothing to do.
+ */
+export async function finishRollback(keyspace: Keyspace, current: ApiSettings): Promise<void> {
+  const unfinished = await removeLeftovers(keyspace, current);
+  if (unfinished) await keyspace.propose({ conditions: [unfinished], operations: [{ type: 'delete', key: KEY }] });
 }

@@ -90,8 +90,11 @@ export function adaptEntry(change: VersionChange, entry: Entry): Entry | undefin
   const kept = isRollback(change) ? withoutOwnWrites(change, entry.object) : entry.object;
   if (kept === undefined) return undefined;
   const view = served(change, resource, kept);
-  if (view === undefined || (view.lost.length === 0 && kept === entry.object)) return entry;
-  const adapted = updateManagedFields(convert(entry.object, view.after), withoutFields(view.object, view.lost), {
+  if (view === undefined) return entry;
+  const chosen = new Set(chosenFields(change, view));
+  const unchosen = view.lost.filter((path) => !chosen.has(path));
+  if (unchosen.length === 0 && kept === entry.object) return entry;
+  const adapted = updateManagedFields(convert(entry.object, view.after), withoutFields(view.object, unchosen), {
     manager: 'kube-apiserver',
     subresource: '',
     now: new Date(),

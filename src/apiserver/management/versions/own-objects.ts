@@ -1,7 +1,7 @@
 /** What the control plane of a newer release writes by itself. It is removed in a rollback, and never prevents one. */
 import { type Gate, isEnabled } from '../../../machinery/api/features.ts';
 import { at, list, mapOf, objects } from '../../../machinery/api/fields.ts';
-import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isProtected } from '../../bootstrap/revise.ts';
 import { bootstrapTable } from '../../config/bootstrap-table.ts';
 import type { ApiSettings } from '../../config/served-apis.ts';
@@ -66,8 +66,3 @@ export function withoutOwnWrites({ from, to }: VersionChange, object: KubeObject
   if (older === undefined) return at(object, 'spec', 'service') === undefined ? undefined : object;
   return withOlderRules(object, newer, older);
 }
-
-/** Whether {@link withoutOwnWrites} can change objects of a kind. */
-export const hasOwnWrites = ({ from, to }: VersionChange, kind: string): boolean =>
-  CONTROLLED.has(kind) ||
-  [...defaultsOf(from)].some(([id, object]) => object.kind === kind && !deepEqual(object, defaultsOf(to).get(id)));

@@ -1,7 +1,7 @@
 import { decodeProtectedHeader } from 'jose';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { reconcileObjects } from '../../../../../src/apiserver/bootstrap/reconcile.ts';
-import { removeLeftovers } from '../../../../../src/apiserver/management/versions/leftovers.ts';
+import { finishRollback } from '../../../../../src/apiserver/management/versions/leftovers.ts';
 import { encryptSettings } from '../../../../../src/apiserver/tenants/settings.ts';
 import type { Release } from '../../../../../src/machinery/api/releases.ts';
 import { type ListRequest, PLAIN_META, SETTINGS_KEY } from '../../../../../src/protocol/keyspace.ts';
@@ -72,7 +72,12 @@ describe('an upgrade', () => {
     const cluster = await create('1.36', { runtimeConfig: { 'api/beta': true } });
     const classes = '/apis/storage.k8s.io/v1beta1/volumeattributesclasses?fieldManager=old';
     await cluster.api(classes, { metadata: { name: 'gold' }, driverName: 'a.example', parameters: { a: 'b' } });
-    const rule = { apiGroups: ['networking.k8s.io'], apiVersions: ['v1beta1'], resources: ['ipaddresses'], operations: ['*'] };
+    const rule = {
+      apiGroups: ['networking.k8s.io'],
+      apiVersions: ['v1beta1'],
+      resources: ['ipaddresses'],
+      operations: ['*'],
+    };
     await cluster.api('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies', {
       metadata: { name: 'addresses' },
       spec: { matchConstraints: { resourceRules: [rule] }, validations: [{ expression: 'true' }] },
@@ -110,7 +115,10 @@ describe('a rollback', () => {
     await cluster.api(BUNDLES, await bundle(cluster, 'roots'));
     await cluster.api(NODES, node('new', 'v1.37.3'));
     await cluster.api(`${CORE}/serviceaccounts`, { metadata: { name: 'default' } });
-    const sources = { trust: { clusterTrustBundle: { name: 'roots', path: 'a' } }, identity: { podCertificate: { signerName: 'a.example/b', keyType: 'ED25519', credentialBundlePath: 'a' } } };
+    const sources = {
+      trust: { clusterTrustBundle: { name: 'roots', path: 'a' } },
+      identity: { podCertificate: { signerName: 'a.example/b', keyType: 'ED25519', credentialBundlePath: 'a' } },
+    };
     for (const [name, source] of Object.entries(sources)) {
       const volumes = [{ name: 'a', projected: { sources: [source] } }];
       await cluster.api(`${CORE}/pods`, { metadata: { name }, spec: { containers, volumes } });
@@ -142,21 +150,37 @@ describe('a rollback', () => {
 
   async function withOwnWrites(): Promise<TestCluster> {
     const cluster = await create('1.37');
-    await cluster.api(BUNDLES, await bundle(cluster, 'kubernetes.io:kube-apiserver-serving:a', 'kubernetes.io/kube-apiserver-serving'));
+    await cluster.api(
+      BUNDLES,
+      await bundle(cluster, 'kubernetes.io:kube-apiserver-serving:a', 'kubernetes.io/kube-apiserver-serving'),
+    );
     await cluster.api(SETS, statefulSet('one', {}));
     await cluster.api(NODES, { metadata: { name: 'a' }, status: { nodeInfo: { runningInUserNamespace: false } } });
     await cluster.api(HPAS, autoscaler('one', 1));
     const condition = { status: 'True', lastTransitionTime: '2026-01-01T00:00:00Z' };
-    await patch(cluster, `${HPAS}/one/status`, { status: { conditions: [{ ...condition, type: 'AbleToScale', observedGeneration: 1 }] } });
+    await patch(cluster, `${HPAS}/one/status`, {
+      status: { conditions: [{ ...condition, type: 'AbleToScale', observedGeneration: 1 }] },
+    });
     const claims = `${CORE}/persistentvolumeclaims`;
-    await cluster.api(claims, { metadata: { name: 'a' }, spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1' } } } });
+    await cluster.api(claims, {
+      metadata: { name: 'a' },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1' } } },
+    });
     await patch(cluster, `${claims}/a/status`, { status: { conditions: [{ ...condition, type: 'Unused' }] } });
     return cluster;
   }
 
   async function newerWrites(cluster: TestCluster): Promise<string[]> {
     const text = Object.values(await cluster.records()).join();
-    return ['kube-apiserver-serving', 'maxUnavailable', 'runningInUserNamespace', 'observedGeneration', 'Unused', 'storagemigration', 'podcertificaterequests'].filter((word) => text.includes(word));
+    return [
+      'kube-apiserver-serving',
+      'maxUnavailable',
+      'runningInUserNamespace',
+      'observedGeneration',
+      'Unused',
+      'storagemigration',
+      'podcertificaterequests',
+    ].filter((word) => text.includes(word));
   }
 
   it('removes what the control plane wrote by itself', async () => {
@@ -175,17 +199,38 @@ describe('a rollback', () => {
     };
     await change(cluster, '1.36');
     expect([await minorOf(cluster), (await newerWrites(cluster)).length]).toEqual(['36', 7]);
-    await removeLeftovers(cluster.tenant.keyspace());
+    await finishRollback(cluster.tenant.keyspace(), await cluster.tenant.config());
     expect(await newerWrites(cluster)).toEqual([]);
+  });
+
+  it('leaves alone what a gate that was enabled afterwards allows', async () => {
+    const cluster = await create('1.37');
+    await change(cluster, '1.36');
+    await cluster.tenant.updateSettings((stored) => ({
+      ...stored,
+      settings: { featureGates: { MaxUnavailableStatefulSet: true } },
+    }));
+    await cluster.api(SETS, statefulSet('one', {}));
+    const before = await cluster.records();
+    await finishRollback(cluster.tenant.keyspace(), await cluster.tenant.config());
+    expect([await cluster.records(), await cluster.records('/gunwale/')]).toEqual([
+      before,
+      expect.not.objectContaining({ '/gunwale/rollback': expect.anything() }),
+    ]);
   });
 
   it('gives the default roles their earlier rules, and keeps those that a user added', async () => {
     const cluster = await create('1.36');
     const roles = '/apis/rbac.authorization.k8s.io/v1/clusterroles';
     const added = { apiGroups: ['a.example'], resources: ['widgets'], verbs: ['get'] };
-    await patch(cluster, `${roles}/system:node`, { rules: [...((await cluster.api(`${roles}/system:node`)).rules as object[]), added] });
+    await patch(cluster, `${roles}/system:node`, {
+      rules: [...((await cluster.api(`${roles}/system:node`)).rules as object[]), added],
+    });
     const rules = async (): Promise<unknown> =>
-      ((await cluster.api(roles)).items as { metadata: { name: string }; rules: unknown }[]).map((role) => [role.metadata.name, role.rules]);
+      ((await cluster.api(roles)).items as { metadata: { name: string }; rules: unknown }[]).map((role) => [
+        role.metadata.name,
+        role.rules,
+      ]);
     const before = await rules();
     await change(cluster, '1.37');
     await reconcileObjects(await cluster.tenant.config(), cluster.tenant.keyspace(), new Date(), 'start');
@@ -246,8 +291,13 @@ describe('the settings record', () => {
     const stored = { ...(await tenant.settings())!, kubernetesVersion: '1.99' as Release };
     await expect(tenant.updateSettings(() => stored)).rejects.toThrow('kubernetesVersion: must be');
     const value = await encryptSettings(stored, deployment.env.GUNWALE_ROOT_KEY!, tenant.ref.uid);
-    await tenant.keyspace().propose({ conditions: [], operations: [{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }] });
+    await tenant
+      .keyspace()
+      .propose({ conditions: [], operations: [{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }] });
     const response = await deployment.fetch(new Request(`https://test/clusters/${tenant.ref.name}/version`));
-    expect([response.status, await response.text()]).toEqual([503, expect.stringContaining('Kubernetes 1.99, which needs a newer version')]);
+    expect([response.status, await response.text()]).toEqual([
+      503,
+      expect.stringContaining('Kubernetes 1.99, which needs a newer version'),
+    ]);
   });
 });
