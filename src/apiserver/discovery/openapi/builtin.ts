@@ -1,5 +1,6 @@
 import rawOperations from '#tables/operations';
 import operationChanges from '#tables/operations.changes';
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { groupOf } from '../../../machinery/api/fields.ts';
 import type { GroupVersionKind } from '../../../machinery/api/object.ts';
 import { perRelease, type Release } from '../../../machinery/api/releases.ts';
@@ -37,13 +38,17 @@ const operationTable = releaseTable<{ lists: string[][]; operations: Record<stri
   operationChanges,
 );
 
+const INGRESS_RULE = 'io.k8s.api.networking.v1.IngressRule';
+
 /**
  * Definitions of built-in types by name, with their descriptions, and what is said of parameters. The descriptions are
  * unpacked for whoever asks for the look-ups.
  */
 export function builtinTexts(release: Release): Pick<Specification, 'release' | 'definition' | 'parameter'> {
   const descriptions = unpackDescriptions();
-  const { parameters } = descriptions;
+  const { parameters, definitions } = descriptions;
+  if (isEnabled({ kubernetesVersion: release }, 'IngressRuleHttpDescribed'))
+    definitions[INGRESS_RULE] = { http: 'http lists the HTTP paths of the rule.', ...definitions[INGRESS_RULE] };
   return {
     release,
     definition: (name) => {

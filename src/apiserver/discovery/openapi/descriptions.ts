@@ -8,7 +8,7 @@ type Texts = Readonly<Record<string, string>>;
 
 interface Descriptions {
   /** Of fields, by the name of their definition; the definition's own is under ''. */
-  definitions: Readonly<Record<string, Texts>>;
+  definitions: Record<string, Texts>;
   /** Of parameters that are the same wherever they occur. */
   parameters: Texts;
 }

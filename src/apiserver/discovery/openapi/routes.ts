@@ -125,8 +125,9 @@ const customVersions = (catalog: Catalog): GroupVersionRows[] =>
   [...catalog.byGroupVersion.values()].filter(({ rows }) => rows.some((row) => row.custom !== undefined));
 
 /** The hash of what a custom group version's documents depend on. One row at a time, since each is as large as its schema. */
-async function customHash({ rows }: GroupVersionRows): Promise<string> {
-  const hashes: string[] = [];
+async function customHash({ rows }: GroupVersionRows, release: Release): Promise<string> {
+  // The documents include built-in definitions, such as ObjectMeta.
+  const hashes = [await builtinDigest(release)];
   for (const { custom, subresources, ...row } of rows) {
     const facts = JSON.stringify([row, [...subresources.keys()], custom?.schema], (_, value: unknown) =>
       value instanceof Set ? [...value] : typeof value === 'bigint' ? String(value) : value,
@@ -173,7 +174,7 @@ async function documentsOf(catalog: Catalog): Promise<ReadonlyMap<string, OpenAp
   if (known !== undefined) return known;
   const custom: [string, OpenApiDocument][] = [];
   for (const rows of customVersions(catalog)) {
-    const hash = await customHash(rows);
+    const hash = await customHash(rows, catalog.release);
     const specification = (): JsonObject => writeV3(customSpecification(rows, catalog.release));
     custom.push([`apis/${rows.groupVersion}`, { hash, specification, bodies: evictableBodies() }]);
   }
@@ -211,7 +212,7 @@ async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   if (known !== undefined) return known;
   const served = [...catalog.apis].map(([groupVersion, rows]) => [groupVersion, ...rows.keys()].join());
   const custom: string[] = [];
-  for (const rows of customVersionsOfV2(catalog)) custom.push(await customHash(rows));
+  for (const rows of customVersionsOfV2(catalog)) custom.push(await customHash(rows, catalog.release));
   const hash = await hashOf('v2', await builtinDigest(catalog.release), ...served, ...custom);
   const isShared =
     catalog.apis === defaultApis(catalog.release) && catalog.custom.size + catalog.aggregated.length === 0;

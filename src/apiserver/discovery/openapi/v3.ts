@@ -137,7 +137,8 @@ const UNDESCRIBED: ReadonlySet<string> = new Set(
 
 /** A property: upstream describes each but those, so a reference does not stand alone. */
 function property(definition: Definition, name: string): JsonObject {
-  if (typeof definition.$ref === 'string' && UNDESCRIBED.has(name)) return reference(definition.$ref);
+  const isBare = UNDESCRIBED.has(name) && definition.description === undefined;
+  if (typeof definition.$ref === 'string' && isBare) return reference(definition.$ref);
   const written = schema(definition);
   return typeof written.$ref === 'string' ? { allOf: [written] } : written;
 }
