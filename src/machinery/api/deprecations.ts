@@ -1,3 +1,4 @@
+import { DEFAULT_RELEASE, perRelease, type Release, releasesUpTo } from './releases.ts';
 import type { Resource } from './resource.ts';
 
 export interface Deprecation {
@@ -21,19 +22,42 @@ const DEPRECATED_SINCE: ReadonlyMap<string, number | undefined> = new Map([
   ['storage.k8s.io/v1beta1', 34],
 ]);
 
+/** The versions that each later release deprecates. */
+const DEPRECATED_BY: Readonly<Partial<Record<Release, readonly (readonly [groupVersion: string, minor: number])[]>>> = {
+  '1.37': [
+    ['admissionregistration.k8s.io/v1beta1', 37],
+    ['certificates.k8s.io/v1beta1', 37],
+    ['storagemigration.k8s.io/v1beta1', 37],
+  ],
+};
+
+const deprecatedIn = perRelease(
+  (release) => new Map([...DEPRECATED_SINCE, ...releasesUpTo(release).flatMap((one) => DEPRECATED_BY[one] ?? [])]),
+);
+
+/** The versions whose warning names `v1` as the replacement. */
+const REPLACED: ReadonlySet<string> = new Set([
+  'admissionregistration.k8s.io/v1beta1',
+  'certificates.k8s.io/v1beta1',
+  'storage.k8s.io/v1beta1',
+  'storagemigration.k8s.io/v1beta1',
+]);
+
 const CORE: ReadonlyMap<string, Deprecation> = new Map([
   ['endpoints', { warning: 'v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice' }],
   ['componentstatuses', { warning: 'v1 ComponentStatus is deprecated in v1.19+' }],
 ]);
 
-export function deprecationOf({ group, groupVersion, resource, kind, custom }: Resource): Deprecation | undefined {
+export function deprecationOf(row: Resource): Deprecation | undefined {
+  const { group, groupVersion, resource, kind, custom, release = DEFAULT_RELEASE } = row;
   if (custom !== undefined) return custom.deprecation === undefined ? undefined : { warning: custom.deprecation };
   if (group === '') return CORE.get(resource);
   const own = `${groupVersion} ${resource}`;
-  const since = DEPRECATED_SINCE.get(DEPRECATED_SINCE.has(own) ? own : groupVersion);
+  const deprecated = deprecatedIn(release);
+  const since = deprecated.get(deprecated.has(own) ? own : groupVersion);
   if (since === undefined) return undefined;
   const removedRelease = `1.${since + 3}`;
-  const replacement = group === 'storage.k8s.io' ? `; use ${group}/v1 ${kind}` : '';
+  const replacement = REPLACED.has(groupVersion) ? `; use ${group}/v1 ${kind}` : '';
   const warning = `${groupVersion} ${kind} is deprecated in v1.${since}+, unavailable in v${removedRelease}+${replacement}`;
   return { warning, removedRelease };
 }

@@ -52,9 +52,11 @@ export function serverSideApply(live: KubeObject | undefined, config: JsonValue,
   }
   const owners = known.size > 0 || live === undefined ? known : firstOwners(before, options);
   checkTypes(applied, options);
-  const outcome = typing(before, options, ['failed to create typed live object'], () =>
-    applyOnce(before, applied, owners, options, options.force),
-  );
+  const outcome = typing(before, options, ['failed to create typed live object'], () => {
+    // Such an object can have owners and unkeyed items, and merging skips the parts that the apply does not name.
+    if (isEnabled(options.features, 'UntrackedUpdateKeepsManagedFields')) fieldSetOf(options.kind.type, before);
+    return applyOnce(before, applied, owners, options, options.force);
+  });
   if (outcome.conflicts.size > 0) {
     const allowed = options.manager === KUBECTL && live !== undefined ? standingLastApplied(live, options) : undefined;
     const left = allowed === undefined ? outcome.conflicts : withoutAllowed(outcome.conflicts, allowed);

@@ -1,5 +1,6 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import type { Release } from '../api/releases.ts';
+import { DEFAULT_RELEASE } from '../api/releases.ts';
 import { badRequest, unknownBodyFormat } from '../status/status.ts';
 import type { ParsedValue } from './json.ts';
 import { JsonSyntaxError, parseJson } from './json.ts';
@@ -7,7 +8,7 @@ import type { ProtobufObject } from './protobuf.ts';
 import { decodeProtobuf, ProtobufError, type TypeName } from './protobuf.ts';
 import type { Decoded } from './typed.ts';
 import { DecodeError, decodeTyped, decodeUntyped, isTyped, strictError } from './typed.ts';
-import { isUnserved } from './unserved.ts';
+import { unservedKinds } from './unserved.ts';
 import { parseYaml, YamlSyntaxError } from './yaml.ts';
 
 /** A request body by its media type. */
@@ -156,8 +157,10 @@ export function otherKind(
   kind: string,
   expected: Pick<Expected, 'group' | 'kind' | 'release'>,
 ): string | undefined {
-  const isOptions = OPTIONS.test(kind) && isTyped(groupVersion, 'DeleteOptions', expected.release);
-  if (!isTyped(groupVersion, kind, expected.release) && !isUnserved(groupVersion, kind) && !isOptions)
+  const { release } = expected;
+  const unserved = unservedKinds(groupVersion, release ?? DEFAULT_RELEASE);
+  const isOptions = OPTIONS.test(kind) && (unserved.length > 0 || isTyped(groupVersion, 'DeleteOptions', release));
+  if (!isTyped(groupVersion, kind, release) && !unserved.includes(kind) && !isOptions)
     return `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(groupVersion)} in scheme "pkg/runtime/scheme.go:111"`;
   if (kind === expected.kind) return undefined;
   const version = isOptions ? 'v1' : groupVersion.slice(groupVersion.indexOf('/') + 1);

@@ -1,3 +1,5 @@
+import { perRelease, type Release, releasesUpTo } from '../api/releases.ts';
+
 /** Kinds that upstream can read though no endpoint serves them, by group and version (lists go without saying). */
 const UNSERVED: Readonly<Record<string, string>> = {
   'admission.k8s.io/v1beta1': 'AdmissionReview',
@@ -37,15 +39,39 @@ const UNSERVED: Readonly<Record<string, string>> = {
   'storagemigration.k8s.io/v1beta1': 'StorageVersionMigration',
   v1: 'List PodStatusResult RangeAllocation SerializedReference',
 };
+
+/** Where a release's lists differ from those of the release before it. */
+const UNSERVED_SINCE: Readonly<Partial<Record<Release, typeof UNSERVED>>> = {
+  '1.37': {
+    'certificates.k8s.io/v1alpha1': 'ClusterTrustBundle',
+    'certificates.k8s.io/v1beta1': 'CertificateSigningRequest',
+    'lifecycle.k8s.io/v1alpha1': 'Eviction EvictionList EvictionRequest',
+    'networking.k8s.io/v1beta1': 'IPAddress Ingress IngressClass ServiceCIDR',
+    'scheduling.k8s.io/v1alpha2': '',
+    'scheduling.k8s.io/v1alpha3': 'CompositePodGroup PodGroup Workload',
+    'scheduling.k8s.io/v1beta1': 'PodGroup PriorityClass Workload',
+    'storage.k8s.io/v1beta1':
+      'CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment VolumeAttributesClass',
+    'storagemigration.k8s.io/v1beta1': '',
+    v1: 'List RangeAllocation SerializedReference',
+  },
+};
+
 /** These have no lists. */
 const ALONE = /(Review|Scale|Rollback|Eviction|List|Result|Allocation|Reference)$/;
 
-const kinds = new Map(
-  Object.entries(UNSERVED).map(([groupVersion, names]) => [
-    groupVersion,
-    new Set(names.split(' ').flatMap((name) => (ALONE.test(name) ? [name] : [name, `${name}List`]))),
-  ]),
-);
+const withLists = (names: string): string[] =>
+  names.split(' ').flatMap((name) => (ALONE.test(name) ? [name] : [name, `${name}List`]));
 
-/** Whether a kind that no endpoint serves is one that upstream can read and convert. */
-export const isUnserved = (groupVersion: string, kind: string): boolean => kinds.get(groupVersion)?.has(kind) === true;
+const kindsOf = perRelease((release): ReadonlyMap<string, readonly string[]> => {
+  const tables = [UNSERVED, ...releasesUpTo(release).map((one) => UNSERVED_SINCE[one] ?? {})];
+  return new Map(
+    tables
+      .flatMap(Object.entries<string>)
+      .map(([groupVersion, names]) => [groupVersion, names === '' ? [] : withLists(names)]),
+  );
+});
+
+/** The kinds of a group version that no endpoint serves, and that upstream can still read and convert. */
+export const unservedKinds = (groupVersion: string, release: Release): readonly string[] =>
+  kindsOf(release).get(groupVersion) ?? [];

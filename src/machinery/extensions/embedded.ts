@@ -2,6 +2,7 @@ import { spend } from '../../util/work-meter.ts';
 import { inKeyOrder, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { plainValue } from '../codec/json.ts';
 import { DecodeError, decodeUntyped } from '../codec/typed.ts';
+import { distinctCauses } from '../meta/distinct-causes.ts';
 import { validateCommonMetadata } from '../meta/metadata.ts';
 import { dns1035LabelErrors } from '../meta/names.ts';
 import { MAX_UNKNOWN_BYTES, type Structural } from '../meta/structural.ts';
@@ -110,7 +111,9 @@ export function embeddedFaults(object: JsonValue, schema: Structural | undefined
     spendOnTree(embedded.metadata, 200, 1);
     const { metadata } = embedded as KubeObject;
     const named = { metadata: { ...metadata, name: metadata.name || 'fakename' } };
-    for (const cause of validateCommonMetadata({ namespaced: metadata.namespace !== undefined }, named)) {
+    for (const cause of distinctCauses(
+      validateCommonMetadata({ namespaced: metadata.namespace !== undefined }, named),
+    )) {
       out.push(counted({ ...cause, field: join(path, cause.field ?? '') }));
     }
   });

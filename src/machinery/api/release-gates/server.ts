@@ -14,4 +14,6 @@ export const SERVER_CHANGES = {
   LowerCaseDefinitionPreconditions: '1.37',
   /** Aggregated API servers are no longer asked for apidiscovery.k8s.io/v2beta1. */
   AggregatorRequiresDiscoveryV2: '1.37',
+  /** OpenAPI describes `IngressRule.http`, so version 3 wraps its reference in `allOf`. */
+  IngressRuleHttpDescribed: '1.37',
 } as const satisfies Record<string, Release>;
