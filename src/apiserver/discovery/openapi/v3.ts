@@ -130,14 +130,15 @@ function schema(definition: Definition): JsonObject {
   return Object.keys(out).length === 0 ? reference($ref) : { ...out, allOf: [reference($ref)] };
 }
 
-/** The few properties (of JSON schemas, and an ingress rule's `http`) that upstream does not describe. */
+/** The few properties of JSON schemas that upstream does not describe. */
 const UNDESCRIBED: ReadonlySet<string> = new Set(
-  'additionalItems additionalProperties example externalDocs http items not'.split(' '),
+  'additionalItems additionalProperties example externalDocs items not'.split(' '),
 );
 
 /** A property: upstream describes each but those, so a reference does not stand alone. */
 function property(definition: Definition, name: string): JsonObject {
-  const isBare = UNDESCRIBED.has(name) && definition.description === undefined;
+  // Only some releases describe an ingress rule's `http`.
+  const isBare = UNDESCRIBED.has(name) || (name === 'http' && definition.description === undefined);
   if (typeof definition.$ref === 'string' && isBare) return reference(definition.$ref);
   const written = schema(definition);
   return typeof written.$ref === 'string' ? { allOf: [written] } : written;
