@@ -1,6 +1,7 @@
 import { type Served, typeWarnings } from '../apiserver/admission/policies/type-checking.ts';
 import { type ApiSettings, servedApis } from '../apiserver/config/served-apis.ts';
 import { resolvedSchema } from '../apiserver/discovery/openapi/resolved.ts';
+import { withGates } from '../machinery/api/features.ts';
 import { at, int } from '../machinery/api/fields.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
@@ -30,11 +31,8 @@ export async function checkPolicyTypes(name: string, connection: LoopConnection)
   const { generation } = policy.metadata;
   if (int(generation) <= int(at(policy.status, 'observedGeneration'))) return 'done';
   const suffix = String((connection.now().getTime() % 1000) * 1_000_000);
-  const expressionWarnings = typeWarnings(
-    policy,
-    served(connection.config, await connection.customResources()),
-    suffix,
-  );
+  const types = served(connection.config, await connection.customResources());
+  const expressionWarnings = withGates(connection.config, () => typeWarnings(policy, types, suffix));
   await unlessMissing(
     api.apply(`${path}/status?fieldManager=${MANAGER}&force=true`, {
       apiVersion: 'admissionregistration.k8s.io/v1',

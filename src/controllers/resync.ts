@@ -11,6 +11,7 @@ import {
   syncedFor,
 } from '../apiserver/bootstrap/marker.ts';
 import { startupWork } from '../apiserver/config/active-loops.ts';
+import { finishRollback } from '../apiserver/management/versions/leftovers.ts';
 import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { keyOf } from '../apiserver/resources/keys.ts';
 import { workOfPut } from '../apiserver/resources/meta.ts';
@@ -61,6 +62,7 @@ async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<vo
 
 export async function resync(cluster: Cluster): Promise<Outcome> {
   const { config, keyspace } = cluster.connection;
+  await finishRollback(keyspace, config);
   const before = parseMarker((await keyspace.get([MARKER], { type: 'linearizable' })).records[0])?.synced;
   const now = syncedFor(config);
   const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');
