@@ -149,7 +149,7 @@ function validateChange(object: KubeObject, old: KubeObject, subresource: string
 
 const KEY = 'certificates.k8s.io/certificatesigningrequests';
 
-/** Certificate signing requests. The signature of a request is not looked at. */
+/** Signing requests, whose signature is not looked at, pod certificate requests, and storage version migrations. */
 export const certificateValidators: readonly [string, Validator][] = [
   [KEY, { create: (object) => validateRequest(object), update: (object, old) => validateChange(object, old, '') }],
   ...['approval', 'status'].map((name): [string, Validator] => [

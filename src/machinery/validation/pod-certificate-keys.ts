@@ -69,7 +69,9 @@ function verifies(key: KeyObject, data: Uint8Array, signature: Buffer, digest: s
   if (key.asymmetricKeyType === 'ed25519') return verify(null, data, key, signature);
   const pss = saltLength !== undefined && { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength };
   const pem = key.export({ type: 'spki', format: 'pem' });
-  return createVerify(digest).update(data).verify({ key: pem, ...pss }, signature);
+  return createVerify(digest)
+    .update(data)
+    .verify({ key: pem, ...pss }, signature);
 }
 
 function isSigned(stub: Pkcs10CertificateRequest, bytes: Buffer, key: KeyObject): boolean {
@@ -84,7 +86,8 @@ function stubFault(bytes: Buffer): StatusCause | undefined {
   if (bytes.length > MAX_BYTES) return causes.tooLong(STUB, MAX_BYTES);
   const stub = parseStub(bytes);
   const algorithm = attempt(() => stub?.publicKey.algorithm.name);
-  if (algorithm !== undefined && algorithm !== OTHER_CURVE && !KEY_TYPES.has(algorithm)) return withoutValue(STUB, UNKNOWN_TYPE);
+  if (algorithm !== undefined && algorithm !== OTHER_CURVE && !KEY_TYPES.has(algorithm))
+    return withoutValue(STUB, UNKNOWN_TYPE);
   const key = stub && keyOfStub(stub);
   if (stub === undefined || key === undefined) return withoutValue(STUB, 'must be a valid PKCS#10 CSR');
   if (!isSupported(key)) return withoutValue(STUB, UNKNOWN_TYPE);
