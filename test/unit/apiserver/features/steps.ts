@@ -16,6 +16,8 @@ export interface Step {
 
 export interface Profile {
   flags: string[];
+  /** The steps read the default objects of a cluster. */
+  bootstrapped?: true;
   steps: Step[];
 }
 
