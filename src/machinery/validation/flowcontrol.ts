@@ -1,8 +1,9 @@
+import { repeatedIndexes } from '../../util/lists.ts';
 import { defaultObjects } from '../api/default-objects.ts';
 import { currentRelease } from '../api/features.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { perRelease } from '../api/releases.ts';
-import { duplicates, each, has, integer, oneOf, part, parts, requiredText, text, texts } from '../meta/checks.ts';
+import { each, has, integer, oneOf, part, parts, requiredText, text, texts } from '../meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { priorityLevelShape, schemaShape, shown } from './flowcontrol-shapes.ts';
@@ -153,8 +154,11 @@ function precedenceFaults(precedence: number, name: string): StatusCause[] {
 function conditionFaults(object: KubeObject): StatusCause[] {
   const types = parts(part(object, 'status'), 'conditions').map(({ type }) => text(type));
   const at = (i: number) => `status.conditions[${i}].type`;
-  const missing = types.flatMap((type, i) => (type === '' ? [causes.required(at(i))] : []));
-  return [...duplicates(types, at), ...missing];
+  const repeated = repeatedIndexes(types);
+  return types.flatMap((type, i) => [
+    ...(repeated.has(i) ? [causes.duplicate(at(i), type)] : []),
+    ...(type === '' ? [causes.required(at(i))] : []),
+  ]);
 }
 
 function validateFlowSchema(object: KubeObject): StatusCause[] {

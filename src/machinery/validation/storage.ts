@@ -179,7 +179,8 @@ function validateNode(object: KubeObject): StatusCause[] {
 function validateNodeChange(object: KubeObject, old: KubeObject): StatusCause[] {
   const out = validateNode(object);
   const named = Map.groupBy(parts(part(object, 'spec'), 'drivers'), ({ name }) => text(name));
-  const fixed = ({ allocatable: _, ...rest }: JsonObject): JsonObject => rest;
+  const fixed = ({ allocatable: _, ...rest }: JsonObject): JsonObject =>
+    texts(rest, 'topologyKeys').length > 0 ? rest : { ...rest, topologyKeys: null };
   for (const before of parts(part(old, 'spec'), 'drivers')) {
     for (const driver of named.get(text(before.name)) ?? [])
       out.push(...unchanged(fixed(driver), fixed(before), 'spec.drivers', 'CSINodeDriver'));

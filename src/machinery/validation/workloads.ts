@@ -112,7 +112,11 @@ function validateController(object: KubeObject): StatusCause[] {
   const selector = part(spec, 'selector');
   const template = part(spec, 'template');
   const empty = Object.keys(selector).length === 0;
-  const out = empty ? [causes.required('spec.selector')] : [];
+  const out = [
+    ...nonNegative(spec, 'spec', ['minReadySeconds']),
+    ...(empty ? [causes.required('spec.selector')] : []),
+    ...nonNegative(spec, 'spec', ['replicas']),
+  ];
   if (!has(spec, 'template')) out.push(causes.required('spec.template'));
   else {
     const { labels } = part(template, 'metadata');
@@ -122,7 +126,7 @@ function validateController(object: KubeObject): StatusCause[] {
     }
     out.push(...validatePodTemplate(template, 'spec.template'), ...validateLasting(template, 'ReplicationController'));
   }
-  return [...out, ...nonNegative(spec, 'spec', ['replicas', 'minReadySeconds'])];
+  return out;
 }
 
 function validateDaemonStrategy(spec: JsonObject): StatusCause[] {

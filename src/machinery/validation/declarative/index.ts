@@ -9,6 +9,7 @@ import { currentRelease, type Gate, isOn } from '../../api/features.ts';
 import type { KubeObject } from '../../api/object.ts';
 import type { Resource } from '../../api/resource.ts';
 import { releaseTable } from '../../api/table-changes.ts';
+import { arrange } from '../../codec/arrange.ts';
 import { distinctCauses } from '../../meta/distinct-causes.ts';
 import type { StatusCause } from '../../status/status.ts';
 import { CHECKS, isSet } from './checks.ts';
@@ -62,7 +63,8 @@ export function withDeclarativeErrors(
   if (entry === undefined) return distinctCauses(handwritten);
   const rules = (typeof entry === 'string' ? kinds[entry] : entry) as readonly Rule[];
   const found: StatusCause[] = [];
-  apply(rules, { path: '', value: object, old, isUpdate: old !== undefined }, found);
+  // An error can show a value, whose fields must be in Go's order.
+  apply(rules, { path: '', value: arrange(object), old, isUpdate: old !== undefined }, found);
   const replaced = new Set(found.map(identity));
   return [...distinctCauses(handwritten).filter((cause) => !replaced.has(identity(cause))), ...found];
 }
