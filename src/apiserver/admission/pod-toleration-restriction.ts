@@ -58,7 +58,7 @@ export const podTolerationRestriction: Plugin = {
       const own = listed(await namespaceOf(attributes), DEFAULTS);
       extra.push(...(own ?? settingsOf(attributes.ctx.config).PodTolerationRestriction.default));
     }
-    if (qosClass(pod) !== 'BestEffort') extra.push(MEMORY);
+    if (qosClass(pod, attributes.ctx.config) !== 'BestEffort') extra.push(MEMORY);
     if (extra.length > 0) spec.tolerations = mergeTolerations([...objects(spec.tolerations), ...extra]);
     await requireAllowed(attributes);
   },

@@ -1,3 +1,4 @@
+import type { Features } from '../../../machinery/api/features.ts';
 import { mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
@@ -72,10 +73,10 @@ function fault(evaluator: Evaluator, quota: KubeObject, object: KubeObject): str
 }
 
 /** What a write counts for more than before, for one quota. */
-function more(evaluator: Evaluator, quota: KubeObject, { object, old }: Write, now: Date): ResourceList {
-  const usage = evaluator.usage(object, now);
+function more({ evaluator, write: { object, old }, now, gates }: Question, quota: KubeObject): ResourceList {
+  const usage = evaluator.usage(object, now, gates);
   if (old === undefined || !matches(evaluator, quota, old)) return withoutZeros(usage);
-  return growth(usage, evaluator.usage(old, now));
+  return growth(usage, evaluator.usage(old, now, gates));
 }
 
 function exceeded(quota: KubeObject, asked: ResourceList, next: ResourceList): string | undefined {
@@ -92,16 +93,17 @@ const showScope = ({ scopeName, operator, values }: ScopeRequirement): string =>
 
 /** Why a write may not use what is limited and counted by none of the quotas, if it does. */
 function uncovered(
-  { evaluator, quotas, write, now }: Question,
+  question: Question,
   concerned: readonly KubeObject[],
   limited: readonly Limited[],
 ): Assessment | undefined {
+  const { evaluator, quotas, write, now, gates } = question;
   const { object, old, resource } = write;
-  const usage = evaluator.usage(object, now);
+  const usage = evaluator.usage(object, now, gates);
   const grown =
     concerned.length > 0
-      ? concerned.map((quota) => more(evaluator, quota, write, now))
-      : [old === undefined ? withoutZeros(usage) : growth(usage, evaluator.usage(old, now))];
+      ? concerned.map((quota) => more(question, quota))
+      : [old === undefined ? withoutZeros(usage) : growth(usage, evaluator.usage(old, now, gates))];
   if (grown.every((list) => Object.keys(list).length === 0)) return undefined;
   const parts = limited
     .filter((one) => one.apiGroup === resource.group && one.resource === resource.resource)
@@ -130,17 +132,20 @@ interface Question {
   quotas: readonly KubeObject[];
   write: Write & { resource: { group: string; resource: string } };
   now: Date;
+  gates?: Features;
 }
 
 /** Decides a write by the quotas of its namespace as they are, and by what may be used only with one. */
 export function assess(question: Question, limited: readonly Limited[]): Assessment {
-  const { evaluator, quotas, write, now } = question;
+  const { evaluator, quotas, write, now, gates } = question;
   const concerned = quotas.filter((quota) => matches(evaluator, quota, write.object));
   for (const quota of concerned) {
     const refusal = fault(evaluator, quota, write.object);
     if (refusal !== undefined) return { refusal };
   }
-  const negative = Object.entries(evaluator.usage(write.object, now)).filter(([, v]) => compareQuantities(v, '0') < 0);
+  const negative = Object.entries(evaluator.usage(write.object, now, gates)).filter(
+    ([, v]) => compareQuantities(v, '0') < 0,
+  );
   if (concerned.length > 0 && negative.length > 0) {
     return {
       refusal: `quota usage is negative for resource(s): ${negative
@@ -153,7 +158,7 @@ export function assess(question: Question, limited: readonly Limited[]): Assessm
   if (lacking !== undefined) return lacking;
   const charges: { quota: KubeObject; used: ResourceList }[] = [];
   for (const quota of concerned) {
-    const asked = only(more(evaluator, quota, write, now), Object.keys(hardOf(quota)));
+    const asked = only(more(question, quota), Object.keys(hardOf(quota)));
     const used = add(usedOf(quota), asked);
     const refusal = write.subresource === 'status' ? undefined : exceeded(quota, asked, used);
     if (refusal !== undefined) return { refusal };

@@ -1,3 +1,4 @@
+import type { Features } from '../../../machinery/api/features.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { ResourceList } from '../../../machinery/api/resource-lists.ts';
 import type { Attributes } from '../../context/context.ts';
@@ -30,7 +31,7 @@ export interface Evaluator {
   /** What an object lacks to be counted by these entries of a quota, as a sentence. */
   lacks?: (names: readonly string[], object: KubeObject) => string | undefined;
   /** What an object counts for. */
-  usage: (object: KubeObject, now: Date) => ResourceList;
+  usage: (object: KubeObject, now: Date, gates: Features | undefined) => ResourceList;
 }
 
 /** Whether a requirement holds for a value that an object has in that scope (empty: none). */

@@ -124,9 +124,9 @@ export const pods: Evaluator = {
     return Object.hasOwn(scopes, scopeName) && scopes[scopeName]!(pod, requirement);
   },
   lacks,
-  usage: (pod, now) => {
+  usage: (pod, now, gates) => {
     if (isOver(pod, now)) return { [COUNT]: '1' };
-    const { requests, limits } = podResources(mapOf(pod.spec), { whole: true, status: mapOf(pod.status) });
+    const { requests, limits } = podResources(mapOf(pod.spec), { whole: true, status: mapOf(pod.status), gates });
     return { [COUNT]: '1', ...quotaNames(requests, limits) };
   },
 };

@@ -1,3 +1,4 @@
+import type { Features } from '../../../machinery/api/features.ts';
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
@@ -19,7 +20,13 @@ export const entriesFor = (quota: KubeObject, row: Resource): string[] =>
   Object.keys(listOf(mapOf(quota.spec).hard)).filter(evaluatorOf(row)!.counts);
 
 /** What one object adds to a quota's entries. */
-export function usageOf(quota: KubeObject, row: Resource, object: KubeObject, now: Date): ResourceList {
+export function usageOf(
+  quota: KubeObject,
+  row: Resource,
+  object: KubeObject,
+  now: Date,
+  gates?: Features,
+): ResourceList {
   const evaluator = evaluatorOf(row)!;
-  return isInScopes(evaluator, quota, object) ? only(evaluator.usage(object, now), entriesFor(quota, row)) : {};
+  return isInScopes(evaluator, quota, object) ? only(evaluator.usage(object, now, gates), entriesFor(quota, row)) : {};
 }
