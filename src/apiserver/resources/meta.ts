@@ -39,6 +39,8 @@ const special: ReadonlyMap<string, FieldsOf> = new Map<string, FieldsOf>([
   ['/nodes', (node) => ({ 'spec.unschedulable': text(at(node, ['spec', 'unschedulable']) ?? false) })],
   ['/events', (event) => ({ source: text(at(event, ['source', 'component'])) || text(event.reportingComponent) })],
   ['batch/jobs', (job) => ({ 'status.successful': text(at(job, ['status', 'succeeded']) ?? 0) })],
+  // Recorded in every release, so that a selector finds the slices from before an upgrade.
+  ['resource.k8s.io/resourceslices', (slice) => ({ 'spec.pool.name': text(at(slice, ['spec', 'pool', 'name'])) })],
   ['/replicationcontrollers', (rc) => ({ 'status.replicas': text(at(rc, ['status', 'replicas']) ?? 0) })],
 ]);
 
