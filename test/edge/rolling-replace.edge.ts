@@ -1,6 +1,8 @@
 // A group that mixes the last release, whose replicas send no group tag and store no group, with the current code.
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
 import { buildBundle } from './bundle.ts';
@@ -78,4 +80,28 @@ it('creates a cluster that both versions of the Worker serve', async () => {
     const created = await cluster.json(CONFIG_MAPS, { body: { metadata: { name } }, isolate });
     expect(await cluster.json(`${CONFIG_MAPS}/${name}`, { isolate: 1 - isolate })).toEqual(created);
   }
+});
+
+it('serves a 1.37 cluster only through the current Worker, whatever its replicas run, until a rollback', async () => {
+  await rig.switchVersion('default/main/5', 'released');
+  const change = (kubernetesVersion: string) =>
+    rig.json(VERSION_PATH, {
+      method: 'PUT',
+      body: { kubernetesVersion },
+      token: rig.operatorToken,
+      isolate: ISOLATE.current,
+    });
+  const write = async (name: string, worker: Version): Promise<number> => {
+    const response = await rig.fetch(CONFIG_MAPS, { body: { metadata: { name } }, isolate: ISOLATE[worker] });
+    await response.arrayBuffer();
+    return response.status;
+  };
+  expect(await write('before', 'released')).toBe(201);
+  await change('1.37');
+  // The first write only tells the older isolate that the settings have changed.
+  expect([await write('refused', 'released'), await write('refused', 'released')]).toEqual([429, 503]);
+  expect(await write('served', 'current')).toBe(201);
+  expect(await rig.json('/version', { isolate: ISOLATE.current })).toMatchObject({ minor: '37' });
+  await change('1.36');
+  expect([await write('again', 'released'), await write('still', 'current')]).toEqual([201, 201]);
 });

@@ -84,6 +84,11 @@ export function withState(stored: StoredSettings, state: StoredSettings['interru
   return stored.state === 'suspended' ? { ...stored, interrupted: state } : { ...stored, state };
 }
 
+export const withVersion = (stored: StoredSettings, kubernetesVersion: Release | undefined): StoredSettings =>
+  kubernetesVersion === undefined || kubernetesVersion === releaseOf(stored)
+    ? stored
+    : { ...stored, kubernetesVersion };
+
 /** What a change of the record stores: no fence, and the setting `kubernetesVersion` in its own field. */
 export function normalized({ fence: _, ...stored }: StoredSettings): StoredSettings {
   const { kubernetesVersion, ...settings } = stored.settings;

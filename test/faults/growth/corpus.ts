@@ -38,7 +38,9 @@ export async function readCorpus(): Promise<Sample[]> {
   const samples: Sample[] = [];
   const files = readdirSync(join(TRANSCRIPTS, 'cases'), { recursive: true, encoding: 'utf8' });
   for (const file of files.filter((name) => name.endsWith('.mjs')).sort()) {
-    const { steps } = (await import(pathToFileURL(join(TRANSCRIPTS, 'cases', file)).href)).default;
+    const { steps, since } = (await import(pathToFileURL(join(TRANSCRIPTS, 'cases', file)).href)).default;
+    // The samples are for clusters of the default release.
+    if (since !== undefined) continue;
     const expected = readFileSync(join(TRANSCRIPTS, 'expected', file.replace(/mjs$/, 'json')), 'utf8');
     const answers = JSON.parse(expected) as { name: string; answer: { status?: number } }[];
     for (const step of steps as TranscriptStep[]) {

@@ -8,7 +8,13 @@ import { PLAIN_META, SETTINGS_KEY, type StoredRecord } from '../../../protocol/k
 import { firstMembers } from '../../../protocol/placement.ts';
 import { isBootstrapped } from '../../bootstrap/index.ts';
 import { CLUSTER_RESOURCE, isBuiltIn } from '../../tenants/cluster-resource.ts';
-import { encryptSettings, type StoredSettings, withKnownRelease, withState } from '../../tenants/settings.ts';
+import {
+  encryptSettings,
+  type StoredSettings,
+  withKnownRelease,
+  withState,
+  withVersion,
+} from '../../tenants/settings.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { clearObjects, deletesOf } from '../snapshots/writer.ts';
 import { Progress, type Rebuild } from './progress.ts';
@@ -142,7 +148,7 @@ async function storeSettings(
     const value = await encryptSettings(stored, env.GUNWALE_ROOT_KEY!, tenant.ref.uid);
     await progress.commit([{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
   }
-  const restoring = (current: StoredSettings) => withState({ ...current, kubernetesVersion }, 'restoring');
+  const restoring = (current: StoredSettings) => withState(withVersion(current, kubernetesVersion), 'restoring');
   await tenant.updateSettings(restoring, [beginEpoch(Date.now())], { rebuild: 'begin' });
 }
 

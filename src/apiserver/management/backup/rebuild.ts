@@ -12,7 +12,7 @@ import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import { bootstrap } from '../../bootstrap/index.ts';
 import { CLUSTER_RESOURCE, CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
-import { ifAbsent, type StoredSettings } from '../../tenants/settings.ts';
+import { ifAbsent, type StoredSettings, withVersion } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { withSpec } from '../lifecycle/provision.ts';
@@ -95,7 +95,7 @@ export async function finishRebuild(
   if (lines !== value.lines) throw conflict(CLUSTER_RESOURCE, name, `${value.lines} of ${lines} lines are written`);
   const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
   const specified = (stored: StoredSettings): StoredSettings => {
-    const next = { ...stored, kubernetesVersion: value.finalVersion ?? stored.kubernetesVersion };
+    const next = withVersion(stored, value.finalVersion);
     return cluster === undefined ? next : withSpec(next, cluster);
   };
   await tenant.updateSettings(specified, [], { rebuild: 'finish' });

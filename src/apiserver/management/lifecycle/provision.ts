@@ -5,7 +5,7 @@ import { traitsOfName } from '../../../protocol/cluster-traits.ts';
 import { firstLayout } from '../../../protocol/layout.ts';
 import { bootstrap, firstObjects } from '../../bootstrap/index.ts';
 import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION, OWNER_LABEL } from '../../tenants/cluster-resource.ts';
-import { type StoredSettings, withState } from '../../tenants/settings.ts';
+import { type StoredSettings, withState, withVersion } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { publishAuthentication } from '../authentication-config-map.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
@@ -27,11 +27,10 @@ function specified({ metadata, spec }: ClusterObject): Partial<StoredSettings> {
 export function withSpec(stored: StoredSettings, cluster: ClusterObject): StoredSettings {
   const { version } = cluster.spec;
   const next = { ...stored, ...specified(cluster) };
-  if (!traitsOfName(cluster.metadata.name).hasDeploymentSettings)
-    return version ? { ...next, kubernetesVersion: version } : next;
+  if (!traitsOfName(cluster.metadata.name).hasDeploymentSettings) return withVersion(next, version);
   if (version === stored.requestedVersions?.spec) return next;
   const requestedVersions = { ...stored.requestedVersions, spec: version };
-  return { ...next, kubernetesVersion: version ?? stored.kubernetesVersion, requestedVersions };
+  return { ...withVersion(next, version), requestedVersions };
 }
 
 const isChanged = (before: StoredSettings, after: StoredSettings): boolean =>

@@ -31,7 +31,8 @@ export class Transition {
     const since = isSame(this.#checked?.change, change) ? this.#checked?.revision : undefined;
     const { blockers, warnings, revision } = await checkObjects(this.#tenant.keyspace(), change, { since });
     if (since === undefined) {
-      const serving = stored.state === undefined ? this.#tenant : undefined;
+      // The metrics count the controllers' requests too, and they use the APIs that a rollback removes.
+      const serving = stored.state === undefined && !isRollback(change) ? this.#tenant : undefined;
       this.#warnings.push(...(await removedApiWarnings(change, serving)), ...warnings);
     }
     requireNoBlockers(this.#tenant.ref.name, [
