@@ -1,15 +1,17 @@
 import type { RequestInfo, UserInfo } from '../../machinery/api/identity.ts';
 import { ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED } from '../../machinery/api/identity.ts';
 import { domainPathFaults } from '../../machinery/meta/checks.ts';
+import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.ts';
 import { badRequest, StatusError } from '../../machinery/status/status.ts';
 import { attributesOf, forbiddenError } from '../authz/attributes.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
-import { aggregate, grantsFor } from '../authz/rbac.ts';
+import { aggregate } from '../authz/rbac.ts';
 import type { Attributes } from '../policy/authorizer.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
 import { repeatedValues } from '../request/repeated.ts';
+import type { ModeMemory } from './impersonation-memory.ts';
 
 const GROUP = 'authentication.k8s.io';
 const PREFIX = 'impersonate-';
@@ -75,15 +77,15 @@ function wantedUser(headers: ClientHeaders): Wanted | undefined {
 /** The namespace and name in a service account's user name. */
 function serviceAccountOf(name: string): [string, string] | undefined {
   const parts = name.startsWith('system:serviceaccount:') ? name.split(':').slice(2) : [];
-  return parts.length === 2 && parts.every((p) => /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/.test(p))
-    ? [parts[0]!, parts[1]!]
-    : undefined;
+  const [namespace = '', account = ''] = parts;
+  const isValid = parts.length === 2 && dnsLabelErrors(namespace).length + dnsSubdomainErrors(account).length === 0;
+  return isValid ? [namespace, account] : undefined;
 }
 
 /** The node in a node's user name. */
 function nodeOf(name: string): string | undefined {
   const node = name.startsWith('system:node:') ? name.slice('system:node:'.length) : '';
-  return /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/.test(node) && node.length <= 253 ? node : undefined;
+  return dnsSubdomainErrors(node).length === 0 ? node : undefined;
 }
 
 /** One way to be allowed to impersonate: which wanted users it is for, and by which verb. */
@@ -180,8 +182,8 @@ class Attempt {
   }
 
   async #require(attributes: Attributes): Promise<void> {
-    const verdict = await this.#allowed(attributes);
-    if (verdict.decision !== 'allow') throw forbiddenError(attributes, verdict.reason);
+    const { decision, reason, error } = await this.#allowed(attributes);
+    if (decision !== 'allow') throw forbiddenError(attributes, [error, reason].filter(Boolean).join(': '));
   }
 
   get #isConstrained(): boolean {
@@ -249,61 +251,71 @@ function extraFault(pairs: readonly (readonly [string, string])[]): string | und
     if (key === '') return 'impersonating the empty string key in extra is not allowed';
     const faults = domainPathFaults('extra.key', key).map(({ field, message }) => `${field}: ${message}`);
     if (faults.length > 0) return `impersonating an invalid key in extra is not allowed: ${aggregate(faults)}`;
+    if (key !== key.toLowerCase()) return `impersonating a non-lowercase key in extra is not allowed: ${quote(key)}`;
     if (value === '') return 'impersonating the empty string value in extra is not allowed';
   }
   return undefined;
 }
 
-/** Whether the requestor holds some right to the old verb. */
-function holdsOldVerb(bundle: PolicyBundle, requestor: UserInfo, wanted: Wanted): boolean {
-  if (isSuperuser(requestor)) return true;
-  const namespace = serviceAccountOf(wanted.name)?.[0] ?? '';
-  for (const { rules } of grantsFor(bundle.rbac, requestor, namespace)) {
-    if (rules?.some((r) => r.verbs.includes(legacy.verb) || r.verbs.includes('*'))) return true;
-  }
-  return false;
+/** The outcome of the impersonation stage. */
+export interface Impersonation {
+  user: UserInfo;
+  /** The verb of the constrained mode that allowed it; empty for the legacy one. */
+  constraint: string;
 }
 
+/** The modes in their default order, except that the one with that verb comes first. */
+const startingWith = (modes: readonly Mode[], verb: string): Mode[] => [
+  ...modes.filter((mode) => mode.verb === verb),
+  ...modes.filter((mode) => mode.verb !== verb),
+];
+
 /**
- * The impersonation stage: the user to go on with. The modes of constrained impersonation are tried first, then the
- * verb `impersonate`; for requestors that hold some right to that verb it is the other way around, as kube-apiserver
- * does once the verb has allowed something. When no mode allows it, the refusal is the first one's. Throws 400 for
- * headers without a user.
+ * The impersonation stage; undefined without such headers. The mode that last succeeded for the requestor is tried first,
+ * then the constrained modes, then the verb `impersonate`. When none allows it, the refusal is the first one's. Without
+ * `memory` there is only that verb. Throws 400 for headers without a user.
  */
 export async function impersonate(
   headers: ClientHeaders,
   requestor: UserInfo,
   info: RequestInfo,
   policy: RequestPolicy,
-  withConstraints = true,
-): Promise<UserInfo> {
+  memory: ModeMemory | undefined,
+): Promise<Impersonation | undefined> {
   const wanted = wantedUser(headers);
-  if (wanted === undefined) return requestor;
+  if (wanted === undefined) return undefined;
   const request = attributesOf(requestor, info);
-  return policy.decide(async (bundle) => {
-    const modes = withConstraints ? constrainedModes : [];
-    const order = holdsOldVerb(bundle, requestor, wanted) ? [legacy, ...modes] : [...modes, legacy];
-    let refusal: StatusError | undefined;
-    for (const mode of order.filter((m) => m.applies(wanted, requestor))) {
+  const attempt = (mode: Mode, bundle: PolicyBundle) =>
+    new Attempt(mode, wanted, requestor, policy, bundle).run(request);
+  if (memory === undefined || isSuperuser(requestor)) {
+    const user = await policy.decide((bundle) => attempt(legacy, bundle));
+    return { user, constraint: memory === undefined ? '' : constraintOf(wanted, requestor) };
+  }
+  const modes = [...constrainedModes, legacy].filter(({ applies }) => applies(wanted, requestor));
+  const last = await memory.recent(requestor.name);
+  const { user, mode } = await policy.decide(async (bundle) => {
+    const refusals = new Map<Mode, StatusError>();
+    for (const mode of startingWith(modes, last)) {
       try {
-        return await new Attempt(mode, wanted, requestor, policy, bundle).run(request);
+        return { user: await attempt(mode, bundle), mode };
       } catch (error) {
         if (!(error instanceof StatusError)) throw error;
-        refusal ??= error;
+        refusals.set(mode, error);
       }
     }
-    throw refusal;
+    throw refusals.get(startingWith(modes, await memory.current(requestor.name))[0]!);
   });
+  if (mode.verb !== last) await memory.record(requestor.name, mode.verb);
+  return { user, constraint: mode === legacy ? '' : mode.verb };
 }
 
 /**
  * The constrained form of impersonation (KEP-5284) by which a requestor who may use all forms acts as another user; empty
  * where it takes the old one.
  */
-export function constraintOf(headers: ClientHeaders, requestor: UserInfo): string {
-  const wanted = wantedUser(headers);
-  const mode = wanted && constrainedModes.find(({ applies }) => applies(wanted, requestor));
-  if (wanted === undefined || mode === undefined) return '';
+function constraintOf(wanted: Wanted, requestor: UserInfo): string {
+  const mode = constrainedModes.find(({ applies }) => applies(wanted, requestor));
+  if (mode === undefined) return '';
   const isUnfit = wanted.groups.some((group) => group === '' || group === 'system:masters');
   return isUnfit || extraFault(pairsOf(wanted)) !== undefined ? '' : mode.verb;
 }

@@ -1,13 +1,13 @@
 import { isEnabled } from '../../machinery/api/features.ts';
 import { StatusError, unauthorized } from '../../machinery/status/status.ts';
 import { type Filter, timed } from '../audit/filter.ts';
-import { isSuperuser } from '../authz/index.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { isMonitoringPath } from '../metrics/paths.ts';
 import { unreachable } from '../outbound/index.ts';
 import { isSingleOperation } from '../policy/credential.ts';
 import { pause, refuse } from '../request/stage.ts';
-import { constraintOf, impersonate } from './impersonation.ts';
+import { impersonate } from './impersonation.ts';
+import { ModeMemory, newModeCache } from './impersonation-memory.ts';
 import { authenticate } from './index.ts';
 import { isForOtherCluster, OTHER_CLUSTER } from './other-cluster.ts';
 import type { AuthenticationDeps } from './types.ts';
@@ -55,18 +55,17 @@ export const authentication: Filter<{ metrics: Metrics }> = (deps) => async (c, 
   c.set('warnings', []);
 };
 
-export const impersonation: Filter =
-  ({ config }) =>
-  async (c, next) => {
-    const [user, record] = [c.get('user'), c.get('audit')];
-    const withConstraints = isEnabled(config, 'ConstrainedImpersonation');
-    const work = impersonate(c.req.raw.headers, user, c.get('info'), c.get('policy'), withConstraints).catch(refuse);
-    const effective = await timed(record, 'impersonation', work);
-    if (effective !== user)
-      record?.impersonated(
-        effective,
-        withConstraints && isSuperuser(user) ? constraintOf(c.req.raw.headers, user) : '',
-      );
-    c.set('user', effective);
+export const impersonation: Filter = ({ config, now }) => {
+  const modes = isEnabled(config, 'ConstrainedImpersonation') ? newModeCache() : undefined;
+  return async (c, next) => {
+    const record = c.get('audit');
+    const memory = modes && new ModeMemory(modes, c.get('keyspace'), now());
+    const work = impersonate(c.req.raw.headers, c.get('user'), c.get('info'), c.get('policy'), memory).catch(refuse);
+    const outcome = await timed(record, 'impersonation', work);
+    if (outcome !== undefined) {
+      record?.impersonated(outcome.user, outcome.constraint);
+      c.set('user', outcome.user);
+    }
     await next();
   };
+};

@@ -1,5 +1,6 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { impersonate } from '../../../../src/apiserver/authn/impersonation.ts';
+import { ModeMemory, newModeCache } from '../../../../src/apiserver/authn/impersonation-memory.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { binding, byKey, role } from '../authz/support.ts';
 import { makeContext, statusOf, store, userOf } from './support.ts';
@@ -16,9 +17,11 @@ describe('impersonation', () => {
   beforeEach(() => {
     keyspace = memoryKeyspace();
   });
+  /** That of a new isolate. */
+  const memory = () => new ModeMemory(newModeCache(), keyspace, new Date());
   const ask = async (headers: Record<string, string>, requestor = root) => {
     const ctx = await makeContext(keyspace, requestor, create);
-    return impersonate(new Headers(headers), requestor, ctx.info, ctx.policy);
+    return (await impersonate(new Headers(headers), requestor, ctx.info, ctx.policy, memory()))?.user ?? requestor;
   };
   const grant = (name: string, rules: object[]) =>
     store(
@@ -116,7 +119,32 @@ describe('impersonation', () => {
       (await statusOf(ask({ 'Impersonate-User': 'bob', 'Impersonate-Group': 'system:masters' }, ann))).message,
     ).toContain('impersonating the system:masters group is not allowed');
     const ctx = await makeContext(keyspace, ann, { resource: 'secrets', verb: 'list' });
-    const other = impersonate(new Headers({ 'Impersonate-User': 'bob' }), ann, ctx.info, ctx.policy);
+    const other = impersonate(new Headers({ 'Impersonate-User': 'bob' }), ann, ctx.info, ctx.policy, memory());
     expect((await statusOf(other)).message).toContain('cannot impersonate-on:user-info:list resource "secrets"');
+  });
+
+  test('is refused in the words of the mode that last succeeded, also in another isolate', async () => {
+    await grant('old', [{ verbs: ['impersonate'], apiGroups: [''], resources: ['users'], resourceNames: ['bob'] }]);
+    const ann = userOf('ann');
+    const refusal = async () => (await statusOf(ask({ 'Impersonate-User': 'eve' }, ann))).message;
+    expect(await refusal()).toContain('cannot impersonate-on:user-info:create');
+    const propose = vi.spyOn(keyspace, 'propose');
+    await ask({ 'Impersonate-User': 'bob' }, ann);
+    await ask({ 'Impersonate-User': 'bob' }, ann);
+    expect(propose).toHaveBeenCalledTimes(1);
+    expect(await refusal()).toContain('cannot impersonate resource "users"');
+  });
+
+  test('succeeds when the mode cannot be stored', async () => {
+    await grant('old', [{ verbs: ['impersonate'], apiGroups: [''], resources: ['users'] }]);
+    vi.spyOn(keyspace, 'propose').mockRejectedValue(new Error('no quorum'));
+    expect((await ask({ 'Impersonate-User': 'bob' }, userOf('ann'))).name).toBe('bob');
+  });
+
+  test('limits the writes of a requestor who alternates between modes', async () => {
+    const propose = vi.spyOn(keyspace, 'propose');
+    const one = memory();
+    for (let i = 0; i < 200; i++) await one.record('ann', i % 2 ? 'impersonate' : 'impersonate:user-info');
+    expect(propose).toHaveBeenCalledTimes(50);
   });
 });
