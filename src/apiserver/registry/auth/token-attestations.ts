@@ -1,6 +1,6 @@
 /** Validation of TokenRequests with attestations, which only tokens bound to a webhook configuration may carry. */
 import { text, texts } from '../../../machinery/api/fields.ts';
-import type { JsonObject } from '../../../machinery/api/object.ts';
+import { isObject, type JsonObject } from '../../../machinery/api/object.ts';
 import { dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { causes, type StatusCause } from '../../../machinery/status/status.ts';
 
@@ -10,6 +10,12 @@ const WEBHOOK_KINDS = ['ValidatingWebhookConfiguration', 'MutatingWebhookConfigu
 
 export const isWebhookRef = (ref: JsonObject | undefined): boolean =>
   ref?.apiVersion === 'admissionregistration.k8s.io/v1' && WEBHOOK_KINDS.includes(text(ref.kind));
+
+/** Decoding turns an empty list into null, which errors would show. */
+export const attestationsOf = ({ attestations }: JsonObject): JsonObject | undefined =>
+  isObject(attestations)
+    ? Object.fromEntries(Object.entries(attestations).map(([key, values]) => [key, values ?? []]))
+    : undefined;
 
 function groupErrors(group: string): string[] {
   if (group === '') return ['may not be an empty string'];

@@ -9,7 +9,7 @@ import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { requireName } from '../../resources/keys.ts';
 import { withSender } from './sender.ts';
-import { isWebhookRef, strayAttestationFault, webhookTokenFaults } from './token-attestations.ts';
+import { attestationsOf, isWebhookRef, strayAttestationFault, webhookTokenFaults } from './token-attestations.ts';
 
 const GROUP = 'authentication.k8s.io';
 const kind = { group: GROUP, name: 'TokenRequest' };
@@ -102,7 +102,7 @@ const isWebhookBound = (config: Config, ref: JsonObject | undefined): boolean =>
   isEnabled(config, 'WebhookBoundTokenValidation') && isWebhookRef(ref);
 
 function requestFaults(config: Config, spec: JsonObject, audiences: readonly string[], seconds: number): StatusCause[] {
-  const attestations = isObject(spec.attestations) ? spec.attestations : undefined;
+  const attestations = attestationsOf(spec);
   if (isWebhookBound(config, mapOf(spec.boundObjectRef)))
     return [...lifetimeFaults(seconds), ...webhookTokenFaults(audiences, attestations)];
   const stray = strayAttestationFault(attestations);
