@@ -149,7 +149,17 @@ class Round {
     const namespace = wantsNamespace ? await this.#namespace.read() : undefined;
     const bindings = async () => {
       const objects = await this.#objects(row);
-      return bindingsOf({ attributes: this.#attributes, row, objects, params, namespace, decisions: this.#decisions });
+      // Mutations see typed objects only once conditions have.
+      const untyped = compiled.conditions.length === 0;
+      return bindingsOf({
+        attributes: this.#attributes,
+        row,
+        objects,
+        params,
+        namespace,
+        decisions: this.#decisions,
+        untyped,
+      });
     };
     const verdict = await this.#evaluate(await bindings(), (given) =>
       conditionsHold(compiled, given, this.#attributes),

@@ -1,4 +1,4 @@
-import { type Features, isEnabled } from '../../machinery/api/features.ts';
+import { type Features, isEnabled, withGates } from '../../machinery/api/features.ts';
 import { parseAbacPolicy } from '../config/authz/abac.ts';
 import type { AuthorizerConfiguration } from '../config/authz/configuration.ts';
 import type { Config } from '../config/index.ts';
@@ -31,7 +31,7 @@ function authorizerOf(
       return () => ({ decision: 'noOpinion', reason: 'Everything is forbidden.' });
     default: {
       if (type !== 'Webhook' || webhook === undefined) throw new TypeError(`${type} is no authorizer`);
-      const peer = new WebhookAuthorizer(webhook, runtime, () => now().getTime());
+      const peer = withGates(gates, () => new WebhookAuthorizer(webhook, runtime, () => now().getTime()));
       return (attributes) => peer.authorize(attributes);
     }
   }

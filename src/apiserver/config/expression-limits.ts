@@ -1,6 +1,8 @@
 /** The limits on the expressions of authentication and authorization, which apply when settings are written. */
+import { withGates } from '../../machinery/api/features.ts';
 import { objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonValue } from '../../machinery/api/object.ts';
+import { isRelease } from '../../machinery/api/releases.ts';
 import { allocate, bounded } from '../../util/work-meter.ts';
 import { compileClaims, compileUser } from './authn/jwt-expressions.ts';
 import { compileMatchCondition } from './authz/webhook-match.ts';
@@ -63,8 +65,9 @@ function firstError(found: readonly Found[]): string | undefined {
 export function expressionLimitError(settings: Settings, old: Settings = {}): string | undefined {
   const found = expressionsOf(settings);
   if (!addsExpression(found, expressionsOf(old))) return undefined;
+  const { kubernetesVersion } = settings;
   return bounded(
-    () => firstError(found),
+    () => withGates(isRelease(kubernetesVersion) ? { kubernetesVersion } : {}, () => firstError(found)),
     ({ message }) => message,
   );
 }

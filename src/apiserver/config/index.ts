@@ -1,5 +1,6 @@
 import * as v from 'valibot';
 import { shardsFault } from '../../keyspace/shards.ts';
+import { withGates } from '../../machinery/api/features.ts';
 import { loopNames } from '../../protocol/control-loops.ts';
 import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { bounded } from '../../util/work-meter.ts';
@@ -135,10 +136,11 @@ const schema = v.pipe(
     const issuer = ownIssuer ?? dataset.value.serviceAccountIssuer;
     // One work meter for all expressions, which also bounds their compiled size.
     const faults = bounded(
-      () => [
-        ...authenticationFaults(jwt, anonymous, issuer).map((fault) => `authentication.${fault}`),
-        ...authorizationFaults(authorization.authorizers).map((fault) => `authorization.${fault}`),
-      ],
+      () =>
+        withGates(dataset.value, () => [
+          ...authenticationFaults(jwt, anonymous, issuer).map((fault) => `authentication.${fault}`),
+          ...authorizationFaults(authorization.authorizers).map((fault) => `authorization.${fault}`),
+        ]),
       ({ message }) => [`the expressions of authentication and authorization: ${message}`],
     );
     for (const message of faults) addIssue({ message });

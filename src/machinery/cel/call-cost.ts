@@ -1,3 +1,4 @@
+import { isOn } from '../api/features.ts';
 import type { Expr } from './ast.ts';
 import {
   CHECK_COST,
@@ -200,6 +201,7 @@ const BY_NAME: ReadonlyMap<string, Estimate> = new Map<string, Estimate>([
   ['check', () => ({ cost: fixed(CHECK_COST) })],
   ...each('fieldSelector labelSelector', selector),
   ...each('isSorted sum max min indexOf lastIndexOf', walk),
+  ['includes', (call) => (members(call.target!) === undefined ? { cost: targetSize(call) } : walk(call))],
   ...each('url jsonpatch.escapeKey', convertArg),
   ...each('lowerAscii upperAscii substring trim', readTarget),
   ['replace', replace],
@@ -256,6 +258,11 @@ const BY_OVERLOAD: ReadonlyMap<string, Estimate> = new Map<string, Estimate>([
   ],
   ...each('starts_with_string ends_with_string', readOne),
   ['in_list', ({ args }) => ({ cost: timesFactor(sizeOrUnknown(args[1]), 1) })],
+  [
+    'matches',
+    ({ args }) =>
+      isOn('CelCallCostFixes') ? { cost: patternCost(sizeOrUnknown(args[0]), sizeOrUnknown(args[1])) } : undefined,
+  ],
   ['matches_string', ({ target, args }) => ({ cost: patternCost(sizeOrUnknown(target), sizeOrUnknown(args[0])) })],
   [
     'contains_string',

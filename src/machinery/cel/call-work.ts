@@ -27,7 +27,10 @@ const RATES: ReadonlyMap<string, Rate> = new Map([
   ...each('type dyn bool first last value hasValue optional.of optional.ofNonZeroValue optional.none', CONSTANT),
   ...each('matches find findAll lists.range', CONSTANT),
   ...each('startsWith endsWith contains indexOf lastIndexOf charAt substring trim split replace join', SCANNING),
-  ...each('sets.contains sets.intersects sets.equivalent isSorted sum min max slice reverse flatten', SCANNING),
+  ...each(
+    'sets.contains sets.intersects sets.equivalent includes isSorted sum min max slice reverse flatten',
+    SCANNING,
+  ),
   ...each('string bytes int uint double lowerAscii upperAscii format', COPYING),
   ...each('strings.quote jsonpatch.escapeKey', REWRITING),
 ]);

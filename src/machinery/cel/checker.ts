@@ -1,4 +1,5 @@
 import { allocate, spend } from '../../util/work-meter.ts';
+import { isOn } from '../api/features.ts';
 import {
   type Call,
   type Comprehension,
@@ -11,7 +12,7 @@ import {
   type Select,
   type Struct,
 } from './ast.ts';
-import type { Environment } from './environment.ts';
+import { type Environment, overloadsOf } from './environment.ts';
 import type { Overload } from './functions.ts';
 import type { Issue } from './issues.ts';
 import {
@@ -88,6 +89,8 @@ export class Checker {
       case 'literal':
         return constantType(e.value);
       case 'ident': {
+        const local = e.name.replace(/^\./, '');
+        if (!isOn('CelLexicalScopes') && this.#isLocal(local)) e.name = local;
         const found = this.#variable(e.name);
         if (found !== undefined) return found;
         return this.#undeclared(e.at, e.name);
@@ -129,8 +132,8 @@ export class Checker {
 
   #select(e: Select): CelType {
     const whole = e.test ? undefined : qualifiedName(e);
-    const first = whole?.split('.').find((part) => part !== '');
-    const variable = whole === undefined || this.#isLocal(first!) ? undefined : this.#variable(whole);
+    const isHidden = whole !== undefined && isOn('CelLexicalScopes') && this.#isLocal(whole.split('.', 1)[0]!);
+    const variable = whole === undefined || isHidden ? undefined : this.#variable(whole);
     if (variable !== undefined) {
       Object.assign(e, { kind: 'ident', name: whole });
       return variable;
@@ -176,20 +179,20 @@ export class Checker {
     const { target } = e;
     if (target === undefined) {
       const name = e.name.startsWith('.') ? e.name.slice(1) : e.name;
-      const overloads = this.#env.functions.get(name);
+      const overloads = overloadsOf(this.#env, name);
       if (overloads === undefined) return this.#undeclared(e.at, e.name);
       e.name = name;
       return this.#resolve(e, overloads);
     }
     const prefix = qualifiedName(target);
-    const named = prefix === undefined ? undefined : this.#env.functions.get(`${prefix}.${e.name}`);
+    const named = prefix === undefined ? undefined : overloadsOf(this.#env, `${prefix}.${e.name}`);
     if (named !== undefined) {
       e.name = `${prefix}.${e.name}`;
       e.target = undefined;
       return this.#resolve(e, named);
     }
     this.#check(target);
-    const overloads = this.#env.functions.get(e.name);
+    const overloads = overloadsOf(this.#env, e.name);
     return overloads === undefined ? this.#undeclared(e.at, e.name) : this.#resolve(e, overloads);
   }
 

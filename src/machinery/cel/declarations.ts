@@ -1,4 +1,5 @@
 import { allocate, spend } from '../../util/work-meter.ts';
+import { isOn } from '../api/features.ts';
 import { isObject } from '../api/object.ts';
 import type { Structural } from '../meta/structural.ts';
 import { spendOnTree } from '../meta/tree-size.ts';
@@ -128,6 +129,11 @@ function objectDeclaration(schema: Structural, name: string): Declaration {
 
 const TEXT: Structural = { type: 'string' };
 
+const MAX_NAME = 253;
+
+const nameSchema = (declared: Structural | undefined, longest: number): Structural =>
+  isOn('CelBoundedNameCost') ? { ...TEXT, maxLength: Math.min(Number(declared?.maxLength ?? longest), longest) } : TEXT;
+
 /** The schema of a resource with the parts of every resource that rules may see. */
 export function withTypeMeta(schema: Structural): Structural {
   const { properties = {} } = schema;
@@ -139,7 +145,13 @@ export function withTypeMeta(schema: Structural): Structural {
     metadata.generateName?.type === 'string';
   if (isComplete) return schema;
   spend(50 + 30 * Object.keys(properties).length);
-  const names: Structural = { type: 'object', properties: { name: TEXT, generateName: TEXT } };
+  const names: Structural = {
+    type: 'object',
+    properties: {
+      name: nameSchema(metadata?.name, MAX_NAME),
+      generateName: nameSchema(metadata?.generateName, MAX_NAME - 1),
+    },
+  };
   return { ...schema, properties: { ...properties, kind: TEXT, apiVersion: TEXT, metadata: names } };
 }
 

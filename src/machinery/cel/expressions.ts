@@ -5,7 +5,7 @@ import { check } from './check.ts';
 import { CompileError, type Environment, withVariables } from './environment.ts';
 import { LIBRARY_TYPES } from './functions.ts';
 import { type Outcome, type Program, ProgramError, planProgram } from './interpreter.ts';
-import { kubernetesEnvironment } from './kubernetes.ts';
+import { environmentWith } from './kubernetes.ts';
 import { type AccessDecision, type AccessQuery, type Decisions, PendingDecision } from './library/authorizer.ts';
 import { mutationEnvironment } from './mutation.ts';
 import { type CelType, DYN, ERROR, struct } from './types.ts';
@@ -85,8 +85,8 @@ export class ExpressionCompiler {
   readonly #fields = new Map<string, CelType>();
   readonly variables = new Map<string, Expression>();
 
-  /** `params`: whether there is that variable. `base`: what expressions may use beside the variables. */
-  constructor(options: { params: boolean; composed: boolean; base?: Environment }) {
+  /** `params`: whether there is that variable. `stored`: see {@link Environment.stored}. */
+  constructor(options: { params: boolean; composed: boolean; stored?: boolean }) {
     const variables: Record<string, CelType> = {
       object: DYN,
       oldObject: DYN,
@@ -95,7 +95,7 @@ export class ExpressionCompiler {
     };
     if (options.params) variables.params = DYN;
     if (options.composed) variables.variables = struct('kubernetes.variables', this.#fields);
-    this.#base = withVariables(options.base ?? kubernetesEnvironment, variables);
+    this.#base = environmentWith(variables, options.stored);
   }
 
   /** `types`: names of the types that it may be of; empty: any. */

@@ -29,12 +29,21 @@ export interface Overload {
   result: CelType;
   /** Left out where the interpreter does the work itself. Throws a Fault. */
   call?: ((...args: Value[]) => Value) | undefined;
+  available?: Availability | undefined;
 }
+
+/** Whether the current release has an overload, for expressions that are `stored` or new. */
+type Availability = (stored: boolean) => boolean;
 
 export type Functions = ReadonlyMap<string, readonly Overload[]>;
 
 /** `id`, signature, implementation. Signatures: `name(T, int): list(T)` or `string.name(int): bool`. */
-export type Definition = readonly [id: string, signature: string, call?: (...args: never[]) => Value];
+export type Definition = readonly [
+  id: string,
+  signature: string,
+  call?: (...args: never[]) => Value,
+  available?: Availability,
+];
 
 const NAMED: Readonly<Record<string, CelType>> = {
   bool: BOOL,
@@ -119,9 +128,9 @@ const isType = (text: string): boolean =>
 /** Gathers definitions by the names of their functions, in order. */
 export function defineFunctions(...libraries: readonly (readonly Definition[])[]): Functions {
   const out = new Map<string, Overload[]>();
-  for (const [id, text, call] of libraries.flat()) {
+  for (const [id, text, call, available] of libraries.flat()) {
     const { name, ...signature } = readSignature(text);
-    const overload = { id, ...signature, call: call as Overload['call'] };
+    const overload = { id, ...signature, call: call as Overload['call'], available };
     const known = out.get(name);
     if (known === undefined) out.set(name, [overload]);
     else known.push(overload);

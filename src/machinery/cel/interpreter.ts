@@ -1,9 +1,10 @@
 import { userRegex } from '../../util/user-regex.ts';
 import { allocate, bounded, spend, temporary } from '../../util/work-meter.ts';
+import { currentRelease, isOn, withGates } from '../api/features.ts';
 import { ACCU, type Call, type Comprehension, type Expr, isBinding, type List, type MapExpr } from './ast.ts';
 import { callWorkOf } from './call-work.ts';
 import { MAP_COST, STRUCT_COST } from './cost-numbers.ts';
-import type { Environment } from './environment.ts';
+import { type Environment, overloadsOf } from './environment.ts';
 import {
   CostExceeded,
   calling,
@@ -41,7 +42,7 @@ export type Outcome =
 /** A constant part of an expression always fails, so that it cannot be made ready to run. */
 export class ProgramError extends Error {}
 
-/** An expression made ready to run. */
+/** An expression made ready to run. It keeps the behaviour of the release under whose gates it was planned. */
 export interface Program {
   /** `bindings`: values of variables; those left out are unknown to the expression. `limit`: cost at which it ends. */
   evaluate: (bindings: Readonly<Record<string, Value | undefined>>, limit: number) => Outcome;
@@ -272,9 +273,13 @@ class Planner {
 
   #alternative(e: Call): Eval {
     const [first, other] = [this.plan(e.target!), this.plan(e.args[0]!)];
+    const isStrict = isOn('CelStricterArguments');
     return (f) => {
       const value = first(f);
-      if (!(value instanceof Optional)) throw noOverload();
+      if (!(value instanceof Optional)) {
+        if (isStrict) throw noOverload();
+        return value;
+      }
       if (!value.present) return other(f);
       return e.name === 'or' ? value : value.value;
     };
@@ -324,8 +329,8 @@ class Planner {
   }
 
   #function(e: Call): Eval {
-    const cost = runtimeCostOf(e.name);
-    const all = this.#env.functions.get(e.name) ?? [];
+    const cost = runtimeCostOf(e.name, e.target !== undefined);
+    const all = overloadsOf(this.#env, e.name) ?? [];
     const candidates = all.filter(
       ({ id, member: isMember, call }) =>
         call !== undefined && isMember === (e.target !== undefined) && (e.overloads?.includes(id) ?? true),
@@ -403,6 +408,7 @@ export function planProgram(env: Environment, expr: Expr): Program {
 }
 
 function programOf(run: Eval, { roots, slots, nodes }: Planner): Program {
+  const features = { kubernetesVersion: currentRelease() };
   const attempt = (frame: Frame): Outcome => {
     spend(50 + slots + nodes * NODE_STEPS);
     try {
@@ -418,7 +424,7 @@ function programOf(run: Eval, { roots, slots, nodes }: Planner): Program {
       const frame: Frame = { slots: new Array<Value | Fault | undefined>(slots).fill(undefined), cost: 0, limit };
       for (const [name, slot] of roots) if (Object.hasOwn(bindings, name)) frame.slots[slot] = bindings[name];
       return bounded(
-        () => attempt(frame),
+        () => withGates(features, () => attempt(frame)),
         ({ message }) => ({ ok: false, fault: new Fault(message), cost: frame.cost }),
       );
     },

@@ -8,10 +8,14 @@ export interface Issue {
   message: string;
 }
 
+/** The place of an issue with the source as a whole. */
+export const NOWHERE = -1;
+
 /** Longest line that is quoted. */
 const MAX_SNIPPET = 16_384;
 
 function render({ at, message }: Issue, source: readonly string[]): string {
+  if (at === NOWHERE) return `ERROR: <input>:-1:0: ${message}`;
   // Where there is no text there is no place, and nothing to quote.
   if (source.length === 0) return `ERROR: <input>:1:0: ${message}`;
   spend(2 * source.length);

@@ -1,22 +1,12 @@
-import { allocate, spend, temporary } from '../../util/work-meter.ts';
+import { allocate, spend } from '../../util/work-meter.ts';
 import { isObject, type JsonObject, type JsonValue, setKey, WrittenNumber } from '../api/object.ts';
 import { isFloatAt } from '../codec/floats.ts';
 import type { Structural } from '../meta/structural.ts';
 import { meteredEqual } from '../meta/tree-size.ts';
 import { unescapeName, withTypeMeta } from './declarations.ts';
+import { MapList, SetList } from './keyed-lists.ts';
 import { formatDuration, formatTimestamp, parseDuration, parseTimestamp } from './library/time.ts';
-import {
-  ArrayList,
-  CelList,
-  CelMap,
-  Duration,
-  equal,
-  Fault,
-  isNumeric,
-  Timestamp,
-  Uint,
-  type Value,
-} from './values.ts';
+import { CelList, CelMap, Duration, equal, Fault, Timestamp, Uint, type Value } from './values.ts';
 
 /** JSON as values of CEL. Members become values when they are looked at. */
 
@@ -28,7 +18,7 @@ export function dynValue(json: JsonValue): Value {
   return isObject(json) ? new DynMap(json) : json;
 }
 
-class DynList extends CelList {
+export class DynList extends CelList {
   readonly json: readonly JsonValue[];
 
   constructor(json: readonly JsonValue[]) {
@@ -45,14 +35,14 @@ class DynList extends CelList {
   }
 }
 
-function keysOf(json: JsonObject): string[] {
+export function keysOf(json: JsonObject): string[] {
   const keys = Object.keys(json);
   // V8 sorts the keys of a large object each time.
   spend(5 + keys.length * (keys.length > 100 ? 50 : 4));
   return keys.filter((key) => json[key] !== undefined);
 }
 
-class DynMap extends CelMap {
+export class DynMap extends CelMap {
   readonly json: JsonObject;
 
   constructor(json: JsonObject) {
@@ -77,9 +67,6 @@ class DynMap extends CelMap {
   }
 }
 
-const SET = 'set';
-const MAP = 'map';
-
 class SchemaList extends CelList {
   readonly json: readonly JsonValue[];
   readonly schema: Structural;
@@ -97,74 +84,20 @@ class SchemaList extends CelList {
   at(index: number): Value {
     return schemaValue(this.json[index]!, this.schema.items!, isFloatAt(this.json, index));
   }
+}
 
-  get #listType(): string | undefined {
-    return this.schema['x-kubernetes-list-type'];
-  }
-
-  /** Whether two items are the same one: equal in a set, with equal keys in a map list. */
-  #isSame(a: Value, b: Value): boolean {
-    if (this.#listType === SET) return equal(a, b);
-    const keys = this.schema['x-kubernetes-list-map-keys'] ?? [];
-    if (!(a instanceof CelMap && b instanceof CelMap)) return false;
-    return keys.every((key) => {
-      const [x, y] = [a.get(key), b.get(key)];
-      return x === undefined || y === undefined ? x === y : equal(x, y);
-    });
-  }
-
-  /** A text that the same items share. */
-  #hash(item: Value): string {
-    if (this.#listType === SET || !(item instanceof CelMap)) return hashOf(item);
-    return (this.schema['x-kubernetes-list-map-keys'] ?? []).map((key) => hashOf(item.get(key) ?? null)).join();
-  }
-
-  /** Returns a function that finds the position of an item in `items`, or else appends it if `add` is set. */
-  #finder(items: Value[]): (item: Value, add: boolean) => number | undefined {
-    allocate(items.length * 100);
-    const positions = Map.groupBy(items.keys(), (i) => this.#hash(items[i]!));
-    return (item, add) => {
-      const hash = this.#hash(item);
-      const candidates = positions.get(hash) ?? [];
-      const found = candidates.find((i) => this.#isSame(items[i]!, item));
-      if (found !== undefined || !add) return found;
-      allocate(100);
-      candidates.push(items.push(item) - 1);
-      positions.set(hash, candidates);
-      return undefined;
-    };
-  }
-
-  override equals(other: CelList): boolean {
-    if (this.#listType !== SET && this.#listType !== MAP) return super.equals(other);
-    return temporary(() => {
-      const mine = this.toArray();
-      const find = this.#finder(mine);
-      return other.toArray().every((item) => {
-        const at = find(item, false);
-        return at !== undefined && equal(mine[at]!, item);
-      });
-    });
-  }
-
-  override concat(other: CelList): CelList {
-    if (this.#listType !== SET && this.#listType !== MAP) return super.concat(other);
-    const out = this.toArray();
-    const find = this.#finder(out);
-    for (const item of other) {
-      const at = find(item, true);
-      if (at !== undefined) out[at] = item;
-    }
-    return new ArrayList(out);
+/** A list's items as JSON decoding leaves them: a number is a double only if it was written as one. */
+class UnconvertedList extends DynList {
+  override at(index: number): Value {
+    return isFloatAt(this.json, index) ? Number(this.json[index]) : super.at(index);
   }
 }
 
-/** A text that equal values share; lists and maps all have the same. */
-function hashOf(value: Value): string {
-  spend(30 + (typeof value === 'string' ? value.length >> 2 : 0));
-  if (isNumeric(value)) return String(Number(value instanceof Uint ? value.value : value));
-  if (value instanceof Timestamp || value instanceof Duration) return String(value.nanos);
-  return typeof value === 'object' ? '' : String(value);
+function listValue(json: readonly JsonValue[], schema: Structural): CelList {
+  const items = new SchemaList(json, schema);
+  const type = schema['x-kubernetes-list-type'];
+  if (type === 'set') return new SetList(items, new UnconvertedList(json));
+  return type === 'map' ? new MapList(items, schema['x-kubernetes-list-map-keys'] ?? []) : items;
 }
 
 class SchemaMap extends CelMap {
@@ -305,7 +238,7 @@ export function schemaValue(json: JsonValue, schema: Structural, isFloat = false
   if (schema.type === 'object' && isObject(json)) {
     return new SchemaMap(json, schema['x-kubernetes-embedded-resource'] === true ? withTypeMeta(schema) : schema);
   }
-  if (schema.type === 'array' && Array.isArray(json) && schema.items !== undefined) return new SchemaList(json, schema);
+  if (schema.type === 'array' && Array.isArray(json) && schema.items !== undefined) return listValue(json, schema);
   if (schema.type === 'string' && typeof json === 'string') return textValue(json, schema.format);
   if (typeof json === 'number' || typeof json === 'bigint') return numberValue(json, schema.type);
   return dynValue(json);

@@ -31,7 +31,7 @@ import {
   UINT,
 } from './types.ts';
 
-/** The environments of kube-apiserver 1.36 (k8s.io/apiserver, pkg/cel/environment). */
+/** The environments of kube-apiserver (k8s.io/apiserver, pkg/cel/environment). What differs by release asks `isOn`. */
 
 const standardTypes: readonly CelType[] = [
   BOOL,
@@ -80,5 +80,5 @@ export const mutationFunctions: Functions = new Map([
 ]);
 
 /** The environment of Kubernetes with variables of the given types. */
-export const environmentWith = (variables: Readonly<Record<string, CelType>>): Environment =>
-  withVariables(kubernetesEnvironment, variables);
+export const environmentWith = (variables: Readonly<Record<string, CelType>>, stored = false): Environment =>
+  withVariables({ ...kubernetesEnvironment, stored }, variables);

@@ -1,6 +1,18 @@
 import { allocate } from '../../util/work-meter.ts';
 import { checkedDuration, checkedInt, checkedTimestamp, checkedUint } from './library/standard.ts';
-import { CelList, CelMap, compare, Duration, equal, Fault, noOverload, Timestamp, Uint, type Value } from './values.ts';
+import {
+  CelList,
+  CelMap,
+  compare,
+  Duration,
+  equal,
+  Fault,
+  Incomparable,
+  noOverload,
+  Timestamp,
+  Uint,
+  type Value,
+} from './values.ts';
 
 /** Operators of CEL on values whose types are only known at run time. All throw a {@link Fault}. */
 
@@ -83,6 +95,24 @@ function contains(value: Value, container: Value): boolean {
   throw noOverload();
 }
 
+function equalOperands(a: Value, b: Value): boolean {
+  const isMismatch =
+    a instanceof CelList
+      ? a.isTyped && !(b instanceof CelList)
+      : a instanceof CelMap && a.isTyped && !(b instanceof CelMap);
+  if (isMismatch && b !== null) throw noOverload();
+  return equal(a, b);
+}
+
+function differ(a: Value, b: Value): boolean {
+  try {
+    return !equal(a, b);
+  } catch (error) {
+    if (error instanceof Incomparable) return true;
+    throw error;
+  }
+}
+
 /** Binary operators that evaluate both sides. */
 export const BINARY: Readonly<Record<string, (a: Value, b: Value) => Value>> = {
   '_+_': add,
@@ -90,8 +120,8 @@ export const BINARY: Readonly<Record<string, (a: Value, b: Value) => Value>> = {
   '_*_': multiply,
   '_/_': divide,
   '_%_': modulo,
-  '_==_': equal,
-  '_!=_': (a, b) => !equal(a, b),
+  '_==_': equalOperands,
+  '_!=_': differ,
   '_<_': (a, b) => compare(a, b) < 0,
   '_<=_': (a, b) => compare(a, b) <= 0,
   '_>_': (a, b) => compare(a, b) > 0,

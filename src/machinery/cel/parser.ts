@@ -1,5 +1,6 @@
+import { isOn } from '../api/features.ts';
 import { type Expr, partsOf, qualifiedName } from './ast.ts';
-import { SyntaxIssue, syntaxIssue } from './issues.ts';
+import { NOWHERE, SyntaxIssue, syntaxIssue } from './issues.ts';
 import { type Token, tokenize } from './lexer.ts';
 import { expandMacro } from './macros.ts';
 import { TokenStream } from './token-stream.ts';
@@ -236,7 +237,7 @@ class Parser {
 
   /** Refuses a name in backquotes where there is no such syntax. */
   #requireQuotable(token: Token): void {
-    if (token.kind !== 'ident' || !token.escaped || this.#syntax.quotedFields) return;
+    if (token.kind !== 'ident' || !token.escaped || this.#syntax.quotedFields || isOn('CelQuotedFields')) return;
     this.#in.refuse(token.at, "unsupported syntax: '`'");
   }
 
@@ -315,7 +316,7 @@ export function parse(source: string, syntax: Syntax): Expr {
   if (source.length > MAX_SOURCE) {
     const size = [...source].length;
     if (size > MAX_SOURCE) {
-      throw syntaxIssue(0, `expression code point size exceeds limit: size: ${size}, limit ${MAX_SOURCE}`);
+      throw syntaxIssue(NOWHERE, `expression code point size exceeds limit: size: ${size}, limit ${MAX_SOURCE}`);
     }
   }
   const { tokens, issues } = tokenize(source);

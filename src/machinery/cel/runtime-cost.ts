@@ -1,5 +1,7 @@
 import { spend } from '../../util/work-meter.ts';
+import { isOn } from '../api/features.ts';
 import { CHECK_COST, LIST_COST, PATTERN, STRUCT_COST, TRAVERSAL } from './cost-numbers.ts';
+import { rangeError } from './library/lists.ts';
 import { CelList, CelMap, Opaque, sizeOf, type Value } from './values.ts';
 
 /**
@@ -48,6 +50,9 @@ function sliceSize([list, from, to]: readonly Value[]): number {
   return from >= 0n && from <= to && to <= list.size ? Number(to - from) : FAILED;
 }
 
+const rangeSize = (size: Value): number =>
+  typeof size === 'bigint' && rangeError(size) === undefined ? Math.max(0, Number(size)) : FAILED;
+
 function joinedSize([list, separator = '']: readonly Value[]): number {
   if (!(list instanceof CelList) || typeof separator !== 'string') return FAILED;
   let size = Math.max(0, list.size - 1) * sizeOf(separator);
@@ -83,7 +88,7 @@ const each = (names: string, cost: Cost): [string, Cost][] => names.split(' ').m
 const BY_NAME: ReadonlyMap<string, Cost> = new Map<string, Cost>([
   ['check', () => CHECK_COST],
   ...each('fieldSelector labelSelector', selector),
-  ...each('isSorted sum max min indexOf lastIndexOf', whole),
+  ...each('isSorted sum max min indexOf lastIndexOf includes', whole),
   ...each('url lowerAscii upperAscii substring trim jsonpatch.escapeKey cidr isIP isCIDR', reading()),
   ...each('quantity isQuantity semver isSemver startsWith endsWith strings.quote format', reading()),
   ...each('replace split ip.isCanonical', reading(2)),
@@ -99,7 +104,7 @@ const BY_NAME: ReadonlyMap<string, Cost> = new Map<string, Cost>([
   ...each('_==_', equality),
   ...each('_!=_', comparison),
   ['slice', (args) => allocating(1, sliceSize(args))],
-  ['lists.range', ([size]) => allocating(1, typeof size === 'bigint' ? Math.max(0, Number(size)) : FAILED)],
+  ['lists.range', ([size]) => allocating(1, rangeSize(size!))],
   ['reverse', ([list]) => allocating(1, sizeOf(list!))],
   ['flatten', ([list, depth]) => allocating(depth === undefined ? 1 : Number(depth), sizeOf(list!))],
   ...each('distinct sort', ([list]) => selfComparison(list!)),
@@ -112,7 +117,10 @@ const isText = (value: Value | undefined) => typeof value === 'string' || value 
 const ORDERED: ReadonlySet<string> = new Set(['_<_', '_<=_', '_>_', '_>=_']);
 
 /** The cost function of a call, looked up once for all its runs. */
-export function runtimeCostOf(name: string): Cost {
+export function runtimeCostOf(name: string, isMethod = false): Cost {
+  const isFixed = isOn('CelCallCostFixes');
+  if (name === 'matches' && !isMethod && !isFixed) return one;
+  if ((name === 'startsWith' || name === 'endsWith') && isFixed) return ([, part]) => traversal(part!);
   const known = BY_NAME.get(name);
   if (known !== undefined) return known;
   if (ORDERED.has(name)) return (args) => (isText(args[0]) ? comparison(args) : 1);

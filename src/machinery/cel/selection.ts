@@ -2,11 +2,12 @@ import {
   CelList,
   CelMap,
   Fault,
+  goValueType,
   isNumeric,
   NONE,
-  noOverload,
   Optional,
   plainText,
+  typeName,
   Uint,
   type Value,
 } from './values.ts';
@@ -15,41 +16,41 @@ import {
 
 /** The position that a value names in a list; `undefined` when it names none. */
 function position(list: CelList, at: Value): number | undefined {
-  if (!isNumeric(at)) throw new Fault(`unsupported index type '${typeof at}' in list`);
+  if (!isNumeric(at)) throw new Fault(`unsupported index type '${typeName(at)}' in list`);
   const index = at instanceof Uint ? Number(at.value) : Number(at);
   if (!Number.isInteger(index)) throw new Fault(`unsupported index value ${plainText(at)} in list`);
-  return index >= 0 && index < list.size ? index : undefined;
+  if (index < 0 || index >= list.size) return undefined;
+  if (list.isTyped && typeof at !== 'bigint') throw new Fault(`unsupported index type: ${goValueType(at)}`);
+  return index;
 }
 
+/** A scalar has no members. */
 function find(container: Value, key: Value): Value | undefined {
   if (container instanceof CelMap) return container.get(key);
   if (container instanceof CelList) {
     const index = position(container, key);
     return index === undefined ? undefined : container.at(index);
   }
-  throw noOverload();
+  return undefined;
 }
 
 const wrap = (value: Value | undefined) => (value === undefined ? NONE : new Optional(value));
 
 export function member(operand: Value, field: string): Value {
   if (operand instanceof Optional) return optionalMember(operand, field);
-  if (!(operand instanceof CelMap)) throw noOverload();
-  const value = operand.get(field);
+  const value = find(operand, field);
   if (value === undefined) throw new Fault(`no such key: ${field}`);
   return value;
 }
 
 export function optionalMember(operand: Value, field: Value): Optional {
   if (operand instanceof Optional) return operand.present ? optionalMember(operand.value, field) : NONE;
-  if (!(operand instanceof CelMap)) throw noOverload();
-  return wrap(operand.get(field));
+  return wrap(find(operand, field));
 }
 
 export function isPresent(operand: Value, field: string): boolean {
   if (operand instanceof Optional) return operand.present && isPresent(operand.value, field);
-  if (!(operand instanceof CelMap)) throw noOverload();
-  return operand.has(field);
+  return operand instanceof CelMap ? operand.has(field) : find(operand, field) !== undefined;
 }
 
 export function elementAt(container: Value, key: Value): Value {

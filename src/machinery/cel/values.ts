@@ -41,6 +41,9 @@ export class Fault {
   }
 }
 
+/** Two values cannot be compared. `==` fails with it, while `!=` is true. */
+export class Incomparable extends Fault {}
+
 export const noOverload = () => new Fault('no such overload');
 
 export class Uint {
@@ -114,6 +117,10 @@ export abstract class CelList implements Iterable<Value> {
   abstract readonly size: number;
   /** `index` is within bounds. */
   abstract at(index: number): Value;
+  /** Whether it stands for a Go slice, which takes only int indexes and compares only with lists. */
+  get isTyped(): boolean {
+    return false;
+  }
 
   *[Symbol.iterator](): Iterator<Value> {
     for (let i = 0; i < this.size; i++) {
@@ -185,6 +192,11 @@ export abstract class CelMap {
   /** Name of its struct type; `undefined` for maps. */
   get typeName(): string | undefined {
     return undefined;
+  }
+
+  /** Whether it stands for a Go map or struct, which compares only with maps. */
+  get isTyped(): boolean {
+    return false;
   }
 
   has(key: Value): boolean {
@@ -283,6 +295,10 @@ function objectTypeName(value: Exclude<Value, boolean | bigint | number | string
   if (value instanceof Optional) return 'optional_type';
   return value instanceof TypeValue ? 'type' : value.type.name;
 }
+
+/** Go's name for the type of a scalar, as messages show it: `types.Int`. */
+export const goValueType = (value: Value): string =>
+  `types.${typeName(value).replace(/^./, (first) => first.toUpperCase())}`;
 
 /** Joins strings, once the meter has allowed the result. */
 export function joined(parts: readonly string[], separator: string): string {

@@ -1,6 +1,6 @@
-import { compiledByObject } from '../../util/compiled-cache.ts';
 import { allocate, spend, temporary } from '../../util/work-meter.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
+import { compiledPerRelease } from '../cel/compiled.ts';
 import { type Declaration, declare, escapeName, withTypeMeta } from '../cel/declarations.ts';
 import { CostExceeded } from '../cel/evaluation.ts';
 import { schemaValue } from '../cel/json-values.ts';
@@ -46,7 +46,7 @@ function hasOwnRules(schema: Structural): boolean {
 function build(schema: Structural, isResource: boolean, declaration: Declaration | undefined): RuleNode | undefined {
   const own =
     (schema['x-kubernetes-validations']?.length ?? 0) > 0 ? (declaration ?? declare(schema, isResource)) : undefined;
-  const rules = own === undefined ? [] : compileRules(schema, own);
+  const rules = own === undefined ? [] : compileRules(schema, own, true);
   const below = declaration ?? own;
   const child = (inner: Structural | undefined, known: Declaration | undefined) =>
     inner === undefined ? undefined : build(inner, isEmbedded(inner), known);
@@ -64,7 +64,7 @@ function build(schema: Structural, isResource: boolean, declaration: Declaration
   return { schema, isResource, rules, items, values, properties };
 }
 
-const nodeOf = compiledByObject((schema: Structural): RuleNode | undefined =>
+const nodeOf = compiledPerRelease((schema: Structural): RuleNode | undefined =>
   hasOwnRules(schema) ? build(schema, true, undefined) : undefined,
 );
 

@@ -34,12 +34,17 @@ function costOf({ expr }: Checked, declaration: Declaration): number {
 }
 
 /** Compiles one rule of a schema. */
-function compileRule(rule: ValidationRule, schema: Structural, declaration: Declaration): CompiledRule {
+function compileRule(
+  rule: ValidationRule,
+  schema: Structural,
+  declaration: Declaration,
+  stored: boolean,
+): CompiledRule {
   allocate(500);
   const out: CompiledRule = { rule, usesOldSelf: false, maxCost: 0, messageMaxCost: 0 };
   if (rule.rule.trim() === '') return out;
   const self = declaration.type;
-  const env = environmentWith({ self, oldSelf: rule.optionalOldSelf === true ? optionalOf(self) : self });
+  const env = environmentWith({ self, oldSelf: rule.optionalOldSelf === true ? optionalOf(self) : self }, stored);
   let checked: Checked;
   try {
     checked = check(env, rule.rule);
@@ -80,6 +85,6 @@ function compileMessage(
 }
 
 /** Compiles the rules of one schema, not of those below it. */
-export function compileRules(schema: Structural, declaration: Declaration): CompiledRule[] {
-  return (schema['x-kubernetes-validations'] ?? []).map((rule) => compileRule(rule, schema, declaration));
+export function compileRules(schema: Structural, declaration: Declaration, stored = false): CompiledRule[] {
+  return (schema['x-kubernetes-validations'] ?? []).map((rule) => compileRule(rule, schema, declaration, stored));
 }

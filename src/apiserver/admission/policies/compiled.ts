@@ -23,7 +23,7 @@ export interface Compiled {
 /** A compiler that knows a policy's variables, and the policy's conditions. */
 export function startPolicy(policy: KubeObject) {
   const spec: JsonObject = mapOf(policy.spec);
-  const compiler = new ExpressionCompiler({ params: spec.paramKind !== undefined, composed: true });
+  const compiler = new ExpressionCompiler({ params: spec.paramKind !== undefined, composed: true, stored: true });
   for (const { name, expression } of objects(spec.variables)) {
     compiler.addVariable(text(name), text(expression), true);
   }

@@ -1,10 +1,14 @@
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { at } from '../../../machinery/api/fields.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
-import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { releaseOf } from '../../../machinery/api/releases.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Bindings, Decide } from '../../../machinery/cel/expressions.ts';
 import { dynValue } from '../../../machinery/cel/json-values.ts';
 import { authorizerValue, type Decisions, requestResourceValue } from '../../../machinery/cel/library/authorizer.ts';
+import { typedValue } from '../../../machinery/cel/typed-values.ts';
+import type { Value } from '../../../machinery/cel/values.ts';
 import { fieldRequirements } from '../../authz/attributes.ts';
 import { authorize } from '../../authz/index.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
@@ -79,7 +83,13 @@ function namespaceOf(namespace: KubeObject | undefined): JsonValue {
   return { metadata, spec: namespace.spec ?? {}, status: namespace.status ?? {} };
 }
 
-const shown = (object: KubeObject | undefined) => (object === undefined ? null : dynValue(object));
+/** An object as expressions see it. */
+function objectValue({ ctx }: Attributes, json: JsonValue | undefined, groupVersion?: string, kind?: string): Value {
+  if (!isObject(json)) return null;
+  if (groupVersion === undefined || kind === undefined || !isEnabled(ctx.config, 'CelTypedObjects'))
+    return dynValue(json);
+  return typedValue(json, groupVersion, kind, releaseOf(ctx.config));
+}
 
 /** What the variables of one invocation are. */
 export interface Input {
@@ -90,10 +100,12 @@ export interface Input {
   params: KubeObject | undefined;
   namespace: KubeObject | undefined;
   decisions: Decisions;
+  /** Whether the objects are plain JSON in every release. */
+  untyped?: boolean;
 }
 
 /** All variables of an invocation but `variables`. */
-export function bindingsOf({ attributes, row, objects, params, namespace, decisions }: Input): Bindings {
+export function bindingsOf({ attributes, row, objects, params, namespace, decisions, untyped }: Input): Bindings {
   const { resource, subresource, name } = attributes;
   const own = {
     group: resource.group,
@@ -102,12 +114,15 @@ export function bindingsOf({ attributes, row, objects, params, namespace, decisi
     namespace: attributes.namespace,
     name,
   };
+  const shown = (object: KubeObject | undefined) =>
+    objectValue(attributes, object, untyped ? undefined : object?.apiVersion, object?.kind);
+  const request = { uid: '', ...requestOf(attributes, row), object: null, oldObject: null };
   return {
     object: shown(objects.object),
     oldObject: shown(objects.old),
     params: params === undefined ? null : dynValue(params),
-    request: dynValue(requestOf(attributes, row)),
-    namespaceObject: dynValue(namespaceOf(namespace)),
+    request: objectValue(attributes, request, 'admission.k8s.io/v1', 'AdmissionRequest'),
+    namespaceObject: objectValue(attributes, namespaceOf(namespace), 'v1', 'Namespace'),
     authorizer: authorizerValue(decisions),
     'authorizer.requestResource': requestResourceValue(decisions, own),
   };

@@ -2,6 +2,7 @@ import { mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { mergeConfiguration } from '../../../machinery/apply/apply-configuration.ts';
 import type { KindType } from '../../../machinery/apply/kind-type.ts';
+import { compiledPerRelease } from '../../../machinery/cel/compiled.ts';
 import { MAX_REQUEST } from '../../../machinery/cel/declarations.ts';
 import {
   type Bindings,
@@ -14,7 +15,6 @@ import {
 import { applyConfigurationOf, jsonPatchOf } from '../../../machinery/cel/mutation.ts';
 import type { Value } from '../../../machinery/cel/values.ts';
 import { spendOnTree } from '../../../machinery/meta/tree-size.ts';
-import { compiledByObject } from '../../../util/compiled-cache.ts';
 import { applyOperations, PatchFault } from '../json-patches.ts';
 import { type Compiled, startPolicy } from './compiled.ts';
 
@@ -80,7 +80,7 @@ function compile(policy: KubeObject): CompiledMutations {
   return { name, conditions, variables: compiler.variables, mutations, usesNamespace };
 }
 
-export const compiledMutations = compiledByObject(compile);
+export const compiledMutations = compiledPerRelease(compile);
 
 /** Steps for each value of an object, to merge into it and to decode and compare the result. */
 const VALUE_STEPS = 100;

@@ -85,15 +85,18 @@ function typeOfVariable(env: Environment, source: string): CelType {
 /** The environment of a policy's expressions for objects of a type. */
 function environmentFor(spec: JsonObject, object: CelType, params: CelType | undefined): Environment {
   const fields = new Map<string, CelType>();
-  const env = withVariables(kubernetesEnvironment, {
-    namespaceObject: namespaceType,
-    request: requestType,
-    object,
-    oldObject: object,
-    ...(params === undefined ? {} : { params }),
-    authorizer: LIBRARY_TYPES.Authorizer!,
-    variables: struct('kubernetes.variables', fields),
-  });
+  const env = withVariables(
+    { ...kubernetesEnvironment, stored: true },
+    {
+      namespaceObject: namespaceType,
+      request: requestType,
+      object,
+      oldObject: object,
+      ...(params === undefined ? {} : { params }),
+      authorizer: LIBRARY_TYPES.Authorizer!,
+      variables: struct('kubernetes.variables', fields),
+    },
+  );
   for (const { name, expression } of objects(spec.variables)) {
     fields.set(text(name), typeOfVariable(env, text(expression)));
   }

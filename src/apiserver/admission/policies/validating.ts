@@ -1,5 +1,6 @@
 import { mapOf, objects, text, textOr } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import { compiledPerRelease } from '../../../machinery/cel/compiled.ts';
 import type { Bindings } from '../../../machinery/cel/expressions.ts';
 import {
   Evaluator,
@@ -10,7 +11,6 @@ import {
 } from '../../../machinery/cel/expressions.ts';
 import { typeName } from '../../../machinery/cel/values.ts';
 import { shownMessage } from '../../../machinery/extensions/rule-validation.ts';
-import { compiledByObject } from '../../../util/compiled-cache.ts';
 import type { Attributes } from '../../context/context.ts';
 import { type Compiled, conditionsHold, startPolicy } from './compiled.ts';
 
@@ -54,7 +54,7 @@ function compile(policy: KubeObject): CompiledPolicy {
   return { name, conditions, variables: compiler.variables, validations, annotations, usesNamespace };
 }
 
-export const compiledPolicy = compiledByObject(compile);
+export const compiledPolicy = compiledPerRelease(compile);
 
 /** Why a policy refuses an object. */
 export interface Denial {

@@ -3,6 +3,7 @@
  * param separately, so they do not bound a request.
  */
 
+import { withGates } from '../../../machinery/api/features.ts';
 import { MAX_STEPS, metered, newMeter, WorkExceeded, type WorkMeter } from '../../../util/work-meter.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
 import { refusal } from '../chain.ts';
@@ -36,7 +37,7 @@ export function admissionWork<T>(attributes: Attributes, work: () => T, failed: 
     throw refusal(attributes, why);
   }
   try {
-    return metered(meter, work);
+    return withGates(attributes.ctx.config, () => metered(meter, work));
   } catch (error) {
     if (!(error instanceof WorkExceeded)) throw error;
     return failed(error.message);

@@ -1,9 +1,9 @@
 import { type ClientConfig, readClientConfig } from '../../../machinery/api/client-config.ts';
 import { int, objects, text, texts } from '../../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import { compiledPerRelease } from '../../../machinery/cel/compiled.ts';
 import { ExpressionCompiler } from '../../../machinery/cel/expressions.ts';
 import { type MatchCondition, readConditions } from '../../../machinery/cel/match-conditions.ts';
-import { compiledByObject } from '../../../util/compiled-cache.ts';
 import type { Match } from '../matching/match.ts';
 import { readRules } from '../matching/rules.ts';
 import { labelTest } from '../matching/selectors.ts';
@@ -51,8 +51,8 @@ function readWebhook(configuration: string, webhook: JsonObject, uid: string): W
   };
 }
 
-export const compiledConditions = compiledByObject((conditions: JsonObject[]): MatchCondition[] =>
-  readConditions(conditions, new ExpressionCompiler({ params: false, composed: false })),
+export const compiledConditions = compiledPerRelease((conditions: JsonObject[]): MatchCondition[] =>
+  readConditions(conditions, new ExpressionCompiler({ params: false, composed: false, stored: true })),
 );
 
 /** Webhooks of configurations, by their objects: a fact of a configuration's revision. */

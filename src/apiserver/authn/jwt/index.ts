@@ -1,3 +1,4 @@
+import { withGates } from '../../../machinery/api/features.ts';
 import { isObject, type JsonObject } from '../../../machinery/api/object.ts';
 import { jsonTypeName } from '../../../machinery/apply/json-type.ts';
 import { type JwtConfiguration, SIGNING_ALGORITHMS } from '../../config/authn/jwt.ts';
@@ -125,7 +126,7 @@ function issuersOf(config: Config): JwtIssuer[] {
   if (known !== undefined) return known;
   const { jwt, signingAlgorithms } = config.authentication;
   const algorithms = signingAlgorithms.length > 0 ? signingAlgorithms : SIGNING_ALGORITHMS;
-  const issuers = jwt.map((one) => new JwtIssuer(one, algorithms));
+  const issuers = withGates(config, () => jwt.map((one) => new JwtIssuer(one, algorithms)));
   ready.set(config, issuers);
   return issuers;
 }

@@ -13,18 +13,21 @@ import { compileSetting, type SettingExpression } from '../expression-program.ts
 /** Cost at which an expression ends (k8s.io/apiserver, pkg/apis/cel, PerCallLimit). */
 const CALL_LIMIT = 1_000_000;
 
-const claimsEnvironment = environmentWith({ claims: mapOf(STRING, DYN) });
-const userEnvironment = environmentWith({
-  user: struct(
-    'kubernetes.UserInfo',
-    new Map([
-      ['username', STRING],
-      ['uid', STRING],
-      ['groups', listOf(STRING)],
-      ['extra', mapOf(STRING, listOf(STRING))],
-    ]),
-  ),
-});
+const claimsEnvironment = environmentWith({ claims: mapOf(STRING, DYN) }, true);
+const userEnvironment = environmentWith(
+  {
+    user: struct(
+      'kubernetes.UserInfo',
+      new Map([
+        ['username', STRING],
+        ['uid', STRING],
+        ['groups', listOf(STRING)],
+        ['extra', mapOf(STRING, listOf(STRING))],
+      ]),
+    ),
+  },
+  true,
+);
 
 /** An expression about a token's claims, or about the user that they make. */
 export type ClaimExpression = SettingExpression;

@@ -16,19 +16,22 @@ const requirement = of('SelectorRequirement', { ...strings('key', 'operator'), v
 const selector = (name: string) => of(name, { rawSelector: STRING, requirements: listOf(requirement) });
 
 /** The variable of match conditions: the spec of the SubjectAccessReview (k8s.io/apiserver, pkg/authorization/cel). */
-const environment = environmentWith({
-  request: of('SubjectAccessReviewSpec', {
-    ...strings('user', 'uid'),
-    groups: listOf(STRING),
-    extra: mapOf(STRING, listOf(STRING)),
-    resourceAttributes: of('ResourceAttributes', {
-      ...strings('namespace', 'verb', 'group', 'version', 'resource', 'subresource', 'name'),
-      fieldSelector: selector('FieldSelectorAttributes'),
-      labelSelector: selector('LabelSelectorAttributes'),
+const environment = environmentWith(
+  {
+    request: of('SubjectAccessReviewSpec', {
+      ...strings('user', 'uid'),
+      groups: listOf(STRING),
+      extra: mapOf(STRING, listOf(STRING)),
+      resourceAttributes: of('ResourceAttributes', {
+        ...strings('namespace', 'verb', 'group', 'version', 'resource', 'subresource', 'name'),
+        fieldSelector: selector('FieldSelectorAttributes'),
+        labelSelector: selector('LabelSelectorAttributes'),
+      }),
+      nonResourceAttributes: of('NonResourceAttributes', strings('path', 'verb')),
     }),
-    nonResourceAttributes: of('NonResourceAttributes', strings('path', 'verb')),
-  }),
-});
+  },
+  true,
+);
 
 export type MatchCondition = SettingExpression;
 

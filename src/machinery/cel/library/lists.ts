@@ -1,4 +1,5 @@
 import { spend } from '../../../util/work-meter.ts';
+import { isOn } from '../../api/features.ts';
 import type { Definition } from '../functions.ts';
 import { add } from '../operators.ts';
 import {
@@ -115,11 +116,25 @@ function distinct(list: CelList): ArrayList {
   return out;
 }
 
+const includes = (target: Value, value: Value): boolean =>
+  target instanceof CelList ? contains(target, value) : equal(target, value);
+
+const MAX_RANGE = 1_000_000n;
+
+/** Why `lists.range` refuses a size. */
+export function rangeError(size: bigint): string | undefined {
+  if (!isOn('CelStricterArguments')) return undefined;
+  if (size < 0n) return `lists.range: size must be non-negative, got ${size}`;
+  return size > MAX_RANGE ? `lists.range: size ${size} exceeds maximum allowed (${MAX_RANGE})` : undefined;
+}
+
 class RangeList extends CelList {
   readonly size: number;
 
   constructor(size: bigint) {
     super();
+    const error = rangeError(size);
+    if (error !== undefined) throw new Fault(error);
     this.size = Math.max(0, Number(size));
   }
 
@@ -149,6 +164,7 @@ export const lists: readonly Definition[] = [
   ),
   ['list_a_index_of_int', 'list(A).indexOf(A): int', indexOf],
   ['list_a_last_index_of_int', 'list(A).lastIndexOf(A): int', lastIndexOf],
+  ['list_includes_dyn_dyn', 'dyn.includes(dyn): bool', includes, (stored) => stored && isOn('CelIncludes')],
   ['list_slice', 'list(T).slice(int, int): list(T)', slice],
   ['list_flatten', 'list(list(T)).flatten(): list(T)', flatten],
   ['list_flatten_int', 'list(dyn).flatten(int): list(dyn)', flatten],
@@ -177,6 +193,7 @@ function isZero(value: Value): boolean {
   if (value instanceof Uint) return value.value === 0n;
   if (value instanceof Duration) return value.nanos === 0n;
   if (value instanceof Optional) return !value.present;
+  if (typeof value === 'object' && 'isTyped' in value && value.isTyped) return false;
   return typeof value === 'object' && 'size' in value && !('type' in value) && sizeOf(value) === 0;
 }
 

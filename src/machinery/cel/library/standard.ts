@@ -1,5 +1,6 @@
 import { parseBool } from '../../../util/go-strings.ts';
 import { spend } from '../../../util/work-meter.ts';
+import { isOn } from '../../api/features.ts';
 import type { Definition } from '../functions.ts';
 import { Duration, Fault, Timestamp, TypeValue, typeName, Uint, type Value } from '../values.ts';
 import { formatDuration, formatTimestamp, parseDuration, parseTimestamp } from './time.ts';
@@ -206,7 +207,12 @@ export const conversions: readonly Definition[] = [
   ['string_to_double', 'double(string): double', stringToDouble],
   ['uint64_to_double', 'double(uint): double', ({ value }: Uint) => Number(value)],
   ['duration_to_duration', 'duration(duration): duration', same],
-  ['int64_to_duration', 'duration(int): duration', (nanos: bigint) => new Duration(nanos)],
+  [
+    'int64_to_duration',
+    'duration(int): duration',
+    (nanos: bigint) => new Duration(nanos),
+    () => !isOn('CelStricterArguments'),
+  ],
   ['string_to_duration', 'duration(string): duration', stringToDuration],
   ['int64_to_int64', 'int(int): int', same],
   ['double_to_int64', 'int(double): int', doubleToInt],

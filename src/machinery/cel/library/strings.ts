@@ -1,4 +1,5 @@
 import { requireRoom, spend } from '../../../util/work-meter.ts';
+import { isOn } from '../../api/features.ts';
 import type { Definition } from '../functions.ts';
 import { type CelList, Fault, hasPairs, ITEM_BYTES, joined, plainText, sizeOf, TextList } from '../values.ts';
 import { formatString } from './format-string.ts';
@@ -27,8 +28,16 @@ function charAt(text: string, index: bigint): string {
   return text.slice(offsetOf(text, index), offsetOf(text, index + 1n));
 }
 
+/** Where the empty string is found when the search starts at `from`. */
+function emptyIndex(text: string, from: bigint): bigint {
+  if (!isOn('CelStricterArguments')) return from;
+  if (from < 0n) throw outOfRange(from);
+  const size = BigInt(sizeOf(text));
+  return from > size ? size : from;
+}
+
 function indexOf(text: string, part: string, from = 0n): bigint {
-  if (part === '') return from;
+  if (part === '') return emptyIndex(text, from);
   if (from < 0n) throw outOfRange(from);
   searching(text, part);
   return positionOf(text, text.indexOf(part, offsetOf(text, from)));
@@ -36,7 +45,7 @@ function indexOf(text: string, part: string, from = 0n): bigint {
 
 function lastIndexOf(text: string, part: string, from?: bigint): bigint {
   const size = BigInt(sizeOf(text));
-  if (part === '') return from ?? size;
+  if (part === '') return emptyIndex(text, from ?? size);
   if (from !== undefined && from < 0n) throw outOfRange(from);
   if (from !== undefined && from >= size) return -1n;
   searching(text, part);

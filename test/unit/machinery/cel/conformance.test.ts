@@ -29,6 +29,9 @@ const DIFFERENT: ReadonlySet<string> = new Set([
   'fields/qualified_identifier_resolution/map_value_repeat_key',
   'fields/qualified_identifier_resolution/map_value_repeat_key_heterogeneous',
   'string_ext/format/scientific notation formatting clause',
+  // In kube-apiserver a scalar has no fields, so a test for one is false instead of an error.
+  'optionals/optionals/map_null_entry_no_such_key',
+  'optionals/optionals/map_present_key_invalid_field',
   // Expressions that have not been checked never run here.
   'fields/qualified_identifier_resolution/qualified_identifier_resolution_unchecked',
   'string_ext/format/default precision for scientific notation',
