@@ -1,14 +1,14 @@
 import { gzipSync } from 'node:zlib';
 import { convert } from '../../machinery/api/conversion.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
-import { type JsonObject, type KubeObject, omitEmpty } from '../../machinery/api/object.ts';
+import { deepCopy, type JsonObject, type KubeObject, omitEmpty } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { builtinKind } from '../../machinery/apply/kind-type.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
-import { plainValue, stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json.ts';
 import { encodeProtobuf, encodeWatchFrame } from '../../machinery/codec/protobuf.ts';
 import { decodeStored, type ListMetadata, listMetadata, objectJson } from '../../machinery/codec/stored.ts';
 import { recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
-import { decodeTyped } from '../../machinery/codec/typed.ts';
 import {
   checkTransform,
   toPartialObjectMetadata,
@@ -34,17 +34,17 @@ export function canSplice(resource: Resource, record: StoredRecord): boolean {
 }
 
 /** Hides the fields that the row's release lacks, and adds its defaults. */
-function decodedAgain(resource: Resource, stored: KubeObject): KubeObject {
+function inOwnRelease(resource: Resource, stored: KubeObject): KubeObject {
   if (resource.onRead === undefined) return stored;
-  const { object } = decodeTyped(plainValue(stored), stored.apiVersion!, resource.kind, resource.release);
+  const object = { ...deepCopy(builtinKind(stored.apiVersion!, resource.kind, resource.release)!.empty), ...stored };
   applyGatedDefaults(resource, object, resource.onRead);
-  return arrange(object);
+  return arrange(object, resource.release);
 }
 
 /** The object of a record in the version of a row. */
 export function toObject(resource: Resource, record: StoredRecord): KubeObject {
   const object = decodeStored(record);
-  if (resource.custom === undefined) return convert(decodedAgain(resource, object), resource);
+  if (resource.custom === undefined) return convert(inOwnRelease(resource, object), resource);
   return readCustom(resource, object, record.meta.tag.schema === resource.custom.generation);
 }
 

@@ -69,7 +69,7 @@ export interface Resource {
   unknownFieldMessage: string;
   /** Set for built-in resources: the release whose fields, defaults and strategy the row has. */
   release?: Release;
-  /** Set if records are decoded and defaulted again when they are read, under these features. */
+  /** Set if reads add the defaults of these features, and hide the fields that the release lacks. */
   onRead?: Features | undefined;
   /** Set for resources that a CustomResourceDefinition made. */
   custom?: CustomResource;

@@ -12,7 +12,7 @@ const VARYING: ReadonlyMap<string, Gate | true> = new Map<string, Gate | true>([
   ['storage.k8s.io/csinodes', true],
 ]);
 
-/** The features under which a resource's records are decoded again; undefined if its bytes can be copied. */
+/** The features under which a resource's records get their defaults again; undefined if its bytes can be copied. */
 export function featuresOnRead(group: string, resource: string, features: Features): Features | undefined {
   const cause = VARYING.get(`${group}/${resource}`);
   if (cause === undefined || (cause !== true && !isEnabled(features, cause))) return undefined;

@@ -8,16 +8,17 @@ import {
   omitEmpty,
   sortedMap,
 } from '../api/object.ts';
+import type { Release } from '../api/releases.ts';
 import { type Field, type Message, message, messageName } from './plan.ts';
 
 /**
  * The same object as storage gives it back: with the fields of a built-in kind in Go's order, maps sorted and empty
  * lists and maps gone, so that equal objects have equal bytes. Other kinds are given back as they are. The result shares
- * the parts that are in that form already.
+ * the parts that are in that form already. With `release`, the fields that it lacks are gone too.
  */
-export function arrange(object: KubeObject): KubeObject {
-  const name = messageName(object.apiVersion ?? '', object.kind ?? '');
-  return name === undefined ? object : (arrangeStruct(message(name), object) as KubeObject);
+export function arrange(object: KubeObject, release?: Release): KubeObject {
+  const name = messageName(object.apiVersion ?? '', object.kind ?? '', release);
+  return name === undefined ? object : (arrangeStruct(message(name, release), object) as KubeObject);
 }
 
 /** Visits the members that are present, since most types have many more fields than that. */
@@ -59,7 +60,7 @@ function arrangeField(f: Field, value: JsonValue): JsonValue {
 }
 
 function arrangeElement(f: Field, value: JsonValue): JsonValue {
-  const plan = message(f.type);
+  const plan = message(f.type, f.release);
   if (plan.goName === 'FieldsV1') return value; // Large, and never decoded by type.
   return plan.custom || plan.wraps || !isObject(value) ? omitEmpty(value) : arrangeStruct(plan, value);
 }

@@ -66,7 +66,7 @@ test('all releases store a resource in the same version', () => {
   expect(stored.size).toBe(new Set(rows.flatMap(({ storage }) => storage?.prefix ?? [])).size);
 });
 
-test('every kind whose defaults differ between releases is decoded again when it is read', () => {
+test('every kind whose defaults differ between releases gets them when it is read', () => {
   const observed = RELEASES.map((release) => committedTable('observed.json')(release) as Record<string, unknown>);
   const differing = [...knownApis(RELEASES[0]!).values()]
     .flatMap((rows) => [...rows.values()])
