@@ -199,7 +199,7 @@ class Round {
         const value = await this.#evaluate(await bindings(), (given) => valueMadeBy(mutation, compiled, given));
         const given = attributes.operation === 'CONNECT' ? omitEmpty(object) : (await this.#objects(row)).object!;
         const patched = this.#work(() => mutated(mutation, value, given, mergeTypeOf(row, attributes.subresource)));
-        changed = (await takePatched(attributes, row, given, patched)) || changed;
+        changed = (await takePatched(attributes, row, given, patched, true)) || changed;
         this.#versions.clear();
         made = true;
         count(undefined);

@@ -11,7 +11,7 @@ import type { Release } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { builtinKind } from '../../machinery/apply/kind-type.ts';
 import { plainValue } from '../../machinery/codec/json.ts';
-import { DecodeError, decodeTyped, decodeUntyped } from '../../machinery/codec/typed.ts';
+import { DecodeError, decodeTyped, decodeUntyped, strictError } from '../../machinery/codec/typed.ts';
 import { internalError, plainError } from '../../machinery/status/status.ts';
 import type { Attributes } from '../context/context.ts';
 import { defaultCustom, pruneCustom } from '../resources/custom.ts';
@@ -89,7 +89,7 @@ function checkBuiltinType(
 }
 
 /** What a patch made of an object in the version of `row`, decoded and defaulted. Throws 500 where it is no such object. */
-function decode({ ctx, subresource }: Attributes, row: Resource, value: JsonObject): KubeObject {
+function decode({ ctx, subresource }: Attributes, row: Resource, value: JsonObject, isStrict: boolean): KubeObject {
   const expected = expectedOf(row, subresource);
   const groupVersion = groupVersionOf(expected);
   try {
@@ -100,7 +100,8 @@ function decode({ ctx, subresource }: Attributes, row: Resource, value: JsonObje
       return object;
     }
     checkBuiltinType({ groupVersion, kind: expected.kind, release: row.release }, value);
-    const { object } = decodeTyped(plainValue(value), groupVersion, expected.kind, row.release);
+    const { object, strict } = decodeTyped(plainValue(value), groupVersion, expected.kind, row.release);
+    if (isStrict && strict.length > 0) throw internalError(strictError(strict));
     object.kind = expected.kind;
     object.apiVersion = groupVersion;
     object.metadata ??= {};
@@ -120,15 +121,16 @@ function replace(target: KubeObject, source: KubeObject): void {
 
 /**
  * Takes what a patch made of the object of a request, which was `given` to it in the version of `row`. Changes the object
- * in place and tells whether it is another now.
+ * in place and tells whether it is another now. `isStrict`: an unknown field of a built-in kind is an error.
  */
 export async function takePatched(
   attributes: Attributes,
   row: Resource,
   given: KubeObject,
   value: JsonObject,
+  isStrict = false,
 ): Promise<boolean> {
-  const patched = decode(attributes, row, value);
+  const patched = decode(attributes, row, value, isStrict);
   const changed = !deepEqual(given as JsonValue, patched as JsonValue);
   const expected = groupVersionOf(expectedOf(attributes.resource, attributes.subresource));
   replace(attributes.object!, await inVersion(attributes, patched, expected));

@@ -151,9 +151,11 @@ function prepare(step: Step): () => Promise<Outcome> {
 function facts(): Facts {
   const { versions } = clusterDefinition.spec as unknown as { versions: { schema: { openAPIV3Schema: Schema } }[] };
   const functions = [...kubernetesEnvironment.functions].flatMap(([name, overloads]) =>
-    overloads.map(({ id, member, args, result }) => {
-      return { id, name, member, args: args.map(formatType), result: formatType(result) };
-    }),
+    overloads
+      .filter(({ available }) => available?.(false) ?? true)
+      .map(({ id, member, args, result }) => {
+        return { id, name, member, args: args.map(formatType), result: formatType(result) };
+      }),
   );
   const defaults = parseConfig(JSON.stringify({ tenant: { uid: 'any', name: 'any', replicas: [1] } }));
   return { functions, clusterSchema: versions[0]!.schema.openAPIV3Schema, settings: portableSettings({ ...defaults }) };
