@@ -1,8 +1,10 @@
 /** Counts what a quota bounds, through views. */
 import { overdueAfter } from '../apiserver/admission/quota/pods.ts';
 import { countable, entriesFor, needsValues, usageOf } from '../apiserver/admission/quota/recount.ts';
+import type { Features } from '../machinery/api/features.ts';
 import { mapOf } from '../machinery/api/fields.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
+import { releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { add, addInto, listOf, type ResourceList } from '../machinery/api/resource-lists.ts';
 import { stringifyJson } from '../machinery/codec/json.ts';
@@ -21,8 +23,8 @@ interface Share {
   later?: { from: number; used: string };
 }
 
-function shareOf(quota: KubeObject, row: Resource, object: KubeObject): Share {
-  const usedAt = (time: number): string => JSON.stringify(usageOf(quota, row, object, new Date(time)));
+function shareOf(quota: KubeObject, row: Resource, object: KubeObject, gates: Features): Share {
+  const usedAt = (time: number): string => JSON.stringify(usageOf(quota, row, object, new Date(time), gates));
   const used = usedAt(0);
   const from = (overdueAfter(object) ?? Infinity) + 1;
   return from < Infinity && usedAt(from) !== used ? { used, later: { from, used: usedAt(from) } } : { used };
@@ -37,6 +39,7 @@ function addTimes(total: ResourceList, list: ResourceList, times: number): void 
 export async function countUsage(cluster: Cluster, rows: readonly Resource[], quota: KubeObject): Promise<Usage> {
   const { namespace = '', name } = quota.metadata;
   const names = Object.keys(listOf(mapOf(quota.spec).hard));
+  const { config } = cluster.connection;
   const usage: Usage = { used: {}, changesAt: Infinity };
   for (const resource of rows.filter((row) => countable(row, names))) {
     addInto(usage.used, Object.fromEntries(entriesFor(quota, resource).map((entry) => [entry, '0'])));
@@ -47,10 +50,10 @@ export async function countUsage(cluster: Cluster, rows: readonly Resource[], qu
     }
     const shares = await readView(cluster, {
       name: `quota ${name}`,
-      version: stringifyJson(mapOf(quota.spec)),
+      version: `${releaseOf(config)} ${stringifyJson(mapOf(quota.spec))}`,
       resource,
       filter: { namespace },
-      summarize: (object) => shareOf(quota, resource, object),
+      summarize: (object) => shareOf(quota, resource, object, config),
     });
     const { now } = cluster;
     const counts = new Map<string, number>();

@@ -62,7 +62,10 @@ async function decide(
   const { ctx, resource, operation, subresource, old } = attributes;
   const write = { resource, operation, subresource, object: attributes.object!, old };
   const judge = (records: Records) =>
-    assess({ evaluator, quotas: present(records).map(decodeStored), write, now: ctx.now() }, limited);
+    assess(
+      { evaluator, quotas: present(records).map(decodeStored), write, now: ctx.now(), gates: ctx.config },
+      limited,
+    );
   const records = await read(attributes, keys, inTurn);
   const first = judge(records);
   if ('charges' in first) return { records, charges: first.charges };
