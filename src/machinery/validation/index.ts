@@ -24,6 +24,7 @@ import { eventValidators } from './events.ts';
 import { flowControlValidators } from './flowcontrol.ts';
 import { networkingValidators } from './networking.ts';
 import { nodeValidators } from './nodes.ts';
+import { podCertificateValidators } from './pod-certificate-requests.ts';
 import { podValidators } from './pods.ts';
 import { policyValidators } from './policy.ts';
 import { quotaValidators } from './quotas.ts';
@@ -33,6 +34,7 @@ import { schedulingValidators } from './scheduling.ts';
 import { serviceValidators } from './services.ts';
 import { reservingStaticNames } from './static-names.ts';
 import { storageValidators } from './storage.ts';
+import { migrationValidators } from './storage-migrations.ts';
 import { trustBundleValidators } from './trust-bundles.ts';
 import type { Validator } from './validator.ts';
 import { volumeValidators } from './volumes.ts';
@@ -57,6 +59,8 @@ const validators: ReadonlyMap<string, Validator> = new Map<string, Validator>([
   ...nodeValidators,
   ...eventValidators,
   ...certificateValidators,
+  ...podCertificateValidators,
+  ...migrationValidators,
   ...trustBundleValidators,
   ...deviceTaintRuleValidators,
   ...definitionValidators,

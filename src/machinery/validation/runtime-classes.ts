@@ -35,6 +35,12 @@ function validateClass(object: KubeObject): StatusCause[] {
 export const runtimeClassValidators: readonly [string, Validator][] = [
   [
     'node.k8s.io/runtimeclasses',
-    { create: validateClass, update: (object, old) => [...validateClass(object), ...unchanged(text(object.handler), text(old.handler), 'handler')] },
+    {
+      create: validateClass,
+      update: (object, old) => [
+        ...validateClass(object),
+        ...unchanged(text(object.handler), text(old.handler), 'handler'),
+      ],
+    },
   ],
 ];
