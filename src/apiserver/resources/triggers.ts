@@ -216,7 +216,11 @@ const podCertificateRequest: Trigger = (change) => {
 
 /** Not for a new message, so that a changing error does not bypass the backoff. */
 const migration: Trigger = ({ object, old }) => {
-  const stateOf = (one: KubeObject): boolean[] => [is.migrationIs(one, 'Running'), is.migrationHasEnded(one), at(one, 'status', 'resourceVersion') !== undefined];
+  const stateOf = (one: KubeObject): boolean[] => [
+    is.migrationIs(one, 'Running'),
+    is.migrationHasEnded(one),
+    at(one, 'status', 'resourceVersion') !== undefined,
+  ];
   const [isRunning, hasEnded] = stateOf(object);
   const isDue = old === undefined ? isRunning || !hasEnded : !deepEqual(stateOf(object), stateOf(old));
   return [isDue && work('storage-version-migrator', is.migrationTarget(object))];

@@ -5,7 +5,7 @@ import { pageByPage } from '../task.ts';
 import type { Item, Source } from './source.ts';
 
 /** A note. Without it the migration starts over, which repeats only patches that change nothing. */
-export interface Progress {
+interface Progress {
   /** Of the migration. */
   uid: string | undefined;
   /** Objects that were written after this need no patch. */

@@ -23,7 +23,11 @@ test("the server's CA is the only bundle of its signer, whatever clients do", as
   const edits = [
     () => cluster.api.delete(path, {}),
     () => cluster.api.mergePatch(path, { spec: { trustBundle: second } }),
-    () => cluster.api.create(BUNDLES, { metadata: { name: nameFor(second) }, spec: { signerName: SIGNER, trustBundle: second } }),
+    () =>
+      cluster.api.create(BUNDLES, {
+        metadata: { name: nameFor(second) },
+        spec: { signerName: SIGNER, trustBundle: second },
+      }),
   ];
   await cluster.api.create(BUNDLES, { metadata: { name: 'other' }, spec: { trustBundle: second } });
   for (const edit of edits) {

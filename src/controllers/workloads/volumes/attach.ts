@@ -62,7 +62,8 @@ const reportCause = (cluster: Cluster, site: Site, cause: string): Promise<void>
   reportFailure(cluster, site, () => `AttachVolume.Attach failed for volume "${site.volume?.name}" : ${cause}`);
 
 function multiAttachCause({ metadata }: KubeObject, users: readonly KubeObject[]): string {
-  if (users.length === 0) return 'Volume is already exclusively attached to one node, waiting on detach before it can be attached to another node';
+  if (users.length === 0)
+    return 'Volume is already exclusively attached to one node, waiting on detach before it can be attached to another node';
   const local = users.filter((user) => user.metadata.namespace === metadata.namespace).map(nameOf);
   const elsewhere = local.length < users.length && `${users.length - local.length} pod(s) in different namespaces`;
   const parts = [local.length > 0 && `pod(s) ${local.join(', ')}`, elsewhere].filter(Boolean);
