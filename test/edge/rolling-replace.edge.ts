@@ -103,5 +103,9 @@ it('serves a 1.37 cluster only through the current Worker, whatever its replicas
   expect(await write('served', 'current')).toBe(201);
   expect(await rig.json('/version', { isolate: ISOLATE.current })).toMatchObject({ minor: '37' });
   await change('1.36');
+  // An older isolate keeps the settings that it has refused for as long as it lives.
+  expect(await write('cached', 'released')).toBe(503);
+  await rig.redeploy();
+  await expect.poll(() => rig.json('/version', { isolate: ISOLATE.released })).toMatchObject({ minor: '36' });
   expect([await write('again', 'released'), await write('still', 'current')]).toEqual([201, 201]);
 });

@@ -112,7 +112,7 @@ async function apply(
         `its replicas cannot be moved by a deploy; deploy with the placement it was created with, ${created}`,
       );
     const settings = { ...(update.replace ? {} : before.settings), ...update.settings };
-    const excess = expressionLimitError(settings, before.settings);
+    const excess = expressionLimitError({ kubernetesVersion: before.kubernetesVersion, ...settings }, before.settings);
     if (excess !== undefined) throw badRequest(excess);
     return normalized({
       ...before,

@@ -128,9 +128,10 @@ function settingsErrors(
     return [causes.forbidden('spec.settings.auditPolicy', `may have at most ${MAX_VALUES} lines, maps and list items`)];
   if (abacLines(settings) > Math.max(MAX_ABAC_LINES, abacLines(old?.spec.settings)))
     return [causes.forbidden('spec.settings.authorization.abacPolicy', `may have at most ${MAX_ABAC_LINES} lines`)];
+  const kubernetesVersion = version ?? old?.status?.version;
   const error =
-    tenantSettingsError(settings, version ?? old?.status?.version) ??
-    expressionLimitError(settings, old?.spec.settings);
+    tenantSettingsError(settings, kubernetesVersion) ??
+    expressionLimitError({ ...settings, kubernetesVersion }, old?.spec.settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
     return [{ reason: 'FieldValueInvalid', field: 'spec.settings', message: `Invalid value: ${error}` }];

@@ -24,7 +24,7 @@ export const distanceOf = ({ from, to }: VersionChange): number =>
 
 export const isRollback = (change: VersionChange): boolean => distanceOf(change) < 0;
 
-export const servedRows = (settings: ApiSettings): Resource[] =>
+const servedRows = (settings: ApiSettings): Resource[] =>
   [...servedApis(settings).values()].flatMap((rows) => [...rows.values()]);
 
 const rowsByPrefix = new WeakMap<ApiSettings, ReadonlyMap<string | undefined, Resource[]>>();

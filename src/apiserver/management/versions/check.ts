@@ -1,6 +1,6 @@
 /** The check before every change of a cluster's Kubernetes version, and before a copy into another version. */
 import { decodeStored } from '../../../machinery/codec/stored.ts';
-import { causes, invalid, StatusError } from '../../../machinery/status/status.ts';
+import { causes, invalid } from '../../../machinery/status/status.ts';
 import type { Keyspace, Revision } from '../../../protocol/keyspace.ts';
 import { CLUSTER_KIND } from '../../tenants/cluster-resource.ts';
 import { isRollback, servingRow, type VersionChange } from './change.ts';
@@ -26,9 +26,6 @@ export function addFinding(findings: Findings, message: string | undefined): voi
 
 export const messagesOf = ({ listed, count }: Findings): string[] =>
   count > listed.length ? [...listed, `and ${count - listed.length} more objects, ${count} in all`] : listed;
-
-export const isRefusal = (error: unknown): error is StatusError =>
-  error instanceof StatusError && error.status.code === 422;
 
 /** Throws 422 with a cause for each blocker. */
 export function requireNoBlockers(cluster: string, blockers: readonly string[]): void {

@@ -5,7 +5,7 @@ import { deepCopy, deepEqual, type KubeObject } from '../../../machinery/api/obj
 import { inRelease, type Resource } from '../../../machinery/api/resource.ts';
 import { updateManagedFields } from '../../../machinery/apply/managed-fields.ts';
 import type { StatusCause } from '../../../machinery/status/status.ts';
-import { validateCreate, validateUpdate } from '../../../machinery/validation/index.ts';
+import { validateCreate } from '../../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../../machinery/validation/limit.ts';
 import type { ApiSettings } from '../../config/served-apis.ts';
 import { applyDefaults } from '../../resources/defaults.ts';
@@ -48,23 +48,13 @@ function chosenFields({ from }: VersionChange, { object, before, lost }: Served)
   return inSpec.filter((path) => !deepEqual(valueAt(object, path), valueAt(defaulted, path)));
 }
 
-/**
- * Errors that only the older release finds. Stored objects need not be valid as new ones, so the releases are compared,
- * by field because the wording differs. Validation as an update finds what only stored expressions may use.
- */
+/** Stored objects need not be valid as new ones, so the releases are compared, by field because the wording differs. */
 function newErrors({ from, to }: VersionChange, { object, before, after }: Served): StatusCause[] {
-  const asNew = (row: Resource) => validateCreate(row, deepCopy(object));
-  const asStored = (row: Resource) => validateUpdate(row, '', deepCopy(object), object);
-  const errorsOf = (settings: ApiSettings, row: Resource, validate: typeof asNew): StatusCause[] =>
-    withGates(settings, () => limitingOwnCauses(row, () => validate(row)));
-  for (const validate of [asNew, asStored]) {
-    const errors = errorsOf(to, after, validate);
-    if (errors.length === 0) break;
-    const known = new Set(errorsOf(from, before, validate).map(({ field }) => field));
-    const added = errors.filter(({ field }) => !known.has(field));
-    if (added.length > 0) return added;
-  }
-  return [];
+  const errorsOf = (settings: ApiSettings, row: Resource): StatusCause[] =>
+    withGates(settings, () => limitingOwnCauses(row, () => validateCreate(row, deepCopy(object))));
+  const errors = errorsOf(to, after);
+  const known = new Set(errors.length > 0 ? errorsOf(from, before).map(({ field }) => field) : []);
+  return errors.filter(({ field }) => !known.has(field));
 }
 
 /** Why a built-in object prevents the change; undefined if it does not. */

@@ -134,6 +134,18 @@ describe('a rollback', () => {
     expect(await minorOf(cluster)).toBe('37');
   });
 
+  it('names an expression that the older release cannot compile', async () => {
+    const cluster = await create('1.37');
+    const resourceRules = [{ apiGroups: ['a.example'], apiVersions: ['*'], resources: ['*'], operations: ['*'] }];
+    await cluster.api('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies', {
+      metadata: { name: 'quoted' },
+      spec: { matchConstraints: { resourceRules }, validations: [{ expression: 'has(object.spec.`a-b`)' }] },
+    });
+    expect(await blockersOf(change(cluster, '1.36'))).toEqual([
+      expect.stringContaining('"quoted": invalid in 1.36: spec.validations[0].expression'),
+    ]);
+  });
+
   it('accepts an object whose gate is enabled in the same change', async () => {
     const cluster = await create('1.37');
     await cluster.api(HPAS, autoscaler('zero'));

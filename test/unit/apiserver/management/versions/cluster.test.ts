@@ -40,7 +40,9 @@ describe('a Cluster', () => {
     const refusal = async (spec: object) => (await system.call('POST', CLUSTERS, manifest('bad', spec))).body.message;
     expect(await refusal({ version: '1.38' })).toContain('supported values: "1.36", "1.37"');
     expect(await refusal({ version: '1.36', settings: { kubernetesVersion: '1.37' } })).toContain('use spec.version');
-    expect(await refusal({ version: '1.37', settings: { featureGates: { HostnameOverride: false } } })).toContain('locked');
+    expect(await refusal({ version: '1.37', settings: { featureGates: { HostnameOverride: false } } })).toContain(
+      'locked',
+    );
   });
 
   it('is checked at admission, also in a dry run', async () => {
@@ -53,10 +55,27 @@ describe('a Cluster', () => {
     await system.update('checked', { version: '1.37' });
     await inCluster('checked', 'POST', HPAS, autoscaler('zero'));
     const { body } = await dryRun('1.36');
-    expect([body.code, body.details.causes]).toMatchObject([422, [{ field: 'spec.version', message: expect.stringContaining('"default/zero"') }]]);
+    expect([body.code, body.details.causes]).toMatchObject([
+      422,
+      [{ field: 'spec.version', message: expect.stringContaining('"default/zero"') }],
+    ]);
     await inCluster('checked', 'DELETE', `${HPAS}/zero`);
     await system.update('checked', { version: '1.36' });
     expect(await versionsOf('checked')).toEqual(all('1.36'));
+  });
+
+  it('may use the CEL functions of its version in its settings, which then prevent a rollback', async () => {
+    const jwt = {
+      issuer: { url: 'https://issuer.example', audiences: ['a'] },
+      claimMappings: { username: { claim: 'sub', prefix: '' } },
+      claimValidationRules: [{ expression: 'claims.roles.includes("dev")' }],
+    };
+    const spec = { settings: { ...settings, authentication: { jwt: [jwt] } } };
+    await expect(system.create('cel', spec)).rejects.toThrow("undeclared reference to 'includes'");
+    await system.create('cel', { ...spec, version: '1.37' });
+    await expect(system.update('cel', { version: '1.36' })).rejects.toThrow(
+      /settings are invalid in 1.36.*'includes'/s,
+    );
   });
 
   it('is checked again by the controller, which still applies its limits', async () => {
@@ -78,7 +97,9 @@ describe('a Cluster', () => {
     await system.create('owned', { settings }, 'owner');
     await system.update('owned', { version: '1.37' }, 'owner');
     expect(await versionsOf('owned')).toEqual(all('1.37'));
-    await expect(system.update('default', { version: '1.37' }, 'owner')).rejects.toThrow('requires the verb "escalate"');
+    await expect(system.update('default', { version: '1.37' }, 'owner')).rejects.toThrow(
+      'requires the verb "escalate"',
+    );
   });
 
   it("as a clone has its source's version, or passes the check", async () => {
@@ -87,7 +108,9 @@ describe('a Cluster', () => {
     await system.create('older', { settings, from: 'source', version: '1.36' });
     expect([await versionsOf('same'), await versionsOf('older')]).toEqual([all('1.37'), all('1.36')]);
     const role = '/apis/rbac.authorization.k8s.io/v1/clusterroles/system:cluster-trust-bundle-discovery';
-    expect([(await inCluster('same', 'GET', role)).status, (await inCluster('older', 'GET', role)).status]).toEqual([200, 404]);
+    expect([(await inCluster('same', 'GET', role)).status, (await inCluster('older', 'GET', role)).status]).toEqual([
+      200, 404,
+    ]);
 
     const spec = { settings, from: 'source', version: '1.36' };
     await system.call('POST', CLUSTERS, manifest('late', spec));
@@ -137,7 +160,9 @@ describe.each([
     const minor = async (fields: object) => (await deploy(storage, fields)()).minor;
     expect([await minor({}), await minor({ kubernetesVersion: '1.37' }), await minor({})]).toEqual(['36', '37', '37']);
     expect(await minor({ featureGates: { HPAGeneration: true } })).toBe('37');
-    expect((await deploy(storage, { featureGates: { HostnameOverride: false } })()).message).toContain('"featureGates" for a cluster of Kubernetes 1.37');
+    expect((await deploy(storage, { featureGates: { HostnameOverride: false } })()).message).toContain(
+      '"featureGates" for a cluster of Kubernetes 1.37',
+    );
     await deploy(storage, {})(HPAS, 'POST', autoscaler('zero'));
     const log = vi.spyOn(console, 'error').mockReturnValue();
     expect(await minor({ kubernetesVersion: '1.36' })).toBe('37');
@@ -150,7 +175,9 @@ describe.each([
   it('is created with the version of the binding', async () => {
     const storage = new MemoryStorage();
     const request = deploy(storage, { kubernetesVersion: '1.37' });
-    expect((await request('/apis/apiregistration.k8s.io/v1/apiservices/v1.storagemigration.k8s.io')).kind).toBe('APIService');
+    expect((await request('/apis/apiregistration.k8s.io/v1/apiservices/v1.storagemigration.k8s.io')).kind).toBe(
+      'APIService',
+    );
     expect((await deploy(storage, {})()).minor).toBe('37');
   });
 
