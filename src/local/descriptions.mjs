@@ -12,7 +12,8 @@ const PARAMETERS = 'node_modules/@kubernetes/client-node/dist/gen/types/ObjectPa
 /** Types of an older release, with all descriptions and their line breaks. */
 const TYPES = 'node_modules/kubernetes-types';
 const DEFINITIONS = 'src/machinery/api/tables/types.json';
-const INPUTS = ['package-lock.json', 'src/local/descriptions.mjs', DEFINITIONS];
+const CHANGES = 'src/machinery/api/tables/types.changes.json';
+const INPUTS = ['package-lock.json', 'src/local/descriptions.mjs', DEFINITIONS, CHANGES];
 
 const DECLARED = /^\s*(?:'([^']+)'|"([^"]+)"|(\$?\w+)\??:|export (?:declare class|interface|type) (\w+))/;
 
@@ -85,13 +86,37 @@ const merged = (own, older) =>
       ? older
       : own.replace(/(?<=\S) {2}(?=[^ o])/g, '\n\n');
 
+/** The field names of every release's definitions, by the name of the definition. */
+function fieldsOfDefinitions(root) {
+  const [table, changes] = [DEFINITIONS, CHANGES].map((path) => JSON.parse(readFileSync(join(root, path), 'utf8')));
+  const fields = new Map();
+  const add = (name, properties = {}) => fields.set(name, [...(fields.get(name) ?? ['']), ...Object.keys(properties)]);
+  for (const [name, { properties }] of Object.entries(table.definitions)) add(name, properties);
+  for (const release of Object.values(changes)) {
+    const { '+': added = {}, '~': edited = {} } = release['~']?.definitions ?? {};
+    for (const [name, [, { properties }]] of Object.entries(added)) add(name, properties);
+    for (const [name, change] of Object.entries(edited)) add(name, change['~']?.properties?.['+']);
+  }
+  return fields;
+}
+
+/** The packages lag behind Kubernetes, so they may know a stable type only by an earlier version. */
+const EARLIER_VERSIONS = ['v1beta2', 'v1beta1', 'v1alpha3', 'v1alpha2', 'v1alpha1'];
+
+function fromClientOrEarlier(root, definition) {
+  const earlier = EARLIER_VERSIONS.map((version) => definition.replace('.v1.', `.${version}.`));
+  for (const name of [definition, ...earlier]) {
+    const found = fromClient(root, name);
+    if (Object.keys(found).length > 0) return found;
+  }
+  return {};
+}
+
 function describe(root) {
-  const { definitions } = JSON.parse(readFileSync(join(root, DEFINITIONS), 'utf8'));
   const files = new Map();
   const out = {};
-  for (const [name, definition] of Object.entries(definitions)) {
-    const [own, older] = [fromClient(root, name), fromTypes(root, name, files)];
-    const fields = ['', ...Object.keys(definition.properties ?? {})];
+  for (const [name, fields] of fieldsOfDefinitions(root)) {
+    const [own, older] = [fromClientOrEarlier(root, name), fromTypes(root, name, files)];
     const said = fields.map((field) => [field, merged(own[field], older[field])]).filter(([, text]) => text);
     if (said.length > 0) out[name] = Object.fromEntries(said);
   }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { described, unpackDescriptions } from '../../../../src/apiserver/discovery/openapi/descriptions.ts';
+import { RELEASES } from '../../../../src/machinery/api/releases.ts';
 import { schemaTable } from '../../../../src/machinery/api/schema.ts';
 
 const root = join(import.meta.dirname, '../../../..');
@@ -15,9 +16,15 @@ describe('descriptions of the API', () => {
   test('the build makes them for nearly every definition', async () => {
     expect(existsSync(file)).toBe(true);
     const known = Object.keys((await load()).definitions);
-    const builtinDefinitions = Object.keys(schemaTable('1.36').definitions);
-    expect(known.length).toBeGreaterThan(builtinDefinitions.length * 0.95);
-    expect(known.filter((name) => !builtinDefinitions.includes(name))).toEqual([]);
+    const byRelease = RELEASES.map((release) => Object.keys(schemaTable(release).definitions));
+    for (const names of byRelease)
+      expect(names.filter((name) => known.includes(name)).length).toBeGreaterThan(names.length * 0.92);
+    expect(known.filter((name) => !byRelease.some((names) => names.includes(name)))).toEqual([]);
+  });
+
+  test('a type that became stable after the packages were made is described by its beta version', async () => {
+    const { definitions } = await load();
+    expect(definitions['io.k8s.api.certificates.v1.PodCertificateRequestSpec']?.signerName).toMatch(/^signerName/);
   });
 
   test('fields are told by their names in JSON, whatever they hold', async () => {
