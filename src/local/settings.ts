@@ -5,7 +5,7 @@ import { parseConfig } from '../apiserver/config/index.ts';
 import { capacityError } from '../apiserver/tenants/settings.ts';
 import type { FlagGroup, ParsedFlags, Settings } from './flags/group.ts';
 import { chosenRelease, releaseFlags } from './flags/release.ts';
-import { acceptingRelease } from './flags/release-check.ts';
+import { readForRelease } from './flags/release-check.ts';
 import { groupOf, groups } from './flags/table.ts';
 import { UsageError } from './usage.ts';
 
@@ -14,10 +14,8 @@ export { wantsAuditLog } from './flags/readers/audit.ts';
 
 export const sameGroup = (a: string, b: string): boolean => groupOf(a) === groupOf(b);
 
-function read(chosen: readonly FlagGroup[], parsed: ParsedFlags): Settings {
-  const checked = { ...parsed, existing: acceptingRelease(parsed) };
-  return Object.assign({}, ...chosen.map((group) => group.settings?.(checked)));
-}
+const read = (chosen: readonly FlagGroup[], parsed: ParsedFlags): Settings =>
+  readForRelease(parsed, (checked) => Object.assign({}, ...chosen.map((group) => group.settings?.(checked))));
 
 /** The fields that the given flags set, with the files they name read and validated. Throws UsageError. */
 export function settingsOf(parsed: ParsedFlags): Settings {
@@ -46,7 +44,7 @@ export function rereadSettings(settings: Settings, parsed: ParsedFlags, flags: r
       parsed,
     ),
   };
-  validateSettings(next);
+  readForRelease(parsed, ({ existing }) => validateSettings({ ...next, kubernetesVersion: existing }));
   return next;
 }
 

@@ -1,4 +1,5 @@
 /** The Kubernetes version of an existing data folder. The cluster stores it, so only its Worker can read or change it. */
+import { type Settings, validateSettings } from './settings.ts';
 import { once } from 'node:events';
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -45,14 +46,16 @@ const reasonOf = (reply: Reply | undefined): string =>
 export class FolderVersion {
   readonly #server: VersionServer;
   readonly #options: Options;
+  readonly #settings: Settings;
   readonly #say: (line: string) => void;
   #isSettled = false;
   #reason = 'no response';
 
   /** `options`: from {@link forDataFolder}. */
-  constructor(server: VersionServer, options: Options, say: (line: string) => void) {
+  constructor(server: VersionServer, options: Options, settings: Settings, say: (line: string) => void) {
     this.#server = server;
     this.#options = options;
+    this.#settings = settings;
     this.#say = say;
   }
 
@@ -62,6 +65,7 @@ export class FolderVersion {
     const stored = this.#options.existing === undefined ? acceptingRelease(this.#options) : await this.#read();
     if (stored === undefined) return false;
     const release = acceptingRelease({ ...this.#options, existing: stored });
+    if (release !== this.#settings.kubernetesVersion) validateSettings({ ...this.#settings, kubernetesVersion: release });
     const change = changeBetween(stored, release);
     const dryRun = this.#options.values['dry-run'] === true;
     if (change !== undefined) await this.#change(change, dryRun);

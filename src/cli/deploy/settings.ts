@@ -8,7 +8,7 @@ import { MAX_SETTINGS_BYTES } from '../../apiserver/tenants/management.ts';
 import { readCertificates } from '../../local/files.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { releaseFlags } from '../../local/flags/release.ts';
-import { acceptingRelease } from '../../local/flags/release-check.ts';
+import { readForRelease } from '../../local/flags/release-check.ts';
 import { type Settings, sameGroup, settingsOf, validateSettings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
@@ -42,7 +42,7 @@ export function deploySettings(
     ...(clientCertificates !== undefined && { edgeClientCertificates: clientCertificates }),
     ...(serverCaFile !== undefined && { serverCA: readCertificates('server CA file', serverCaFile) }),
   };
-  if (Object.keys(settings).length > 0) validate({ kubernetesVersion: acceptingRelease(cluster), ...settings });
+  if (Object.keys(settings).length > 0) readForRelease(cluster, ({ existing }) => validate({ kubernetesVersion: existing, ...settings }));
   return settings;
 }
 

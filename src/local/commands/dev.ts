@@ -35,7 +35,7 @@ export async function dev(args: string[]): Promise<number> {
   const { suspend, 'dry-run': isDryRun } = processFlags.values(options);
   if (suspend?.length) throw new UsageError('--suspend applies only to gunwale start: omit it.');
   if (isDryRun && options.existing === undefined) return dryRunOfNewFolder(options);
-  checkInputs(options);
+  const settings = checkInputs(options);
   const record = openDataFolder(options, 1);
   const lock = await lockFolder(options.data);
   const {
@@ -77,7 +77,7 @@ export async function dev(args: string[]): Promise<number> {
   const exitCode = new Promise<number>((resolve) => child.on('exit', (code) => resolve(code ?? 0)));
   child.on('exit', () => exited.abort());
   try {
-    await new FolderVersion({ address: upstream, rootKey, signal: exited.signal }, options, say).untilSettled();
+    await new FolderVersion({ address: upstream, rootKey, signal: exited.signal }, options, settings, say).untilSettled();
     return isDryRun && !exited.signal.aborted ? 0 : await exitCode;
   } finally {
     child.kill('SIGTERM');

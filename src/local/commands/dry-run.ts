@@ -18,11 +18,11 @@ export async function dryRun(given: Options): Promise<number> {
   if (options.existing === undefined) return dryRunOfNewFolder(options);
   const runFile = join(options.data, 'run.json');
   if (existsSync(runFile) && (await isLocked(options.data))) {
-    checkInputs(options);
+    const settings = checkInputs(options);
     say('Note: the running server checks the change, against the feature gates and APIs that it was started with.');
     const { sockets } = JSON.parse(readFileSync(runFile, 'utf8')) as { sockets: string };
     const server = { address: { socketPath: join(sockets, 'api.sock') }, rootKey: await localRootKey(options.data) };
-    await new FolderVersion(server, options, say).untilSettled();
+    await new FolderVersion(server, options, settings, say).untilSettled();
   } else await (await startCluster({ ...options, port: 0 }, say)).stop();
   return 0;
 }

@@ -1,4 +1,5 @@
 /** Checks the flags whose valid values depend on the Kubernetes release. */
+import { withGates } from '../../machinery/api/features.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import { UsageError } from '../usage.ts';
 import type { ParsedFlags } from './group.ts';
@@ -29,4 +30,24 @@ export function acceptingRelease(parsed: ParsedFlags): Release {
   const hint =
     other && ` These flags are valid for Kubernetes ${other}, not ${candidates[0]}: see --kubernetes-version.`;
   throw new UsageError(`${errors[0]}${hint ?? ''}`);
+}
+
+/** Reads the flags for the first release that accepts both them and their files, whose CEL libraries differ by release. */
+export function readForRelease<T>(parsed: ParsedFlags, read: (parsed: ParsedFlags & { existing: Release }) => T): T {
+  const readFor = (existing: Release): T =>
+    withGates({ kubernetesVersion: existing }, () => read({ ...parsed, existing }));
+  const first = acceptingRelease(parsed);
+  try {
+    return readFor(first);
+  } catch (error) {
+    for (const release of releasesOf(parsed)) {
+      if (release === first || firstError(parsed, release) !== undefined) continue;
+      try {
+        return readFor(release);
+      } catch {
+        // The first error is the one to report.
+      }
+    }
+    throw error;
+  }
 }

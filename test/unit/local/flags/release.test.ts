@@ -5,7 +5,7 @@ import { lastRelease, openDataFolder, readRecord, updateRecord } from '../../../
 import type { ParsedFlags, Settings } from '../../../../src/local/flags/group.ts';
 import { noticesOf, parseFlags } from '../../../../src/local/flags/parse.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
-import { settingsOf } from '../../../../src/local/settings.ts';
+import { settingsOf, settingsWithDefaults } from '../../../../src/local/settings.ts';
 import { warningTexts } from '../../../../src/util/warning-header.ts';
 import { temporaryFolder } from '../../../support/temporary.ts';
 
@@ -91,4 +91,17 @@ test('a data folder has a newer format only while older launchers would serve th
 test('joined Warning headers are split and unquoted', () => {
   expect(warningTexts('299 - "a, 299 - \\"b\\"", 299 - "c\\\\"')).toEqual(['a, 299 - "b"', 'c\\']);
   expect(warningTexts(undefined)).toEqual([]);
+});
+
+test("expressions in configuration files are compiled with the release's CEL libraries", () => {
+  const jwt = {
+    issuer: { url: 'https://issuer.test', audiences: ['a'] },
+    claimMappings: { username: { claim: 'sub', prefix: '' } },
+    userValidationRules: [{ expression: "user.groups.includes('staff')" }],
+  };
+  const config = { apiVersion: 'apiserver.config.k8s.io/v1', kind: 'AuthenticationConfiguration', jwt: [jwt] };
+  const flag = `--authentication-config=${join(temporaryFolder({ config: JSON.stringify(config) }), 'config')}`;
+  expect(() => settings(flag)).toThrow('includes');
+  expect(settings(flag, 'unknown')).toEqual(settings(flag, '1.37'));
+  expect(settingsWithDefaults({ ...parseFlags([flag]), existing: 'unknown' }).kubernetesVersion).toBe('1.37');
 });
