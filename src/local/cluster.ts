@@ -200,7 +200,8 @@ export async function startCluster(
   };
   const version = new FolderVersion(
     { address: { socketPath: socket('api') }, rootKey, signal: stopping },
-    options, settings,
+    options,
+    settings,
     say,
   );
   // Without a quorum the server must run all the same, because recovery goes through it.

@@ -1,5 +1,5 @@
 /** The Kubernetes version of an existing data folder. The cluster stores it, so only its Worker can read or change it. */
-import { type Settings, validateSettings } from './settings.ts';
+
 import { once } from 'node:events';
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -12,13 +12,14 @@ import { hasCluster, lastRelease, updateRecord } from './data-folder.ts';
 import { chosenRelease } from './flags/release.ts';
 import { acceptingRelease } from './flags/release-check.ts';
 import type { Options } from './options.ts';
+import { type Settings, validateSettings } from './settings.ts';
 import { UsageError } from './usage.ts';
 import { changeBetween, changeText, refusalText, statusOf, type VersionChange } from './version-report.ts';
 
 const READ_TIMEOUT_MS = 2_000;
 const CHANGE_TIMEOUT_MS = 300_000;
 const WAIT_MS = 60_000;
-const POLL_MS = 50;
+const POLL_MS = 200;
 
 /** Marks the options of a folder that has a cluster already. */
 export const forDataFolder = (options: Options, exists = hasCluster(options.data)): Options => ({
@@ -65,7 +66,8 @@ export class FolderVersion {
     const stored = this.#options.existing === undefined ? acceptingRelease(this.#options) : await this.#read();
     if (stored === undefined) return false;
     const release = acceptingRelease({ ...this.#options, existing: stored });
-    if (release !== this.#settings.kubernetesVersion) validateSettings({ ...this.#settings, kubernetesVersion: release });
+    if (release !== this.#settings.kubernetesVersion)
+      validateSettings({ ...this.#settings, kubernetesVersion: release });
     const change = changeBetween(stored, release);
     const dryRun = this.#options.values['dry-run'] === true;
     if (change !== undefined) await this.#change(change, dryRun);
@@ -78,13 +80,12 @@ export class FolderVersion {
     return true;
   }
 
-  /** Repeats {@link settle} until it succeeds or the signal is aborted. */
+  /** Repeats {@link settle} for a while. Only a dry run fails if the Worker never tells. */
   async untilSettled(): Promise<void> {
-    const deadline = performance.now() + WAIT_MS;
-    while (!this.#server.signal?.aborted && !(await this.settle())) {
-      if (performance.now() > deadline) throw new UsageError(`The cluster's version cannot be read: ${this.#reason}`);
-      await sleep(POLL_MS);
-    }
+    for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await sleep(POLL_MS))
+      if (this.#server.signal?.aborted || (await this.settle())) return;
+    if (this.#options.values['dry-run']) throw new UsageError(`The cluster's version cannot be read: ${this.#reason}`);
+    this.warnIfUnsettled();
   }
 
   /** For a server that must run although its cluster does not. */

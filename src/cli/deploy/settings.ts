@@ -42,7 +42,8 @@ export function deploySettings(
     ...(clientCertificates !== undefined && { edgeClientCertificates: clientCertificates }),
     ...(serverCaFile !== undefined && { serverCA: readCertificates('server CA file', serverCaFile) }),
   };
-  if (Object.keys(settings).length > 0) readForRelease(cluster, ({ existing }) => validate({ kubernetesVersion: existing, ...settings }));
+  if (Object.keys(settings).length > 0)
+    readForRelease(cluster, ({ existing }) => validate({ kubernetesVersion: existing, ...settings }));
   return settings;
 }
 

@@ -77,7 +77,12 @@ export async function dev(args: string[]): Promise<number> {
   const exitCode = new Promise<number>((resolve) => child.on('exit', (code) => resolve(code ?? 0)));
   child.on('exit', () => exited.abort());
   try {
-    await new FolderVersion({ address: upstream, rootKey, signal: exited.signal }, options, settings, say).untilSettled();
+    await new FolderVersion(
+      { address: upstream, rootKey, signal: exited.signal },
+      options,
+      settings,
+      say,
+    ).untilSettled();
     return isDryRun && !exited.signal.aborted ? 0 : await exitCode;
   } finally {
     child.kill('SIGTERM');
