@@ -132,7 +132,7 @@ interface Question {
   quotas: readonly KubeObject[];
   write: Write & { resource: { group: string; resource: string } };
   now: Date;
-  gates: Features;
+  gates: Features | undefined;
 }
 
 /** Decides a write by the quotas of its namespace as they are, and by what may be used only with one. */
