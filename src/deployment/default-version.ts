@@ -20,7 +20,7 @@ export function reportVersion(deployment: IsolateDeployment): void {
 }
 
 /**
- * Applies the version in `GUNWALE_CONFIG` once, so that the start of an isolate does not undo a later change by another
+ * Applies the version of the settings source once, so that the start of an isolate does not undo a later change by another
  * route. If the check refuses it, the cluster keeps serving with the version that it has.
  */
 export async function applyConfiguredVersion(deployment: IsolateDeployment): Promise<void> {
@@ -41,6 +41,6 @@ export async function applyConfiguredVersion(deployment: IsolateDeployment): Pro
     if (releaseOf(seen) !== config) reportVersion(deployment);
   } catch (error) {
     if (!(error instanceof StatusError) || ![409, 422].includes(error.status.code!)) throw error;
-    console.error(`kubernetesVersion ${config} of GUNWALE_CONFIG is not applied: ${error.message}`);
+    console.error(`kubernetesVersion ${config} of ${runtime.source.description} is not applied: ${error.message}`);
   }
 }

@@ -5,7 +5,7 @@ import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import type { Placement } from '../../protocol/placement.ts';
 
 export const CLUSTER_PATH = '/gunwale/v1/clusters/default';
-/** Unlike the route above, it also serves a cluster whose settings come from `GUNWALE_CONFIG`. */
+/** Unlike the route above, it also serves a cluster whose settings cannot be changed there. */
 export const VERSION_PATH: string = `${CLUSTER_PATH}/version`;
 export const CLUSTERS = { group: '', name: 'clusters' };
 /** Limit on a cluster's settings as JSON. Every isolate reads them. */

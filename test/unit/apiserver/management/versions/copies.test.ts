@@ -10,7 +10,8 @@ import { CLUSTERS } from '../lifecycle/support.ts';
 import { autoscaler, blockersOf, change, HPAS, minorOf } from './support.ts';
 
 const deployment = await memoryDeployment();
-const create = (kubernetesVersion: Release): Promise<TestCluster> => TestCluster.create(deployment, { kubernetesVersion });
+const create = (kubernetesVersion: Release): Promise<TestCluster> =>
+  TestCluster.create(deployment, { kubernetesVersion });
 const headerOf = (file: Buffer) => JSON.parse(file.subarray(0, file.indexOf('\n')).toString());
 
 describe('a snapshot', () => {
@@ -34,7 +35,9 @@ describe('a snapshot', () => {
       '/registry/horizontalpodautoscalers/default/one',
     ]);
     await source.api(HPAS, autoscaler('zero'));
-    expect(await blockersOf(target.upload(await source.save(), 20_000))).toEqual([expect.stringContaining('"default/zero"')]);
+    expect(await blockersOf(target.upload(await source.save(), 20_000))).toEqual([
+      expect.stringContaining('"default/zero"'),
+    ]);
     await target.reconcile();
     expect([await minorOf(target), await target.records()]).toEqual(['36', restored]);
   });
@@ -54,7 +57,10 @@ describe('a snapshot', () => {
     const { id } = await target.upload(file);
     await change(target, '1.36');
     await target.reconcile();
-    expect(await target.call('GET', `id=${id}`)).toMatchObject({ phase: 'Aborted', message: expect.stringContaining('version has changed') });
+    expect(await target.call('GET', `id=${id}`)).toMatchObject({
+      phase: 'Aborted',
+      message: expect.stringContaining('version has changed'),
+    });
 
     await source.upload(file);
     const finish = await hold(deployment.storage, source.tenant.ref.uid, 5, () => source.reconcile());
@@ -67,7 +73,8 @@ describe('a cluster whose storage is lost', () => {
   it('takes the version of its spec from a backup or snapshot of another, through the check', async () => {
     const site = await Site.deploy();
     const token = await site.create('dev');
-    const minor = async (credential: string) => (await site.must('GET', '/clusters/dev/version', undefined, credential)).minor;
+    const minor = async (credential: string) =>
+      (await site.must('GET', '/clusters/dev/version', undefined, credential)).minor;
     const backup = await site.save();
     await site.update('dev', { version: '1.37' });
     await site.lose('dev');

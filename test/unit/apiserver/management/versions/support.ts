@@ -22,8 +22,11 @@ export const node = (name: string, kubeletVersion: string): object => ({
   status: { nodeInfo: { kubeletVersion } },
 });
 
-export const change = ({ tenant }: TestCluster, kubernetesVersion: Release, options?: UpdateOptions): Promise<unknown> =>
-  tenant.updateSettings((stored) => ({ ...stored, kubernetesVersion }), [], options);
+export const change = (
+  { tenant }: TestCluster,
+  kubernetesVersion: Release,
+  options?: UpdateOptions,
+): Promise<unknown> => tenant.updateSettings((stored) => ({ ...stored, kubernetesVersion }), [], options);
 
 /** The causes of a 422; none if the work succeeds. */
 export function blockersOf(work: Promise<unknown>): Promise<string[]> {
@@ -39,7 +42,11 @@ export function blockersOf(work: Promise<unknown>): Promise<string[]> {
 export const minorOf = async (cluster: TestCluster): Promise<unknown> => (await cluster.api('/version')).minor;
 
 export async function patch({ tenant }: TestCluster, path: string, body: object): Promise<KubeObject> {
-  const init = { method: 'PATCH', headers: { 'content-type': 'application/merge-patch+json' }, body: JSON.stringify(body) };
+  const init = {
+    method: 'PATCH',
+    headers: { 'content-type': 'application/merge-patch+json' },
+    body: JSON.stringify(body),
+  };
   const response = await tenant.api(new Request(`https://test${path}`, init));
   if (!response.ok) throw new Error(await response.text());
   return response.json();
