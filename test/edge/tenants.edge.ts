@@ -1,4 +1,5 @@
 /** Many clusters through one Worker isolate. EDGE_TENANTS=100 runs it at full size. */
+import { RELEASES } from '../../src/machinery/api/releases.ts';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { MEMORY_BOUND } from './memory-support.ts';
 import { type Rig, startRig } from './rig.ts';
@@ -25,7 +26,7 @@ async function use(some: RigCluster[]): Promise<void> {
 
 beforeAll(async () => {
   rig = await startRig({ regions: ['wnam'], isolates: 2 });
-  for (let i = 0; i < COUNT; i++) clusters.push(await createCluster(rig, `c${i}`, { replicas: 1 }));
+  for (let i = 0; i < COUNT; i++) clusters.push(await createCluster(rig, `c${i}`, { replicas: 1, version: RELEASES[i % RELEASES.length] }));
   await rig.redeploy();
 }, 900_000);
 afterAll(() => rig?.stop());
@@ -42,9 +43,12 @@ it('the first request to a cluster makes four billed calls: directory, policy, s
   ]);
 });
 
-it('100 active clusters fit in an isolate and keep their policy', async () => {
+it('100 active clusters of all releases fit in an isolate and keep their policy', async () => {
   const live = async (): Promise<number> => (await rig.liveMemory())['worker-1']!;
   await use(clusters.slice(0, 2));
+  for (const { json } of clusters.slice(0, 2)) {
+    for (const path of ['/apis', '/openapi/v2', '/openapi/v3/api/v1']) await json(path, { isolate: 1 });
+  }
   const before = await live();
   await use(clusters);
   const each = ((await live()) - before) / (COUNT - 2);

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	discoveryv2 "k8s.io/api/apidiscovery/v2"
-	discoveryv2beta1 "k8s.io/api/apidiscovery/v2beta1"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,7 +20,7 @@ var unregisteredTypes = []any{
 	metav1.APIGroupList{}, metav1.APIResourceList{}, metav1.APIVersions{}, metav1.ApplyOptions{}, metav1.Duration{},
 	metav1.GroupKind{}, metav1.GroupVersion{}, metav1.List{}, metav1.PartialObjectMetadataList{}, metav1.Patch{},
 	metav1.RootPaths{}, metav1.Status{}, metav1.Table{}, metav1.TableOptions{}, metav1.Timestamp{}, metav1.TypeMeta{},
-	discoveryv2.APIGroupDiscoveryList{}, discoveryv2beta1.APIGroupDiscoveryList{},
+	discoveryv2.APIGroupDiscoveryList{},
 	autoscalingv1.MetricSpec{}, autoscalingv1.MetricStatus{}, autoscalingv1.HorizontalPodAutoscalerCondition{},
 }
 

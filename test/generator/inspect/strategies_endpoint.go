@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -11,7 +12,6 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/apiserver/pkg/registry/generic/registry"
 	"k8s.io/apiserver/pkg/registry/rest"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
 // endpoint is a resource or subresource in one version.
@@ -119,16 +119,18 @@ func (e endpoint) describeDeletion(facts map[string]any) {
 // describeHooks names the store's hooks. They mark behaviour that the table cannot express.
 func (e endpoint) describeHooks(facts map[string]any) {
 	var hooks []string
-	for name, isSet := range map[string]bool{
-		"beginCreate":        e.store.BeginCreate != nil,
-		"afterCreate":        e.store.AfterCreate != nil,
-		"beginUpdate":        e.store.BeginUpdate != nil,
-		"afterUpdate":        e.store.AfterUpdate != nil,
-		"afterDelete":        e.store.AfterDelete != nil,
-		"decorator":          e.store.Decorator != nil,
-		"deleteDuringUpdate": e.store.ShouldDeleteDuringUpdate != nil,
+	store := reflect.ValueOf(e.store).Elem()
+	// By name, because not every release has every hook.
+	for name, field := range map[string]string{
+		"beginCreate":        "BeginCreate",
+		"afterCreate":        "AfterCreate",
+		"beginUpdate":        "BeginUpdate",
+		"afterUpdate":        "AfterUpdate",
+		"afterDelete":        "AfterDelete",
+		"decorator":          "Decorator",
+		"deleteDuringUpdate": "ShouldDeleteDuringUpdate",
 	} {
-		if isSet {
+		if hook := store.FieldByName(field); hook.IsValid() && !hook.IsNil() {
 			hooks = append(hooks, name)
 		}
 	}
@@ -139,13 +141,16 @@ func (e endpoint) describeHooks(facts map[string]any) {
 }
 
 // resetFields returns, by API version, the paths that server-side apply does not let a manager own.
-func resetFields(strategy rest.ResetFieldsStrategy) map[fieldpath.APIVersion][]string {
-	byVersion := map[fieldpath.APIVersion][]string{}
+func resetFields(strategy rest.ResetFieldsStrategy) map[string][]string {
+	byVersion := map[string][]string{}
 	for version, set := range strategy.GetResetFields() {
 		paths := []string{}
-		set.Iterate(func(path fieldpath.Path) { paths = append(paths, strings.TrimPrefix(path.String(), ".")) })
+		// No import of the set's package, whose major version differs between releases.
+		for path := range set.All() {
+			paths = append(paths, strings.TrimPrefix(path.String(), "."))
+		}
 		slices.Sort(paths)
-		byVersion[version] = paths
+		byVersion[string(version)] = paths
 	}
 	return byVersion
 }

@@ -8,11 +8,19 @@ export const GENERATED = 'zz_generated.validations.go';
 const STEP =
   /^\t\{ \/\/ field [\s\S]*?^\t\}$|^(\t+)func\(\) \{ \/\/ cohort = "(\w+)"[\s\S]*?^\1\}\(\)$|(?:e := |errs = append\(errs, )([\w.]+)\(/m;
 
+/** The functions that are being read, because a type can contain itself. */
+const reading = new Set<string>();
+
 /** The rules of a function such as `Validate_PodSpec` or `validation.Validate_ObjectMeta`. */
 export function rulesOfType(file: GoFile, name: string): Rule[] {
   const [alias = '', imported] = name.split('.');
   if (imported !== undefined) return rulesOfType(file.imported(alias, GENERATED), imported);
-  return rulesIn(file, between(file.text, `\nfunc ${name}(`, '\n}\n'));
+  const code = between(file.text, `\nfunc ${name}(`, '\n}\n');
+  if (reading.has(code)) return [{ is: 'Recursive', args: [name] }];
+  reading.add(code);
+  const rules = rulesIn(file, code);
+  reading.delete(code);
+  return rules;
 }
 
 function rulesIn(file: GoFile, code: string): Rule[] {
