@@ -1,6 +1,7 @@
 /** Many clusters through one Worker isolate. EDGE_TENANTS=100 runs it at full size. */
-import { RELEASES } from '../../src/machinery/api/releases.ts';
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { RELEASES } from '../../src/machinery/api/releases.ts';
 import { MEMORY_BOUND } from './memory-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { createCluster, deleteCluster, type RigCluster } from './tenant-support.ts';
@@ -26,7 +27,8 @@ async function use(some: RigCluster[]): Promise<void> {
 
 beforeAll(async () => {
   rig = await startRig({ regions: ['wnam'], isolates: 2 });
-  for (let i = 0; i < COUNT; i++) clusters.push(await createCluster(rig, `c${i}`, { replicas: 1, version: RELEASES[i % RELEASES.length] }));
+  for (let i = 0; i < COUNT; i++)
+    clusters.push(await createCluster(rig, `c${i}`, { replicas: 1, version: RELEASES[i % RELEASES.length] }));
   await rig.redeploy();
 }, 900_000);
 afterAll(() => rig?.stop());

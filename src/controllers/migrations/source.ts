@@ -35,7 +35,7 @@ export interface Source {
   page(cursor: string): Promise<Page>;
 }
 
-function storedSource(cluster: Cluster, row: Resource): Source {
+function keyspaceSource(cluster: Cluster, row: Resource): Source {
   async function page(after: string): Promise<Page> {
     const prefix = collectionPrefix(row, '', []);
     const found: Omit<Page, 'next'> = { items: [], resourceVersion: '' };
@@ -73,7 +73,7 @@ export async function findSource(cluster: Cluster, group: string, resource: stri
   const [row] = [...builtin, ...(await connection.customResources())]
     .filter((one) => one.group === group && one.resource === resource)
     .sort((a, b) => compareVersions(a.version, b.version));
-  if (row !== undefined) return storedSource(cluster, row);
+  if (row !== undefined) return keyspaceSource(cluster, row);
   const versions = (await connection.aggregated()).filter((one) => one.group === group);
   for (const { version, groupVersion } of versions.sort((a, b) => b.versionPriority - a.versionPriority)) {
     const discovery = await cluster.api.get(`/apis/${groupVersion}`).catch((error: unknown) => {

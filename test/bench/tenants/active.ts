@@ -1,6 +1,7 @@
 /** Live memory of one Worker isolate on the edge rig while every cluster has a watch, writes, lists and discovery. */
-import { RELEASES } from '../../../src/machinery/api/releases.ts';
+
 import { say } from '../../../src/cli/output.ts';
+import { RELEASES } from '../../../src/machinery/api/releases.ts';
 import { MEMORY_BOUND, peakLiveMemory } from '../../edge/memory-support.ts';
 import { startRig } from '../../edge/rig.ts';
 import { createCluster, type RigCluster } from '../../edge/tenant-support.ts';
@@ -16,7 +17,8 @@ export async function activeMemory(count: number, seconds: number): Promise<Figu
   try {
     say(`Creating ${count} clusters on the edge rig`);
     const clusters: RigCluster[] = [];
-    for (let i = 0; i < count; i++) clusters.push(await createCluster(rig, `c${i}`, { version: RELEASES[i % RELEASES.length] }));
+    for (let i = 0; i < count; i++)
+      clusters.push(await createCluster(rig, `c${i}`, { version: RELEASES[i % RELEASES.length] }));
     for (const cluster of clusters) {
       const watch = await cluster.fetch(`${CONFIG_MAPS}?watch=true`);
       if (!watch.ok) throw new Error(`watch of ${cluster.name}: ${await watch.text()}`);

@@ -67,6 +67,7 @@ const EFFECTS_SINCE: Readonly<Record<string, Readonly<Record<string, string>>>> 
     PersistentVolumeClaimUnusedSinceTime: 'Claims get no `Unused` condition',
     PodCertificateRequest: 'Removes podcertificaterequests, and drops `podCertificate` from projected volumes',
     PodLevelResourcesFixDefaulting: 'Pod-level resources get their defaults before admission',
+    PodLevelResourcesFixKubeletQOSClass: 'Empty pod-level resources make a pod BestEffort',
     SELinuxMount: 'Refuses `seLinuxChangePolicy: MountOption`',
     StorageVersionMigrator: 'Removes storageversionmigrations and their controller',
     VolumeLimitScaling: "Drops a CSIDriver's `preventPodSchedulingIfMissing`",

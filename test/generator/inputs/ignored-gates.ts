@@ -44,7 +44,6 @@ export const OTHER_COMPONENTS_GATES: readonly string[] = [
   'PLEGOnDemandRelist',
   'PodAndContainerStatsFromCRI',
   'PodLevelResourceManagers',
-  'PodLevelResourcesFixKubeletQOSClass',
   'PodReadyToStartContainersCondition',
   'PodsAPI',
   'PreventStaticPodAPIReferences',
