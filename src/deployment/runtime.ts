@@ -266,20 +266,23 @@ export class TenantRuntime {
     return notServing(this.#ref.name, this.deleted ? 'deleted' : this.#latest?.server.stored?.state);
   }
 
-  /** Serves a request, and again if the settings turn out to have changed. Throws if the tenant is not serving. */
+  /** Serves a request, and again whenever the settings turn out to have changed. Throws if the tenant is not serving. */
   async fetch(request: ReplayableRequest, entry: Entry = 'fetch'): Promise<Response> {
     const startedAt = Date.now();
-    const server = await this.servingServer(hasCredentials(request));
+    let server = await this.servingServer(hasCredentials(request));
     if (server === undefined) throw this.notServing();
-    const response = await server[entry](request);
-    // These two are what outdated settings cause; see `RequestPolicy.pinSettings`.
-    if (response.status !== 401 && response.status !== 429) return response;
-    const newer = await this.server(response.status === 401 ? this.#afterUnauthorized(request) : policyFor).catch(
-      () => server,
-    );
-    if (newer !== server) await this.#requireSameEpoch(request, startedAt);
-    if (newer === undefined || !isServing(newer)) throw this.notServing();
-    return newer !== server && request.canReplay ? newer[entry](request) : response;
+    // A change of version can write the settings twice in a row.
+    for (;;) {
+      const response: Response = await server[entry](request);
+      // These two are what outdated settings cause; see `RequestPolicy.pinSettings`.
+      if (response.status !== 401 && response.status !== 429) return response;
+      const source: PolicySource = response.status === 401 ? this.#afterUnauthorized(request) : policyFor;
+      const newer: Server | undefined = await this.server(source).catch(() => server);
+      if (newer !== server) await this.#requireSameEpoch(request, startedAt);
+      if (newer === undefined || !isServing(newer)) throw this.notServing();
+      if (newer === server || !request.canReplay) return response;
+      server = newer;
+    }
   }
 
   /**

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
 import { CORE, named, RBAC, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { WatchClient } from './watch-support.ts';
@@ -70,4 +71,19 @@ it('an upgrade and a rollback under load fail no request and lose no event', asy
   for (const isolate of ISOLATES)
     expect(watch.events.filter((event) => event.includes(` load-${isolate}-`))).toEqual(written[isolate]);
   expect(watch.stream.closed).toBe(false);
+});
+
+it.each([
+  ['/version', 'v1.37.'],
+  ['/apis', 'storagemigration'],
+  ['/openapi/v3', 'storagemigration'],
+])('an idle isolate serves %s of the new version at once', async (path, mark) => {
+  const hasMark = async () => (await (await rig.fetch(path, { isolate: 1 })).text()).includes(mark);
+  const change = (kubernetesVersion: string) =>
+    rig.json(VERSION_PATH, { method: 'PUT', token: rig.operatorToken, body: { kubernetesVersion }, isolate: 0 });
+  expect(await hasMark()).toBe(false);
+  await change('1.37');
+  expect(await hasMark()).toBe(true);
+  await change('1.36');
+  expect(await hasMark()).toBe(false);
 });

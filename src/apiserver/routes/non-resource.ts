@@ -1,5 +1,6 @@
 import { UNAUTHENTICATED_STALE_MS } from '../../keyspace/view.ts';
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
+import { StatusError } from '../../machinery/status/status.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { AggregatedDocuments } from '../aggregation/documents.ts';
@@ -29,8 +30,25 @@ const GROUP_VERSION = /^\/apis\/([^/]+\/[^/]+)\/*$/;
 /** Paths that must respond without the replicas. */
 const PUBLIC = /^\/(version|healthz|livez|readyz)(\/|$)/;
 
+const VERSION = /^\/version\/?$/;
+const VERSION_WAIT_MS = 1000;
+
 /** Tenants whose policy a request for a public path has refreshed lately. */
 const refreshed = new ExpiringCache<true>(200, UNAUTHENTICATED_STALE_MS);
+
+/** The version follows the settings, but is served from the cached ones if no replica responds in time. */
+function confirmIfReachable(policy: RequestPolicy, keep: AppDeps['keep']): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(resolve, VERSION_WAIT_MS);
+    const failed = (error: unknown): void =>
+      error instanceof StatusError && error.status.code! < 500 ? reject(error) : resolve();
+    const confirmed = policy
+      .confirmPassively()
+      .then(resolve, failed)
+      .finally(() => clearTimeout(timer));
+    keep?.(confirmed);
+  });
+}
 
 /** Brings the policy up to date, as cheaply as the path allows. */
 async function confirmPolicy(
@@ -40,6 +58,7 @@ async function confirmPolicy(
 ): Promise<void> {
   if (RESOURCES.test(info.path) && user.name !== ANONYMOUS) return policy.confirm();
   if (!PUBLIC.test(info.path)) return policy.confirmPassively();
+  if (VERSION.test(info.path) && user.name !== ANONYMOUS) return confirmIfReachable(policy, keep);
   if (refreshed.get(tenant, Date.now())) return;
   refreshed.set(tenant, true, Date.now());
   keep?.(passivePolicy(tenant, policy.bare).catch((error: unknown) => onError?.(error)));
