@@ -3,6 +3,8 @@ export type ClientHeaders = Pick<Headers, 'get' | 'keys'> & Iterable<[string, st
 
 /** What the API reads of a request. The runtime's own have it, and so have those that share a connection. */
 export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal' | 'cf' | 'body' | 'arrayBuffer'> {
+  /** Takes the whole of a streamed body, so that the request can be served again. */
+  keepBody?(body: Uint8Array): void;
   readonly headers: ClientHeaders;
   /** The body of its answer is read before it goes on, so that the runtime undoes what a backend has compressed. */
   readonly decodesAnswer?: true;

@@ -1,6 +1,6 @@
 import type { ClientRequest } from './client-request.ts';
 
-/** A request that can be served twice, unless its body was read as a stream. */
+/** A request that can be served twice, unless its body was read as a stream and not kept. */
 export class ReplayableRequest implements ClientRequest {
   readonly method: string;
   readonly url: string;
@@ -9,6 +9,7 @@ export class ReplayableRequest implements ClientRequest {
   canReplay = true;
   readonly #request: ClientRequest;
   #bytes: Promise<ArrayBuffer> | undefined;
+  #kept: Uint8Array | undefined;
 
   constructor(request: ClientRequest) {
     this.method = request.method;
@@ -27,9 +28,15 @@ export class ReplayableRequest implements ClientRequest {
   }
 
   get body(): ClientRequest['body'] {
+    if (this.#kept !== undefined) return new Response(this.#kept).body;
     const { body } = this.#request;
     if (body !== null) this.canReplay = false;
     return body;
+  }
+
+  keepBody(body: Uint8Array): void {
+    this.#kept = body;
+    this.canReplay = true;
   }
 
   arrayBuffer(): Promise<ArrayBuffer> {

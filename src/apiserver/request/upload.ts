@@ -48,6 +48,7 @@ class Upload {
       this.#endStall?.();
       this.#reservation?.resize(body.length);
       await reserveForBody(this.#request, body);
+      this.#request.keepBody?.(body);
       return body;
     } finally {
       this.#release?.();
