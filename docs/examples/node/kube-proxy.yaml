@@ -58,7 +58,7 @@ spec:
         - operator: Exists
       containers:
         - name: kube-proxy
-          image: registry.k8s.io/kube-proxy:v1.36.3
+          image: registry.k8s.io/kube-proxy:v1.36.8
           command:
             - /usr/local/bin/kube-proxy
             - --config=/var/lib/kube-proxy/config.conf

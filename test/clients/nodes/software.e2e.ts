@@ -50,7 +50,7 @@ test('k9s lists pods and shows logs', async () => {
   writeFileSync(join(bed.folder, 'config.yaml'), 'k9s: {skipLatestRevCheck: true}\n');
   await tmux('new-session', '-d', '-x', '200', '-y', '50', ...environment, ...k9s);
   onTestFinished(async () => void (await tmux('kill-server')));
-  expect(await shown(/talker.+1\/1 +Running/)).toContain('v1.36.3');
+  expect(await shown(/talker.+1\/1 +Running/)).toContain('v1.36.8');
   await tmux('send-keys', 'l');
   expect(await shown(/hello from the pod/)).toContain('default/talker');
 });
