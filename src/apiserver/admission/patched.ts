@@ -75,6 +75,11 @@ function decodeCustom(row: Resource, value: JsonObject): KubeObject {
   }
 }
 
+/** The options of a connection are admitted with these fields, which their wire type lacks. */
+const ENVELOPE_FINDINGS: ReadonlySet<string> = new Set(
+  ['apiVersion', 'kind', 'metadata'].map((name) => `unknown field "${name}"`),
+);
+
 /** Refuses a kind that upstream's scheme has not; one that is left out is the one expected. */
 function checkBuiltinType(
   expected: { groupVersion: string; kind: string; release: Release | undefined },
@@ -101,7 +106,8 @@ function decode({ ctx, subresource }: Attributes, row: Resource, value: JsonObje
     }
     checkBuiltinType({ groupVersion, kind: expected.kind, release: row.release }, value);
     const { object, strict } = decodeTyped(plainValue(value), groupVersion, expected.kind, row.release);
-    if (isStrict && strict.length > 0) throw internalError(strictError(strict));
+    const unknown = strict.filter((finding) => !ENVELOPE_FINDINGS.has(finding));
+    if (isStrict && unknown.length > 0) throw internalError(strictError(unknown));
     object.kind = expected.kind;
     object.apiVersion = groupVersion;
     object.metadata ??= {};
