@@ -11,6 +11,7 @@ import { kubernetesSource } from '../upstream/programs.ts';
 import { EXCEPTIONS, type Exception } from './conformance-exceptions.ts';
 import { conformanceImages } from './conformance-images.ts';
 import { conformanceTests, runTests } from './ginkgo.ts';
+import { usePresentImages } from './pull-policy.ts';
 import { SERVERS } from './servers.ts';
 import { startTestbed, type TestbedOptions } from './testbed.ts';
 
@@ -59,6 +60,7 @@ await using testbed = await startTestbed({
   flags: ['--etcd-compaction-interval=2m'],
   out,
 });
+await usePresentImages(testbed.kubectl);
 const { kubeconfig } = testbed.server;
 const first = await runTests(names, kubeconfig, options.serial ? 1 : options.procs, join(out, 'first'));
 for (const [name, message] of first) console.log(`${name}\n    ${message.slice(0, 500).replaceAll('\n', '\n    ')}`);
