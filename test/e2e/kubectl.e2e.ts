@@ -125,7 +125,7 @@ describe('describe and explain', () => {
     expect(kubectl(['api-resources'])).toMatch(/deployments +deploy +apps\/v1 +true +Deployment/);
     expect(kubectl(['api-resources', '--namespaced=false', '-o', 'name'])).toContain('nodes');
     expect(kubectl(['api-versions'])).toContain('rbac.authorization.k8s.io/v1');
-    expect(kubectl(['version'])).toMatch(/Server Version: v1\.36\.3/);
+    expect(kubectl(['version'])).toMatch(/Server Version: v1\.36\.8/);
     expect(kubectl(['cluster-info'])).toContain('is running at');
   });
 });
