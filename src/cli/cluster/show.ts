@@ -17,13 +17,13 @@ const COLUMNS: Fields = {
   Name: ({ metadata }) => metadata.name,
   Ready: (cluster) => conditionOf(cluster, 'Ready')?.status ?? 'False',
   Status: phaseOf,
-  Version: versionOf,
   Age: ({ metadata }) => humanDuration(Math.max(0, Date.now() - Date.parse(metadata.creationTimestamp!))),
   Expires: ({ status }) =>
     status?.expiresAt && `in ${humanDuration(Math.max(0, Date.parse(status.expiresAt) - Date.now()))}`,
   Size: ({ status }) => (status?.sizeBytes === undefined ? undefined : `${(status.sizeBytes / 2 ** 20).toFixed(1)}Mi`),
   Replicas: ({ spec, status }) => (status?.placement ?? spec).replicas?.toString(),
   Locations: ({ spec, status }) => (status?.placement ?? spec).locations?.join(),
+  Version: versionOf,
 };
 
 const DETAILS: Fields = {

@@ -86,7 +86,7 @@ test('the cluster commands set, keep, check and show the version', async () => {
   await folder.admin.json('DELETE', `${RULES}/only-in-new`);
   expect(await output('cluster update default --kubernetes-version=1.36')).toContain('is rolled back');
   const rows = (await output('cluster list')).split('\n').map((line) => line.split(/ +/));
-  expect(Object.fromEntries(rows.map((cells) => [cells[0], cells[rows[0]!.indexOf('VERSION')]]))).toMatchObject({
+  expect(Object.fromEntries(rows.map((cells) => [cells[0], cells.at(-1)]))).toMatchObject({
     default: '1.36',
     plain: '1.36',
     clone: '1.37',

@@ -132,12 +132,12 @@ const status = object('The observed state. Reading it does not wake the cluster.
 
 const additionalPrinterColumns: JsonObject[] = [
   { name: 'Ready', type: 'string', jsonPath: '.status.conditions[?(@.type=="Ready")].status' },
-  { name: 'Version', type: 'string', jsonPath: '.status.version' },
   { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
   // A date column cannot show a time in the future.
   { name: 'Expires', type: 'string', jsonPath: '.status.expiresAt' },
   { name: 'Size', type: 'string', jsonPath: '.status.size' },
   { name: 'Locations', type: 'string', jsonPath: '.status.placement.locations' },
+  { name: 'Version', type: 'string', jsonPath: '.status.version' },
   { name: 'Replicas', type: 'integer', jsonPath: '.status.placement.replicas', priority: 1 },
   { name: 'URL', type: 'string', jsonPath: '.status.url', priority: 1 },
   { name: 'Message', type: 'string', jsonPath: '.status.conditions[?(@.type=="Reconciled")].message', priority: 1 },

@@ -31,7 +31,7 @@ describe('a Cluster', () => {
     expect([await versionsOf('plain'), await versionsOf('new')]).toEqual([all('1.36'), all('1.37')]);
     const accept = 'application/json;as=Table;v=v1;g=meta.k8s.io';
     const { body } = await system.call('GET', `${CLUSTERS}/new`, undefined, undefined, { accept });
-    expect([body.columnDefinitions[2].name, body.rows[0].cells[2]]).toEqual(['Version', '1.37']);
+    expect([body.columnDefinitions[6].name, body.rows[0].cells[6]]).toEqual(['Version', '1.37']);
   });
 
   it('takes the setting for spec.version, and validates its settings for that version', async () => {
