@@ -154,6 +154,9 @@ describe('a data folder in which the last release replaced all first replicas, a
     const written = await Promise.all(POPULATED.map((name) => create(apiOf(name), path, object)));
     await restart(releaseFolder(LAST_RELEASE));
     try {
+      // On a busy machine, the first election after SIGKILL can outlast a request's deadline.
+      for (const name of [...POPULATED, 'system'])
+        await until(async () => (await apiOf(name).get('/api/v1/namespaces')).code === 200, `a quorum of ${name}`);
       for (const [i, name] of POPULATED.entries())
         expect((await apiOf(name).get(`${path}/later`)).json).toEqual(written[i]);
       expect(await listClusters()).toEqual(clusters);
