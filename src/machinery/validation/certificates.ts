@@ -6,9 +6,7 @@ import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { duplicates, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { requestBytesFault } from './der.ts';
-import { podCertificateValidators } from './pod-certificate-requests.ts';
 import { signerFaults } from './signer-names.ts';
-import { migrationValidators } from './storage-migrations.ts';
 import type { Validator } from './validator.ts';
 
 const USAGES: readonly string[] = [
@@ -149,13 +147,11 @@ function validateChange(object: KubeObject, old: KubeObject, subresource: string
 
 const KEY = 'certificates.k8s.io/certificatesigningrequests';
 
-/** Signing requests, whose signature is not looked at, pod certificate requests, and storage version migrations. */
+/** Certificate signing requests. The signature of a request is not looked at. */
 export const certificateValidators: readonly [string, Validator][] = [
   [KEY, { create: (object) => validateRequest(object), update: (object, old) => validateChange(object, old, '') }],
   ...['approval', 'status'].map((name): [string, Validator] => [
     `${KEY}/${name}`,
     { update: (object, old) => validateChange(object, old, name) },
   ]),
-  ...podCertificateValidators,
-  ...migrationValidators,
 ];
