@@ -113,7 +113,8 @@ describe('a created cluster', () => {
     expect(await put({ settings: { serverCA: 'x'.repeat(1 << 20) } })).toEqual(result(413));
     expect(await put({}, rig.adminToken)).toEqual(result(401));
     expect(await put({})).toEqual(result(200));
-    expect(await send(MAPS, { token: 'kept' })).toEqual(result(200));
+    // The other isolate has used up its checks for unknown tokens on the 401s above, and may take 10 s to learn this one.
+    expect(await send(MAPS, { token: 'kept', isolate: 0 })).toEqual(result(200));
     await put({ replace: true });
     expect(await send(MAPS, { token: 'kept' })).toEqual(result(401));
   });
