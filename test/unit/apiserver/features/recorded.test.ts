@@ -1,11 +1,17 @@
 import { readFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { beforeAll, expect, test, vi } from 'vitest';
 import { bootstrap } from '../../../../src/apiserver/bootstrap/index.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import { profiles } from './profiles.ts';
 import { run } from './steps.ts';
 import { appWith, settingsFor } from './support.ts';
+
+// Some defaults are the current second. If it changed between two requests, so would the object.
+beforeAll(() => {
+  vi.setSystemTime(Date.now());
+  return vi.useRealTimers;
+});
 
 test.each(Object.entries(profiles))('%s APIs and features respond as kube-apiserver', async (name, profile) => {
   const lines = readFileSync(`${import.meta.dirname}/recorded/${name}.jsonl`, 'utf8')
