@@ -2,7 +2,7 @@ import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
 import { deepEqual, EmptyMap, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { LOCAL, withAvailability } from '../api-service-availability.ts';
-import { labelsOfTemplate } from '../defaults.ts';
+import { labelsOfTemplate } from '../default-functions.ts';
 import { autoscalerHooks, autoscalerStatusHooks } from './autoscaler.ts';
 import { certificateHooks } from './certificates.ts';
 import { coreHooks } from './core.ts';
