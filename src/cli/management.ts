@@ -1,9 +1,8 @@
 /** What the clients of the management API share. */
 
 import type { Command } from 'commander';
-import { CLUSTER_NAME, CLUSTERS_PATH, type ClusterObject } from '../apiserver/tenants/cluster-resource.ts';
+import { CLUSTER_NAME, CLUSTERS_PATH } from '../apiserver/tenants/cluster-resource.ts';
 import { UsageError } from '../local/usage.ts';
-import type { Release } from '../machinery/api/releases.ts';
 import { Client } from './client.ts';
 import { ignoreClosedPipe } from './output.ts';
 import { clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';
@@ -30,9 +29,6 @@ export function clusterName(text: string): string {
 export function clusterPath(name: string, subresource?: string): string {
   return `${CLUSTERS_PATH}/${clusterName(name)}${subresource === undefined ? '' : `/${subresource}`}`;
 }
-
-/** Undefined from a server that predates versions. */
-export const versionOf = ({ spec, status }: ClusterObject): Release | undefined => status?.version ?? spec.version;
 
 export const writeQuery = (dryRun = false): string => `?fieldValidation=Strict${dryRun ? '&dryRun=All' : ''}`;
 

@@ -2,15 +2,10 @@
  * What follows a start or a change of settings. Loops learn of objects only from writes, so a loop that was off, or whose
  * settings changed, gets the work of every existing object as if that were new.
  */
-import {
-  isSynced,
-  MARKER,
-  markerOperation,
-  parseMarker,
-  type Synced,
-  syncedFor,
-} from '../apiserver/bootstrap/marker.ts';
+
+import { isSynced, markerOperation, parseMarker, type Synced, syncedFor } from '../apiserver/bootstrap/marker.ts';
 import { startupWork } from '../apiserver/config/active-loops.ts';
+import { MARKER } from '../apiserver/config/bootstrap-marker.ts';
 import { finishRollback } from '../apiserver/management/versions/leftovers.ts';
 import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { keyOf } from '../apiserver/resources/keys.ts';

@@ -9,3 +9,6 @@ export const names = (text: string): string[] => text.split(',').filter((name) =
 /** How a hint spells the command. After `npm start`, it may not be on PATH. */
 export const commandName = (): string =>
   process.env.npm_lifecycle_event === 'start' ? 'node src/cli/gunwale.mjs' : 'gunwale';
+
+/** Progress and hints go to stderr, so that stdout holds only results. */
+export const say = (line: string): void => void process.stderr.write(`${line}\n`);

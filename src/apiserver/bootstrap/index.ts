@@ -2,9 +2,10 @@ import type { TenantUid } from '../../machinery/api/identity.ts';
 import { controllerWork, enqueue } from '../../protocol/controller-work.ts';
 import type { Batch, Condition, Keyspace, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import { startupWork } from '../config/active-loops.ts';
+import { MARKER } from '../config/bootstrap-marker.ts';
 import type { Config } from '../config/index.ts';
 import { portRecord } from '../registry/services/allocation.ts';
-import { MARKER, markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
+import { markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
 import { type BootstrapInput, bootstrapObjects } from './objects.ts';
 import { createdFrom, identityOf, keyOfEntry, putObject } from './records.ts';
 

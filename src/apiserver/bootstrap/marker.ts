@@ -11,8 +11,6 @@ import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
 import { authenticationData } from './objects.ts';
 
-export { MARKER };
-
 /** Raised whenever the objects change: tenants of an older version get what they miss. */
 export const VERSION = 1;
 

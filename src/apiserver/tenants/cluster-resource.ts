@@ -118,3 +118,6 @@ export interface ClusterObject {
   spec: ClusterSpec;
   status?: ClusterStatus;
 }
+
+/** Undefined from a server that predates versions. */
+export const versionOf = ({ spec, status }: ClusterObject): Release | undefined => status?.version ?? spec.version;

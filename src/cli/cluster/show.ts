@@ -1,10 +1,16 @@
 /** `cluster list` and `cluster get`. They read only Cluster objects, so they wake no cluster. */
+
 import type { Command } from 'commander';
-import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../apiserver/tenants/cluster-resource.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  TENANCY_VERSION,
+  versionOf,
+} from '../../apiserver/tenants/cluster-resource.ts';
 import { conditionOf, isSettled, phaseOf, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
 import type { Client } from '../client.ts';
-import { clusterPath, managementCommand, systemClient, versionOf } from '../management.ts';
+import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, printTable } from '../output.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
 

@@ -1,9 +1,10 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { updateRecord } from '../../local/data-folder.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
 import { type Client, hasStatus } from '../client.ts';
-import { clusterPath, managementCommand, systemClient, versionOf, writeQuery } from '../management.ts';
+import { clusterPath, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
 import { retry } from '../retry.ts';
 import { findTarget, type TargetFlags } from '../target.ts';

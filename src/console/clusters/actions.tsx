@@ -2,14 +2,14 @@
 
 import type { ComponentType, VNode } from 'preact';
 import { useId } from 'preact/hooks';
-import { type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
+import { type ClusterObject, isBuiltIn, isReady, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { dialog } from '../components/dialog.tsx';
 import { Icon } from '../components/icon.tsx';
 import { href } from '../route.ts';
 import { CreateDialog } from './create.tsx';
 import { KubeconfigDialog, SnapshotDialog } from './downloads.tsx';
 import { type ClusterProps, DeleteDialog, ExtendDialog } from './lifetime.tsx';
-import { VersionDialog, versionOf } from './version.tsx';
+import { VersionDialog } from './version.tsx';
 
 interface Action {
   label: string;

@@ -5,6 +5,7 @@ import {
   CLUSTERS_PATH,
   type ClusterObject,
   TENANCY_VERSION,
+  versionOf,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
 import type { Location } from '../../protocol/placement.ts';
@@ -16,7 +17,6 @@ import { Check, Field } from '../components/form.tsx';
 import { notify } from '../components/toast.tsx';
 import { REGIONS } from '../format.ts';
 import { href } from '../route.ts';
-import { versionOf } from './version.tsx';
 
 const REPLICAS: [string, string][] = [
   ['', "The deployment's default"],

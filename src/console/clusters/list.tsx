@@ -1,7 +1,7 @@
 /** All clusters, from one list and one watch of `system`. It sends nothing to the clusters themselves. */
 
 import type { VNode } from 'preact';
-import { CLUSTERS_PATH, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { CLUSTERS_PATH, type ClusterObject, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { phaseOf } from '../../apiserver/tenants/conditions.ts';
 import type { Access } from '../access.ts';
 import { keyOf, liveList } from '../api/live.ts';
@@ -16,7 +16,6 @@ import { href } from '../route.ts';
 import { ActionMenu } from './actions.tsx';
 import { CreateDialog } from './create.tsx';
 import { Locations, ownerOf, Phase, placementOf } from './summary.tsx';
-import { versionOf } from './version.tsx';
 
 const locationsOf = (cluster: ClusterObject): string => placementOf(cluster).locations?.join(' ') ?? '';
 

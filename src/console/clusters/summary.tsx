@@ -1,11 +1,10 @@
 /** What a Cluster object says, without a request to the cluster itself. */
 
 import type { VNode } from 'preact';
-import { type ClusterObject, OWNER_ANNOTATION } from '../../apiserver/tenants/cluster-resource.ts';
+import { type ClusterObject, OWNER_ANNOTATION, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { failureOf, phaseOf } from '../../apiserver/tenants/conditions.ts';
 import { Age, Badge, Expiry, type Tone } from '../components/values.tsx';
 import { REGIONS } from '../format.ts';
-import { versionOf } from './version.tsx';
 
 const TONES: Record<string, Tone> = { Ready: 'good', Deleting: 'warn' };
 

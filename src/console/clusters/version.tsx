@@ -1,7 +1,8 @@
 /** A cluster's Kubernetes version, and the dialog that upgrades it or rolls it back. */
+
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { RELEASES, type Release, releasesUpTo } from '../../machinery/api/releases.ts';
 import { warningTexts } from '../../util/warning-header.ts';
 import { clusterPath } from '../access.ts';
@@ -11,8 +12,6 @@ import { Dialog } from '../components/dialog.tsx';
 import { Field } from '../components/form.tsx';
 import { notify } from '../components/toast.tsx';
 import type { ClusterProps } from './lifetime.tsx';
-
-export const versionOf = ({ spec, status }: ClusterObject): Release | undefined => status?.version ?? spec.version;
 
 /** The outcome of a dry run. */
 interface Check {

@@ -14,6 +14,7 @@ import { parseOptions, UsageError } from '../options.ts';
 import { serverTls } from '../pki/host-certificates.ts';
 import { projectFolder } from '../project.ts';
 import { checkInputs } from '../setup.ts';
+import { say } from '../usage.ts';
 import { FolderVersion, forDataFolder } from '../version-change.ts';
 import { isCheckout, portableConfig, wranglerScript } from '../wrangler.ts';
 import { dryRunOfNewFolder } from './dry-run.ts';
@@ -21,8 +22,6 @@ import { dryRunOfNewFolder } from './dry-run.ts';
 const DEFAULT_PORT = 8787;
 /** Where wrangler keeps the Durable Objects. */
 const STATE = 'state';
-
-const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /**
  * `npm run dev`: `wrangler dev` on plain HTTP, with a kubeconfig that holds an administrator's token. kubectl sends no

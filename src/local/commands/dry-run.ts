@@ -1,4 +1,5 @@
 /** `--dry-run` of the commands that run a local server. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startCluster } from '../cluster.ts';
@@ -8,9 +9,8 @@ import { isLocked } from '../folder-lock.ts';
 import type { Options } from '../options.ts';
 import { localRootKey } from '../pki/root-key.ts';
 import { checkInputs } from '../setup.ts';
+import { say } from '../usage.ts';
 import { FolderVersion, forDataFolder, printDryRun } from '../version-change.ts';
-
-const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** Asks the folder's server if one is running, and otherwise starts one that serves nothing else. */
 export async function dryRun(given: Options): Promise<number> {

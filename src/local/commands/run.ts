@@ -6,10 +6,9 @@ import { untilNodesReady } from '../node-readiness.ts';
 import { type Options, parseOptions } from '../options.ts';
 import { onStopSignal } from '../signals.ts';
 import { dataFlags, withTemporaryFolder } from '../throwaway.ts';
+import { say } from '../usage.ts';
 import { exitCodeOf, UserCommand } from '../user-command.ts';
 import { webhookHint } from '../webhook-hint.ts';
-
-const say = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** `gunwale run`: a cluster for one command. Returns the command's exit code. */
 export function run(flags: string[], command: readonly string[]): Promise<number> {

@@ -4,7 +4,7 @@ import { startCluster } from '../cluster.ts';
 import { dataFlag, firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { SAME_SIGNAL_MS } from '../signals.ts';
-import { commandName } from '../usage.ts';
+import { commandName, say } from '../usage.ts';
 
 const NODES_HINT = 'Pods stay Pending without nodes. To roll them out on simulated ones, add --simulated-nodes 3.';
 
@@ -14,7 +14,6 @@ export async function start(args: string[]): Promise<number> {
   if (options.values['dry-run']) return (await import('./dry-run.ts')).dryRun(options);
   // Frees the buffers of proxied responses every few MB instead of every 64. Other versions may lack the flag.
   if (process.versions.node.startsWith('24.')) setFlagsFromString('--scavenger-max-new-space-capacity-mb=2');
-  const say = (line: string) => process.stderr.write(`${line}\n`);
   const { stopping, force } = stopRequested();
   const startedAt = performance.now();
   const cluster = await startCluster(options, say, stopping);

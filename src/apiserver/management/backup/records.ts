@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer';
 import * as v from 'valibot';
 import type { Query } from '../../../keyspace/single-page.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../../protocol/keyspace.ts';
-import { MARKER } from '../../bootstrap/marker.ts';
+import { MARKER } from '../../config/bootstrap-marker.ts';
 import { CREDENTIALS_PREFIX } from '../../policy/issued-credentials.ts';
 import { AGENTS_PREFIX } from '../../policy/node-agents.ts';
 import { fieldsOf, jsonLine, SnapshotError } from '../snapshots/format.ts';

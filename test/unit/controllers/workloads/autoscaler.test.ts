@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { MARKER, markerOperation, parseMarker } from '../../../../src/apiserver/bootstrap/marker.ts';
+import { markerOperation, parseMarker } from '../../../../src/apiserver/bootstrap/marker.ts';
+import { MARKER } from '../../../../src/apiserver/config/bootstrap-marker.ts';
 import { TIMEOUT_MS } from '../../../../src/controllers/workloads/autoscaling/bounded-get.ts';
 import { createService } from '../objects.ts';
 import type { Cluster } from '../support.ts';
