@@ -76,6 +76,11 @@ export class Client {
     return new Client({ ...this.target, server }, this.#timeoutMs);
   }
 
+  /** A client of the same server that waits at least this long. */
+  withTimeout(timeoutMs: number): Client {
+    return new Client(this.target, Math.max(timeoutMs, this.#timeoutMs));
+  }
+
   /** A client of the same server with only these credentials. */
   withCredentials(credentials: Pick<Target, 'authorization' | 'identity'>): Client {
     return new Client({ ...this.target, authorization: '', identity: undefined, ...credentials }, this.#timeoutMs);

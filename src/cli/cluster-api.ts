@@ -27,7 +27,7 @@ export interface MembersResponse {
 export const membersPath = (shard: string): string => `/gunwale/shards/${encodeURIComponent(shard)}/replicas`;
 
 export function putCluster(operator: Client, update: ClusterUpdate, change?: VersionChange): Promise<ClusterInfo> {
-  return checkedWrite(operator.transfer('PUT', CLUSTER_PATH, { body: update }), 'default', change);
+  return checkedWrite(operator, { method: 'PUT', path: CLUSTER_PATH, body: update, cluster: 'default', change });
 }
 
 /** Undefined if the cluster has not been created. */

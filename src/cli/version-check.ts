@@ -1,17 +1,26 @@
 /** Writes that may change a cluster's Kubernetes version, which the server checks first. */
 import { json } from 'node:stream/consumers';
 import { UsageError } from '../local/usage.ts';
-import { refusalText, type VersionChange } from '../local/version-report.ts';
+import { CHANGE_TIMEOUT_MS, refusalText, type VersionChange } from '../local/version-report.ts';
 import { warningTexts } from '../util/warning-header.ts';
-import { ApiError, type Transfer } from './client.ts';
+import { ApiError, type Client, type TransferOptions } from './client.ts';
 import { say } from './output.ts';
+
+export interface CheckedWrite extends TransferOptions {
+  method: string;
+  path: string;
+  cluster: string;
+  change?: VersionChange | undefined;
+  /** Whether the server may check objects first. Default: if there is a change. */
+  isSlow?: boolean;
+}
 
 /** The response's JSON. Prints its warnings, and lists the causes if the change is refused. */
 export async function checkedWrite<T>(
-  response: Promise<Transfer>,
-  cluster: string,
-  change?: VersionChange,
+  client: Client,
+  { method, path, cluster, change, isSlow = change !== undefined, ...options }: CheckedWrite,
 ): Promise<T> {
+  const response = (isSlow ? client.withTimeout(CHANGE_TIMEOUT_MS) : client).transfer(method, path, options);
   const { headers, body } = await response.catch((error: unknown) => {
     if (change === undefined || !(error instanceof ApiError) || error.status !== 422) throw error;
     throw new UsageError(refusalText(cluster, change, error.body));

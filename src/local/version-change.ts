@@ -14,10 +14,16 @@ import { acceptingRelease } from './flags/release-check.ts';
 import type { Options } from './options.ts';
 import { type Settings, validateSettings } from './settings.ts';
 import { UsageError } from './usage.ts';
-import { changeBetween, changeText, refusalText, statusOf, type VersionChange } from './version-report.ts';
+import {
+  CHANGE_TIMEOUT_MS,
+  changeBetween,
+  changeText,
+  refusalText,
+  statusOf,
+  type VersionChange,
+} from './version-report.ts';
 
 const READ_TIMEOUT_MS = 2_000;
-const CHANGE_TIMEOUT_MS = 300_000;
 const WAIT_MS = 60_000;
 const POLL_MS = 200;
 

@@ -2,6 +2,9 @@
 import * as v from 'valibot';
 import { type Release, releasesUpTo } from '../machinery/api/releases.ts';
 
+/** The check reads every built-in object before the server responds. */
+export const CHANGE_TIMEOUT_MS = 300_000;
+
 export interface VersionChange {
   from: Release;
   to: Release;

@@ -84,7 +84,14 @@ export function postCluster(
   { dryRun }: Pick<CreateFlags, 'dryRun'> = {},
 ): Promise<ClusterObject> {
   const cluster = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name: clusterName(name) }, spec };
-  return checkedWrite(system.transfer('POST', CLUSTERS_PATH + writeQuery(dryRun), { body: cluster }), name);
+  const isSlow = spec.from !== undefined && spec.version !== undefined;
+  return checkedWrite(system, {
+    method: 'POST',
+    path: CLUSTERS_PATH + writeQuery(dryRun),
+    body: cluster,
+    cluster: name,
+    isSlow,
+  });
 }
 
 function report(system: Client, cluster: ClusterObject, flags: CreateFlags): void {

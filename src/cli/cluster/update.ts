@@ -54,12 +54,16 @@ async function replaceSpec(
 ): Promise<[ClusterObject, ClusterObject]> {
   const before = await system.json<ClusterObject>('GET', clusterPath(name));
   const spec = change(before.spec, before.spec.version ?? versionOf(before) ?? 'unknown');
-  const response = system.transfer('PATCH', clusterPath(name) + writeQuery(dryRun), {
+  const after = await checkedWrite<ClusterObject>(system, {
+    method: 'PATCH',
+    path: clusterPath(name) + writeQuery(dryRun),
+    cluster: name,
+    change: changeBetween(versionOf(before), spec.version),
     headers: { 'content-type': 'application/json-patch+json' },
     body: [
       { op: 'replace', path: '/metadata/resourceVersion', value: before.metadata.resourceVersion },
       { op: 'add', path: '/spec', value: spec },
     ],
   });
-  return [before, await checkedWrite(response, name, changeBetween(versionOf(before), spec.version))];
+  return [before, after];
 }
