@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
-import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
-import { versionOf } from '../../apiserver/tenants/cluster-resource.ts';
+import { type ClusterObject, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { updateRecord } from '../../local/data-folder.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
 import { type Client, hasStatus } from '../client.ts';
