@@ -1,6 +1,6 @@
 /** The egress service's side of a WebSocket from the Worker: passed on as it is, or bridged to another protocol. */
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { Duplex, pipeline } from 'node:stream';
+import { Duplex } from 'node:stream';
 import {
   BASE64_LOG_PROTOCOL,
   BRIDGED_HEADER,
@@ -12,6 +12,7 @@ import {
 } from '../apiserver/outbound/egress-protocol.ts';
 import type { EgressAgents } from './agents.ts';
 import { failureOf } from './failures.ts';
+import { pipeTo } from './pipe-to.ts';
 import { failureHeaders, headFor } from './replies.ts';
 import { headersOf, isStale, openPeer, type PeerRequest } from './requests.ts';
 import { logMessages, tunnelledBytes, wrappedBytes } from './streams/byte-streams.ts';
@@ -184,7 +185,7 @@ export class Upgrade {
     const [status, headers] = headFor(answer, this.#target);
     writeHead(this.#client, status, [...headers, 'connection', 'close', ...more]);
     this.#client.resume().on('end', () => answer.destroy());
-    pipeline(answer, this.#client, () => undefined);
+    pipeTo(answer, this.#client);
   }
 }
 

@@ -4,7 +4,8 @@
  */
 import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, STATUS_CODES } from 'node:http';
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
-import { type Duplex, pipeline } from 'node:stream';
+import type { Duplex } from 'node:stream';
+import { pipeTo } from '../../egress/pipe-to.ts';
 import { splice } from '../../egress/streams/relay.ts';
 import { needsWrapping, wrapUpgrade } from '../../egress/streams/wrap.ts';
 import { localAnswer } from '../../local/tls-proxy/local-answer.ts';
@@ -119,7 +120,7 @@ export function forwardUpgrade(request: IncomingMessage, socket: Duplex, early: 
     outgoing.on('upgrade', () => socket.off('close', abort));
     outgoing.on('response', (reply) => {
       writeHead(reply.statusCode!, endToEnd(reply.rawHeaders));
-      pipeline(reply, socket.resume(), () => undefined);
+      pipeTo(reply, socket.resume());
     });
     return outgoing.on('error', (error) => refuse(unreachable(error)));
   };

@@ -8,8 +8,9 @@ import {
   type Http2ServerResponse,
 } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
-import { pipeline, type Readable, type Writable } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
 import type { KeyPair } from '../../../src/apiserver/tenants/pki.ts';
+import { pipeTo } from '../../../src/egress/pipe-to.ts';
 import { LIMITS, latencyMs, type Party, type PassedSocket, type Rules, SOCKET_HEADER } from '../model.ts';
 import { CoupledSockets, forward } from './passed-socket.ts';
 import { cfOf, forwardedHeaders, ISOLATE_HEADER, Rejection, requireSizeLimits, responseHeaders } from './request.ts';
@@ -111,7 +112,7 @@ export class EdgeProxy {
       upstream.on('error', fail);
       upstream.on('response', (reply) => {
         client.write(headOf(reply, { ...responseHeaders(reply), connection: 'close' }));
-        pipeline(reply, client, () => {});
+        pipeTo(reply, client);
       });
       upstream.on('upgrade', (reply, server, rest) => {
         const { [SOCKET_HEADER]: object, ...headers } = reply.headers;

@@ -2,7 +2,7 @@
 import { createServer as createProxy, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer, request } from 'node:https';
 import { join } from 'node:path';
-import { pipeline } from 'node:stream';
+import { pipeTo } from '../../../src/egress/pipe-to.ts';
 import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { listen } from '../../e2e/cli/run.ts';
 import type { Rig } from '../../edge/rig.ts';
@@ -57,7 +57,7 @@ function forward({ url, ca }: Rig, incoming: IncomingMessage, response: ServerRe
     { method, headers, ca, servername: 'localhost', agent: false },
     (upstream) => {
       response.writeHead(upstream.statusCode!, upstream.headers).flushHeaders();
-      pipeline(upstream, response, () => {});
+      pipeTo(upstream, response);
     },
   );
   incoming.pipe(outgoing.on('error', () => response.destroy()));
