@@ -95,7 +95,7 @@ test('hundreds of clients that stop reading neither exceed the bound nor lock ou
   });
 });
 
-test('far from the leader, only the first page comes from it', async () => {
+test('far from the leader, at most the first page comes from it', async () => {
   await rig.configure({ rtt: 400 });
   const { leader } = await rig.replicaStatus(1);
   // Isolate N is beside replica N + 1.
@@ -103,9 +103,11 @@ test('far from the leader, only the first page comes from it', async () => {
   await listedBytes(`${SECRETS}?limit=2`, {}, isolate);
   const calls = await callsDuring(rig, () => listedBytes(SECRETS, {}, isolate));
   await rig.configure({ rtt: 0 });
-  const lists = calls.filter((call) => call.startsWith('list'));
-  expect(lists.filter((call) => call !== `list@${isolate + 1}`)).toEqual([`list@${leader}`]);
-  expect(lists.length).toBeLessThanOrEqual(COUNT);
+  const [first, ...later] = calls.filter((call) => call.includes('list@'));
+  // Once the isolate has measured the distances, in the background, the follower serves the first page too.
+  expect([`list@${leader}`, `nearlist@${isolate + 1}`]).toContain(first);
+  expect(new Set(later)).toEqual(new Set([`list@${isolate + 1}`]));
+  expect(later.length).toBeLessThan(COUNT);
 });
 
 test('a failure in mid-stream aborts the response', async () => {
