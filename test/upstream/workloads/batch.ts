@@ -54,6 +54,7 @@ async function play(clusters: Clusters, ends: ReadonlyMap<number, number>, optio
   const rest = beyond(({ plan }) => plan.steps.length);
   if (options.disruptions && rest.length > 0) {
     progress(`${node} is lost`);
+    for (const one of rest) one.beforeLoss(node);
     for (const { nodes } of sides) nodes.lost.add(node);
     const isMarked = (): boolean =>
       sides.every(({ mirror }) => mirror.all('node').some((one) => one.metadata.name === node && !isReady(one)));

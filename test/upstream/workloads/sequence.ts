@@ -6,8 +6,8 @@ import type { Clusters } from './clusters.ts';
 import { Invariants } from './invariants.ts';
 import { PATIENCE_TICKS, Pair } from './pair.ts';
 import { type Plan, planOf } from './plan.ts';
-import { isActive, isReady, type Site } from './site.ts';
-import type { Detail } from './state.ts';
+import { hasCondition, isActive, isReady, type Site } from './site.ts';
+import { type Detail, identityOf } from './state.ts';
 import { LINGER_MS } from './webhook.ts';
 
 export interface Finding {
@@ -16,8 +16,21 @@ export interface Finding {
   lines: string[];
 }
 
-/** A Job that loses three pods with a node waits 40 s. */
 const LAST_PATIENCE_TICKS = 3 * PATIENCE_TICKS;
+const [FIRST_JOB_DELAY_MS, MAX_JOB_DELAY_MS] = [10_000, 600_000];
+
+/** How long an unfinished Job may wait. The delay doubles with each failure, and all its pods may be on the lost node. */
+function jobDelayMs(site: Site): number {
+  const [job] = site.all('job');
+  if (job === undefined || hasCondition(job, 'Complete')) return 0;
+  return FIRST_JOB_DELAY_MS * 2 ** ((job.status.failed ?? 0) - 1);
+}
+
+const readyPodsOn = (site: Site, node: string): string[] =>
+  site
+    .all('pod')
+    .filter((pod) => pod.spec.nodeName === node && isActive(pod) && isReady(pod))
+    .map(identityOf);
 
 /** Upstream takes such a Deployment for one that is being scaled, and never continues its rollout. Gunwale does. */
 function hasGivenUp(site: Site): boolean {
@@ -101,6 +114,12 @@ export class Sequence {
     for (const invariants of this.#invariants) invariants.settled();
   }
 
+  /** A daemon pod is not replaced elsewhere, and it is an arbitrary choice on which nodes a halted rollout got further. */
+  beforeLoss(node: string): void {
+    const [ours, theirs] = this.pair.sites.map((site) => readyPodsOn(site, node).sort().join());
+    if (this.plan.kind === 'daemonset' && ours !== theirs) this.#isComparable = false;
+  }
+
   /** The pods of a lost node stop being ready and are evicted. Where they can be replaced, they are. */
   async surviveLoss(node: string): Promise<void> {
     this.pair.history.push(`lose the node ${node}`);
@@ -120,6 +139,8 @@ export class Sequence {
 
   async conclude(): Promise<void> {
     await this.pair.apply({ title: 'let everything finish', apply: (site) => (site.finishesJobs = true) });
+    const isWaiting = (site: Site): boolean => this.#clock.ticksSince(site.lastWrite) * TICK_MS < jobDelayMs(site);
+    await this.#clock.within(MAX_JOB_DELAY_MS / TICK_MS, () => !this.pair.sites.some(isWaiting));
     this.#fail(await this.pair.settle('outcome', LAST_PATIENCE_TICKS));
   }
 
