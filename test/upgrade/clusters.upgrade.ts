@@ -152,11 +152,12 @@ describe('a data folder in which the last release replaced all first replicas, a
     const path = `${CORE}/secrets`;
     const object = { metadata: { name: 'later', labels: { last: 'yes' } }, data: { secret: SECRET } };
     const written = await Promise.all(POPULATED.map((name) => create(apiOf(name), path, object)));
+    // The release asks only the first replicas, and left those of `system` and `default` without a forwarding address.
+    // Repeating a replacement writes it. So does a search, but the check at start-up may find the group first.
+    for (const [name, shard] of REPLACED)
+      await replaceReplica(name === 'default' ? apiOf(name) : operatorOf(name), shard, 3);
     await restart(releaseFolder(LAST_RELEASE));
     try {
-      // On a busy machine, the first election after SIGKILL can outlast a request's deadline.
-      for (const name of [...POPULATED, 'system'])
-        await until(async () => (await apiOf(name).get('/api/v1/namespaces')).code === 200, `a quorum of ${name}`);
       for (const [i, name] of POPULATED.entries())
         expect((await apiOf(name).get(`${path}/later`)).json).toEqual(written[i]);
       expect(await listClusters()).toEqual(clusters);
