@@ -5,9 +5,10 @@ import { Agent, type AgentOptions, type RequestOptions, request } from 'node:htt
 import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
-import type { Connection } from '../apiserver/outbound/connection.ts';
+import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
 import { UsageError } from '../local/usage.ts';
 import { type Status, statusOf } from '../local/version-report.ts';
+import type { ExecPlugin } from './exec-plugin.ts';
 import { oneLine } from './terminal.ts';
 
 const REQUEST_MS = 30_000;
@@ -17,9 +18,17 @@ const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
 
 export const isLoopback = (url: string): boolean => LOOPBACK.test(new URL(url).hostname);
 
-export const proxyOptions = (url: string): AgentOptions => (isLoopback(url) ? {} : { proxyEnv: process.env });
+export function proxyOptions(url: string, proxyUrl?: string): AgentOptions {
+  if (proxyUrl) return { proxyEnv: { HTTPS_PROXY: proxyUrl } };
+  return isLoopback(url) ? {} : { proxyEnv: process.env };
+}
 
-export type Target = Pick<Connection, 'server'> & Partial<Connection>;
+export interface Target extends Partial<Connection> {
+  server: string;
+  proxyUrl?: string | undefined;
+  /** Used only without `authorization` and `identity`, as in kubectl. */
+  plugin?: ExecPlugin | undefined;
+}
 
 export interface TransferOptions {
   /** Anything but bytes and streams is sent as JSON. */
@@ -67,7 +76,7 @@ export class Client {
     if (!target.server.startsWith('https://')) throw new UsageError(`The server ${target.server} is not an https URL.`);
     this.target = target;
     this.#timeoutMs = timeoutMs;
-    this.#agent = new Agent({ keepAlive: true, timeout: timeoutMs, ...proxyOptions(target.server) });
+    this.#agent = new Agent({ keepAlive: true, timeout: timeoutMs, ...proxyOptions(target.server, target.proxyUrl) });
     this.#agent.on('free', (socket) => socket.setTimeout(MAX_IDLE_MS));
   }
 
@@ -83,7 +92,14 @@ export class Client {
 
   /** A client of the same server with only these credentials. */
   withCredentials(credentials: Pick<Target, 'authorization' | 'identity'>): Client {
-    return new Client({ ...this.target, authorization: '', identity: undefined, ...credentials }, this.#timeoutMs);
+    const anonymous = { ...this.target, authorization: '', identity: undefined, plugin: undefined };
+    return new Client({ ...anonymous, ...credentials }, this.#timeoutMs);
+  }
+
+  /** What the next request sends. It can take as long as a user needs to sign in. */
+  async credentials(): Promise<Partial<Credentials>> {
+    const { authorization, identity, plugin } = this.target;
+    return authorization || identity || !plugin ? this.target : plugin.credentials(this.target);
   }
 
   async json<T>(method: string, path: string, body?: object): Promise<T> {
@@ -101,12 +117,24 @@ export class Client {
 
   /** The decoded body of a 2xx response. It is destroyed at the timeout. */
   async stream(method: string, path: string, body?: object): Promise<Readable> {
-    return (await this.transfer(method, path, { body, signal: AbortSignal.timeout(this.#timeoutMs) })).body;
+    const credentials = await this.credentials();
+    const options = { body, signal: AbortSignal.timeout(this.#timeoutMs) };
+    return (await this.#transfer(method, path, options, credentials)).body;
   }
 
   /** For bodies of any size in either direction: the timeout applies only while no byte moves. */
   async transfer(method: string, path: string, options: TransferOptions = {}): Promise<Transfer> {
-    const response = await this.#send(method, path, options).catch(this.#failed);
+    return this.#transfer(method, path, options, await this.credentials());
+  }
+
+  async #transfer(
+    method: string,
+    path: string,
+    options: TransferOptions,
+    credentials: Partial<Credentials>,
+  ): Promise<Transfer> {
+    const response = await this.#send(method, path, options, credentials).catch(this.#failed);
+    if (response.statusCode === 401) this.target.plugin?.discard(credentials);
     // Errors of the pipeline reach the reader through its last stream.
     const decoded =
       response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response;
@@ -114,8 +142,13 @@ export class Client {
     throw errorOf(response.statusCode, await text(decoded).catch(this.#failed));
   }
 
-  #send(method: string, path: string, { body, headers, signal }: TransferOptions): Promise<IncomingMessage> {
-    const options = this.#options({ 'content-type': contentType(method, body), ...headers });
+  #send(
+    method: string,
+    path: string,
+    { body, headers, signal }: TransferOptions,
+    credentials: Partial<Credentials>,
+  ): Promise<IncomingMessage> {
+    const options = this.#options(credentials, { 'content-type': contentType(method, body), ...headers });
     return new Promise((resolve, reject) => {
       const outgoing = request(this.target.server.replace(/\/$/, '') + path, { ...options, method, signal }, resolve);
       outgoing.on('error', reject);
@@ -130,8 +163,8 @@ export class Client {
     });
   }
 
-  #options(headers: Record<string, string>): RequestOptions {
-    const { authority, identity, insecure, serverName, authorization } = this.target;
+  #options({ identity, authorization }: Partial<Credentials>, headers: Record<string, string>): RequestOptions {
+    const { authority, insecure, serverName } = this.target;
     return {
       agent: this.#agent,
       rejectUnauthorized: !insecure,

@@ -3,10 +3,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { Connection } from '../apiserver/outbound/connection.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
 import { UsageError } from '../local/usage.ts';
-import { connectionOf } from '../local/webhook-kubeconfig.ts';
+import { type KubeconfigTarget, readKubeconfig } from './kubeconfig.ts';
 
 export interface TargetFlags {
   kubeconfig?: string;
@@ -16,7 +15,7 @@ export interface TargetFlags {
 export interface FoundTarget {
   /** The kubeconfig. */
   file: string;
-  connection: Connection;
+  connection: KubeconfigTarget;
   /** The data folder, if `gunwale start` runs this deployment. */
   localData: string | undefined;
 }
@@ -75,7 +74,7 @@ export function findCluster(flags: TargetFlags & { cluster?: string }): FoundTar
 }
 
 function read(file: string): FoundTarget {
-  const connection = connectionOf('kubeconfig', file);
+  const connection = readKubeconfig(file);
   const run = join(dirname(file), 'run.json');
   const url = existsSync(run) && (JSON.parse(readFileSync(run, 'utf8')) as { url: string }).url;
   return { file, connection, localData: url === clusterUrl(connection.server, 'default') ? dirname(file) : undefined };

@@ -13,6 +13,8 @@ const cluster = v.object({
   'certificate-authority-data': text,
   'insecure-skip-tls-verify': v.optional(v.boolean(), false),
   'tls-server-name': text,
+  'proxy-url': v.optional(v.unknown()),
+  extensions: v.optional(v.unknown()),
 });
 const user = v.object({
   'client-certificate': text,
@@ -23,21 +25,29 @@ const user = v.object({
   tokenFile: text,
   username: text,
   password: text,
+  exec: v.optional(v.unknown()),
+  'auth-provider': v.optional(v.unknown()),
 });
 
-/** A kubeconfig file (client.authentication.k8s.io is not for webhooks). */
+/** Fields that webhooks ignore are left for the commands to check. */
 const schema = v.object({
   clusters: v.array(v.object({ name: v.string(), cluster })),
   users: v.optional(v.nullable(v.array(v.object({ name: v.string(), user: v.nullable(user) }))), []),
   contexts: v.array(v.object({ name: v.string(), context: v.object({ cluster: v.string(), user: text }) })),
-  'current-context': v.pipe(v.string(), v.minLength(1)),
+  'current-context': text,
 });
 
 type User = v.InferOutput<typeof user>;
 
-/** The members of a kubeconfig file. Throws Error with the path and the reason. */
-function membersOf<T>(shape: v.GenericSchema<unknown, T>, source: string): T {
-  const result = v.safeParse(shape, parseQuietly(source));
+export interface KubeconfigContext {
+  connection: Connection;
+  cluster: v.InferOutput<typeof cluster>;
+  user: User | undefined;
+}
+
+/** Throws Error with the field's path and the reason, but never its value. */
+export function parseFields<T>(shape: v.GenericSchema<unknown, T>, input: unknown): T {
+  const result = v.safeParse(shape, input);
   if (result.success) return result.output;
   const issue = result.issues[0];
   // The value may be a credential.
@@ -57,24 +67,28 @@ function parseQuietly(source: string): unknown {
   }
 }
 
-/** What a kubeconfig file says of its current context. */
-function readKubeconfig(path: string, source: string): Connection {
-  const { clusters, users, contexts, 'current-context': current } = membersOf(schema, source);
-  const context = contexts.find(({ name }) => name === current)?.context;
-  if (context === undefined) throw new Error(`current-context: there is no context ${JSON.stringify(current)}`);
+/** The named context, or else the current one. */
+export function parseContext(path: string, source: string, named?: string): KubeconfigContext {
+  const { clusters, users, contexts, 'current-context': current } = parseFields(schema, parseQuietly(source));
+  const wanted = named ?? current;
+  if (!wanted) throw new Error('current-context: it is not set');
+  const context = contexts.find(({ name }) => name === wanted)?.context;
+  if (context === undefined)
+    throw new Error(`${named ? 'contexts' : 'current-context'}: there is no context ${JSON.stringify(wanted)}`);
   const found = clusters.find(({ name }) => name === context.cluster)?.cluster;
   if (found === undefined) throw new Error(`contexts: there is no cluster ${JSON.stringify(context.cluster)}`);
   const who = (users ?? []).find(({ name }) => name === context.user)?.user ?? undefined;
   if (who === undefined && context.user) throw new Error(`contexts: there is no user ${JSON.stringify(context.user)}`);
   const insecure = found['insecure-skip-tls-verify'];
   const authority = dataOf(found['certificate-authority-data'], found['certificate-authority'], dirname(path));
-  return {
+  const connection = {
     server: found.server,
     authority: insecure ? '' : authority,
     insecure,
     serverName: found['tls-server-name'] ?? '',
     ...(who === undefined ? { authorization: '' } : shownBy(who, dirname(path))),
   };
+  return { connection, cluster: found, user: who };
 }
 
 /** What a user of a kubeconfig file shows. */
@@ -101,7 +115,7 @@ const credentialsFile = v.object({
 export function credentialsOf(what: string, path: string): Record<string, Credentials> {
   const source = readGiven(what, path);
   try {
-    const { users, contexts, 'current-context': current } = membersOf(credentialsFile, source);
+    const { users, contexts, 'current-context': current } = parseFields(credentialsFile, parseQuietly(source));
     const shown = (users ?? []).map(({ name, user: who }) => [name, who && shownBy(who, dirname(path))] as const);
     const all = Object.fromEntries(shown.filter((entry): entry is [string, Credentials] => entry[1] !== null));
     const usual = all[contexts?.find(({ name }) => name === current)?.context.user ?? ''];
@@ -127,7 +141,7 @@ function authorizationOf({ token, tokenFile, username, password }: User, folder:
 export function connectionOf(what: string, path: string): Connection {
   const source = readGiven(what, path);
   try {
-    return readKubeconfig(path, source);
+    return parseContext(path, source).connection;
   } catch (error) {
     throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
   }

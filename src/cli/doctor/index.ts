@@ -58,7 +58,7 @@ async function* runChecks(flags: DoctorFlags, secrets: Redactor): AsyncGenerator
   const session = await openSession(flags, timeoutMs).catch((error: unknown) => {
     throw error instanceof UsageError ? new UsageError(secrets.redact(error.message)) : error;
   });
-  secrets.addTarget(session.client.target);
+  secrets.addTarget({ ...session.client.target, ...(await session.client.credentials()) });
   const signal = interruption();
   const ready = yield* runQuickChecks(session, checksOf(flags), quick, signal);
   // Now, because the session's credential may expire during the slow checks.

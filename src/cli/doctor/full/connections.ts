@@ -14,12 +14,12 @@ export const patientClient = (cluster: TemporaryCluster): Client =>
   new Client(cluster.client.target, cluster.lifetimeSeconds * 1000);
 
 export async function openWebSocket({ client, options }: TemporaryCluster, path: string): Promise<WebSocket> {
-  const { server, authority, insecure, serverName, authorization } = client.target;
+  const { server, authority, insecure, serverName, proxyUrl, authorization } = client.target;
   const agent = new Agent({
     rejectUnauthorized: !insecure,
     ...(authority && { ca: authority, allowPartialTrustChain: true }),
     ...(serverName && { servername: serverName }),
-    ...proxyOptions(server),
+    ...proxyOptions(server, proxyUrl),
   });
   const socket = new WebSocket(server + path, {
     agent,
