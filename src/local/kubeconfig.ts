@@ -2,6 +2,7 @@ import { createPrivateKey } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { join, resolve } from 'node:path';
 import { normalizeAddress } from '../apiserver/config/fields/network.ts';
+import { kubeconfigText } from '../apiserver/tenants/kubeconfig.ts';
 import type { KeyPair } from '../apiserver/tenants/pki.ts';
 import { operatorToken } from '../apiserver/tenants/root-key.ts';
 import { shellWord } from '../util/shell.ts';
@@ -28,24 +29,7 @@ export function kubeconfig(
     'token' in credential
       ? { token: credential.token }
       : { 'client-certificate-data': base64(credential.cert), 'client-key-data': base64(portableKey(credential.key)) };
-  const config = {
-    apiVersion: 'v1',
-    kind: 'Config',
-    clusters: [
-      {
-        name: names.context,
-        cluster: {
-          server,
-          'tls-server-name': serverName,
-          ...(caPem ? { 'certificate-authority-data': base64(caPem) } : {}),
-        },
-      },
-    ],
-    users: [{ name: names.user, user }],
-    contexts: [{ name: names.context, context: { cluster: names.context, user: names.user } }],
-    'current-context': names.context,
-  };
-  return `${JSON.stringify(config, null, 2)}\n`;
+  return kubeconfigText({ server, caPem, serverName, user, names });
 }
 
 /** For the management API of the deployment at `url`. */
