@@ -7,7 +7,13 @@ import { tables } from '../generator/suite.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
-import { upstreamSuite, workloadComparison, workloadMutations } from '../upstream/suites.ts';
+import {
+  importFromMock,
+  importFromReference,
+  upstreamSuite,
+  workloadComparison,
+  workloadMutations,
+} from '../upstream/suites.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
 import { CHECKOUT, type Command } from './execute.ts';
@@ -125,7 +131,7 @@ export function ciTier(): Groups {
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
       ...alongside('upgrade', edgeIsolated()),
       ...previewSuites,
-      ...alongside('previews', edgeRollout()),
+      ...alongside('previews', edgeRollout(), importFromMock()),
       webConsole(excluding(SLOW_CONSOLE)),
       ...alongside('console', {
         ...suite('prometheus', vitest('monitoring')),
@@ -171,6 +177,7 @@ export function fullTier(): Groups {
     reference: withTimeout(120, [
       ...tables,
       dialing(upstreamSuite('manifests')),
+      importFromReference(),
       ...autoscalerSuites(),
       ...forEachRelease([dialing(workloadComparison())]),
       dialing(workloadMutations()),

@@ -1,6 +1,7 @@
+import { helmSource } from '../edge/acceptance/helm.ts';
 import type { Command } from '../runner/execute.ts';
-import { program } from '../runner/requirements.ts';
-import { node, type Suite, withCluster } from '../runner/suite.ts';
+import { networkNamespace, program } from '../runner/requirements.ts';
+import { node, type Suite, vitest, withCluster } from '../runner/suite.ts';
 import { buildPrograms, downloadSource } from './programs.ts';
 
 export const downloadManifests = node('test/upstream/manifests/prepare.ts');
@@ -51,3 +52,23 @@ export const workloadComparison = (): Suite =>
 /** That the comparison detects known faults. */
 export const workloadMutations = (): Suite =>
   comparison('workloads-mutations', node('test/upstream/workloads/mutations.ts'));
+
+/** `cluster create --from-kubeconfig` with a mock source. */
+export const importFromMock = (): Suite => ({
+  name: 'import',
+  command: vitest('cli', 'import.e2e'),
+  isolate: true,
+  requires: [networkNamespace],
+});
+
+/** The same with the reference as the source, and the commands of docs/import.md. */
+export function importFromReference(): Suite {
+  const programs = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler', 'fakenodes', 'kubectl'];
+  return {
+    name: 'import-reference',
+    command: vitest('cli', 'import-reference.e2e'),
+    isolate: true,
+    prepare: [downloadSource, buildPrograms(programs), downloadManifests, node('test/edge/acceptance/install-helm.ts')],
+    requires: [networkNamespace, helmSource, ...['go', 'curl', 'openssl'].map(program)],
+  };
+}

@@ -2,8 +2,8 @@ import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import type { Config } from '../config/index.ts';
-import type { OutboundRequest } from '../outbound/index.ts';
-import { resolveService, viaOf } from '../outbound/service.ts';
+import { resolveService, SimulatedServiceError, viaOf } from '../outbound/service.ts';
+import { OFFLINE, type OutboundRequest } from '../outbound/types.ts';
 import { authorityOf } from '../proxy/target.ts';
 
 /** Who the server is to the others when it asks for itself. */
@@ -45,8 +45,10 @@ export interface Peer {
 export async function peerOf(
   { service, authority, insecure }: AggregatedVersion,
   keyspace: Pick<Keyspace, 'get' | 'list'>,
-  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting'> & Partial<Pick<Config, 'simulatedNodes'>>,
+  config: Pick<Config, 'serviceRoutes' | 'proxyClient' | 'aggregatorRouting'> &
+    Partial<Pick<Config, 'simulatedNodes' | 'offline'>>,
 ): Promise<Peer> {
+  if (config.offline) throw new SimulatedServiceError(service, `is not called: ${OFFLINE}`);
   const { serviceRoutes, aggregatorRouting, simulatedNodes } = config;
   const { host, port } = await resolveService(keyspace, service, serviceRoutes, aggregatorRouting, simulatedNodes);
   const identity = config.proxyClient;

@@ -87,6 +87,8 @@ const fields = v.object({
   auditLogOptions: v.optional(auditLogSchema, {}),
   /** A webhook that audit events go to; null removes a stored one. */
   auditWebhook: v.exactOptional(v.nullable(auditWebhookSchema)),
+  /** The cluster calls no address but its audit webhook. For copies, whose objects name another cluster's servers. */
+  offline: v.optional(v.boolean(), false),
   /** Where Services are reached that webhooks name, by `namespace/name` or `namespace/name:port`: `host:port`. */
   serviceRoutes: v.optional(v.record(v.string(), v.string()), {}),
   /**

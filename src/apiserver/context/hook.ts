@@ -7,10 +7,10 @@ import type { Connection, Credentials } from '../outbound/connection.ts';
 import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outbound/hook.ts';
 import { boundedText } from '../outbound/response-text.ts';
 import { resolveService, ServiceError, SimulatedServiceError, viaOf } from '../outbound/service.ts';
-import { OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
+import { OFFLINE, OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
 import type { RequestContext } from './context.ts';
 
-/** The hook is served by a simulated pod, and was not called. */
+/** The hook is served by a simulated pod or the cluster is offline, so it was not called. */
 export class SimulatedHookError extends HookError {
   constructor(message: string) {
     super(message, UNREACHABLE_CODE);
@@ -64,6 +64,7 @@ async function requestTo(
   body: string,
   timeoutSeconds: number,
 ): Promise<OutboundRequest> {
+  if (ctx.config?.offline) throw new SimulatedHookError(OFFLINE);
   const { service } = client;
   const name = service && `${service.name}.${service.namespace}.svc`;
   const base = service ? `https://${name}:${service.port}/${service.path}` : client.url;

@@ -9,7 +9,7 @@ import { type AgentIdentity, BROKEN_HEADER, NOT_CONNECTED, NOT_CONNECTED_HEADER 
 import type { Config } from '../config/index.ts';
 import { egressOutbound } from '../outbound/egress.ts';
 import { NO_EGRESS, outboundOf } from '../outbound/index.ts';
-import { CANCELED, type Outbound, OutboundError, type OutboundRequest } from '../outbound/types.ts';
+import { CANCELED, OFFLINE, type Outbound, OutboundError, type OutboundRequest } from '../outbound/types.ts';
 import { type PolicyBundle, policyFor } from '../policy/bundle.ts';
 import { nodeCredentials } from '../policy/issued-credentials.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
@@ -28,6 +28,7 @@ class TunnelError extends OutboundError {}
 
 /** The way out for all of a cluster's calls. */
 export function clusterOutbound(env: Bindings, config: Config, keyspace: () => Keyspace): Outbound {
+  if (config.offline) return (request) => Promise.reject(new OutboundError(request, OFFLINE));
   const deps = {
     config,
     keyspace,

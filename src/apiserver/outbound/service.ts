@@ -17,8 +17,11 @@ export class ServiceError extends Error {}
 
 /** Only simulated pods are, or could be, behind a Service. */
 export class SimulatedServiceError extends ServiceError {
-  constructor({ namespace, name }: { namespace: string; name: string }) {
-    super(`service ${namespace}/${name} leads only to simulated pods, in which no container runs`);
+  constructor(
+    { namespace, name }: { namespace: string; name: string },
+    why = 'leads only to simulated pods, in which no container runs',
+  ) {
+    super(`service ${namespace}/${name} ${why}`);
   }
 }
 

@@ -63,6 +63,8 @@ export class OutboundError extends Error {
   }
 }
 
+export const OFFLINE = 'the cluster is offline and calls no address';
+
 /** Go's words for a time limit that has passed, and for a request given up. */
 export const DEADLINE = 'context deadline exceeded';
 export const CANCELED = 'context canceled';

@@ -17,7 +17,7 @@ export const DAY_MS = 86_400_000;
 /** Room for the default seven snapshots of a full cluster, which encryption makes a third larger. */
 const SNAPSHOT_STORAGE_FACTOR = 10;
 
-const DEFAULTS: Limits = {
+export const DEFAULTS: Limits = {
   storage: 1 << 30,
   requestsPerSecond: 200,
   watches: 2_000,

@@ -8,6 +8,7 @@ import {
 import { JURISDICTIONS } from '../../protocol/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
+import { type ImportFlags, withImportFlags } from '../import/flags.ts';
 import { clusterName, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson, say } from '../output.ts';
 import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
@@ -18,10 +19,10 @@ import { deleteCluster } from './delete.ts';
 import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
-interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags {
+interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags, ImportFlags {
   from?: string;
   fromSnapshot?: string;
-  dryRun?: true;
+  dryRun?: true | undefined;
   output?: 'json';
 }
 
@@ -35,11 +36,17 @@ export function declareCreate(parent: Command): void {
       new Option('--from-snapshot <file>', 'restore this snapshot into it').conflicts(['from', 'wait', 'dryRun']),
     )
     .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS));
-  const change = declareSpecFlags(withSnapshotKeyFlags(command));
+  const change = declareSpecFlags(withSnapshotKeyFlags(withImportFlags(command)));
   command.action(async (name: string, flags: CreateFlags) => {
     const system = systemClient(flags);
     if (flags.fromSnapshot !== undefined)
       return report(system, await createFromSnapshot(system, name, change, flags), flags);
+    if (flags.fromKubeconfig !== undefined) {
+      const { importCluster } = await import('../import/index.ts');
+      const post = (spec: ClusterSpec, dryRun?: true): Promise<ClusterObject> =>
+        postCluster(system, name, spec, { dryRun });
+      return report(system, await importCluster(system, post, change, flags), flags);
+    }
     const created = await postCluster(
       system,
       name,

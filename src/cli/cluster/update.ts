@@ -53,6 +53,8 @@ async function replaceSpec(
 ): Promise<[ClusterObject, ClusterObject]> {
   const before = await system.json<ClusterObject>('GET', clusterPath(name));
   const spec = change(before.spec, before.spec.version ?? versionOf(before) ?? 'unknown');
+  // Only --offline=false lets a copy call its source's servers, not --reset-settings.
+  if (before.spec.settings?.offline === true) spec.settings = { offline: true, ...spec.settings };
   const after = await checkedWrite<ClusterObject>(system, {
     method: 'PATCH',
     path: clusterPath(name) + writeQuery(dryRun),

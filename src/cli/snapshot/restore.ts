@@ -13,7 +13,7 @@ const POLL_MS = { first: 50, longest: 1_000 };
 /** How long the command waits without any progress. */
 const STALL_MS = 30 * 60_000;
 
-const isTransient = (error: unknown): boolean =>
+export const isTransient = (error: unknown): boolean =>
   hasStatus(error, 429, 500, 502, 503, 504) || (error instanceof RequestError && error.status === undefined);
 
 /** Returns when the cluster serves the snapshot's objects. A clone is a new cluster, which the source's nodes do not know. */

@@ -65,6 +65,11 @@ export const workloadFlags: readonly FlagGroup[] = [
     default: 'false',
     help: 'skip, with a warning, admission webhooks that only simulated pods serve',
   }),
+  setting('offline', 'offline', {
+    type: bool,
+    default: 'false',
+    help: 'call no webhook, aggregated API, OIDC issuer, node or pod; only the audit webhook',
+  }),
   setting('node-monitor-grace-period', 'nodeMonitorGracePeriodSeconds', {
     type: converted(positiveDuration, (ms) => Math.ceil(ms / 1000)),
     default: '50s',

@@ -36,6 +36,7 @@ const INHERITED: readonly (keyof Config)[] = [
   'serviceAccountMaxTokenSeconds',
   'serviceAccountExtendTokens',
   ...(Object.keys(workloadFields) as (keyof Config)[]),
+  'offline',
   'admissionPlugins',
   'admission',
   'authorization',

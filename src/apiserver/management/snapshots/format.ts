@@ -4,6 +4,7 @@
  *
  * - Header: `format`, `version`, `cluster`, `createdAt`, `revision`, and `settings` with `serviceClusterIPRange` and
  *   `kubernetesVersion`. Without the latter it is 1.36. Any other release makes the file version 2, which older code refuses.
+ *   `settings.offline` is present only if it is true.
  * - One line per object. It starts with `{"resource":` and the plural name, and its `object` has no resourceVersion. A
  *   custom resource also has `definition`: its CRD's `generation`, and the `selectableFields` when it was last written.
  * - Trailer: `objects` (the count) and `checksum`. A download that fails ends with `error` instead.
@@ -51,6 +52,7 @@ const headerSchema = v.object({
   settings: v.object({
     serviceClusterIPRange: v.pipe(v.string(), v.regex(/^[\da-f.:/,]{1,100}$/i)),
     kubernetesVersion: v.optional(v.picklist(RELEASES), DEFAULT_RELEASE),
+    offline: v.optional(v.literal(true)),
   }),
 });
 

@@ -118,14 +118,14 @@ export async function* snapshotChunks(
   now: Date,
   signal?: AbortSignal,
 ): AsyncGenerator<Buffer, void> {
-  const { tenant, serviceClusterIPRange, kubernetesVersion } = reader.config;
+  const { tenant, serviceClusterIPRange, kubernetesVersion, offline } = reader.config;
   const { revision } = reader;
   const header = jsonLine({
     ...formatFor(kubernetesVersion),
     cluster: tenant.name,
     createdAt: now.toISOString(),
     revision,
-    settings: { serviceClusterIPRange, kubernetesVersion },
+    settings: { serviceClusterIPRange, kubernetesVersion, ...(offline && { offline }) },
   });
   const trailer = { objects: 0, checksum: nextChecksum('', header) };
   const chunks = [joinLines([header])];

@@ -1,0 +1,132 @@
+/** `cluster create --from-kubeconfig`: reads all of the source, then creates the cluster and restores the objects into it. */
+import type { Buffer } from 'node:buffer';
+import { builtinRow } from '../../apiserver/admission/lookup.ts';
+import { familiesOf } from '../../apiserver/config/fields/pod-ranges.ts';
+import type { ApiSettings } from '../../apiserver/config/served-apis.ts';
+import { encodeEntry, lineOf, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
+import {
+  formatFor,
+  joinLines,
+  jsonLine,
+  nextChecksum,
+  type SnapshotHeader,
+} from '../../apiserver/management/snapshots/format.ts';
+import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
+import { DEFAULTS as DEFAULT_LIMITS } from '../../apiserver/tenants/limits.ts';
+import { UsageError } from '../../local/usage.ts';
+import { text } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { RELEASES, type Release } from '../../machinery/api/releases.ts';
+import { Client } from '../client.ts';
+import type { SpecChange } from '../cluster/spec-flags.ts';
+import type { WaitFlags } from '../cluster/wait.ts';
+import { readKubeconfig } from '../kubeconfig.ts';
+import { say, withoutFraction } from '../output.ts';
+import { restoreSnapshot } from '../snapshot/restore.ts';
+import { oneLine } from '../terminal.ts';
+import type { ImportFlags } from './flags.ts';
+import { simulatedNodeFor } from './nodes.ts';
+import { createFilled, type PostCluster } from './provisional.ts';
+import { Reader } from './read.ts';
+import { addImpliedObjects, consistentRecords } from './references.ts';
+import { serviceRangeOf } from './service-range.ts';
+import { Source } from './source.ts';
+import { Staging } from './staging.ts';
+
+/** If the source has no node, or none can be read. */
+const FALLBACK_NODES = 3;
+/** The copy takes the source's role bindings, and one of those may let anybody in. */
+const SETTINGS = { offline: true, skipSimulatedWebhooks: true, authentication: { anonymous: { enabled: false } } };
+
+/** The source's version, and the closest release that a cluster can be. */
+async function versionOf(source: Source): Promise<{ actual: string; closest: Release }> {
+  const [, minor] = /^v?1\.(\d{1,4})\b/.exec(text((await source.get('/version')).gitVersion)) ?? [];
+  if (minor === undefined) throw new UsageError('its /version names no Kubernetes release');
+  const closest = RELEASES.findLast((release) => Number(release.slice(2)) <= Number(minor)) ?? RELEASES[0]!;
+  return { actual: `1.${minor}`, closest };
+}
+
+function apiSettingsOf({ version, settings }: ClusterSpec): ApiSettings {
+  const { runtimeConfig = {}, featureGates = {} } = (settings ?? {}) as Partial<ApiSettings>;
+  return { kubernetesVersion: version!, runtimeConfig, featureGates };
+}
+
+function* snapshotOf(header: SnapshotHeader, records: Iterable<PlainRecord>): Generator<Buffer, void> {
+  const first = jsonLine({ ...formatFor(header.settings.kubernetesVersion), ...header });
+  const trailer = { objects: 0, checksum: nextChecksum('', first) };
+  yield joinLines([first]);
+  for (const record of records) {
+    const line = lineOf(record);
+    trailer.objects++;
+    trailer.checksum = nextChecksum(trailer.checksum, line);
+    yield joinLines([line]);
+  }
+  yield joinLines([jsonLine(trailer)]);
+}
+
+function addNodes(staging: Staging, nodes: KubeObject[], serviceClusterIPRange: string, now: string): void {
+  const families = familiesOf({ serviceClusterIPRange });
+  for (const [index, node] of nodes.entries())
+    staging.add(encodeEntry(builtinRow('v1', 'nodes'), simulatedNodeFor(node, index, families, now)));
+}
+
+export async function importCluster(
+  system: Client,
+  post: PostCluster,
+  change: SpecChange,
+  flags: ImportFlags & WaitFlags,
+): Promise<ClusterObject> {
+  const target = readKubeconfig(flags.fromKubeconfig!, flags.fromContext);
+  const source = new Source(new Client(target));
+  const { host } = new URL(target.server);
+  const unreadable = (error: unknown): never => {
+    throw error instanceof UsageError
+      ? new UsageError(`Cannot copy the cluster at ${host}: ${oneLine(error.message)}`)
+      : error;
+  };
+  const { actual, closest } = await versionOf(source).catch(unreadable);
+  const specWith = (settings: object): ClusterSpec =>
+    change({ version: closest, settings: { ...SETTINGS, ...settings } }, closest);
+  // A name that is taken or a quota that is used up must not show only after all has been read.
+  const draft = await post(specWith({}), true);
+  const settings = apiSettingsOf(draft.spec);
+  const { kubernetesVersion } = settings;
+
+  const staging = new Staging();
+  const reader = new Reader(source, staging, { ...flags, settings });
+  await reader.readAll().catch(unreadable);
+  const { notes, nodes } = reader;
+  const spec = specWith({
+    serviceClusterIPRange: serviceRangeOf(staging),
+    simulatedNodes: Math.min(
+      nodes.size || FALLBACK_NODES,
+      draft.spec.limits?.simulatedNodes ?? DEFAULT_LIMITS.simulatedNodes,
+    ),
+  });
+  const { serviceClusterIPRange, simulatedNodes } = spec.settings as {
+    serviceClusterIPRange: string;
+    simulatedNodes: number;
+  };
+  const createdAt = withoutFraction(new Date().toISOString());
+  addNodes(staging, [...nodes.values()].slice(0, simulatedNodes), serviceClusterIPRange, createdAt);
+  addImpliedObjects(staging, createdAt);
+  if (nodes.size > simulatedNodes)
+    notes.add(
+      `Not copied: the nodes beyond the first ${simulatedNodes} (see --simulated-nodes and --simulated-node-limit)`,
+    );
+  if (actual !== kubernetesVersion)
+    notes.add(`Changed: the source is Kubernetes ${actual}, and the copy is ${kubernetesVersion}`);
+
+  const header = { cluster: host, createdAt, revision: 0, settings: { serviceClusterIPRange, kubernetesVersion } };
+  const snapshot = {
+    label: `the objects of ${host}`,
+    open: async () => snapshotOf(header, consistentRecords(staging, notes)),
+  };
+  const cluster = await createFilled(system, post, spec, (name) => restoreSnapshot(system, name, snapshot), flags);
+  for (const line of notes.lines()) say(line);
+  if (flags.includeSecrets !== undefined)
+    say(
+      "Warning: the copy holds secret values of the source. Helm's release records include each release's values and Secrets.",
+    );
+  return cluster;
+}
