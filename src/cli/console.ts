@@ -1,5 +1,4 @@
 /** `gunwale console`: prints a sign-in link, and opens it for a user at a terminal. */
-import { spawn } from 'node:child_process';
 import { type Command, InvalidArgumentError } from 'commander';
 import {
   CONSOLE_PATH,
@@ -11,6 +10,7 @@ import {
 } from '../apiserver/tenants/sign-in.ts';
 import { duration } from '../local/options.ts';
 import { UsageError } from '../local/usage.ts';
+import { openBrowser } from './browser.ts';
 import { Client, hasStatus, isLoopback } from './client.ts';
 import { clusterName, clusterPath, managementCommand, systemClient } from './management.ts';
 import { say, withoutFraction } from './output.ts';
@@ -84,15 +84,4 @@ async function createLink(own: Client, flags: Flags): Promise<SignInLink> {
     const page = clusterUrl(own.target.server, 'default') + CONSOLE_PATH;
     throw new UsageError(`${error.message}\nSign in with a token at ${page}, or pass --cluster for a cluster you own.`);
   });
-}
-
-function openBrowser(url: string): void {
-  const openers: Partial<Record<NodeJS.Platform, string[]>> = {
-    darwin: ['open'],
-    win32: ['rundll32', 'url.dll,FileProtocolHandler'],
-  };
-  const [program, ...args] = process.env.BROWSER ? [process.env.BROWSER] : (openers[process.platform] ?? ['xdg-open']);
-  spawn(program!, [...args, url], { detached: true, stdio: 'ignore' })
-    .on('error', () => say(`${program} could not be started: open the link in a browser.`))
-    .unref();
 }

@@ -11,6 +11,7 @@ import { parseFlags, printNotices } from '../local/flags/parse.ts';
 import { processFlags } from '../local/flags/process.ts';
 import { releasesOf } from '../local/flags/release.ts';
 import { managementCommands } from './commands.ts';
+import { declareCredential } from './credential/command.ts';
 import { declareDeployFlags } from './deploy/flags.ts';
 import { declareDestroy } from './destroy/command.ts';
 import { declareDoctor } from './doctor/command.ts';
@@ -35,6 +36,7 @@ export function createProgram(): Command {
   addLocalCommands(program);
   addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
   declareDestroy(program);
+  declareCredential(program);
   for (const declare of [...managementCommands, declareQuota, declareUsage]) declare(program);
   declareDoctor(program);
   addReplicas(

@@ -21,14 +21,14 @@ function portableKey(pem: string): string {
 export function kubeconfig(
   server: string,
   caPem: string | undefined,
-  credential: Credential,
+  credential: Credential | { exec: object },
   serverName?: string,
   names: { context: string; user: string } = { context: 'gunwale', user: 'kubernetes-admin' },
 ): string {
   const user =
-    'token' in credential
-      ? { token: credential.token }
-      : { 'client-certificate-data': base64(credential.cert), 'client-key-data': base64(portableKey(credential.key)) };
+    'cert' in credential
+      ? { 'client-certificate-data': base64(credential.cert), 'client-key-data': base64(portableKey(credential.key)) }
+      : credential;
   return kubeconfigText({ server, caPem, serverName, user, names });
 }
 

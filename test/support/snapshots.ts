@@ -132,6 +132,6 @@ export class TestCluster implements ManagedCluster {
     const url = new URL(`https://test/?${query}`);
     const request = new Request(url, { method, body: body ?? null });
     const user = { name: 'test', uid: '', groups: [], extra: {} };
-    return { ...this, url, request, user, mayEscalate: async () => this.escalates };
+    return { ...this, url, request, user, mayEscalate: async () => this.escalates } as object as SubresourceRequest;
   }
 }

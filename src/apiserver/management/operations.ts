@@ -1,5 +1,6 @@
 /** The two ways a feature joins the management API: as a subresource of `Cluster`, and as a step of its controller. */
 import type { UserInfo } from '../../machinery/api/identity.ts';
+import type { Config } from '../config/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import type { ClusterCondition, ClusterObject, ClusterStatus } from '../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../tenants/tenant.ts';
@@ -17,8 +18,11 @@ export interface SubresourceRequest extends ManagedCluster {
   request: ClientRequest;
   url: URL;
   user: UserInfo;
+  systemConfig: Config;
   /** Whether the user has the verb `escalate` on the cluster. */
   mayEscalate(): Promise<boolean>;
+  /** Whether the user may take any identity in the cluster. */
+  mayIssueCredentials(): Promise<boolean>;
 }
 
 /** Handlers by HTTP method. They throw status errors. */

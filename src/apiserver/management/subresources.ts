@@ -5,6 +5,7 @@ import type { RequestContext } from '../context/context.ts';
 import { METHOD_VERBS } from '../request/info.ts';
 import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
+import { mayIssueCredentials } from './credentials/permission.ts';
 import { publishedTenant, readCluster } from './lifecycle/objects.ts';
 import { mayEscalate, requireEscalate } from './lifecycle/privileges.ts';
 import type { Subresource } from './operations.ts';
@@ -16,6 +17,7 @@ const subresources: Record<string, () => Promise<Subresource>> = {
   restore: async () => (await import('./snapshots/upload.ts')).restore,
   rewrap: async () => (await import('./encryption/rewrap.ts')).rewrap,
   kubeconfig: async () => (await import('./credentials/subresources.ts')).kubeconfig,
+  login: async () => (await import('./credentials/login.ts')).login,
   console: async () => (await import('./credentials/subresources.ts')).consoleLink,
   overview: async () => (await import('./overview.ts')).overview,
   rotate: async () => (await import('./rotation/subresource.ts')).rotate,
@@ -40,5 +42,15 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
     throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is being deleted');
   const tenant = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
   if (tenant === undefined) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is not ready yet');
-  return handler({ deployment, cluster, tenant, request, url, user, mayEscalate: () => mayEscalate(ctx, info.name) });
+  return handler({
+    deployment,
+    cluster,
+    tenant,
+    request,
+    url,
+    user,
+    systemConfig: ctx.config!,
+    mayEscalate: () => mayEscalate(ctx, info.name),
+    mayIssueCredentials: () => mayIssueCredentials(ctx, cluster),
+  });
 }

@@ -1,4 +1,4 @@
-/** The subresources `kubeconfig`, `credentials` and `rotate` of a `Cluster`, as the Worker and the CLI see them. */
+/** The subresources `kubeconfig`, `login`, `credentials` and `rotate` of a `Cluster`, as the Worker and the CLI see them. */
 
 export interface CredentialRequest {
   /** Without `user` and `groups`, the credential is an administrator's. */
@@ -18,6 +18,15 @@ export interface CredentialInfo {
   /** Set on a sign-in link that has not been opened, and on a console session. */
   link?: object;
   session?: boolean;
+  /** Set on a credential that its user obtained through `login`. */
+  login?: boolean;
+}
+
+export const MAX_LOGIN_SECONDS = 3600;
+
+/** The OIDC providers that `system` trusts. */
+export interface LoginProviders {
+  items: { url: string; audiences: string[]; certificateAuthority: string }[];
 }
 
 export interface NewCredential extends CredentialInfo {

@@ -2,36 +2,64 @@ import type { Command } from 'commander';
 import type { CredentialRequest, NewCredential } from '../../apiserver/tenants/credentials.ts';
 import { kubeconfig } from '../../local/kubeconfig.ts';
 import { duration } from '../../local/options.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { UsageError } from '../../local/usage.ts';
+import { execUser, repeatable } from '../credential/command.ts';
+import { type ExecFlags, pluginFlags } from '../credential/settings.ts';
+import { clusterName, clusterPath, managementCommand, systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import { clusterUrl, subdomainUrl, type TargetFlags } from '../target.ts';
 
-interface Flags extends TargetFlags {
-  user?: string;
-  group?: string[];
+interface Flags extends TargetFlags, ExecFlags {
   expires: string;
   subdomain?: boolean;
+  exec?: boolean;
 }
 
 export function declareKubeconfig(parent: Command): void {
   managementCommand(parent, 'kubeconfig <name>', "print a kubeconfig with a new token, an administrator's by default")
     .option('--user <name>', 'user name; has only the permissions that the cluster grants it')
-    .option('--group <name>', 'group of the user; repeatable', (group, groups: string[] = []) => [...groups, group])
-    .option('--expires <duration>', 'how long the token is valid', '24h')
+    .option('--group <name>', 'group of the user; repeatable', repeatable)
+    .option('--expires <duration>', 'how long the token is valid; with --exec, 1h at most', '24h')
     .option('--subdomain', 'use the address NAME.HOST, for clients that drop the path /clusters/NAME')
-    .action(printKubeconfig);
+    .option('--exec', "include no token: each user signs in to the deployment's OIDC provider")
+    .option('--oidc-issuer-url <url>', 'with --exec: the provider, if system trusts several (the first)')
+    .option('--oidc-client-id <id>', "with --exec: the client (the provider's first audience)")
+    .option('--oidc-scope <name>', 'with --exec: scope besides openid; repeatable', repeatable)
+    .option('--oidc-redirect-url <url>', 'with --exec: where the browser returns, such as http://localhost:8000')
+    .action((name: string, flags: Flags, command: Command) => {
+      if (!flags.exec) return printWithToken(name, flags);
+      return printWithPlugin(
+        name,
+        flags,
+        command.getOptionValueSource('expires') === 'cli' ? flags.expires : undefined,
+      );
+    });
 }
 
-async function printKubeconfig(name: string, flags: Flags): Promise<void> {
+const urlOf = (server: string, name: string, { subdomain }: Flags): string =>
+  (subdomain ? subdomainUrl : clusterUrl)(server, clusterName(name));
+
+async function printWithToken(name: string, flags: Flags): Promise<void> {
+  if (Object.keys(flags).some((key) => key.startsWith('oidc'))) throw new UsageError('The --oidc flags need --exec.');
   const expirationSeconds = duration('expires', flags.expires);
   const request: CredentialRequest = { user: flags.user, groups: flags.group, expirationSeconds };
   const system = systemClient(flags);
-  const path = clusterPath(name, 'kubeconfig');
   const { server, authority, serverName } = system.target;
-  const url = (flags.subdomain ? subdomainUrl : clusterUrl)(server, name);
+  const url = urlOf(server, name, flags);
+  const path = clusterPath(name, 'kubeconfig');
   const { id, user, token, expiresAt } = await system.json<NewCredential>('POST', path, request);
   // Distinct names let kubectl merge the kubeconfigs of several clusters.
   const names = { context: name, user: `${user}@${name}` };
   process.stdout.write(kubeconfig(url, authority, { token }, serverName || undefined, names));
   say(`Issued credential ${id} for ${user}, valid until ${expiresAt}.`);
+}
+
+async function printWithPlugin(name: string, flags: Flags, expires: string | undefined): Promise<void> {
+  const system = systemClient(flags);
+  const { server, authority, serverName } = system.target;
+  const url = urlOf(server, name, flags);
+  const plugin = await pluginFlags(system, name, { ...flags, expires });
+  const names = { context: name, user: `${flags.user ?? 'oidc'}@${name}` };
+  process.stdout.write(kubeconfig(url, authority, execUser(plugin), serverName || undefined, names));
+  say(`This kubeconfig holds no secret. Its users sign in to ${plugin.issuer ?? 'GitHub Actions'}.`);
 }

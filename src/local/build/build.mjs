@@ -57,7 +57,7 @@ const products = [
       ...common,
       platform: 'node',
       target: 'node20',
-      external: ['commander', 'open', 'openid-client', 'reflect-metadata', 'workerd'],
+      external: ['commander', 'openid-client', 'reflect-metadata', 'workerd'],
       plugins: [lazyPackages],
     },
   },

@@ -15,7 +15,7 @@ const MAX_IDENTITY_BYTES = 1024;
 const MAX_GROUPS = 32;
 
 /** Names are forwarded in headers, which cannot hold control characters and lose outer spaces. */
-const identityName = v.pipe(
+export const identityName: v.GenericSchema<string> = v.pipe(
   v.string(),
   v.nonEmpty('must not be empty'),
   v.regex(/^\P{Cc}*$/u, 'must not contain control characters'),

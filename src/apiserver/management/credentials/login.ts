@@ -1,0 +1,92 @@
+/** `clusters/NAME/login` exchanges the caller's identity in `system` for a short credential in their own name. */
+import * as v from 'valibot';
+import type { UserInfo } from '../../../machinery/api/identity.ts';
+import { forbidden } from '../../../machinery/status/status.ts';
+import type { PolicyBundle } from '../../policy/bundle.ts';
+import { type CredentialFields, type IssuedCredential, remainingMs } from '../../policy/issued-credentials.ts';
+import { type LoginProviders, MAX_LOGIN_SECONDS } from '../../tenants/credentials.ts';
+import { CLUSTERS } from '../../tenants/management.ts';
+import { readJson, respondJson } from '../json.ts';
+import type { Subresource } from '../operations.ts';
+import { deletion, expired, issuerName, MAX_CREDENTIALS, newCredential, updatePolicy, validity } from './store.ts';
+import { identityName } from './subresources.ts';
+
+const MAX_PER_USER = 50;
+/** Users who may only log in cannot use up the credentials that administrators need. */
+const RESERVED = 100;
+/** The groups come from the operator's provider, which cannot be asked for fewer. */
+const MAX_IDENTITY_BYTES = 8 << 10;
+
+const lifetime = 'must be a whole number of seconds, from 1 second to 1 hour';
+const requestSchema = v.strictObject({
+  expirationSeconds: v.optional(
+    v.pipe(v.number(), v.integer(lifetime), v.minValue(1, lifetime), v.maxValue(MAX_LOGIN_SECONDS, lifetime)),
+    MAX_LOGIN_SECONDS,
+  ),
+});
+
+/** A service account or node of `system` is not the one of that name in another cluster. */
+const isReserved = (name: string): boolean => name.startsWith('system:');
+
+function identityOf(user: UserInfo, isAdmin: boolean, cluster: string): Pick<CredentialFields, 'user' | 'groups'> {
+  const refuse = (reason: string): Error => forbidden(CLUSTERS, cluster, reason);
+  if (!isAdmin && isReserved(user.name))
+    throw refuse(
+      `User ${JSON.stringify(user.name)} cannot log in: names that start with "system:" belong to one cluster`,
+    );
+  const groups = isAdmin ? ['system:masters'] : [...new Set(user.groups)].filter((group) => !isReserved(group));
+  const names = [user.name, ...groups];
+  const checked = v.safeParse(v.array(identityName), names);
+  if (!checked.success)
+    throw refuse(`the name ${JSON.stringify(checked.issues[0].input)} ${checked.issues[0].message}`);
+  if (new TextEncoder().encode(JSON.stringify(names)).length > MAX_IDENTITY_BYTES)
+    throw refuse(`the user's name and groups have more than ${MAX_IDENTITY_BYTES} bytes`);
+  return { user: user.name, groups };
+}
+
+/** The user's oldest logins, which make room for one more. Throws 403 if the cluster has no room. */
+function displaced(
+  bundle: PolicyBundle,
+  login: Omit<CredentialFields, 'id'>,
+  cluster: string,
+  now: Date,
+): IssuedCredential[] {
+  const valid = [...bundle.credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0);
+  const own = valid.filter((one) => one.login && one.user === login.user);
+  const oldest = own.sort((a, b) => b.revision - a.revision).slice(MAX_PER_USER - 1);
+  const limit = MAX_CREDENTIALS - (login.groups.includes('system:masters') ? 0 : RESERVED);
+  if (valid.length - oldest.length >= limit)
+    throw forbidden(CLUSTERS, cluster, `it has ${limit} credentials or more: an administrator must revoke some`);
+  return oldest;
+}
+
+export const login: Subresource = {
+  async GET({ systemConfig }) {
+    const providers: LoginProviders = {
+      items: systemConfig.authentication.jwt.map(({ issuer: { url, audiences, certificateAuthority } }) => ({
+        url,
+        audiences,
+        certificateAuthority,
+      })),
+    };
+    return respondJson(providers);
+  },
+  async POST({ request, tenant, deployment, user, mayIssueCredentials }) {
+    const { expirationSeconds } = await readJson(request, requestSchema);
+    const { name } = tenant.ref;
+    const identity = identityOf(user, await mayIssueCredentials(), name);
+    const [config, now] = [await tenant.config(), deployment.now()];
+    const info = {
+      ...identity,
+      ...validity(now, expirationSeconds * 1000),
+      issuedBy: issuerName(user.name),
+      login: true,
+    };
+    const { id, token, operation } = await newCredential(config, info);
+    await updatePolicy({ config, keyspace: tenant.keyspace(), now }, (bundle) => [
+      ...[...displaced(bundle, info, name, now), ...expired(bundle, now)].map(deletion),
+      operation,
+    ]);
+    return respondJson({ id, ...info, token }, 201);
+  },
+};
