@@ -41,7 +41,7 @@ export interface RunningProvider extends Peer {
   keysRead(): number;
 }
 
-async function signingKey(kid: string): Promise<JWK> {
+export async function signingKey(kid: string): Promise<JWK> {
   const { privateKey } = await generateKeyPair('RS256', { extractable: true });
   return { ...(await exportJWK(privateKey)), kid, alg: 'RS256', use: 'sig' };
 }
