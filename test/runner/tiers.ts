@@ -89,12 +89,21 @@ export type Groups = Record<string, Suite[]>;
 
 const alongside = (name: string, ...suites: Suite[]): Suite[] => suites.map((base) => ({ ...base, alongside: name }));
 
+function slowAreas(): string[] {
+  return readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !QUICK_AREAS.includes(area));
+}
+
+function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
+  return LATER_RELEASES.map((release) =>
+    dialing(transcripts(`${name}-${release}`, [`--kubernetes-version=${release}`, ...areas])),
+  );
+}
+
 /** What `.ci/run` adds to `npm test`. */
 export function ciTier(): Groups {
-  const areas = readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !QUICK_AREAS.includes(area));
   return {
     api: withTimeout(25, [
-      dialing(transcripts('transcripts-slow', areas)),
+      dialing(transcripts('transcripts-slow', slowAreas())),
       ...alongside(
         'transcripts-slow',
         suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150')),
@@ -112,12 +121,7 @@ export function ciTier(): Groups {
         suite('replace', node('test/faults/replace.ts')),
       ),
     ]),
-    releases: withTimeout(
-      25,
-      LATER_RELEASES.map((release) =>
-        dialing(transcripts(`transcripts-${release}`, [`--kubernetes-version=${release}`])),
-      ),
-    ),
+    releases: withTimeout(25, laterTranscripts('transcripts', QUICK_AREAS)),
     edge: withTimeout(25, [
       ...edgeShort(),
       ...alongside(
@@ -129,7 +133,7 @@ export function ciTier(): Groups {
     ]),
     tools: withTimeout(25, [
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
-      ...alongside('upgrade', edgeIsolated()),
+      ...alongside('upgrade', edgeIsolated(), suite('sign-in', vitest('cli', 'sign-in.e2e'))),
       ...previewSuites,
       ...alongside('previews', edgeRollout(), importFromMock()),
       webConsole(excluding(SLOW_CONSOLE)),
@@ -149,6 +153,7 @@ export function fullTier(): Groups {
   return {
     slow: withTimeout(120, [
       dialing(endToEnd('e2e-slow', SLOW_E2E)),
+      ...laterTranscripts('transcripts-slow', slowAreas()),
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
       suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
