@@ -5,6 +5,7 @@
 import type { Buffer } from 'node:buffer';
 import { isSamePlacement } from '../../../keyspace/move.ts';
 import { conflict } from '../../../machinery/status/status.ts';
+import { enqueue } from '../../../protocol/controller-work.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { type Operation, PLAIN_META, StorageLostError } from '../../../protocol/keyspace.ts';
 import type { Placement } from '../../../protocol/placement.ts';
@@ -14,6 +15,7 @@ import { bootstrap } from '../../bootstrap/index.ts';
 import { CLUSTER_RESOURCE, CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
 import { ifAbsent, type StoredSettings, withVersion } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { workForAllClusters } from '../lifecycle/install.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { withSpec } from '../lifecycle/provision.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
@@ -109,7 +111,9 @@ export async function finishRebuild(
     suspended ? { ...stored, state: 'suspended' } : stored;
   await tenant.updateSettings(released, [marker, beginEpoch(Date.now())]);
   if (cluster !== undefined) await resetCluster(deployment, name, newPlacement(deployment, cluster, progress));
-  await progress.update({ phase: 'Done' });
+  // A backup has no timers, so the controller must see every cluster, including those that were not rebuilt.
+  const work = name === 'system' ? [enqueue(await workForAllClusters(tenant.keyspace()))] : [];
+  await progress.update({ phase: 'Done' }, work);
   return progress.status;
 }
 

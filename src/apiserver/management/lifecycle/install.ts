@@ -41,7 +41,7 @@ export async function installManagement(deployment: Deployment): Promise<void> {
   installed.add(deployment);
 }
 
-async function workForAllClusters(keyspace: Keyspace): Promise<WorkItem[]> {
+export async function workForAllClusters(keyspace: Keyspace): Promise<WorkItem[]> {
   const records = await Array.fromAsync(eachRecord(keyspace, { prefix: CLUSTERS_PREFIX, keysOnly: true }));
   return records.map(({ key }) => ({ loop: 'cluster', item: key.slice(CLUSTERS_PREFIX.length) }));
 }
