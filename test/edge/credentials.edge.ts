@@ -183,3 +183,27 @@ test("a kubelet's refusal that streams without end is cut short", async () => {
   const response = await rig.fetch(`${CORE}/pods/app/log?previous=true`, { token: (await issue()).token });
   expect(await response.json()).toMatchObject({ code: 400, message: 'µ'.repeat(1024) });
 });
+
+test.each([undefined, 'eu'] as const)(
+  'a kubeconfig Secret follows a revocation in jurisdiction %s',
+  async (jurisdiction) => {
+    const name = `gitops-${jurisdiction}`;
+    const { object } = await createCluster(rig, name, { jurisdiction, kubeconfigSecret: { namespace: 'default' } });
+    const read = async () => {
+      const { data } = await systemOf(rig).json<{ data: { value: string } }>(`${CORE}/secrets/${name}-kubeconfig`);
+      return JSON.parse(atob(data.value));
+    };
+    const statusWith = async ({ users }: { users: { user: { token: string } }[] }) =>
+      (await rig.fetch(`/clusters/${name}${MAPS}`, { token: users[0]!.user.token })).status;
+    const first = await read();
+    expect(first.clusters[0].cluster).toEqual({
+      server: object.status!.url,
+      'certificate-authority-data': btoa(rig.ca),
+    });
+    expect(object.status!.url).toMatch(/^https:\/\/[^/]+\/clusters\/gitops-/);
+    expect(await statusWith(first)).toBe(200);
+    await systemOf(rig).json(`${CLUSTERS_PATH}/${name}/credentials?user=gunwale:gitops`, { method: 'DELETE' });
+    await vi.waitFor(async () => expect(await statusWith(await read())).toBe(200), 30_000);
+    expect(await statusWith(first)).toBe(401);
+  },
+);

@@ -167,6 +167,13 @@ describe('a data folder in which the last release replaced all first replicas, a
   });
 });
 
+test('the upgraded Cluster resource has spec.kubeconfigSecret', async () => {
+  await command(server, ['cluster', 'update', 'default', '--kubeconfig-secret=default']);
+  const { data } = (await apiOf('system').get('/api/v1/namespaces/default/secrets/default-kubeconfig')).json;
+  writeFileSync(fileOf('gitops'), atob(data.value));
+  expect((await apiOf('gitops').get(`${CORE}/secrets/hidden`)).json.data).toEqual({ secret: SECRET });
+});
+
 describe('snapshots of the last release', () => {
   /** A restore gives each object a new version, and a few describe the cluster that holds them. */
   async function expectRestored(name: string, source: string): Promise<void> {

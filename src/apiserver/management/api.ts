@@ -7,6 +7,8 @@ import type { RequestContext } from '../context/context.ts';
 import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { ALL_CLUSTERS } from '../tenants/usage.ts';
+import { kubeconfigSecretAdmission, kubeconfigSecretLabels } from './kubeconfig-secret/admission.ts';
+import { replaceRevokedKubeconfig } from './kubeconfig-secret/step.ts';
 import { clusterAdmission, definitionProtection } from './lifecycle/admission.ts';
 import { installManagement } from './lifecycle/install.ts';
 import { isServer, limitToOwned } from './lifecycle/owners.ts';
@@ -29,9 +31,19 @@ export async function serveManagement(
   const { info } = ctx;
   if (isClusterRequest(info) && info.parts.join('/') === `clusters/${ALL_CLUSTERS}/usage`)
     return (await import('./usage/report.ts')).serveUsage(ctx, deployment, isLimitedToOwned(ctx.policy));
-  if (isClusterRequest(info) && info.parts.length === 3 && isOperation(info.subresource))
-    return serveOperation(ctx, deployment);
+  if (isClusterRequest(info) && info.parts.length === 3 && isOperation(info.subresource)) {
+    const response = await serveOperation(ctx, deployment);
+    if (info.subresource === 'credentials' && info.verb === 'delete')
+      await replaceRevokedKubeconfig(deployment, info.name);
+    return response;
+  }
   // Last, so that no webhook or policy can undo what they set.
-  const own = [clusterAdmission(deployment), definitionProtection, ...QUOTA_PLUGINS];
+  const own = [
+    clusterAdmission(deployment),
+    kubeconfigSecretAdmission(deployment),
+    kubeconfigSecretLabels,
+    definitionProtection,
+    ...QUOTA_PLUGINS,
+  ];
   return serve({ ...ctx, plugins: [...pluginsOf(ctx), ...own] });
 }

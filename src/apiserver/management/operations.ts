@@ -36,6 +36,8 @@ export interface StepResult {
   conditions?: Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>[];
   /** What is still in progress. The controller runs the step again soon. */
   pending?: string;
+  /** A failure, reported and retried like a thrown error, from a step that also has conditions to set. */
+  error?: string;
   /** When the step is next due, in ms since the epoch. */
   dueAt?: number;
 }

@@ -1,4 +1,5 @@
 import { reconcileEncryption } from './encryption/step.ts';
+import { reconcileKubeconfigSecret } from './kubeconfig-secret/step.ts';
 import type { ReconcileStep } from './operations.ts';
 import { reconcilePlacement } from './placement/step.ts';
 import { recordUsage } from './usage/accounts.ts';
@@ -15,5 +16,6 @@ export const steps: Record<string, ReconcileStep> = {
   restore: unlessSuspended(async (managed) => (await import('./snapshots/restore.ts')).finishRestore(managed)),
   snapshots: unlessSuspended(async (managed) => (await import('./snapshots/schedule.ts')).scheduledSnapshots(managed)),
   encryption: reconcileEncryption,
+  kubeconfigSecret: reconcileKubeconfigSecret,
   usage: recordUsage,
 };

@@ -6,7 +6,13 @@ import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { namesDecided } from '../../machinery/extensions/establish.ts';
 import type { RecordMeta, ValueTag, WorkItem } from '../../protocol/keyspace.ts';
 import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
-import { isBuiltIn, LOST_REPLICAS_ANNOTATION, OWNER_LABEL } from '../tenants/cluster-resource.ts';
+import {
+  CLUSTER_NAME_LABEL,
+  CLUSTER_UID_LABEL,
+  isBuiltIn,
+  LOST_REPLICAS_ANNOTATION,
+  OWNER_LABEL,
+} from '../tenants/cluster-resource.ts';
 import { apiServiceTerms, apiServiceWork } from './api-service-work.ts';
 import { BOOTSTRAP_TOKEN_SECRET, isTerminal } from './controlled.ts';
 import { reportsResize } from './resize-reports.ts';
@@ -265,6 +271,13 @@ export function clusterWork(
   const changed =
     old === undefined ? !isBuiltIn(name) : generation !== old.metadata.generation || transferred || abandoned;
   return changed ? [{ loop: 'cluster', item: name }] : [];
+}
+
+/** In `system`, a change of a Cluster's kubeconfig Secret has the controller repair it. */
+export function kubeconfigSecretWork({ apiVersion, kind, metadata: { labels } }: KubeObject): WorkItem[] {
+  const isKept = kind === 'Secret' && apiVersion === 'v1' && labels?.[CLUSTER_UID_LABEL] !== undefined;
+  const name = labels?.[CLUSTER_NAME_LABEL];
+  return isKept && name ? [{ loop: 'cluster', item: name }] : [];
 }
 
 /** Credentials that the control loops sign or remove when their time has come. */

@@ -11,7 +11,7 @@ import type { Attributes, RequestContext } from '../context/context.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { CLUSTERS_PREFIX } from '../tenants/cluster-resource.ts';
 import { customToStorage } from './custom.ts';
-import { clusterWork, recordMeta, ttlOf, workOfDelete, workOfPut } from './meta.ts';
+import { clusterWork, kubeconfigSecretWork, recordMeta, ttlOf, workOfDelete, workOfPut } from './meta.ts';
 import { workloadWork } from './workload-triggers/index.ts';
 import { withSharedOwnerCheck } from './workload-triggers/owners.ts';
 
@@ -124,6 +124,7 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
   const change = { object, old, now, writer: user.name, scale: scope.resource.custom?.scale };
   const work = [...shared, ...workloadWork(change, config)];
   if (scope.ctx.tenant === 'system' && key.startsWith(CLUSTERS_PREFIX)) work.push(...clusterWork(object, old));
+  if (scope.ctx.tenant === 'system' && user.name !== 'system:apiserver') work.push(...kubeconfigSecretWork(object));
   return {
     type: 'put',
     key,
@@ -137,7 +138,9 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
 export function deleteOf({ ctx, resource }: Scope, key: string, object: KubeObject): Operation {
   const now = ctx.now();
   const change = { object, gone: true, now, writer: ctx.user.name, scale: resource.custom?.scale };
-  return { type: 'delete', key, work: [...workOfDelete(object, now), ...workloadWork(change, ctx.config)] };
+  const work = [...workOfDelete(object, now), ...workloadWork(change, ctx.config)];
+  if (ctx.tenant === 'system') work.push(...kubeconfigSecretWork(object));
+  return { type: 'delete', key, work };
 }
 
 /** Reads a record so that an answer may rest on it: confirmed by a quorum. */

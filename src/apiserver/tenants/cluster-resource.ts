@@ -27,6 +27,9 @@ export const SUSPENDED_BY_ANNOTATION: string = `${TENANCY_GROUP}/suspended-by`;
 export const KEEP_SNAPSHOTS_ANNOTATION: string = `${TENANCY_GROUP}/keep-snapshots`;
 /** Replica ids, separated by commas, that moves and the deletion do not wait for. */
 export const LOST_REPLICAS_ANNOTATION: string = `${TENANCY_GROUP}/lost-replicas`;
+/** Labels of a kubeconfig Secret. Only the server sets the first; Cluster API reads the second. */
+export const CLUSTER_UID_LABEL: string = `${TENANCY_GROUP}/cluster-uid`;
+export const CLUSTER_NAME_LABEL = 'cluster.x-k8s.io/cluster-name';
 
 /** A DNS label. */
 export const CLUSTER_NAME: RegExp = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -79,6 +82,8 @@ export interface ClusterSpec extends Partial<Placement> {
   encryption?: { keyVersion: number };
   /** `interval` is a duration, `retain` a count. */
   snapshots?: { interval: string; retain?: number };
+  /** A Secret in `system` in which the controller keeps a kubeconfig. */
+  kubeconfigSecret?: { namespace: string; name?: string };
 }
 
 export interface ClusterCondition {
@@ -117,6 +122,17 @@ export interface ClusterObject {
   metadata: ObjectMeta & { name: string };
   spec: ClusterSpec;
   status?: ClusterStatus;
+}
+
+export interface SecretRef {
+  namespace: string;
+  name: string;
+}
+
+/** The default name is the one that Cluster API looks for. */
+export function kubeconfigSecretOf({ metadata, spec: { kubeconfigSecret } }: ClusterObject): SecretRef | undefined {
+  if (!kubeconfigSecret) return undefined;
+  return { namespace: kubeconfigSecret.namespace, name: kubeconfigSecret.name ?? `${metadata.name}-kubeconfig` };
 }
 
 /** Undefined from a server that predates versions. */

@@ -26,6 +26,7 @@ interface SpecFlags extends Partial<Placement> {
   allowEgress?: string[] | false;
   snapshotInterval?: string | false;
   snapshotRetain?: number;
+  kubeconfigSecret?: ClusterSpec['kubeconfigSecret'] | false;
   clientCertificates?: boolean;
   resetSettings?: true;
   resetLimits?: true;
@@ -42,6 +43,11 @@ export function declareSpecFlags(command: Command): SpecChange {
     .option('--locations <list>', `location hints, the leader's first: ${LOCATIONS.join(', ')}`, locationList)
     .option('--snapshot-interval <duration>', "save snapshots to the deployment's bucket this often")
     .option('--snapshot-retain <n>', 'scheduled snapshots to keep', count)
+    .option(
+      '--kubeconfig-secret <namespace[/name]>',
+      'keep a renewed kubeconfig in this Secret of system (name: CLUSTER-kubeconfig)',
+      secretRef,
+    )
     .optionsGroup('Limits:')
     .option('--storage-limit <size>', 'storage per replica, such as 500Mi')
     .option('--rate-limit <n>', 'requests per second', count)
@@ -74,6 +80,7 @@ export function declareRemovalFlags(command: Command): Command {
     .optionsGroup('Removing:')
     .option('--no-ttl', 'never expire')
     .option('--no-snapshot-interval', 'stop scheduled snapshots')
+    .option('--no-kubeconfig-secret', 'delete the Secret and revoke its credential')
     .option('--no-allow-egress', 'remove the list of destinations')
     .option('--reset-limits', 'return the limits that this run does not give to their defaults')
     .option('--reset-settings', 'the same for the cluster settings');
@@ -94,6 +101,7 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
     from,
     egress: allowEgress && { allow: allowEgress },
     snapshots: scheduleOf(current, flags),
+    kubeconfigSecret: flags.kubeconfigSecret,
     settings: nonEmpty({ ...kept, ...settings }),
   });
   return merge(spec, { limits: nonEmpty(limitsOf(current, flags)) });
@@ -131,6 +139,12 @@ function merge<T extends object>(current: T, changes: Partial<Record<keyof T, un
 }
 
 const nonEmpty = (fields: object): object | false => Object.keys(fields).length > 0 && fields;
+
+function secretRef(text: string): ClusterSpec['kubeconfigSecret'] {
+  const [namespace, name, ...rest] = text.split('/');
+  if (namespace && name !== '' && rest.length === 0) return { namespace, ...(name && { name }) };
+  throw new InvalidArgumentError('Expected NAMESPACE or NAMESPACE/NAME.');
+}
 
 function count(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);

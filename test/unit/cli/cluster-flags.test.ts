@@ -46,6 +46,8 @@ test.each([
     '--snapshot-storage-limit 2Gi --snapshot-rate-limit 4',
     { limits: { ...full.limits, snapshotStorage: '2Gi', snapshotsPerDay: 4 } },
   ],
+  ['--kubeconfig-secret flux', { kubeconfigSecret: { namespace: 'flux' } }],
+  ['--kubeconfig-secret flux/a', { kubeconfigSecret: { namespace: 'flux', name: 'a' } }],
   ['--replicas 1', { replicas: 1, locations: ['weur'] }],
   ['--no-client-certificates', { settings: { ...full.settings, edgeClientCertificates: false } }],
 ])('%s keeps the rest', (line, changed) => {
@@ -76,4 +78,11 @@ test('the version is a field of the spec, which only its flags change', () => {
   expect(upgraded).toEqual({ ...full, version: '1.37' });
   expect(specAfter('--reset-settings --event-ttl 2m', upgraded).version).toBe('1.37');
   expect(specAfter('--emulated-version 1.36', upgraded)).toEqual({ ...full, version: '1.36' });
+});
+
+test('the kubeconfig Secret is kept, removed, or refused if it is malformed', () => {
+  const current = specAfter('--kubeconfig-secret flux');
+  expect([specAfter('', current), specAfter('--no-kubeconfig-secret', current)]).toEqual([current, {}]);
+  for (const text of ['/a', 'a/', 'a/b/c'])
+    expect(() => specAfter(`--kubeconfig-secret ${text}`)).toThrow('Expected NAMESPACE or NAMESPACE/NAME.');
 });

@@ -5,7 +5,7 @@ import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 4;
+export const DEFINITION_VERSION = 5;
 
 const field =
   (type: string) =>
@@ -88,6 +88,15 @@ const spec = object('The desired state. Every field is optional.', {
       retain: integer('Number of snapshots to keep. Default: 7.', { minimum: 1, maximum: 1000 }),
     },
     { required: ['interval'] },
+  ),
+  kubeconfigSecret: object(
+    'A Secret in "system" in which the controller keeps a renewed administrator\'s kubeconfig, under the key "value". ' +
+      'Setting it requires access to clusters/kubeconfig, and get, create, update and delete on the Secret.',
+    {
+      namespace: string('Namespace of the Secret.'),
+      name: string('Name of the Secret, which must not exist yet. Default: CLUSTER-kubeconfig.'),
+    },
+    { required: ['namespace'] },
   ),
 });
 

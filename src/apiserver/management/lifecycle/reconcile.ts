@@ -126,6 +126,7 @@ async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterSt
       const { conditions: own = [], ...fields } = result.status ?? {};
       Object.assign(status, fields);
       conditions.push(...own, ...(result.conditions ?? []));
+      if (result.error !== undefined) errors.push(`${name}: ${result.error}`);
       if (result.pending !== undefined) pending.push(result.pending);
       const soon = result.pending === undefined ? Infinity : deployment.now().getTime() + PENDING_DELAY_MS;
       dueAt = Math.min(dueAt, result.dueAt ?? soon);

@@ -2,6 +2,7 @@ import { UnavailableError } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { CLUSTER_FINALIZER, CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { removeKubeconfigSecret } from '../kubeconfig-secret/step.ts';
 import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';
 import { forgetRestore } from '../snapshots/marker.ts';
 import { closeAccount } from '../usage/accounts.ts';
@@ -15,6 +16,7 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
   const tenant = await publishedTenant(deployment, cluster);
   const marked = tenant !== undefined && isReady(cluster) && (await markDeleted(tenant));
   await updateStatus(deployment, cluster, {}, [unmet(READY, 'Deleting', 'the cluster is being deleted')]);
+  await removeKubeconfigSecret(deployment, cluster);
   // Before the purge, which erases the list of tunnels.
   if (tenant !== undefined)
     await closeStreams(deployment, tenant, 'the cluster was deleted').catch((error: unknown) => {
