@@ -1,29 +1,6 @@
-/** The command line of `gunwale credential`, and the kubeconfig user that runs it. */
 import { type Command, Option } from 'commander';
-import { EXEC_API_VERSION } from '../exec-plugin.ts';
 import { clusterName } from '../management.ts';
-
-const FLOWS = ['auto', 'browser', 'device', 'github-actions'] as const;
-
-/** Kubeconfigs hold these, so a release must keep accepting them. */
-export interface PluginFlags {
-  cluster?: string | undefined;
-  system?: string | undefined;
-  caData?: string | undefined;
-  tlsServerName?: string | undefined;
-  user?: string | undefined;
-  group?: string[] | undefined;
-  expires?: string | undefined;
-  issuer?: string | undefined;
-  issuerCaData?: string | undefined;
-  clientId?: string | undefined;
-  scope?: string[] | undefined;
-  redirectUrl?: string | undefined;
-  audience?: string | undefined;
-  flow?: (typeof FLOWS)[number];
-}
-
-export const repeatable = (value: string, values: string[] = []): string[] => [...values, value];
+import { FLOWS, type PluginFlags, repeatable } from './flags.ts';
 
 export function declareCredential(parent: Command): void {
   parent
@@ -44,21 +21,4 @@ export function declareCredential(parent: Command): void {
     .option('--audience <name>', "audience of GitHub Actions' token (the client id)")
     .addOption(new Option('--flow <name>', 'how to sign in').choices(FLOWS).default('auto').env('GUNWALE_OIDC_FLOW'))
     .action(async (flags: PluginFlags) => (await import('./plugin.ts')).printCredential(flags));
-}
-
-export function execUser(flags: PluginFlags): { exec: object } {
-  const args = Object.entries(flags).flatMap(([key, values]: [string, string | string[] | undefined]) => {
-    const flag = key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-    return [values ?? []].flat().map((value) => `--${flag}=${value}`);
-  });
-  return {
-    exec: {
-      apiVersion: EXEC_API_VERSION,
-      command: 'gunwale',
-      args: ['credential', ...args],
-      installHint: 'This kubeconfig needs the gunwale command on your PATH.',
-      interactiveMode: 'IfAvailable',
-      provideClusterInfo: true,
-    },
-  };
 }

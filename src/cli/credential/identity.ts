@@ -1,7 +1,7 @@
 /** The token that identifies the user to cluster `system`. */
 import { UsageError } from '../../local/usage.ts';
 import { isFresh, renewalTime, type Token, TokenCache } from './cache.ts';
-import type { PluginFlags } from './command.ts';
+import type { PluginFlags } from './flags.ts';
 import { jobToken } from './github-actions.ts';
 
 /** GitHub's tokens last about five minutes. */

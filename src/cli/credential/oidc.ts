@@ -6,7 +6,7 @@ import { say } from '../output.ts';
 import { oneLine } from '../terminal.ts';
 import { renewalTime, type Token } from './cache.ts';
 import { awaitCallback, parseRedirectUrl } from './callback.ts';
-import type { PluginFlags } from './command.ts';
+import type { PluginFlags } from './flags.ts';
 import { send, UnreachableError } from './http.ts';
 
 const SIGN_IN_MINUTES = 5;

@@ -9,7 +9,7 @@ import { clusterPath } from '../management.ts';
 import { printJson } from '../output.ts';
 import { clusterAt, clusterUrl } from '../target.ts';
 import { isFresh, renewalTime, type Token } from './cache.ts';
-import type { PluginFlags } from './command.ts';
+import type { PluginFlags } from './flags.ts';
 import { type Identity, identityOf } from './identity.ts';
 
 const CHECK_MS = 5000;

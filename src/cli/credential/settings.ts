@@ -5,7 +5,7 @@ import { UsageError } from '../../local/usage.ts';
 import type { Client } from '../client.ts';
 import { clusterPath } from '../management.ts';
 import { parseRedirectUrl } from './callback.ts';
-import type { PluginFlags } from './command.ts';
+import type { PluginFlags } from './flags.ts';
 
 export interface ExecFlags extends Pick<PluginFlags, 'user' | 'group' | 'expires'> {
   oidcIssuerUrl?: string;

@@ -1,6 +1,5 @@
 /** An OpenID provider for people, a browser that signs in to it, and GitHub Actions' token service. */
-import type { RequestListener } from 'node:http';
-import { createServer } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { importJWK, SignJWT } from 'jose';
@@ -78,8 +77,8 @@ export async function browse(start: string, ca: string, user?: string): Promise<
   let [url, form] = [new URL(start), undefined as URLSearchParams | undefined];
   while (url.protocol === 'https:') {
     const headers = { cookie: [...cookies.values()].join('; '), 'content-type': 'application/x-www-form-urlencoded' };
-    const response = await new Promise<import('node:http').IncomingMessage>((resolve, reject) =>
-      request(url, { ca, agent: false, headers, method: form ? 'POST' : 'GET' }, resolve)
+    const response = await new Promise<IncomingMessage>((resolve, reject) =>
+      request(url.href, { ca, agent: false, headers, method: form ? 'POST' : 'GET' }, resolve)
         .on('error', reject)
         .end(form?.toString()),
     );

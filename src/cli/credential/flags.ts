@@ -1,0 +1,41 @@
+/** The plugin's flags, and the kubeconfig user that passes them. */
+import { EXEC_API_VERSION } from '../exec-plugin.ts';
+
+export const FLOWS = ['auto', 'browser', 'device', 'github-actions'] as const;
+
+/** Kubeconfigs hold these, so a release must keep accepting them. */
+export interface PluginFlags {
+  cluster?: string | undefined;
+  system?: string | undefined;
+  caData?: string | undefined;
+  tlsServerName?: string | undefined;
+  user?: string | undefined;
+  group?: string[] | undefined;
+  expires?: string | undefined;
+  issuer?: string | undefined;
+  issuerCaData?: string | undefined;
+  clientId?: string | undefined;
+  scope?: string[] | undefined;
+  redirectUrl?: string | undefined;
+  audience?: string | undefined;
+  flow?: (typeof FLOWS)[number];
+}
+
+export const repeatable = (value: string, values: string[] = []): string[] => [...values, value];
+
+export function execUser(flags: PluginFlags): { exec: object } {
+  const args = Object.entries(flags).flatMap(([key, values]: [string, string | string[] | undefined]) => {
+    const flag = key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+    return [values ?? []].flat().map((value) => `--${flag}=${value}`);
+  });
+  return {
+    exec: {
+      apiVersion: EXEC_API_VERSION,
+      command: 'gunwale',
+      args: ['credential', ...args],
+      installHint: 'This kubeconfig needs the gunwale command on your PATH.',
+      interactiveMode: 'IfAvailable',
+      provideClusterInfo: true,
+    },
+  };
+}
