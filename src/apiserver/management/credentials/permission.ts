@@ -1,20 +1,30 @@
+/** Who may take any identity in a cluster. */
+import type { StatusError } from '../../../machinery/status/status.ts';
 import { question, type Wanted } from '../../admission/permission.ts';
 import { authorize, isSuperuser } from '../../authz/index.ts';
 import type { RequestContext } from '../../context/context.ts';
-import { type ClusterObject, OWNER_LABEL, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
-import { ownerId } from '../lifecycle/owners.ts';
+import { type ClusterObject, OWNER_ANNOTATION, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 
 const CREATE: Wanted = { verb: 'create', group: TENANCY_GROUP, version: 'v1', resource: 'clusters' };
 
-/** Whether the user may `POST kubeconfig` on the cluster, by a grant or as its owner. */
-export async function mayIssueCredentials(ctx: RequestContext, { metadata }: ClusterObject): Promise<boolean> {
+/**
+ * Decides as for a request to `clusters/NAME/kubeconfig`, where ownership counts if no authorizer has an opinion. With
+ * `refusal`, it throws that instead of returning false, so that a write is checked again under a newer policy.
+ */
+export async function mayIssueCredentials(
+  ctx: RequestContext,
+  { metadata }: ClusterObject,
+  refusal?: () => StatusError,
+): Promise<boolean> {
   const { policy, user } = ctx;
   if (policy === undefined || isSuperuser(user)) return true;
+  const issue = { ...CREATE, subresource: 'kubeconfig', name: metadata.name };
+  const isOwner = metadata.annotations?.[OWNER_ANNOTATION] === user.name;
   return policy.decide(async (bundle) => {
-    const ask = async (wanted: Wanted): Promise<string> =>
-      (await authorize(question(ctx, wanted), policy.data(bundle))).decision;
-    const decision = await ask({ ...CREATE, subresource: 'kubeconfig', name: metadata.name });
-    if (decision === 'allow' || decision === 'deny') return decision === 'allow';
-    return metadata.labels?.[OWNER_LABEL] === (await ownerId(user.name)) && (await ask(CREATE)) === 'allow';
+    let verdict = await authorize(question(ctx, issue), policy.data(bundle));
+    if (verdict.decision === 'noOpinion' && verdict.error === undefined && isOwner)
+      verdict = await authorize(question(ctx, CREATE), policy.data(bundle));
+    if (verdict.decision !== 'allow' && refusal) throw refusal();
+    return verdict.decision === 'allow';
   });
 }

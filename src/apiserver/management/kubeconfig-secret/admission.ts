@@ -2,8 +2,7 @@
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { causes, invalid, type StatusCause } from '../../../machinery/status/status.ts';
 import { refusal } from '../../admission/chain.ts';
-import { question, requireAny } from '../../admission/permission.ts';
-import { authorize, isSuperuser } from '../../authz/index.ts';
+import { requireAny } from '../../admission/permission.ts';
 import type { Attributes, Plugin } from '../../context/context.ts';
 import { generatedName } from '../../resources/names.ts';
 import {
@@ -17,6 +16,7 @@ import {
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { mayIssueCredentials } from '../credentials/permission.ts';
 import { isServer } from '../lifecycle/owners.ts';
 import { differs } from '../lifecycle/validation.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from './approval.ts';
@@ -60,7 +60,9 @@ export const kubeconfigSecretAdmission = (deployment: Deployment): Plugin => ({
     const errors = fieldErrors(cluster, old, secret);
     if (errors.length > 0) throw invalid(CLUSTER_KIND, cluster.metadata.name, errors);
     if (!namesNewSecret(cluster, old)) return;
-    await requireCredentialAccess(attributes, cluster);
+    await mayIssueCredentials(attributes.ctx, cluster, () =>
+      refusal(attributes, `${FIELD} requires owning the cluster, or "create" on its clusters/kubeconfig`),
+    );
     // A request to create is authorized without a name.
     for (const verb of SECRET_VERBS)
       await requireAny(
@@ -81,22 +83,6 @@ function fieldErrors(cluster: ClusterObject, old: ClusterObject | undefined, sec
     ...dnsLabelErrors(secret.namespace).map((why) => causes.invalid(`${FIELD}.namespace`, secret.namespace, why)),
     ...dnsSubdomainErrors(secret.name).map((why) => causes.invalid(`${FIELD}.name`, secret.name, why)),
   ];
-}
-
-/** Decides as for a request to `clusters/NAME/kubeconfig`, where ownership counts if no authorizer has an opinion. */
-async function requireCredentialAccess(attributes: Attributes, cluster: ClusterObject): Promise<void> {
-  const { ctx } = attributes;
-  const { policy, user } = ctx;
-  if (policy === undefined || isSuperuser(user)) return;
-  const create = { verb: 'create', group: TENANCY_GROUP, version: 'v1', resource: 'clusters' };
-  const issue = { ...create, subresource: 'kubeconfig', name: cluster.metadata.name };
-  await policy.decide(async (bundle) => {
-    let verdict = await authorize(question(ctx, issue), policy.data(bundle));
-    if (verdict.decision === 'noOpinion' && verdict.error === undefined && ownerOf(cluster) === user.name)
-      verdict = await authorize(question(ctx, create), policy.data(bundle));
-    if (verdict.decision !== 'allow')
-      throw refusal(attributes, `${FIELD} requires owning the cluster, or "create" on its clusters/kubeconfig`);
-  });
 }
 
 /** Only the server can mark a Secret as a Cluster's, and nobody can remove the mark. So a copy is an ordinary Secret. */
