@@ -57,6 +57,10 @@ export interface LocalCluster {
   url: string;
   /** Reads an API object as the operator; undefined if it does not exist. */
   get(path: string): Promise<unknown>;
+  /** The settings that the flags give `default`, with the CA of the kubeconfig's client certificate. */
+  settings(): Settings;
+  /** Serves another cluster of the deployment on a free port, without a path prefix. The caller closes it. */
+  openPort(name: string): Promise<Front>;
   /** Lets requests finish and ends watches. Waits no longer once `force` is aborted. */
   drain(force: AbortSignal): Promise<void>;
   /** Ends the front and every process. */
@@ -95,7 +99,8 @@ export async function startCluster(
   const cfBlobHeader = `cf-${randomBytes(16).toString('hex')}`;
   const socket = (name: string) => join(socketFolder, `${name}.sock`);
   const tls = serverTls(keys.ca, () => files.value.certificates);
-  const front = await openFront(options, { tls, upstream: { path: socket('api') }, cfBlobHeader });
+  const frontWiring: FrontWiring = { tls, upstream: { path: socket('api') }, cfBlobHeader };
+  const front = await openFront(options, frontWiring);
   const configOf = ({ fields }: Setup): string =>
     configText({ ...options, port: front.port }, tenantOf(record), fields);
   for (const fault of passedOver(readChecked('audit policy', options.auditPolicyFile, parseAuditPolicy)))
@@ -217,6 +222,9 @@ export async function startCluster(
     url,
     get,
     stop,
+    settings: () => ({ ...files.value.settings, clientCA: files.value.fields.clientCA }),
+    openPort: (name) =>
+      openFront({ ...options, port: 0 }, { ...frontWiring, fixedHost: `${name}.localhost:${front.port}` }),
     drain: (force) => drain(front, worker, options, { force, say }),
   };
   supervisor.start();
@@ -268,7 +276,7 @@ function logsAudits(options: Options): boolean {
   return options.auditPolicyFile !== undefined && wantsAuditLog(options);
 }
 
-type FrontWiring = Pick<FrontOptions, 'tls' | 'upstream' | 'cfBlobHeader'>;
+type FrontWiring = Pick<FrontOptions, 'tls' | 'upstream' | 'cfBlobHeader' | 'fixedHost'>;
 
 /** Starts the front; throws UsageError when its port cannot be opened. */
 export async function openFront(options: Options, wiring: FrontWiring): Promise<Front> {

@@ -39,6 +39,8 @@ export interface FrontOptions {
   upstream: UpstreamAddress;
   /** Header in which the Worker's runtime expects `request.cf`. */
   cfBlobHeader: string;
+  /** Replaces the host of every request, so that the port serves one cluster. */
+  fixedHost?: string;
   /** How long it waits for its clients; kube-apiserver's times where left out. */
   limits?: Limits;
   /** False: HTTP/1.1 only. */
@@ -85,6 +87,7 @@ export function startFront(options: FrontOptions): Promise<Front> {
       normalizeAddress(socket.remoteAddress ?? ''),
       offer,
     );
+    if (options.fixedHost !== undefined) fields.push({ name: 'host', value: options.fixedHost });
     const connection = connections.add(socket, fields);
     if (http2 && socket.alpnProtocol === 'h2') {
       serveHttp2(connection, pool, limits, http2);

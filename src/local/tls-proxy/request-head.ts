@@ -88,9 +88,11 @@ export const withoutServer = (target: string): string => {
   return rest.startsWith('/') ? rest : ABSOLUTE.test(target) ? `/${rest}` : target;
 };
 
-/** The request as the Worker gets it. `client`: see {@link clientFields}. */
+/** The request as the Worker gets it. `client`: see {@link clientFields}; a host among them replaces the request's. */
 export function passedHead({ method, path, host, fields }: IncomingHead, client: readonly Field[]): RequestHead {
-  const passed: Field[] = [{ name: 'host', value: host || 'localhost' }];
+  const passed: Field[] = client.some(({ name }) => name === 'host')
+    ? []
+    : [{ name: 'host', value: host || 'localhost' }];
   const cookies: string[] = [];
   const seen = new Set<string>();
   for (const { name, value } of fields) {
