@@ -19,6 +19,7 @@ const order = [
   'egress',
   'local',
   'cli',
+  'testing',
   'console',
 ];
 
@@ -35,7 +36,7 @@ const WORKER_ONLY = [
   LOCAL_WORKER,
   '^durable-objects/',
 ];
-const NODE = { path: src(['egress', 'local', 'cli']), pathNot: LOCAL_WORKER };
+const NODE = { path: src(['egress', 'local', 'cli', 'testing']), pathNot: LOCAL_WORKER };
 const BROWSER = src(['console']);
 /** The modules of Node.js that the Worker uses, all of which workerd provides. */
 const IN_WORKERD = '^(node:)?(async_hooks|buffer|crypto|net|util|zlib)$';

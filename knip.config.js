@@ -10,6 +10,7 @@ export default ({ production }) => ({
     'src/deployment/isolates/main.ts!',
     'src/local/{start,prepare,wrangler-build,descriptions}.mjs!',
     'src/local/worker/main.ts!',
+    'src/testing/{client,server/main}.ts!',
     'test/**/{main,run,record,prepare,with-*}.ts',
     'test/{bench,faults}/*.ts',
     'test/conformance/{as-admin.ts,replay.mjs,cases/**}',

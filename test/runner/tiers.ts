@@ -119,6 +119,7 @@ export function ciTier(): Groups {
         'e2e',
         suite('sleep', node('test/faults/sleep.ts')),
         suite('replace', node('test/faults/replace.ts')),
+        suite('testing', vitest('cli', 'testing.e2e')),
       ),
     ]),
     releases: withTimeout(25, laterTranscripts('transcripts', QUICK_AREAS)),
@@ -157,6 +158,8 @@ export function fullTier(): Groups {
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
       suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
+      // It installs from the npm registry, and then isolates each runner.
+      { name: 'testing-runners', command: vitest('cli', 'testing-runners.e2e'), requires: [networkNamespace] },
       ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
     ]),
     faults: withTimeout(120, [

@@ -44,22 +44,27 @@ const forWorkerd = {
   external: ['cloudflare:*', 'node:*'],
 };
 
+const forNode = {
+  ...common,
+  platform: 'node',
+  target: 'node20',
+  external: ['commander', 'openid-client', 'reflect-metadata', 'workerd'],
+  plugins: [lazyPackages],
+};
+
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
 const products = [
   { output: 'worker.js', entry: 'src/local/worker/main.ts', options: forWorkerd },
   // Named as text, which is how the Worker imports it.
   { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', options: forWorkerd },
   { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd },
+  { output: 'local.mjs', entry: 'src/cli/main.ts', options: forNode },
+  { output: 'testing-server.mjs', entry: 'src/testing/server/main.ts', options: forNode },
+  // CommonJS, which both `import` and Jest's `require` can load.
   {
-    output: 'local.mjs',
-    entry: 'src/cli/main.ts',
-    options: {
-      ...common,
-      platform: 'node',
-      target: 'node20',
-      external: ['commander', 'openid-client', 'reflect-metadata', 'workerd'],
-      plugins: [lazyPackages],
-    },
+    output: 'testing.cjs',
+    entry: 'src/testing/client.ts',
+    options: { ...common, platform: 'node', target: 'node20', format: 'cjs', packages: 'external' },
   },
   {
     output: 'assets/console/index.html',
@@ -71,7 +76,7 @@ const products = [
 ];
 
 /**
- * Bundles the Worker, the replica, the launcher and the console into build/; with `outputs`, only those.
+ * Bundles the Worker, the replica, the launcher, `gunwale/testing` and the console into build/; with `outputs`, only those.
  * A product whose inputs kept size and time since its last build is left alone.
  */
 export async function build(root, say, outputs = products.map(({ output }) => output)) {

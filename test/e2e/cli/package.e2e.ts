@@ -1,5 +1,5 @@
 /** Packs and installs the package. Needs the npm registry or a warm cache. */
-import { cpSync, existsSync, lstatSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -9,6 +9,7 @@ import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { brokenLinks } from '../../support/markdown.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { copyCheckout, kubectlIn, PATH } from './checkout.ts';
+import { resolutions } from './resolutions.ts';
 import { launch, outputOf, type Running } from './run.ts';
 import { INSTALL_STEP, jobOf, runJob } from './workflows.ts';
 
@@ -48,6 +49,22 @@ test('every link of a shipped page resolves inside the package', () => {
   expect(brokenLinks(paths)).toEqual([]);
 });
 
+test('every path that resolves without `exports` resolves to the same file with it', async () => {
+  const project = temporaryFolder();
+  const installed = join(project, 'node_modules/gunwale');
+  mkdirSync(installed, { recursive: true });
+  await outputOf(launch(['tar', '-xzf', join(checkout, packed.filename), '--strip-components=1'], installed));
+  const spellings = packed.files.flatMap(({ path }) =>
+    [path, path.replace(/\.\w+$/, ''), path.replace(/\.ts$/, '.js')].map((each) => `gunwale/${each}`),
+  );
+  const specifiers = [...new Set([...spellings, 'gunwale/src/deployment', 'gunwale/durable-objects/tunnel'])];
+  const withExports = await resolutions(project, specifiers);
+  writeFileSync(join(installed, 'package.json'), '{"name":"gunwale","type":"module"}');
+  const without = await resolutions(project, specifiers);
+  expect(without.size).toBeGreaterThan(3 * packed.files.length);
+  expect([...without].filter((line) => !withExports.has(line))).toEqual([]);
+});
+
 test('installed globally from the tarball, it starts and bundles', async () => {
   const prefix = temporaryFolder();
   const config = { npm_config_prefix: prefix, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
@@ -66,6 +83,8 @@ test('installed into a project from a git URL, it starts and bundles', async () 
   const project = temporaryFolder({ 'package.json': '{}' });
   await npm(project, 'install', `git+file://${checkout}`);
   await exercise(project, 'node_modules/.bin/gunwale');
+  const script = `import { startCluster } from 'gunwale/testing'; console.log((await startCluster()).url);`;
+  expect(await outputOf(launch(['node', '--input-type=module', '-e', script], project, { PATH }))).toMatch(/^https:/);
 });
 
 /** Permissions do not stop root, so "works read-only" is shown by nothing having been written. */

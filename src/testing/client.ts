@@ -1,0 +1,54 @@
+/** `gunwale/testing`. It runs in the test process, so it sets no timers, which tests may fake, and needs only Node.js 20. */
+import type { Cluster, ClusterOptions } from './api.cjs';
+import type { ClusterAddress } from './messages.ts';
+import { ServerProcess } from './server-process.ts';
+
+/** Where a sandbox lacks the symbol, transpilers look for this one. */
+const DISPOSE: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
+
+export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  checkOptions(options);
+  const server = new ServerProcess();
+  try {
+    const address = await server.call({ method: 'start', options: { ...options } });
+    return clusterOf(server, address!, () => server.stop());
+  } catch (error) {
+    await server.stop();
+    throw error;
+  }
+}
+
+/** Other values would be lost or changed on their way to the server, which checks the rest. */
+function checkOptions(options: unknown): void {
+  if (typeof options !== 'object' || options === null || Array.isArray(options))
+    throw new TypeError('The options of startCluster must be an object, such as { simulatedNodes: 3 }.');
+  const isScalar = (value: unknown): boolean =>
+    typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
+  for (const [name, value] of Object.entries(options))
+    if (value !== undefined && ![value].flat().every(isScalar))
+      throw new TypeError(`The option ${name} must be a string, a finite number, a boolean or an array of those.`);
+}
+
+function clusterOf(
+  server: ServerProcess,
+  { name, kubeconfig, url }: ClusterAddress,
+  end: () => Promise<void>,
+): Cluster {
+  let stopped: Promise<void> | undefined;
+  const stop = (): Promise<void> => (stopped ??= end());
+  const clone = async (): Promise<Cluster> => {
+    if (stopped !== undefined) throw new Error('The cluster was stopped.');
+    const copy = (await server.call({ method: 'clone', name }))!;
+    return clusterOf(server, copy, () => removeClone(server, copy.name));
+  };
+  return { kubeconfig, url, clone, stop, [DISPOSE]: stop };
+}
+
+async function removeClone(server: ServerProcess, name: string): Promise<void> {
+  try {
+    await server.call({ method: 'remove', name });
+  } catch (error) {
+    if (server.isRunning) throw error;
+    await server.stop();
+  }
+}

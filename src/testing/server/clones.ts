@@ -1,0 +1,108 @@
+/** The clones of a test's cluster. Each is a Cluster of the same deployment, with a port and a kubeconfig of its own. */
+import { randomBytes } from 'node:crypto';
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  type ClusterSpec,
+  TENANCY_VERSION,
+} from '../../apiserver/tenants/cluster-resource.ts';
+import { portableSettings } from '../../apiserver/tenants/settings.ts';
+import { Client, hasStatus } from '../../cli/client.ts';
+import { deleteCluster } from '../../cli/cluster/delete.ts';
+import { untilSettled } from '../../cli/cluster/wait.ts';
+import type { LocalCluster } from '../../local/cluster.ts';
+import { writePrivately } from '../../local/files.ts';
+import { localUrl, OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
+import type { Options } from '../../local/options.ts';
+import type { Front } from '../../local/tls-proxy/front.ts';
+import { connectionOf } from '../../local/webhook-kubeconfig.ts';
+import type { ClusterAddress } from '../messages.ts';
+
+const WAIT = { wait: true, timeout: 600 };
+
+/** As close as a Cluster comes to `default`, which has no limits and may call any address. */
+const UNRESTRICTED: ClusterSpec = {
+  limits: {
+    storage: '8Gi',
+    requestsPerSecond: 1_000_000,
+    watches: 1_000_000,
+    policySize: '48Mi',
+    controllerWritesPerHour: 1_000_000_000,
+    simulatedNodes: MAX_SIMULATED_NODES,
+    auditBytesPerHour: '1Ti',
+  },
+  egress: { allow: ['0.0.0.0/0', '::/0'] },
+};
+
+interface Clone {
+  front?: Front;
+  /** The copies into and out of it, for which its removal waits. */
+  copies: Promise<unknown>[];
+}
+
+export class Clones {
+  readonly #server: LocalCluster;
+  readonly #options: Options;
+  readonly #folder: string;
+  readonly #clones = new Map<string, Clone>();
+  #client: Client | undefined;
+
+  /** The kubeconfigs are written to `folder`. */
+  constructor(server: LocalCluster, options: Options, folder: string) {
+    this.#server = server;
+    this.#options = options;
+    this.#folder = folder;
+  }
+
+  get #system(): Client {
+    this.#client ??= new Client(connectionOf('kubeconfig', join(this.#options.data, OPERATOR_KUBECONFIG)));
+    return this.#client;
+  }
+
+  create(from: string): Promise<ClusterAddress> {
+    const name = `clone-${randomBytes(6).toString('hex')}`;
+    const clone: Clone = { copies: [] };
+    this.#clones.set(name, clone);
+    const copy = this.#copy(from, name, clone);
+    for (const each of [clone, this.#clones.get(from)]) each?.copies.push(copy);
+    return copy.catch(async (error: unknown) => {
+      await this.remove(name).catch(() => {});
+      throw error;
+    });
+  }
+
+  async remove(name: string): Promise<void> {
+    const { front, copies = [] } = this.#clones.get(name) ?? {};
+    await Promise.allSettled(copies);
+    front?.close();
+    rmSync(this.#kubeconfigOf(name), { force: true });
+    await deleteCluster(this.#system, { name }, WAIT).catch((error: unknown) => {
+      if (!hasStatus(error, 404)) throw error;
+    });
+    this.#clones.delete(name);
+  }
+
+  async removeAll(): Promise<void> {
+    await Promise.all([...this.#clones.keys()].map((name) => this.remove(name)));
+  }
+
+  async #copy(from: string, name: string, clone: Clone): Promise<ClusterAddress> {
+    // A clone inherits no credentials. With all settings it accepts the same clients as its source.
+    const { kubernetesVersion: _, ...settings } = portableSettings(this.#server.settings());
+    const spec: ClusterSpec = { from, settings, ...UNRESTRICTED };
+    const cluster = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec };
+    await untilSettled(this.#system, await this.#system.json<ClusterObject>('POST', CLUSTERS_PATH, cluster), WAIT);
+    clone.front = await this.#server.openPort(name);
+    const url = localUrl(this.#options.bindAddress, clone.front.port);
+    const text = readFileSync(this.#server.kubeconfig, 'utf8');
+    writePrivately(this.#kubeconfigOf(name), text.replace(JSON.stringify(this.#server.url), JSON.stringify(url)));
+    return { name, url, kubeconfig: this.#kubeconfigOf(name) };
+  }
+
+  #kubeconfigOf(name: string): string {
+    return join(this.#folder, `${name}.kubeconfig`);
+  }
+}

@@ -1,0 +1,62 @@
+/** The process behind `startCluster`: runs one cluster and its clones until the test process disconnects. */
+import { once } from 'node:events';
+import { escapeControls } from '../../cli/terminal.ts';
+import { startCluster } from '../../local/cluster.ts';
+import { localNotices } from '../../local/flags/commands.ts';
+import { parseFlags, printNotices } from '../../local/flags/parse.ts';
+import { untilNodesReady } from '../../local/node-readiness.ts';
+import { parseOptions } from '../../local/options.ts';
+import { onStopSignal } from '../../local/signals.ts';
+import { dataFlags, withTemporaryFolder } from '../../local/throwaway.ts';
+import { say } from '../../local/usage.ts';
+import { forDataFolder } from '../../local/version-change.ts';
+import { webhookHint } from '../../local/webhook-hint.ts';
+import type { CallMessage, ReplyMessage } from '../messages.ts';
+import { Clones } from './clones.ts';
+import { flagsOf } from './flags.ts';
+
+const stopping = new AbortController();
+const stopped = once(stopping.signal, 'abort');
+onStopSignal(() => stopping.abort());
+if (!process.connected) stopping.abort();
+// Their reader may be gone before the cleanup is done.
+for (const stream of [process.stdout, process.stderr]) escapeControls(stream.on('error', () => {}));
+
+const reply = (message: ReplyMessage): Promise<unknown> => new Promise((sent) => process.send!(message, sent));
+
+async function answer(clones: Clones, call: CallMessage): Promise<void> {
+  const { id } = call;
+  try {
+    if (call.method === 'remove') await clones.remove(call.name);
+    await reply({ id, cluster: call.method === 'clone' ? await clones.create(call.name) : undefined });
+  } catch (error) {
+    await reply({ id, error: (error as Error).message });
+  }
+}
+
+async function serve(id: number, flags: string[], folder: string): Promise<void> {
+  const parsed = parseFlags(flags);
+  const options = parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]);
+  printNotices(localNotices('start', { ...parsed, existing: forDataFolder(options).existing }));
+  const cluster = await startCluster(options, say, stopping.signal, webhookHint(say));
+  try {
+    await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);
+    if (stopping.signal.aborted) return;
+    const clones = new Clones(cluster, options, folder);
+    process.on('message', (call: CallMessage) => void answer(clones, call));
+    await reply({ id, cluster: { name: 'default', kubeconfig: cluster.kubeconfig, url: cluster.url } });
+    await stopped;
+    // The user's own data folder stays.
+    if ('data' in parsed.given) await clones.removeAll();
+  } finally {
+    await cluster.stop();
+  }
+}
+
+const [first] = (await Promise.race([once(process, 'message'), stopped])) as [CallMessage];
+if (!stopping.signal.aborted && first.method === 'start')
+  await withTemporaryFolder((folder) => serve(first.id, flagsOf(first.options), folder)).catch(({ message }: Error) =>
+    stopping.signal.aborted ? say(`gunwale: ${message}`) : reply({ id: first.id, error: message }),
+  );
+// At once: the clones' ports are open, and so are those of a start that failed half-way.
+process.exit();

@@ -1,0 +1,86 @@
+/** docs/testing.md in a project that has installed the packed package and the test runners. Needs the npm registry. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import manifest from '../../../package.json' with { type: 'json' };
+import { isolated } from '../../runner/requirements.ts';
+import { codeBlocksOf, readPage } from '../../support/markdown.ts';
+import { copyCheckout, PATH } from './checkout.ts';
+import { launch, outputOf } from './run.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
+const project = join(folder, 'project');
+const blocks = codeBlocksOf(readPage('docs/testing.md'));
+const commands = blocks.filter(({ language }) => language === 'sh').map(({ text }) => text.trim());
+
+const FILES = {
+  'package.json': '{}',
+  'node.mjs': `import assert from 'node:assert';
+    import { test } from 'node:test';
+    import { CoreV1Api, KubeConfig } from '@kubernetes/client-node';
+    import { startCluster } from 'gunwale/testing';
+    test('a clone has the nodes', async (t) => {
+      const cluster = await startCluster({ simulatedNodes: 2 });
+      t.after(cluster.stop);
+      const config = new KubeConfig();
+      config.loadFromFile((await cluster.clone()).kubeconfig);
+      assert.equal((await config.makeApiClient(CoreV1Api).listNode()).items.length, 2);
+    });`,
+  'types.ts': `import { type Cluster, startCluster } from 'gunwale/testing';
+    export async function use(): Promise<string> {
+      await using cluster: Cluster = await startCluster({ simulatedNodes: 1, featureGates: ['A=true'] });
+      // @ts-expect-error
+      await startCluster({ simulatedNode: 1 });
+      return (await cluster.clone()).kubeconfig;
+    }`,
+};
+
+function npm(cwd: string, ...args: string[]): Promise<string> {
+  const flags = ['--prefer-offline', '--no-audit', '--no-fund'];
+  return outputOf(launch(['npm', ...args, ...flags], cwd, { ...process.env, PATH }));
+}
+
+beforeAll(async () => {
+  const checkout = join(folder, 'checkout');
+  copyCheckout(checkout);
+  await npm(checkout, 'pack');
+  mkdirSync(project);
+  for (const [name, text] of Object.entries(FILES)) writeFileSync(join(project, name), text);
+  for (const { language, text } of blocks)
+    if (language !== 'sh') writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)![1]!), text);
+  const { devDependencies: versions } = manifest;
+  const ours = (['@kubernetes/client-node', 'typescript'] as const).map((name) => `${name}@${versions[name]}`);
+  // Both runners support Node.js 20.
+  await npm(project, 'install', join(checkout, `gunwale-${manifest.version}.tgz`), 'jest@30', 'vitest@4', ...ours);
+}, 600_000);
+
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+/** Returns the output of a command that must succeed. */
+async function run(command: string, path: string): Promise<string> {
+  const env = { PATH: path, KUBECONFIG: join(project, 'no-kubeconfig'), NO_COLOR: '1' };
+  return outputOf(launch([...isolated(['sh', '-c', `${command} 2>&1`])], project, env));
+}
+
+describe.each([
+  ["the machine's Node.js", []],
+  ['Node.js 24', [dirname(process.execPath)]],
+])('in %s', (_, first) => {
+  const path = [...first, dirname(process.env.KUBECTL!), PATH].join(delimiter);
+  test.each([
+    [commands[0], /Tests +2 passed/],
+    [commands[1], /Tests: +1 passed/],
+    ['node --test node.mjs', /pass 1/],
+  ])('%s', async (command, summary) => {
+    expect(await run(command!, path)).toMatch(summary);
+  });
+});
+
+test.each(['nodenext', 'preserve'])(
+  'the types pass a strict check without any others, with module %s',
+  async (module) => {
+    const flags = `--strict --noEmit --skipLibCheck false --types '' --target es2022 --module ${module}`;
+    expect(await run(`npx tsc ${flags} types.ts`, PATH)).toBe('');
+  },
+);
