@@ -49,10 +49,9 @@ beforeAll(async () => {
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(project, name), text);
   for (const { language, text } of blocks)
     if (language !== 'sh') writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)![1]!), text);
-  const { devDependencies: versions } = manifest;
-  const ours = (['@kubernetes/client-node', 'typescript'] as const).map((name) => `${name}@${versions[name]}`);
   // Both runners support Node.js 20.
-  await npm(project, 'install', join(checkout, `gunwale-${manifest.version}.tgz`), 'jest@30', 'vitest@4', ...ours);
+  const tools = ['jest@30', 'vitest@4', `typescript@${manifest.devDependencies.typescript}`];
+  await npm(project, 'install', join(checkout, `gunwale-${manifest.version}.tgz`), ...tools);
 }, 600_000);
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -63,17 +62,19 @@ async function run(command: string, path: string): Promise<string> {
   return outputOf(launch([...isolated(['sh', '-c', `${command} 2>&1`])], project, env));
 }
 
+// Version 2 of the client does not load in Node.js 20. npx would find the Node.js 24 of the `node` package.
 describe.each([
-  ["the machine's Node.js", []],
-  ['Node.js 24', [dirname(process.execPath)]],
-])('in %s', (_, first) => {
+  ["the machine's Node.js", [], '1', 'node node_modules/.bin/'],
+  ['Node.js 24', [dirname(process.execPath)], '2', 'npx '],
+])('in %s', (_, first, clientVersion, npx) => {
+  beforeAll(async () => void (await npm(project, 'install', `@kubernetes/client-node@${clientVersion}`)));
   const path = [...first, dirname(process.env.KUBECTL!), PATH].join(delimiter);
   test.each([
     [commands[0], /Tests +2 passed/],
     [commands[1], /Tests: +1 passed/],
     ['node --test node.mjs', /pass 1/],
   ])('%s', async (command, summary) => {
-    expect(await run(command!, path)).toMatch(summary);
+    expect(await run(command!.replace('npx ', npx), path)).toMatch(summary);
   });
 });
 
