@@ -273,6 +273,8 @@ export interface ClusterOptions {
   simulatedNodes?: number | undefined;
   /** skip, with a warning, admission webhooks that only simulated pods serve (false) */
   skipSimulatedWebhooks?: boolean | undefined;
+  /** call no webhook, aggregated API, OIDC issuer, node or pod; only the audit webhook (false) */
+  offline?: boolean | undefined;
   /** with --workload-controllers: how long a node may be silent before it becomes Unknown (50s) */
   nodeMonitorGracePeriod?: string | undefined;
   /** with --workload-controllers: how many finished pods are kept; 0 or less keeps all (12500) */
