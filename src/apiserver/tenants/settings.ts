@@ -26,8 +26,8 @@ export const DEFAULT_TENANT = 'default' as TenantUid;
 export const SYSTEM_TENANT = 'system' as TenantUid;
 
 const HEADER = { alg: 'A256KW', enc: 'A256GCM' };
-/** Code that knows only the default release reads only format 1, so it refuses a cluster of any other release. */
-const FORMATS = { defaultRelease: 1, otherRelease: 2 };
+/** Older code ignores what it does not know, so another release and `offline` each have a format that it refuses. */
+const FORMATS = { defaultRelease: 1, otherRelease: 2, offline: 3 };
 
 /** While a change of version is checked: writes that would prevent it are refused. See `management/versions/fence.ts`. */
 export interface VersionFence {
@@ -175,13 +175,18 @@ export async function generateSettings(placement: Placement, algorithm?: 'RS256'
   return { placement, settings: {}, adminToken: generateAdminToken(), keys };
 }
 
+function formatOf(stored: StoredSettings): number {
+  if ({ ...stored.inherited, ...stored.settings }.offline === true) return FORMATS.offline;
+  return releaseOf(stored) === DEFAULT_RELEASE ? FORMATS.defaultRelease : FORMATS.otherRelease;
+}
+
 export async function encryptSettings(
   stored: StoredSettings,
   rootKey: string,
   tenant = DEFAULT_TENANT,
 ): Promise<Uint8Array> {
   const encoder = new TextEncoder();
-  const version = releaseOf(stored) === DEFAULT_RELEASE ? FORMATS.defaultRelease : FORMATS.otherRelease;
+  const version = formatOf(stored);
   const jwe = new CompactEncrypt(encoder.encode(JSON.stringify(stored))).setProtectedHeader({ ...HEADER, version });
   return encoder.encode(await jwe.encrypt((await settingsKeys(rootKey, tenant))[0]!));
 }
