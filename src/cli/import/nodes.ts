@@ -30,7 +30,7 @@ export function simulatedNodeFor(
       name,
       uid: randomUUID(),
       creationTimestamp: now,
-      labels: { ...node.metadata.labels, [SIMULATED_LABEL]: 'true', 'kubernetes.io/hostname': name },
+      labels: { 'kubernetes.io/hostname': name, ...node.metadata.labels, [SIMULATED_LABEL]: 'true' },
       annotations: { 'gunwale.dev/source-node': node.metadata.name! },
     },
     spec: {

@@ -19,7 +19,7 @@ import {
   pathOf,
 } from './discovery.ts';
 import type { ImportFlags } from './flags.ts';
-import { Notes } from './notes.ts';
+import { labelOf, Notes } from './notes.ts';
 import { entryFor } from './objects.ts';
 import { type BadResponse, isLocalFailure, type Source } from './source.ts';
 import type { Staging } from './staging.ts';
@@ -123,12 +123,16 @@ export class Reader {
     this.#objects++;
     const entry = await entryFor(item, collection, { release: settings.kubernetesVersion, includeSecrets }, notes);
     if (entry === undefined) return;
-    if (nameOfResource(collection) !== 'nodes') await this.#stageOffNodes(entry);
+    if (nameOfResource(collection) !== 'nodes') await this.#stageOffNodes(entry, notes);
     else if (this.nodes.size <= MAX_SIMULATED_NODES) this.nodes.set(entry.key, summaryOf(entry.object));
   }
 
   /** Done here and not by the server, so that the staged objects are exactly the owners that the copy will have. */
-  async #stageOffNodes(entry: Entry): Promise<void> {
-    for await (const moved of withoutRealNodes([entry], 0)) this.#staging.add(moved);
+  async #stageOffNodes(entry: Entry, notes: Notes): Promise<void> {
+    const [moved] = await Array.fromAsync(withoutRealNodes([entry], 0));
+    if (moved !== undefined) this.#staging.add(moved);
+    else if (entry.object.kind === 'Pod')
+      notes.add('Not copied: DaemonSet pods, static pods and pods that are being deleted', labelOf(entry.object));
+    else notes.add("Not copied: objects that describe the source's nodes", labelOf(entry.object));
   }
 }

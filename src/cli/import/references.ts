@@ -5,8 +5,9 @@
 import { randomUUID } from 'node:crypto';
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { builtinAt, type Entry, encodeEntry, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
-import { ACCOUNT_NAME, ALLOCATOR_LABEL, TOKEN_SECRET } from '../../apiserver/resources/controlled.ts';
-import { at, mapOf, text } from '../../machinery/api/fields.ts';
+import { ACCOUNT_NAME, ALLOCATOR_LABEL, isTerminal, TOKEN_SECRET } from '../../apiserver/resources/controlled.ts';
+import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
+import { at, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';
 import { addressText } from '../../machinery/meta/cidr.ts';
@@ -76,11 +77,26 @@ const lacksAccount = ({ type, metadata }: KubeObject, staging: Staging): boolean
   type === TOKEN_SECRET &&
   !staging.hasKey(`/registry/serviceaccounts/${metadata.namespace}/${metadata.annotations?.[ACCOUNT_NAME]}`);
 
+/** Pods are read before Jobs, so this one was still running then, and has ended since. */
+function outlivesJob(pod: KubeObject, staging: Staging): boolean {
+  const owner = controllerOf(pod);
+  if (owner?.kind !== 'Job' || isTerminal(pod)) return false;
+  const [job] = staging.entries(`/registry/jobs/${pod.metadata.namespace}/${owner.name}`);
+  if (job?.object.metadata.uid !== owner.uid) return false;
+  return objects(at(job.object, 'status', 'conditions')).some(
+    ({ type, status }) => (type === 'Complete' || type === 'Failed') && status === 'True',
+  );
+}
+
 export function* consistentRecords(staging: Staging, notes: Notes): Generator<PlainRecord, void> {
   for (const entry of staging.entries(REGISTRY_PREFIX)) {
     const kind = builtinAt(entry.key)?.kind;
     if (kind === 'Secret' && lacksAccount(entry.object, staging)) {
       notes.add('Not copied: token Secrets whose ServiceAccounts were not copied', labelOf(entry.object));
+      continue;
+    }
+    if (kind === 'Pod' && outlivesJob(entry.object, staging)) {
+      notes.add('Not copied: pods whose Jobs finished while the source was read', labelOf(entry.object));
       continue;
     }
     const owned = withKnownOwners(entry.object, staging, notes);

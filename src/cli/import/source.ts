@@ -42,7 +42,15 @@ export class Source {
     this.#client = client;
   }
 
+  /** After a 401, a credential plugin runs again, so a token that expires during a long read is replaced. */
   get(path: string): Promise<JsonObject> {
+    return this.#getPatiently(path).catch((error: unknown) => {
+      if (!hasStatus(error, 401)) throw error;
+      return this.#getPatiently(path);
+    });
+  }
+
+  #getPatiently(path: string): Promise<JsonObject> {
     return retry(
       PATIENCE_MS,
       () =>
