@@ -9,6 +9,7 @@ import { JURISDICTIONS } from '../../protocol/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
 import { type ImportFlags, withImportFlags } from '../import/flags.ts';
+import { settingsFromSnapshot } from '../import/settings.ts';
 import { clusterName, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson, say } from '../output.ts';
 import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
@@ -70,7 +71,11 @@ async function createFromSnapshot(
   ]);
   const snapshot = await openSnapshot(flags.fromSnapshot!, flags);
   const { kubernetesVersion: version, ...settings } = snapshot.header.settings;
-  const created = await postCluster(system, name, change({ version, settings }, version));
+  const created = await postCluster(
+    system,
+    name,
+    change({ version, settings: settingsFromSnapshot(settings) }, version),
+  );
   try {
     await untilSettled(system, created, flags);
     await restoreSnapshot(system, name, snapshot, { isClone: true });

@@ -19,7 +19,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import { Client } from '../client.ts';
 import type { SpecChange } from '../cluster/spec-flags.ts';
-import type { WaitFlags } from '../cluster/wait.ts';
+import { untilSettled, type WaitFlags } from '../cluster/wait.ts';
 import { readKubeconfig } from '../kubeconfig.ts';
 import { say, withoutFraction } from '../output.ts';
 import { restoreSnapshot } from '../snapshot/restore.ts';
@@ -29,14 +29,13 @@ import { simulatedNodeFor } from './nodes.ts';
 import { createFilled, type PostCluster } from './provisional.ts';
 import { Reader } from './read.ts';
 import { addImpliedObjects, consistentRecords } from './references.ts';
-import { serviceRangeOf } from './service-range.ts';
+import { readOwnService, serviceRangeOf } from './service-range.ts';
+import { COPY_SETTINGS } from './settings.ts';
 import { Source } from './source.ts';
 import { Staging } from './staging.ts';
 
 /** If the source has no node, or none can be read. */
 const FALLBACK_NODES = 3;
-/** The copy takes the source's role bindings, and one of those may let anybody in. */
-const SETTINGS = { offline: true, skipSimulatedWebhooks: true, authentication: { anonymous: { enabled: false } } };
 
 /** The source's version, and the closest release that a cluster can be. */
 async function versionOf(source: Source): Promise<{ actual: string; closest: Release }> {
@@ -52,7 +51,7 @@ function apiSettingsOf({ version, settings }: ClusterSpec): ApiSettings {
 }
 
 function* snapshotOf(header: SnapshotHeader, records: Iterable<PlainRecord>): Generator<Buffer, void> {
-  const first = jsonLine({ ...formatFor(header.settings.kubernetesVersion), ...header });
+  const first = jsonLine({ ...formatFor(header.settings), ...header });
   const trailer = { objects: 0, checksum: nextChecksum('', first) };
   yield joinLines([first]);
   for (const record of records) {
@@ -86,7 +85,7 @@ export async function importCluster(
   };
   const { actual, closest } = await versionOf(source).catch(unreadable);
   const specWith = (settings: object): ClusterSpec =>
-    change({ version: closest, settings: { ...SETTINGS, ...settings } }, closest);
+    change({ version: closest, settings: { ...COPY_SETTINGS, ...settings } }, closest);
   // A name that is taken or a quota that is used up must not show only after all has been read.
   const draft = await post(specWith({}), true);
   const settings = apiSettingsOf(draft.spec);
@@ -97,7 +96,7 @@ export async function importCluster(
   await reader.readAll().catch(unreadable);
   const { notes, nodes } = reader;
   const spec = specWith({
-    serviceClusterIPRange: serviceRangeOf(staging),
+    serviceClusterIPRange: serviceRangeOf(staging, await readOwnService(source).catch(unreadable)),
     simulatedNodes: Math.min(
       nodes.size || FALLBACK_NODES,
       draft.spec.limits?.simulatedNodes ?? DEFAULT_LIMITS.simulatedNodes,
@@ -128,5 +127,5 @@ export async function importCluster(
     say(
       "Warning: the copy holds secret values of the source. Helm's release records include each release's values and Secrets.",
     );
-  return cluster;
+  return untilSettled(system, cluster, flags);
 }

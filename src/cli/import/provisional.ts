@@ -26,6 +26,12 @@ const setTtl = (
   ttl: string | null,
 ): Promise<ClusterObject> => system.json('PATCH', clusterPath(name), { metadata: { uid }, spec: { ttl } });
 
+/** The resourceVersion keeps a request that arrives late, after its timeout, from making a finished copy expire. */
+async function renew(system: Client, { metadata: { name, uid } }: ClusterObject, ttl: () => string): Promise<void> {
+  const { resourceVersion } = (await system.json<ClusterObject>('GET', clusterPath(name))).metadata;
+  await system.json('PATCH', clusterPath(name), { metadata: { uid, resourceVersion }, spec: { ttl: ttl() } });
+}
+
 function discard(system: Client, { metadata }: ClusterObject, flags: WaitFlags): Promise<void> {
   const subject = `The copy is incomplete, so cluster ${metadata.name}`;
   return deleteCluster(system, metadata, flags).then(
@@ -37,6 +43,7 @@ function discard(system: Client, { metadata }: ClusterObject, flags: WaitFlags):
   );
 }
 
+/** Returns as soon as the cluster has the TTL of `spec`, from when on it is complete and must not be discarded. */
 export async function createFilled(
   system: Client,
   post: PostCluster,
@@ -57,7 +64,7 @@ export async function createFilled(
   try {
     const created = await post({ ...spec, ttl: shortTtl() });
     const filled = whileRenewing(
-      () => setTtl(system, created, shortTtl()),
+      () => renew(system, created, shortTtl),
       () => untilSettled(system, created, flags).then(() => fill(created.metadata.name)),
     );
     try {
@@ -66,8 +73,7 @@ export async function createFilled(
         await discard(system, created, flags);
         process.exit(128 + constants.signals[signal]);
       }
-      const kept = await retry(RENEWAL_MS, () => setTtl(system, created, spec.ttl ?? null), isTransient);
-      return await untilSettled(system, kept, flags);
+      return await retry(RENEWAL_MS, () => setTtl(system, created, spec.ttl ?? null), isTransient);
     } catch (error) {
       await discard(system, created, flags);
       throw error;
@@ -78,10 +84,10 @@ export async function createFilled(
 }
 
 /** No renewal is in flight when this returns. One that fails is made up for by the next. */
-async function whileRenewing(renew: () => Promise<unknown>, work: () => Promise<void>): Promise<undefined> {
+async function whileRenewing(extend: () => Promise<unknown>, work: () => Promise<void>): Promise<undefined> {
   let renewal: Promise<unknown> = Promise.resolve();
   const timer = setInterval(() => {
-    renewal = Promise.allSettled([renewal, renew()]);
+    renewal = Promise.allSettled([renewal, extend()]);
   }, RENEWAL_MS);
   try {
     await work();

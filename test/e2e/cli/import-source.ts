@@ -19,6 +19,9 @@ export function item(id: string, fields: object = {}, metadata: object = {}): It
   return { ...fields, metadata: { ...identity, creationTimestamp: '2024-01-01T00:00:00Z', ...metadata } };
 }
 
+export const configMaps = (count: number, bytes = 1): Item[] =>
+  Array.from({ length: count }, (_, i) => item(`shop/map-${i}`, { data: { a: 'x'.repeat(bytes) } }));
+
 export function refuse(response: ServerResponse, code: number, message = 'refused'): true {
   response.writeHead(code).end(JSON.stringify({ kind: 'Status', apiVersion: 'v1', status: 'Failure', code, message }));
   return true;
@@ -50,6 +53,8 @@ function responseTo({ pathname, searchParams }: URL, collections: Record<string,
   const [, namespace] = /\/namespaces\/([^/]+)/.exec(pathname) ?? [];
   if (pathname === `/api/v1/namespaces/${namespace}`)
     return collections['v1 namespaces']!.find(({ metadata }) => metadata.name === namespace);
+  if (pathname === '/api/v1/namespaces/default/services/kubernetes')
+    return collections['v1 services']?.find(({ metadata }) => metadata.name === 'kubernetes');
   const path = pathname.replace(`/namespaces/${namespace}`, '');
   const key = served.find(([groupVersion, resource]) => `${prefixOf(groupVersion)}/${resource}` === path)?.join(' ');
   if (key === undefined) return undefined;

@@ -1,59 +1,30 @@
 /** `cluster create --from-kubeconfig` with a mock source. import-reference.e2e.ts copies a real kube-apiserver. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { CLUSTERS_PATH, type ClusterObject } from '../../../src/apiserver/tenants/cluster-resource.ts';
-import { Client } from '../../../src/cli/client.ts';
-import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
-import { systemClient } from '../../../src/cli/management.ts';
-import { type Item, item, type MockSource, refuse, startSource, uidOf } from './import-source.ts';
-import { gunwale, listen, type Outcome, outputOf, type Running } from './run.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { CLUSTERS_PATH } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import {
+  clientOf,
+  clusterNamed,
+  copy,
+  failure,
+  folder,
+  namesAt,
+  POLL,
+  run,
+  succeeded,
+  system,
+  temporaryFiles,
+  useServer,
+} from './import-server.ts';
+import { configMaps, type Item, item, refuse, startSource, uidOf } from './import-source.ts';
+import { listen, outputOf } from './run.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
-const temporary = join(folder, 'tmp');
-const POLL = { timeout: 15_000, interval: 100 };
 const PASSWORD = 'hunter2-of-production';
 const SHOP = '/api/v1/namespaces/shop';
-let server: Running;
-let system: Client;
 
-const run = (line: string): Running => gunwale(line.split(' '), folder, { TMPDIR: temporary });
-
-function copy(source: MockSource, line: string): Running {
-  writeFileSync(join(folder, 'prod.kubeconfig'), source.kubeconfig);
-  return run(`cluster create ${line} --from-kubeconfig prod.kubeconfig`);
-}
-
-async function succeeded({ ended }: Running): Promise<Outcome> {
-  const outcome = await ended;
-  expect(outcome.code, outcome.stderr).toBe(0);
-  return outcome;
-}
-
-async function clientOf(name: string): Promise<Client> {
-  const file = join(folder, `${name}.kubeconfig`);
-  writeFileSync(file, await outputOf(run(`cluster kubeconfig ${name}`)));
-  return new Client(readKubeconfig(file));
-}
-
-const clusterNamed = async (name: string): Promise<ClusterObject | undefined> =>
-  (await system.json<{ items: ClusterObject[] }>('GET', CLUSTERS_PATH)).items.find((one) => one.metadata.name === name);
-const namesAt = async (client: Client, path: string): Promise<string[]> =>
-  (await client.json<{ items: Item[] }>('GET', path)).items.map(({ metadata }) => metadata.name);
-
-beforeAll(async () => {
-  mkdirSync(temporary);
-  server = gunwale(['start', '--port=0', '--replicas=1'], folder);
-  await server.printed('Ready after');
-  system = systemClient({ data: join(folder, '.gunwale') });
-});
-
-afterAll(async () => {
-  await server.stop();
-  rmSync(folder, { recursive: true, force: true });
-});
+useServer();
 
 const ownedBy = (apiVersion: string, kind: string, name: string): object => ({
   ownerReferences: [{ apiVersion, kind, name, uid: uidOf(name) }],
@@ -69,8 +40,6 @@ const service = (id: string, clusterIPs: string[]): Item =>
       ports: [{ port: 443 }],
     },
   });
-const configMaps = (count: number, bytes = 1): Item[] =>
-  Array.from({ length: count }, (_, i) => item(`shop/map-${i}`, { data: { a: 'x'.repeat(bytes) } }));
 
 /** Each address in it is `port` on this machine. */
 function production(port: number): Record<string, Item[]> {
@@ -302,8 +271,11 @@ test('copies an old, unreliable and partly forbidden source, and never calls it 
   await outputOf(run('cluster update clone --reset-settings'));
   const write = async (name: string): Promise<unknown> =>
     (await clientOf(name)).json('POST', `${SHOP}/configmaps`, { metadata: { generateName: 'new-' } });
-  await Promise.all([write('copy'), write('clone')]);
-  await expect(write('restored')).rejects.toThrow('offline');
+  await Promise.all([write('copy'), write('clone'), write('restored')]);
+  expect((await clusterNamed('restored'))!.spec.settings).toMatchObject({
+    simulatedNodes: 1,
+    authentication: { anonymous: { enabled: false } },
+  });
   await client.json('POST', '/apis/example.com/v2/namespaces/shop/widgets', {
     apiVersion: 'example.com/v2',
     kind: 'Widget',
@@ -340,11 +312,6 @@ test('copies the chosen namespaces and Secret values, and shrinks pages of large
 
 test('names the cause of a failure, and leaves no cluster', async () => {
   const source = await startSource({ 'v1 namespaces': [namespace('shop')], 'v1 configmaps': configMaps(12, 500_000) });
-  const failure = async (running: Running): Promise<string> => {
-    const { code, stderr } = await running.ended;
-    expect(code).toBe(1);
-    return stderr;
-  };
   await system.json('POST', CLUSTERS_PATH, {
     apiVersion: 'tenancy.gunwale.dev/v1',
     kind: 'Cluster',
@@ -367,17 +334,11 @@ test('names the cause of a failure, and leaves no cluster', async () => {
   expect(await clusterNamed('bad')).toBeUndefined();
 });
 
-test('an interrupt deletes the cluster, and after a kill it is about to expire', async () => {
-  const source = await startSource({ 'v1 configmaps': configMaps(40, 300_000) });
-  const stopped = async (name: string, signal: NodeJS.Signals): Promise<Outcome> => {
-    const running = copy(source, name);
-    await expect.poll(() => clusterNamed(name), { ...POLL, interval: 20 }).toBeDefined();
-    running.child.kill(signal);
-    return running.ended;
-  };
-  expect((await stopped('interrupted', 'SIGINT')).code).toBe(130);
+test('an interrupt deletes the cluster, and leaves no file', async () => {
+  const running = copy(await startSource({ 'v1 configmaps': configMaps(40, 300_000) }), 'interrupted');
+  await expect.poll(() => clusterNamed('interrupted'), { ...POLL, interval: 20 }).toHaveProperty('spec.ttl');
+  running.child.kill('SIGINT');
+  expect((await running.ended).code).toBe(130);
   expect(await clusterNamed('interrupted')).toBeUndefined();
-  await stopped('killed', 'SIGKILL');
-  expect((await clusterNamed('killed'))!.spec.ttl).toMatch(/^6\ds$/);
-  expect(readdirSync(temporary).filter((name) => name !== 'node-compile-cache')).toEqual([]);
+  expect(temporaryFiles()).toEqual([]);
 });

@@ -4,7 +4,8 @@
  *
  * - Header: `format`, `version`, `cluster`, `createdAt`, `revision`, and `settings` with `serviceClusterIPRange` and
  *   `kubernetesVersion`. Without the latter it is 1.36. Any other release makes the file version 2, which older code refuses.
- *   `settings.offline` is present only if it is true.
+ *   An offline cluster's file is version 3, because older code would call the addresses in its objects. Only there does
+ *   `settings` have `offline`, `skipSimulatedWebhooks` and `simulatedNodes`.
  * - One line per object. It starts with `{"resource":` and the plural name, and its `object` has no resourceVersion. A
  *   custom resource also has `definition`: its CRD's `generation`, and the `selectableFields` when it was last written.
  * - Trailer: `objects` (the count) and `checksum`. A download that fails ends with `error` instead.
@@ -16,13 +17,17 @@
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
-import { DEFAULT_RELEASE, RELEASES, type Release } from '../../../machinery/api/releases.ts';
+import { DEFAULT_RELEASE, RELEASES } from '../../../machinery/api/releases.ts';
 
 export const FORMAT = { format: 'gunwale-snapshot', version: 1 } as const;
 const OTHER_RELEASE_VERSION = 2;
+const OFFLINE_VERSION = 3;
 
-export const formatFor = (release: Release): { format: string; version: number } =>
-  release === DEFAULT_RELEASE ? FORMAT : { ...FORMAT, version: OTHER_RELEASE_VERSION };
+export function formatFor(settings: Partial<SnapshotHeader['settings']>): { format: string; version: number } {
+  const { kubernetesVersion = DEFAULT_RELEASE, offline } = settings;
+  if (offline) return { ...FORMAT, version: OFFLINE_VERSION };
+  return kubernetesVersion === DEFAULT_RELEASE ? FORMAT : { ...FORMAT, version: OTHER_RELEASE_VERSION };
+}
 
 /** The largest object is 3 MiB. */
 export const MAX_LINE_BYTES: number = (3 << 20) + (64 << 10);
@@ -53,6 +58,8 @@ const headerSchema = v.object({
     serviceClusterIPRange: v.pipe(v.string(), v.regex(/^[\da-f.:/,]{1,100}$/i)),
     kubernetesVersion: v.optional(v.picklist(RELEASES), DEFAULT_RELEASE),
     offline: v.optional(v.literal(true)),
+    skipSimulatedWebhooks: v.optional(v.boolean()),
+    simulatedNodes: v.optional(v.pipe(v.number(), v.integer(), v.minValue(0))),
   }),
 });
 
@@ -90,8 +97,7 @@ export function requireFormat({ format, version, settings }: Record<string, unkn
     throw new SnapshotError(
       'this is not a Gunwale snapshot, or it was compressed, reformatted or converted from UTF-8',
     );
-  const { kubernetesVersion = DEFAULT_RELEASE } = (settings ?? {}) as Partial<SnapshotHeader['settings']>;
-  const expected = formatFor(kubernetesVersion).version;
+  const expected = formatFor(settings ?? {}).version;
   if (version !== expected)
     throw new SnapshotError(
       `the snapshot has format version ${version}, and this Gunwale reads version ${expected}: upgrade it`,

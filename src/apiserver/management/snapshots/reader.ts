@@ -18,7 +18,7 @@ import {
 import type { Config } from '../../config/index.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
-import { formatFor, joinLines, jsonLine, nextChecksum } from './format.ts';
+import { formatFor, joinLines, jsonLine, nextChecksum, type SnapshotHeader } from './format.ts';
 
 const AFTER_ALL_KEYS = '\u{10ffff}';
 
@@ -112,20 +112,29 @@ function explainCompaction(error: unknown): never {
     : error;
 }
 
+function savedSettings(config: Config): SnapshotHeader['settings'] {
+  const { serviceClusterIPRange, kubernetesVersion, offline, skipSimulatedWebhooks, simulatedNodes } = config;
+  return {
+    serviceClusterIPRange,
+    kubernetesVersion,
+    ...(offline && { offline, skipSimulatedWebhooks, simulatedNodes }),
+  };
+}
+
 /** The plain file, a page at a time. */
 export async function* snapshotChunks(
   reader: ObjectReader,
   now: Date,
   signal?: AbortSignal,
 ): AsyncGenerator<Buffer, void> {
-  const { tenant, serviceClusterIPRange, kubernetesVersion, offline } = reader.config;
-  const { revision } = reader;
+  const { config, revision } = reader;
+  const settings = savedSettings(config);
   const header = jsonLine({
-    ...formatFor(kubernetesVersion),
-    cluster: tenant.name,
+    ...formatFor(settings),
+    cluster: config.tenant.name,
     createdAt: now.toISOString(),
     revision,
-    settings: { serviceClusterIPRange, kubernetesVersion, ...(offline && { offline }) },
+    settings,
   });
   const trailer = { objects: 0, checksum: nextChecksum('', header) };
   const chunks = [joinLines([header])];
