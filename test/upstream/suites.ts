@@ -61,12 +61,12 @@ export const importFromMock = (): Suite => ({
   requires: [networkNamespace],
 });
 
-/** The same with the reference as the source, and the commands of docs/import.md. */
+/** The same with the reference as the source, the commands of docs/import.md, and the cases that are too slow for CI. */
 export function importFromReference(): Suite {
   const programs = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler', 'fakenodes', 'kubectl'];
   return {
     name: 'import-reference',
-    command: vitest('cli', 'import-reference.e2e'),
+    command: vitest('cli', ...['reference', 'cases', 'expiry', 'rollback'].map((name) => `import-${name}.e2e`)),
     isolate: true,
     prepare: [downloadSource, buildPrograms(programs), downloadManifests, node('test/edge/acceptance/install-helm.ts')],
     requires: [networkNamespace, helmSource, ...['go', 'curl', 'openssl'].map(program)],
