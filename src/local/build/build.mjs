@@ -17,10 +17,10 @@ const parsedJson = {
  * esbuild hoists external imports, so every command would load these packages, which takes longer than all else at its start.
  * They are loaded when an export is first read. The proxy is the prototype, because esbuild keeps that when it copies a module.
  */
-const lazyPackages = {
+const lazyPackages = (filter) => ({
   name: 'lazy-packages',
   setup(build) {
-    build.onResolve({ filter: /^(@peculiar\/x509|ws|yaml)$/ }, ({ path }) => ({ path, namespace: 'lazy' }));
+    build.onResolve({ filter }, ({ path }) => ({ path, namespace: 'lazy' }));
     build.onLoad({ filter: /./, namespace: 'lazy' }, ({ path }) => ({
       contents: `let loaded;
         const get = (_, name) => (loaded ??= requirePackage(${JSON.stringify(path)}))[name];
@@ -30,7 +30,7 @@ const lazyPackages = {
       js: "const requirePackage = (await import('node:module')).createRequire(import.meta.url);",
     };
   },
-};
+});
 
 const common = { bundle: true, format: 'esm', legalComments: 'none', loader: { '.sql': 'text' }, metafile: true };
 /** Every MB of a script costs workerd five MB of memory. Names stay as they are: stack traces are read by people. */
@@ -49,7 +49,7 @@ const forNode = {
   platform: 'node',
   target: 'node20',
   external: ['commander', 'openid-client', 'reflect-metadata', 'workerd'],
-  plugins: [lazyPackages],
+  plugins: [lazyPackages(/^(@peculiar\/x509|ws|yaml)$/)],
 };
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
@@ -59,7 +59,12 @@ const products = [
   { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', options: forWorkerd },
   { output: 'replica.js', entry: 'durable-objects/main.ts', options: forWorkerd },
   { output: 'local.mjs', entry: 'src/cli/main.ts', options: forNode },
-  { output: 'testing-server.mjs', entry: 'src/testing/server/main.ts', options: forNode },
+  // Every start creates certificates, and the library's many files load faster from the bundle.
+  {
+    output: 'testing-server.mjs',
+    entry: 'src/testing/server/main.ts',
+    options: { ...forNode, plugins: [lazyPackages(/^(ws|yaml)$/)] },
+  },
   // CommonJS, which both `import` and Jest's `require` can load.
   {
     output: 'testing.cjs',
