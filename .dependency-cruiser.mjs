@@ -20,6 +20,7 @@ const order = [
   'local',
   'cli',
   'testing',
+  'action',
   'console',
 ];
 
@@ -36,7 +37,7 @@ const WORKER_ONLY = [
   LOCAL_WORKER,
   '^durable-objects/',
 ];
-const NODE = { path: src(['egress', 'local', 'cli', 'testing']), pathNot: LOCAL_WORKER };
+const NODE = { path: src(['egress', 'local', 'cli', 'testing', 'action']), pathNot: LOCAL_WORKER };
 const BROWSER = src(['console']);
 /** The modules of Node.js that the Worker uses, all of which workerd provides. */
 const IN_WORKERD = '^(node:)?(async_hooks|buffer|crypto|net|util|zlib)$';
@@ -69,6 +70,7 @@ export default {
     forbid('worker-imports-node', { path: WORKER }, { dependencyTypes: ['core'], pathNot: IN_WORKERD }),
     forbid('worker-imports-node', { path: WORKER }, NODE),
     forbid('worker-imports-node', { path: WORKER }, { path: NODE_PACKAGES }),
+    forbid('action-imports-package', { path: src(['action']) }, { path: 'node_modules/', reachable: true }),
     forbid('node-imports-worker', NODE, { path: [...WORKER_ONLY, '^cloudflare:'] }),
     forbid('shared-imports-worker', { path: src(upTo('apiserver/server')) }, { path: '^cloudflare:' }),
     forbid('server-imports-browser', { pathNot: BROWSER }, { path: BROWSER_PACKAGES }),

@@ -5,6 +5,7 @@ export default ({ production }) => ({
   entry: [
     'src/{worker,isolating-worker}.ts!',
     'durable-objects/main.ts!',
+    'src/action/{main,post,hold}.ts!',
     'src/cli/{gunwale.mjs,main.ts}!',
     'src/console/main.tsx!',
     'src/deployment/isolates/main.ts!',

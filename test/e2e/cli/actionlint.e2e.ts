@@ -1,10 +1,11 @@
-import { globSync } from 'node:fs';
+import { cpSync, globSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { projectFolder } from '../../../src/local/project.ts';
+import { projectFile, projectFolder } from '../../../src/local/project.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { launch } from './run.ts';
 import { ACTIONLINT } from './suites.ts';
-import { codeBlocks } from './workflows.ts';
+import { ACTION, codeBlocks } from './workflows.ts';
 
 test('actionlint accepts the documented workflows, and rejects a branch name in a script', async () => {
   const [local, hosted] = codeBlocks('yaml');
@@ -13,6 +14,23 @@ test('actionlint accepts the documented workflows, and rejects a branch name in 
   const lint = (...files: string[]): Promise<unknown> => launch([ACTIONLINT, ...files], folder).ended;
   expect(await lint('local.yaml', 'hosted.yaml')).toEqual({ code: 0, stdout: '', stderr: '' });
   expect(await lint('injected.yaml')).toMatchObject({ code: 1, stdout: expect.stringContaining('untrusted') });
+});
+
+test('actionlint accepts action.yml, and checks the documented inputs against it', async () => {
+  // It reads the metadata of local actions only.
+  const [local, hosted] = codeBlocks('yaml').map((text) => text.replace(ACTION, './gunwale'));
+  const folder = temporaryFolder({
+    '.git/HEAD': '',
+    '.github/workflows/local.yaml': local!,
+    '.github/workflows/hosted.yaml': hosted!,
+    '.github/workflows/typo.yaml': hosted!.replace('from:', 'form:'),
+  });
+  for (const path of ['action.yml', 'src/action'])
+    cpSync(projectFile(path), join(folder, 'gunwale', path), { recursive: true });
+  const lint = (...names: string[]): Promise<unknown> =>
+    launch([ACTIONLINT, ...names.map((name) => `.github/workflows/${name}.yaml`)], folder).ended;
+  expect(await lint('local', 'hosted')).toEqual({ code: 0, stdout: '', stderr: '' });
+  expect(await lint('typo')).toMatchObject({ code: 1, stdout: expect.stringContaining('input "form" is not defined') });
 });
 
 test("actionlint accepts the project's own workflows", async () => {

@@ -11,7 +11,6 @@ import { temporaryFolder } from '../../support/temporary.ts';
 import { copyCheckout, kubectlIn, PATH } from './checkout.ts';
 import { resolutions } from './resolutions.ts';
 import { launch, outputOf, type Running } from './run.ts';
-import { INSTALL_STEP, jobOf, runJob } from './workflows.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const checkout = join(folder, 'checkout');
@@ -67,15 +66,7 @@ test('every path that resolves without `exports` resolves to the same file with 
 
 test('installed globally from the tarball, it starts and bundles', async () => {
   const prefix = temporaryFolder();
-  const config = { npm_config_prefix: prefix, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
-  await runJob(
-    jobOf('chart', ({ name }) => name === INSTALL_STEP),
-    {
-      folder: prefix,
-      env: { ...process.env, PATH, ...config },
-      expressions: { 'vars.GUNWALE_SOURCE': join(checkout, packed.filename) },
-    },
-  );
+  await npm(prefix, 'install', '--global', `--prefix=${prefix}`, '--install-links', join(checkout, packed.filename));
   await exercise(prefix, 'bin/gunwale');
 });
 

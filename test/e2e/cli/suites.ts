@@ -14,7 +14,7 @@ export const previewSuites: readonly Suite[] = [
   {
     name: 'previews',
     command: files('run.e2e', 'envtest.e2e', 'workflows.e2e', 'getting-started.e2e', 'versions.e2e'),
-    requires: [networkNamespace, helmSource, program('curl'), program('jq')],
+    requires: [networkNamespace, helmSource],
     prepare: [node('test/edge/acceptance/install-helm.ts')],
     isolate: true,
   },

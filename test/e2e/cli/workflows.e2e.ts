@@ -1,85 +1,93 @@
-/** Runs the workflows of docs/previews.md. package.e2e.ts runs their install step. */
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { delimiter, dirname, join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { parseAllDocuments, stringify } from 'yaml';
-import { projectFile } from '../../../src/local/project.ts';
+/** Runs the workflows of docs/previews.md, and so action.yml, on a simulated runner. action.e2e.ts has the slow cases. */
+import { readdirSync } from 'node:fs';
+import { delimiter, dirname } from 'node:path';
+import { expect, test } from 'vitest';
 import { findHelm } from '../../edge/acceptance/helm.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
-import { gunwale, launch, listen, outputOf } from './run.ts';
-import { codeBlocks, INSTALL_STEP, type Job, jobOf, runJob } from './workflows.ts';
+import { startDeployment } from './hosted-previews.ts';
+import { expectNoTrace } from './leftovers.ts';
+import { launch, outputOf } from './run.ts';
+import { Job } from './simulated-runner.ts';
+import { ACTION, stepsOf } from './workflows.ts';
 
 const BRANCH = `a,b=c'"$(touch\${IFS}injected)\`false\``;
+const PATH = [dirname(findHelm() ?? 'helm'), process.env.PATH].join(delimiter);
+const server = 'https://127.0.0.1:1';
 
-const installed = (workflow: string): Job => jobOf(workflow, ({ name }) => name !== INSTALL_STEP);
-
-/** A repository with the chart of `helm create`, and a PATH with gunwale and helm. */
-async function repository(): Promise<{ folder: string; PATH: string }> {
+/** A repository with the chart of `helm create`. */
+async function repository(): Promise<string> {
   const folder = temporaryFolder();
-  mkdirSync(join(folder, 'bin'));
-  symlinkSync(projectFile('src/cli/gunwale.mjs'), join(folder, 'bin/gunwale'));
-  const PATH = [join(folder, 'bin'), dirname(findHelm() ?? 'helm'), process.env.PATH].join(delimiter);
   await outputOf(launch(['helm', 'create', 'chart'], folder, { PATH }));
-  return { folder, PATH };
-}
-
-/** Stands in for the endpoint at which a job requests its OIDC token. */
-async function tokenEndpoint(value: string): Promise<NodeJS.ProcessEnv> {
-  const server = createServer(({ url, headers }, response) => {
-    const isValid = url === '/?api-version=2.0&audience=gunwale' && headers.authorization === 'Bearer job';
-    response.writeHead(isValid ? 200 : 401).end(JSON.stringify({ value }));
-  });
-  onTestFinished(() => void server.close());
-  const url = `http://127.0.0.1:${await listen(server)}/?api-version=2.0`;
-  return { ACTIONS_ID_TOKEN_REQUEST_URL: url, ACTIONS_ID_TOKEN_REQUEST_TOKEN: 'job' };
+  return folder;
 }
 
 test('a local cluster per job', async () => {
-  const { folder, PATH } = await repository();
-  expect(await runJob(installed('chart'), { folder, env: { PATH }, expressions: {} })).toMatch(/^web-chart +1\/1/m);
+  const job = new Job({ workspace: await repository(), env: { PATH } });
+  expect(await job.run(...stepsOf('chart'))).toMatch(/^web-chart +1\/1/m);
+  expect(await job.run({ run: 'gunwale cluster list' })).toMatch(/^system +True/m);
+  const { outputs } = job.results[0]!;
+  expect(outputs).toEqual({ name: 'default', kubeconfig: job.exported.KUBECONFIG, url: expect.any(String) });
+  expect(await job.finish()).toEqual([]);
+  expect(readdirSync(job.temp)).toEqual([]);
+  await expect(fetch(outputs.url!)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
 });
 
 test('a hosted clone per pull request', async () => {
-  const { folder, PATH } = await repository();
-  const server = gunwale(['start', '--port=0', '--replicas=1'], folder);
-  onTestFinished(async () => void (await server.stop()));
-  const [url] = /https:\S+\d/.exec(await server.printed('kubectl get'))!;
-  const operator = (script: string): Promise<string> =>
-    outputOf(launch(['bash', '-ec', script], folder, { PATH, KUBECONFIG: '.gunwale/operator.kubeconfig' }));
-
-  // A static token replaces GitHub's issuer, which test/edge/lifecycle.edge.ts covers.
-  const example = parseAllDocuments(readFileSync(projectFile('docs/examples/ci-clusters.yaml'), 'utf8'));
-  const [system, ...roles] = example.map((document) => document.toJS());
-  system.spec.settings = { staticTokens: 'id-token,ci:my-org/web,,ci:my-org' };
-  writeFileSync(join(folder, 'ci.yaml'), stringify({ apiVersion: 'v1', kind: 'List', items: [system, ...roles] }));
-  await operator(`kubectl apply --server-side -f ci.yaml
-    gunwale cluster update system
-    ${codeBlocks('sh').find((block) => block.includes('clone-staging'))}
-    gunwale cluster create staging
-    gunwale cluster kubeconfig staging >staging
-    kubectl --kubeconfig staging create configmap seed`);
-
-  const ca = join(folder, '.gunwale/pki/ca.crt');
-  const env = { PATH, NODE_EXTRA_CA_CERTS: ca, SSL_CERT_FILE: ca, ...(await tokenEndpoint('id-token')) };
-  const onEvent = (action: string): Promise<string> => {
+  const workspace = await repository();
+  const { server, env, operator, tokens } = await startDeployment(PATH);
+  const onEvent = async (action: string): Promise<Record<string, string>> => {
     const expressions = {
-      'vars.GUNWALE_URL': url,
-      'github.repository_id': '7',
-      'github.event.number': '42',
+      'vars.GUNWALE_URL': server,
       'github.head_ref': BRANCH,
       "github.event.action != 'closed'": action !== 'closed',
     };
-    return runJob(installed('preview'), { folder, env, expressions });
+    const event = { action, pull_request: { number: 42, state: action === 'closed' ? 'closed' : 'open' } };
+    const job = new Job({ workspace, env, event, expressions });
+    await job.run(...stepsOf('preview'));
+    expect(await job.finish()).toEqual([]);
+    expect(readdirSync(job.temp)).toEqual([]);
+    const visible = JSON.stringify([job.results, job.exported]);
+    expect([...tokens, env.ACTIONS_ID_TOKEN_REQUEST_TOKEN!].filter((token) => visible.includes(token))).toEqual([]);
+    return job.results[0]!.outputs;
   };
+  const name = 'preview-7-42';
 
-  await onEvent('opened');
-  expect(JSON.parse(await operator('gunwale cluster get pr-7-42 -o json')).spec).toMatchObject({ ttl: '24h' });
-  const history = await operator(`gunwale cluster kubeconfig pr-7-42 >preview
+  expect(await onEvent('opened')).toMatchObject({ name, url: `${server}/clusters/${name}` });
+  await onEvent('synchronize');
+  expect(JSON.parse(await operator(`gunwale cluster get ${name} -o json`)).spec).toMatchObject({ ttl: '24h' });
+  const history = await operator(`gunwale cluster kubeconfig ${name} >preview
     kubectl --kubeconfig preview get configmap seed >&2
     helm --kubeconfig preview history web -o json`);
-  expect(JSON.parse(history)).toMatchObject([{ status: 'deployed', description: BRANCH }]);
+  // A cluster that was reused would have two revisions.
+  expect(JSON.parse(history)).toMatchObject([{ revision: 1, status: 'deployed', description: BRANCH }]);
 
-  await onEvent('closed');
-  expect(await operator('gunwale cluster list')).not.toContain('pr-7-42');
+  expect(await onEvent('closed')).toEqual({});
+  expect(await operator('gunwale cluster list')).not.toContain(name);
+});
+
+test.for<[Record<string, string>, string]>([
+  [{ server: '' }, '"server" is empty'],
+  [{ server: 'http://127.0.0.1:1' }, '"server" must be "local" or https://HOST'],
+  [{ server: `${server}/clusters/system` }, 'with no path'],
+  [{ from: 'staging' }, '"from" is for hosted previews'],
+  [{ flags: '-- touch injected' }, 'cannot contain "--"'],
+  [{ server, name: 'a\n::add-mask::b' }, '"name" must be 1 to 36 lowercase letters'],
+  [{ server, keep: 'yes' }, '"keep" must be true or false, not "yes"'],
+  [{ server, ttl: '' }, '"ttl" is empty'],
+  [{ server }, 'Add "id-token: write"'],
+  [{ flags: '--##[add-mask]$(touch>injected)' }, '##[add-mask]$(touch>injected)'],
+])('the inputs %j fail with one error and leave nothing', async ([inputs, message]) => {
+  const workspace = temporaryFolder();
+  const job = new Job({ workspace });
+  const result = await job.step({ uses: ACTION, with: inputs });
+  expect(result).toMatchObject({ code: 1, commands: [expect.stringContaining(message)] });
+  expect(result.commands[0]).toMatch(/^error: /);
+  expect(await job.finish()).toEqual([]);
+  for (const folder of [job.temp, workspace]) await expectNoTrace(folder);
+});
+
+test('a pull request from a fork is told why it gets no preview', async () => {
+  const event = { pull_request: { number: 1, state: 'open', head: { repo: { id: 8 } }, base: { repo: { id: 7 } } } };
+  const result = await new Job({ workspace: temporaryFolder(), event }).step({ uses: ACTION, with: { server } });
+  expect(result).toMatchObject({ code: 1, commands: [expect.stringContaining('from a fork gets no OIDC token')] });
 });

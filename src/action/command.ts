@@ -1,0 +1,52 @@
+/** Installs and runs the `gunwale` command of the action's own checkout. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { shellWord } from '../util/shell.ts';
+import { addPath, exportVariable, log } from './runner.ts';
+
+export const GUNWALE: string = join(import.meta.dirname, '../cli/gunwale.mjs');
+
+/** What the main step gives to later steps. */
+export interface Cluster {
+  name: string;
+  kubeconfig: string;
+  /** For management commands. */
+  systemKubeconfig: string;
+}
+
+/** Caches would otherwise outlive the job in the home folder of a self-hosted runner. */
+const cachesIn = (folder: string): Record<string, string> => ({
+  GUNWALE_CACHE_DIR: join(folder, 'credentials'),
+  KUBECACHEDIR: join(folder, 'discovery'),
+});
+
+/** Returns the standard output. It uses only `folder`, because another use of the action may have removed its own. */
+export function gunwale(folder: string, ...args: string[]): string {
+  const env = { ...process.env, ...cachesIn(folder), PATH: join(folder, 'bin') + delimiter + process.env.PATH };
+  const { error, status, signal, stdout, stderr } = spawnSync(process.execPath, [GUNWALE, ...args], {
+    env,
+    encoding: 'utf8',
+    maxBuffer: Number.POSITIVE_INFINITY,
+  });
+  if (error) throw error;
+  if (status !== 0) throw new Error(stderr || `gunwale ended with ${signal ?? status}.`);
+  log(stderr);
+  return stdout;
+}
+
+/** Puts the command on the PATH of later steps. It keeps the runner's Node.js, whichever version the job sets up. */
+export function install(folder: string): void {
+  try {
+    // The first run of a checkout installs its dependencies and builds it.
+    log(gunwale(folder, '--version'));
+  } catch (error) {
+    throw new Error(`Gunwale could not be installed. That needs npm and its registry.\n${(error as Error).message}`);
+  }
+  const bin = join(folder, 'bin');
+  mkdirSync(bin);
+  const script = `#!/bin/sh\nexec ${shellWord(process.execPath)} ${shellWord(GUNWALE)} "$@"\n`;
+  writeFileSync(join(bin, 'gunwale'), script, { mode: 0o755 });
+  addPath(bin);
+  for (const [name, value] of Object.entries(cachesIn(folder))) exportVariable(name, value);
+}

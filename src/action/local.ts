@@ -1,0 +1,60 @@
+/** A cluster on the runner: `gunwale run` in the background, from the main step to the post step. */
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, openSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Cluster, GUNWALE } from './command.ts';
+import { annotate, saveState } from './runner.ts';
+
+const POLL_MS = 50;
+const STOP_MS = 20_000;
+
+const readyFile = (folder: string): string => join(folder, 'cluster.json');
+const logFile = (folder: string): string => join(folder, 'server.log');
+const lastLines = (folder: string): string => readFileSync(logFile(folder), 'utf8').split('\n').slice(-30).join('\n');
+
+export async function startLocal(folder: string, flags: readonly string[]): Promise<Cluster> {
+  const hold = [process.execPath, join(import.meta.dirname, 'hold.ts'), readyFile(folder)];
+  // The runner waits for a process that keeps the step's output open.
+  const output = openSync(logFile(folder), 'a');
+  const server = spawn(process.execPath, [GUNWALE, 'run', ...flags, '--', ...hold], {
+    env: { ...process.env, TMPDIR: folder },
+    stdio: ['ignore', output, output],
+    detached: true,
+  });
+  await once(server, 'spawn');
+  saveState('pid', String(server.pid));
+  server.unref();
+  while (!existsSync(readyFile(folder))) {
+    if (server.exitCode !== null || server.signalCode !== null)
+      throw new Error(`The cluster did not start.\n${lastLines(folder)}`);
+    await sleep(POLL_MS);
+  }
+  return JSON.parse(readFileSync(readyFile(folder), 'utf8')) as Cluster;
+}
+
+export async function stopLocal(folder: string, pid: number): Promise<void> {
+  // The id alone could be another process's by now, or a zombie's in a container that has no init process.
+  const isRunning = (): boolean => commandLineOf(pid).includes(readyFile(folder));
+  if (!isRunning()) {
+    if (existsSync(readyFile(folder))) annotate('warning', `The cluster stopped during the job.\n${lastLines(folder)}`);
+    return;
+  }
+  // After SIGKILL, the server's reaper ends its children.
+  for (const signal of ['SIGTERM', 'SIGKILL']) {
+    if (isRunning()) process.kill(pid, signal);
+    for (const deadline = Date.now() + STOP_MS; isRunning() && Date.now() < deadline; ) await sleep(POLL_MS);
+  }
+}
+
+/** Empty if the process has ended. */
+function commandLineOf(pid: number): string {
+  if (process.platform !== 'linux')
+    return spawnSync('ps', ['-ww', '-o', 'args=', '-p', String(pid)], { encoding: 'utf8' }).stdout;
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,35 @@
+/** The main step of action.yml. Node.js runs this folder from source, before any package is installed. */
+import { mkdtempSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Cluster, install } from './command.ts';
+import { startHosted } from './hosted.ts';
+import { readInputs } from './inputs.ts';
+import { startLocal } from './local.ts';
+import { planPreview } from './plan.ts';
+import { exportVariable, log, runnerVariable, runStep, saveState, setOutput } from './runner.ts';
+
+/** Returns the folder of this use of the action. */
+function prepare(): string {
+  const folder = mkdtempSync(join(runnerVariable('RUNNER_TEMP'), 'gunwale-'));
+  saveState('folder', folder);
+  install(folder);
+  return folder;
+}
+
+function publish({ name, kubeconfig, systemKubeconfig }: Cluster): void {
+  const { clusters } = JSON.parse(readFileSync(kubeconfig, 'utf8')) as { clusters: [{ cluster: { server: string } }] };
+  const url = clusters[0].cluster.server;
+  exportVariable('KUBECONFIG', kubeconfig);
+  exportVariable('GUNWALE_KUBECONFIG', systemKubeconfig);
+  for (const [output, value] of Object.entries({ kubeconfig, name, url })) setOutput(output, value);
+  log(`Cluster ${name} is ready on ${url}`);
+}
+
+await runStep(async () => {
+  if (process.platform === 'win32') throw new Error('Gunwale does not run on Windows. Use a Linux runner.');
+  const inputs = readInputs();
+  if (inputs.server === undefined) return publish(await startLocal(prepare(), inputs.flags));
+  const plan = planPreview(inputs);
+  const cluster = startHosted(prepare(), inputs, plan);
+  if (cluster) publish(cluster);
+});

@@ -1,0 +1,102 @@
+/** The cases of action.yml that the documented workflows do not reach. */
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { temporaryFolder } from '../../support/temporary.ts';
+import { startDeployment } from './hosted-previews.ts';
+import { expectNoTrace } from './leftovers.ts';
+import { Job, type Step } from './simulated-runner.ts';
+import { ACTION } from './workflows.ts';
+
+const use = (inputs: Record<string, string> = {}): Step => ({ uses: ACTION, with: inputs });
+const event = { pull_request: { number: 42, state: 'open' } };
+
+/** Linux only. */
+function serversOf({ temp }: Job): number[] {
+  const isServer = (pid: string): boolean => {
+    try {
+      const args = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
+      return args.includes('run') && args.some((arg) => arg.startsWith(temp));
+    } catch {
+      return false;
+    }
+  };
+  return readdirSync('/proc').filter(isServer).map(Number);
+}
+
+async function hosted() {
+  const deployment = await startDeployment(process.env.PATH!);
+  const previews = async (): Promise<string[]> =>
+    (await deployment.operator('gunwale cluster list')).match(/^\w+-\S+/gm) ?? [];
+  const jobFor = (event: object): Job => new Job({ workspace: temporaryFolder(), env: deployment.env, event });
+  return { ...deployment, previews, jobFor };
+}
+
+test('two local clusters in a job are separate, and leave nothing', async () => {
+  const workspace = temporaryFolder();
+  const job = new Job({ workspace });
+  await job.run(use({ flags: '--simulated-nodes\n1' }), use({ flags: '--simulated-nodes=2' }));
+  const FIRST = job.results[0]!.outputs.kubeconfig!;
+  const run = 'kubectl --kubeconfig "$FIRST" get nodes -o name | wc -l; kubectl get nodes -o name | wc -l';
+  expect(await job.run({ run, env: { FIRST } })).toBe('1\n2\n');
+  expect(await job.finish()).toEqual([]);
+  for (const folder of [job.temp, job.home, workspace]) await expectNoTrace(folder);
+});
+
+test('a local cluster that was killed is reported, and leaves nothing', async () => {
+  const workspace = temporaryFolder();
+  const job = new Job({ workspace });
+  await job.run(use());
+  expect(serversOf(job)).toHaveLength(1);
+  process.kill(serversOf(job)[0]!, 'SIGKILL');
+  await expect.poll(() => serversOf(job), { timeout: 60_000 }).toEqual([]);
+  expect(await job.finish()).toEqual([expect.stringContaining('warning: The cluster stopped during the job.')]);
+  for (const folder of [job.temp, workspace]) await expectNoTrace(folder);
+});
+
+test('outside a pull request, previews end with the job, however old its tokens are', async () => {
+  const { server, tokens, previews, jobFor } = await hosted();
+  const job = jobFor({});
+  await job.run(use({ server }), use({ server, ttl: '1h' }));
+  expect(await previews()).toEqual(job.results.map(({ outputs }) => outputs.name).sort());
+  const expireTokens = (): number => {
+    for (const folder of readdirSync(job.temp))
+      rmSync(`${job.temp}/${folder}/credentials`, { recursive: true, force: true });
+    return tokens.length;
+  };
+
+  const beforeStep = expireTokens();
+  await job.run({ run: 'kubectl create namespace late' });
+  expect(tokens.length).toBeGreaterThan(beforeStep);
+  await job.run(use({ server, name: 'kept', keep: 'true' }));
+  const beforePost = expireTokens();
+  expect(await job.finish()).toEqual([]);
+  expect(tokens.length).toBeGreaterThan(beforePost);
+  expect(await previews()).toEqual([expect.stringMatching(/^kept-1001-/)]);
+  for (const folder of [job.temp, job.home]) await expectNoTrace(folder);
+});
+
+test('the post step deletes only what its step created', async () => {
+  const { server, operator, previews, jobFor } = await hosted();
+  await operator(`gunwale cluster create taken-7-42
+    head -c 700000 /dev/urandom >large
+    for n in 1 2 3 4 5 6 7 8; do kubectl --kubeconfig staging create configmap large-$n --from-file=large; done`);
+  const job = jobFor(event);
+  await job.run(use({ server }), use({ server, keep: 'false' }), use({ server, name: 'again', keep: 'false' }));
+  const NAME = job.results[2]!.outputs.name!;
+  await job.run({ run: 'gunwale cluster delete "$NAME"; gunwale cluster create "$NAME"', env: { NAME } });
+
+  const failures: [Record<string, string>, string][] = [
+    [{}, 'already has the preview preview-7-42'],
+    [{ name: 'taken' }, 'taken-7-42'],
+    [{ name: 'late', ttl: 'soon\n::add-mask::x' }, 'soon'],
+    [{ name: 'full', from: 'staging', flags: '--storage-limit=4Mi' }, 'Cluster full-7-42 failed'],
+  ];
+  for (const [inputs, message] of failures) {
+    const result = await job.step(use({ server, ...inputs }));
+    expect(result).toMatchObject({ code: 1, commands: [expect.stringContaining(message)] });
+  }
+  expect(await previews()).toContain('full-7-42');
+  expect(await job.finish()).toEqual([]);
+  expect(await previews()).toEqual([NAME, 'preview-7-42', 'taken-7-42']);
+  await expectNoTrace(job.temp);
+});

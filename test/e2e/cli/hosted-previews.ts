@@ -1,0 +1,94 @@
+/** A deployment that is set up as docs/previews.md says, with a loopback issuer in place of GitHub's. */
+import { randomUUID } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:https';
+import { join } from 'node:path';
+import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { onTestFinished } from 'vitest';
+import { parseAllDocuments, stringify } from 'yaml';
+import { projectFile } from '../../../src/local/project.ts';
+import { shellWord } from '../../../src/util/shell.ts';
+import { authority } from '../../support/authority.ts';
+import { temporaryFolder } from '../../support/temporary.ts';
+import { gunwale, launch, listen, outputOf } from './run.ts';
+import { codeBlocks } from './workflows.ts';
+
+const REQUEST_TOKEN = randomUUID();
+
+interface Issuer {
+  url: string;
+  ca: string;
+  /** Every OIDC token so far. */
+  tokens: string[];
+}
+
+export interface Deployment extends Pick<Issuer, 'tokens'> {
+  server: string;
+  /** For a job with `id-token: write`. */
+  env: NodeJS.ProcessEnv;
+  /** Runs a script as the operator. */
+  operator(script: string): Promise<string>;
+}
+
+async function startIssuer(): Promise<Issuer> {
+  const [ca, { privateKey, publicKey }] = await Promise.all([authority('issuer'), generateKeyPair('ES256')]);
+  const tokens: string[] = [];
+  const server = createServer(await ca.issue(['127.0.0.1']), async (request, response) => {
+    const { pathname, searchParams } = new URL(request.url!, url);
+    if (pathname === '/keys') return response.end(JSON.stringify({ keys: [await exportJWK(publicKey)] }));
+    if (pathname !== '/token') return response.end(JSON.stringify({ issuer: url, jwks_uri: `${url}/keys` }));
+    if (request.headers.authorization !== `Bearer ${REQUEST_TOKEN}`) return response.writeHead(401).end();
+    const claims = {
+      iss: url,
+      aud: searchParams.get('audience')!,
+      repository: 'my-org/web',
+      repository_owner: 'my-org',
+    };
+    const value = await new SignJWT(claims)
+      .setProtectedHeader({ alg: 'ES256' })
+      .setIssuedAt()
+      .setExpirationTime('5m')
+      .sign(privateKey);
+    tokens.push(value);
+    return response.end(JSON.stringify({ value }));
+  });
+  onTestFinished(() => void server.close());
+  const url: string = `https://127.0.0.1:${await listen(server)}`;
+  return { url, ca: ca.certificate, tokens };
+}
+
+export async function startDeployment(PATH: string): Promise<Deployment> {
+  const folder = temporaryFolder();
+  const running = gunwale(['start', '--port=0', '--replicas=1'], folder);
+  onTestFinished(async () => void (await running.stop()));
+  const issuer = await startIssuer();
+  const [server] = /https:\S+\d/.exec(await running.printed('kubectl get'))!;
+  const prelude = `gunwale() { ${shellWord(projectFile('src/cli/gunwale.mjs'))} "$@"; }\n`;
+  const operator = (script: string): Promise<string> =>
+    outputOf(launch(['bash', '-ec', prelude + script], folder, { PATH, KUBECONFIG: '.gunwale/operator.kubeconfig' }));
+
+  const example = parseAllDocuments(readFileSync(projectFile('docs/examples/ci-clusters.yaml'), 'utf8'));
+  const items = example.map((document) => document.toJS());
+  Object.assign(items[0].spec.settings.authentication.jwt[0].issuer, {
+    url: issuer.url,
+    certificateAuthority: issuer.ca,
+  });
+  writeFileSync(join(folder, 'ci.yaml'), stringify({ apiVersion: 'v1', kind: 'List', items }));
+  await operator(`kubectl apply --server-side -f ci.yaml
+    gunwale cluster update system
+    ${codeBlocks('sh').find((block) => block.includes('clone-staging'))}
+    gunwale cluster create staging
+    gunwale cluster kubeconfig staging >staging
+    kubectl --kubeconfig staging create configmap seed`);
+
+  const roots = join(folder, 'roots.pem');
+  writeFileSync(roots, `${issuer.ca}\n${readFileSync(join(folder, '.gunwale/pki/ca.crt'), 'utf8')}`);
+  const env = {
+    PATH,
+    NODE_EXTRA_CA_CERTS: roots,
+    SSL_CERT_FILE: roots,
+    ACTIONS_ID_TOKEN_REQUEST_URL: `${issuer.url}/token?api-version=2.0`,
+    ACTIONS_ID_TOKEN_REQUEST_TOKEN: REQUEST_TOKEN,
+  };
+  return { server, env, operator, tokens: issuer.tokens };
+}
