@@ -158,6 +158,9 @@ export function fullTier(): Groups {
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
       suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
+      suite('action', vitest('cli', '/action.e2e')),
+      // Not isolated: it installs from the npm registry.
+      { name: 'action-install', command: vitest('cli', 'action-install.e2e') },
       // It installs from the npm registry, and then isolates each runner.
       { name: 'testing-runners', command: vitest('cli', 'testing-runners.e2e'), requires: [networkNamespace] },
       ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
