@@ -3,8 +3,9 @@
  * is opened, so nothing remains of it however the process ends.
  */
 import { Buffer } from 'node:buffer';
-import { DatabaseSync } from 'node:sqlite';
+import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { type Entry, entryOf, lineOf } from '../../apiserver/management/snapshots/entries.ts';
+import { UsageError } from '../../local/usage.ts';
 
 const SCHEMA = `
   PRAGMA journal_mode = OFF;
@@ -12,43 +13,52 @@ const SCHEMA = `
   CREATE INDEX uids ON objects (uid);`;
 
 export class Staging {
-  readonly #database = new DatabaseSync('');
-  readonly #statements = this.#database.createTagStore();
+  readonly #database: DatabaseSync;
+  readonly #statements = new Map<string, StatementSync>();
 
   constructor() {
+    // The bundle would hoist an import, and every command would need the module.
+    const sqlite = process.getBuiltinModule('node:sqlite');
+    if (sqlite === undefined) throw new UsageError('--from-kubeconfig needs Node.js 22.13 or newer.');
+    this.#database = new sqlite.DatabaseSync('');
     this.#database.exec(SCHEMA);
+  }
+
+  #sql(text: string): StatementSync {
+    if (!this.#statements.has(text)) this.#statements.set(text, this.#database.prepare(text));
+    return this.#statements.get(text)!;
   }
 
   /** An object that is there already stays. */
   add(entry: Entry): void {
     const { uid = '', namespace = null } = entry.object.metadata;
-    this.#statements.run`INSERT OR IGNORE INTO objects VALUES (${entry.key}, ${uid}, ${namespace}, ${lineOf(entry)})`;
+    this.#sql('INSERT OR IGNORE INTO objects VALUES (?, ?, ?, ?)').run(entry.key, uid, namespace, lineOf(entry));
   }
 
   /** Returns a function that removes all that is added from now on. */
   checkpoint(): () => void {
-    const { last } = this.#statements.get`SELECT coalesce(max(rowid), 0) AS last FROM objects`!;
-    return () => void this.#statements.run`DELETE FROM objects WHERE rowid > ${last!}`;
+    const { last } = this.#sql('SELECT coalesce(max(rowid), 0) AS last FROM objects').get()!;
+    return () => void this.#sql('DELETE FROM objects WHERE rowid > ?').run(last!);
   }
 
   hasKey(key: string): boolean {
-    return this.#statements.get`SELECT 1 FROM objects WHERE key = ${key}` !== undefined;
+    return this.#sql('SELECT 1 FROM objects WHERE key = ?').get(key) !== undefined;
   }
 
   hasUid(uid: string): boolean {
-    return this.#statements.get`SELECT 1 FROM objects WHERE uid = ${uid}` !== undefined;
+    return this.#sql('SELECT 1 FROM objects WHERE uid = ?').get(uid) !== undefined;
   }
 
   /** Those that hold objects. */
   namespaces(): string[] {
-    const rows = this.#statements.all`SELECT DISTINCT namespace FROM objects WHERE namespace IS NOT NULL`;
+    const rows = this.#sql('SELECT DISTINCT namespace FROM objects WHERE namespace IS NOT NULL').all();
     return rows.map(({ namespace }) => String(namespace));
   }
 
   /** In the order of their keys. */
   *entries(prefix: string): Generator<Entry, void> {
     for (let from = prefix; ; ) {
-      const row = this.#statements.get`SELECT key, line FROM objects WHERE key >= ${from} ORDER BY key LIMIT 1`;
+      const row = this.#sql('SELECT key, line FROM objects WHERE key >= ? ORDER BY key LIMIT 1').get(from);
       if (!String(row?.key).startsWith(prefix)) return;
       from = `${row!.key}\u0001`;
       yield entryOf(Buffer.from(row!.line as Uint8Array));

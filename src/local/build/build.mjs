@@ -48,7 +48,7 @@ const forNode = {
   ...common,
   platform: 'node',
   target: 'node20',
-  external: ['commander', 'openid-client', 'reflect-metadata', 'workerd'],
+  external: ['commander', 'reflect-metadata', 'workerd'],
   plugins: [lazyPackages(/^(@peculiar\/x509|ws|yaml)$/)],
 };
 

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { readGiven } from '../../../src/local/files.ts';
@@ -47,6 +47,13 @@ test('a command loads no large package that it does not use', async () => {
   const { stderr } = await gunwale(['cluster', 'list', '--kubeconfig=config'], folder, { NODE_DEBUG: 'module' }).ended;
   const loaded = ['yaml', 'ws', '@peculiar/x509'].filter((name) => stderr.includes(`node_modules/${name}/`));
   expect(loaded).toEqual(['yaml']);
+});
+
+test('the bundle imports at its start only what every command needs and Node.js 20 has', async () => {
+  await outputOf(gunwale(['--version'], temporaryFolder()));
+  const bundle = readFileSync(join(projectFolder, 'build/local.mjs'), 'utf8');
+  const imported = new Set(bundle.match(/(?<=^(?:import .*|\}) from ")[^"]+(?=";$)/gm));
+  expect([...imported].filter((name) => !name.startsWith('node:') || name === 'node:sqlite')).toEqual(['commander']);
 });
 
 test('a signal to the launcher reaches its script', async () => {
