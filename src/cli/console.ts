@@ -12,6 +12,7 @@ import { duration } from '../local/options.ts';
 import { UsageError } from '../local/usage.ts';
 import { openBrowser } from './browser.ts';
 import { Client, hasStatus, isLoopback } from './client.ts';
+import { repeatable } from './credential/flags.ts';
 import { clusterName, clusterPath, managementCommand, systemClient } from './management.ts';
 import { say, withoutFraction } from './output.ts';
 import { clusterAt, clusterUrl, findTarget, type TargetFlags } from './target.ts';
@@ -30,10 +31,7 @@ export function declareConsole(parent: Command): void {
   managementCommand(parent, 'console', 'print and open a link that signs a browser in to the web console once')
     .option('--cluster <name>', 'a link to this cluster alone, as its administrator by default', clusterName)
     .option('--user <name>', 'with --cluster: as this user, with the permissions that the cluster grants it')
-    .option('--group <name>', 'with --cluster: group of the user; repeatable', (group, groups: string[] = []) => [
-      ...groups,
-      group,
-    ])
+    .option('--group <name>', 'with --cluster: group of the user; repeatable', repeatable)
     .option('--page <route>', 'the page to show, such as /clusters/pr-42/workloads, or its URL', routeOf)
     .option('--expires <duration>', 'how long the session lasts, at most 24h', '8h')
     .option('--link-expires <duration>', 'how long the link waits to be opened, at most 24h', '5m')
