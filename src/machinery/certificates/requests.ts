@@ -25,7 +25,7 @@ export function alternativeNames({ extensions }: Pkcs10CertificateRequest): Subj
 
 /** The common name of a request's subject. */
 export const commonName = ({ subjectName }: Pkcs10CertificateRequest): string =>
-  subjectName.getField(COMMON_NAME)[0] ?? '';
+  subjectName.getField(COMMON_NAME).at(-1) ?? '';
 
 type Fault = string | undefined;
 

@@ -88,7 +88,7 @@ export async function signRequest(
   const issued = await issuedBy(issuer, authority.key);
   const certificate = await X509CertificateGenerator.create({
     ...issued,
-    subject: request.subjectName.toJSON(),
+    subject: request.subjectName,
     publicKey: request.publicKey,
     notBefore: after(-BACKDATE),
     notAfter: new Date(Math.min(end, issuer.notAfter.getTime())),

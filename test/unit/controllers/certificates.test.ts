@@ -2,6 +2,7 @@ import 'reflect-metadata';
 import {
   ExtendedKeyUsageExtension,
   KeyUsagesExtension,
+  Name,
   PemConverter,
   Pkcs10CertificateRequestGenerator,
   SubjectAlternativeNameExtension,
@@ -58,7 +59,7 @@ beforeAll(async () => {
 });
 
 interface Wanted {
-  subject?: string;
+  subject?: string | Name;
   signerName?: string;
   usages?: string[];
   names?: { type: 'dns' | 'ip'; value: string }[];
@@ -176,6 +177,15 @@ describe('signing', () => {
       'subject common name does not begin with system:node:',
     ],
     [
+      'last name of a node',
+      {
+        subject: 'O=system:nodes,CN=system:node:n,CN=system:kube-controller-manager',
+        signerName: KUBELET_CLIENT,
+        usages: ['digital signature', 'client auth'],
+      },
+      'subject common name does not begin with system:node:',
+    ],
+    [
       'usages of a kubelet',
       { subject: 'CN=system:node:n,O=system:nodes', signerName: KUBELET_CLIENT, usages: ['client auth'] },
       'usages did not match [client auth digital signature key encipherment]',
@@ -196,6 +206,14 @@ describe('signing', () => {
     await decide(on, 'x');
     expect(conditionsOf(await on.api.get(`${PATH}/x`)).at(-1)).toEqual(['Failed', 'SignerValidationFailure', message]);
     expect(await signed(on, 'x')).toBeUndefined();
+  });
+
+  test.each(['a"system:masters"', 'system:\\masters', '#0c0161'])('keeps %s as it is', async (utf8String) => {
+    const on = await cluster();
+    const subject = new Name([{ O: [{ utf8String }] }, { CN: [{ utf8String }] }]);
+    await on.api.create(PATH, await request('x', { subject }));
+    await decide(on, 'x');
+    expect((await signed(on, 'x'))?.subjectName.toJSON()).toEqual([{ O: [utf8String] }, { CN: [utf8String] }]);
   });
 
   test('leaves alone what is denied, of another signer, or while the loop is off', async () => {
