@@ -17,6 +17,7 @@ export type RelatedKind =
   | 'volumeattachments';
 
 const decoder = new TextDecoder();
+const VOLUMES = '/registry/persistentvolumes/';
 const MIRROR = 'kubernetes.io/config.mirror';
 
 const read = (value: Uint8Array) => JSON.parse(decoder.decode(value)) as KubeObject;
@@ -91,9 +92,12 @@ export function* claimNames(pod: KubeObject): Generator<string> {
   }
 }
 
+/** The status counts only for claims that the spec makes from a template. */
 export function* resourceClaimNames(pod: KubeObject): Generator<string> {
-  for (const { resourceClaimName } of objects(mapOf(pod.spec).resourceClaims)) yield text(resourceClaimName);
-  for (const { resourceClaimName } of objects(mapOf(pod.status).resourceClaimStatuses)) yield text(resourceClaimName);
+  const statuses = objects(mapOf(pod.status).resourceClaimStatuses);
+  const generated = new Map(statuses.map(({ name, resourceClaimName }) => [name, resourceClaimName]));
+  for (const { name, resourceClaimName } of objects(mapOf(pod.spec).resourceClaims))
+    yield text(resourceClaimName ?? generated.get(name));
 }
 
 /** With the claim that the scheduler made for extended resources. */
@@ -129,12 +133,20 @@ const ofNode =
     return text(mapOf(found?.spec).nodeName) === node;
   };
 
+const clusterScoped =
+  (related: Related): Related =>
+  async (keyspace, node, namespace, name) =>
+    namespace === '' && related(keyspace, node, namespace, name);
+
+/** The only link between a volume and a claim. A claim's `volumeName` proves nothing, because its creator chooses it. */
+function claimOf(volume: KubeObject | undefined): [namespace: string, name: string] {
+  const { namespace, name } = mapOf(mapOf(volume?.spec).claimRef);
+  return [text(namespace), text(name)];
+}
+
 /** Volumes whose claim a pod on the node uses. */
-const volume: Related = async (keyspace, node, _namespace, name) => {
-  const claim = mapOf(mapOf((await readOne(keyspace, `/registry/persistentvolumes/${name}`))?.spec).claimRef);
-  const [namespace, claimName] = [text(claim.namespace), text(claim.name)];
-  return namespace !== '' && named(claimNames)(keyspace, node, namespace, claimName);
-};
+const volume: Related = async (keyspace, node, _namespace, name) =>
+  isRelated(keyspace, node, 'persistentvolumeclaims', ...claimOf(await readOne(keyspace, VOLUMES + name)));
 
 /** References to secrets in the CSI source of a volume that kubelets follow; the others are for controllers. */
 const csiSecrets = ['nodePublishSecretRef', 'nodeStageSecretRef', 'nodeExpandSecretRef'];
@@ -153,17 +165,31 @@ function* volumeSecrets({ spec }: KubeObject): Generator<string> {
     yield `${text(mapOf(ref).namespace) || claimed}/${text(mapOf(ref).name)}`;
 }
 
+/** All volumes. Those that the claims name come first, so that a kubelet's usual request needs no scan. */
+async function* candidateVolumes(keyspace: Keyspace, claims: Iterable<string>): AsyncGenerator<KubeObject, void> {
+  for (const key of claims) {
+    const claim = await readOne(keyspace, `/registry/persistentvolumeclaims/${key}`);
+    const volumeName = text(mapOf(claim?.spec).volumeName);
+    const likely = volumeName === '' ? undefined : await readOne(keyspace, VOLUMES + volumeName);
+    if (likely !== undefined) yield likely;
+  }
+  for await (const { value } of recordsOf(keyspace, {
+    prefix: VOLUMES,
+    limit: 0,
+    consistency: { type: 'linearizable' },
+  }))
+    yield read(value);
+}
+
 /** Secrets, of any namespace, that the volumes of claims on the node need. */
 async function isVolumeSecret(keyspace: Keyspace, node: string, namespace: string, name: string): Promise<boolean> {
   const claims = new Set<string>();
   for await (const pod of podsOf(keyspace, node))
     for (const claim of claimNames(pod)) if (claim !== '') claims.add(`${pod.metadata.namespace}/${claim}`);
-  for (const key of claims) {
-    const claim = await readOne(keyspace, `/registry/persistentvolumeclaims/${key}`);
-    const volumeName = text(mapOf(claim?.spec).volumeName);
-    const bound = volumeName === '' ? undefined : await readOne(keyspace, `/registry/persistentvolumes/${volumeName}`);
-    if (bound !== undefined && includes(volumeSecrets(bound), `${namespace}/${name}`)) return true;
-  }
+  if (claims.size === 0) return false;
+  for await (const candidate of candidateVolumes(keyspace, claims))
+    if (claims.has(claimOf(candidate).join('/')) && includes(volumeSecrets(candidate), `${namespace}/${name}`))
+      return true;
   return false;
 }
 
@@ -173,11 +199,11 @@ const relations: Record<RelatedKind, Related> = {
   persistentvolumeclaims: named(claimNames),
   serviceaccounts: named(accountNames),
   resourceclaims: named(allResourceClaimNames),
-  persistentvolumes: volume,
+  persistentvolumes: clusterScoped(volume),
   pods: ofNode((namespace, name) => `/registry/pods/${namespace}/${name}`),
   podcertificaterequests: ofNode((namespace, name) => `/registry/podcertificaterequests/${namespace}/${name}`),
-  resourceslices: ofNode((_namespace, name) => `/registry/resourceslices/${name}`),
-  volumeattachments: ofNode((_namespace, name) => `/registry/volumeattachments/${name}`),
+  resourceslices: clusterScoped(ofNode((_namespace, name) => `/registry/resourceslices/${name}`)),
+  volumeattachments: clusterScoped(ofNode((_namespace, name) => `/registry/volumeattachments/${name}`)),
 };
 
 /**

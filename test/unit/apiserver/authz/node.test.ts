@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { authorizeByNode } from '../../../../src/apiserver/authz/node.ts';
 import type { Attributes } from '../../../../src/apiserver/policy/authorizer.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
@@ -46,7 +46,24 @@ describe('a node', () => {
   });
   const ask = (more: Partial<Attributes>) =>
     authorizeByNode(attributes({ user: nodeUser('a'), namespace: 'web', ...more }), keyspace);
-  const get = (resource: string, name: string) => ask({ resource, name });
+
+  test.each([
+    ['web', 'p-scratch', 'allow'],
+    ['other', 'claim', 'noOpinion'],
+    ['web', 'unused', 'noOpinion'],
+    ['web', '', 'noOpinion'],
+  ])('follows the claimRef %s/%s of a volume, whichever claim names it: %s', async (namespace, name, decision) => {
+    const spec = { claimRef: { namespace, name }, csi: { nodeStageSecretRef: { namespace: 'other', name: 'key' } } };
+    await store(keyspace, { '/registry/persistentvolumes/pv': { spec } });
+    expect(await ask({ resource: 'secrets', namespace: 'other', name: 'key' })).toMatchObject({ decision });
+    expect(await ask({ resource: 'persistentvolumes', namespace: '', name: 'pv' })).toMatchObject({ decision });
+  });
+
+  test('reads the Secret of a bound volume without a scan of all volumes', async () => {
+    const list = vi.spyOn(keyspace, 'list');
+    expect((await ask({ resource: 'secrets', name: 'csi' })).decision).toBe('allow');
+    expect(list.mock.calls.map(([{ prefix }]) => prefix)).toEqual(['/registry/pods/web/', '/registry/pods/']);
+  });
 
   test.each([
     ['secrets', 'mounted'],
@@ -61,13 +78,15 @@ describe('a node', () => {
     ['serviceaccounts', 'r'],
     ['pods', 'p'],
   ])('reads %s %s of its pods', async (resource, name) => {
-    expect(await get(resource, name)).toEqual({ decision: 'allow', reason: '' });
-    const other = await ask({ user: nodeUser('b'), resource, name });
+    const namespace = resource === 'persistentvolumes' ? '' : 'web';
+    expect(await ask({ resource, namespace, name })).toEqual({ decision: 'allow', reason: '' });
+    const other = await ask({ user: nodeUser('b'), resource, namespace, name });
     expect(other).toEqual({ decision: 'noOpinion', reason: none.replace("'a'", "'b'") });
   });
 
   test.each([
     [{ resource: 'secrets', name: 'other' }, none],
+    [{ resource: 'persistentvolumes', name: 'pv' }, none],
     [{ resource: 'secrets', verb: 'list' }, 'No Object name found'],
     [{ resource: 'secrets', verb: 'update', name: 'mounted' }, 'can only read resources of this type'],
     [{ resource: 'nodes', name: 'b' }, "node 'a' cannot read 'b', only its own Node object"],
