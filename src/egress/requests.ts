@@ -31,6 +31,9 @@ export interface PeerRequest {
   upgrade?: string | undefined;
 }
 
+/** Node.js writes each character of a header as one byte. */
+const utf8Bytes = (value: string): string => Buffer.from(value).toString('latin1');
+
 /** Throws for a destination that the target's policy denies. */
 export function openPeer(request: PeerRequest, target: EgressTarget, agents: EgressAgents): ClientRequest {
   const url = new URL(target.url);
@@ -40,7 +43,7 @@ export function openPeer(request: PeerRequest, target: EgressTarget, agents: Egr
   const headers: Record<string, string | string[]> = { host: url.host };
   for (const [name, value] of Object.entries(request.headers))
     if (value !== undefined && !OWN_HEADERS.has(name) && !target.call?.omit.includes(name)) headers[name] = value;
-  for (const [name, values] of Object.entries(target.repeated ?? {})) headers[name] = [...values];
+  for (const [name, values] of Object.entries(target.repeated ?? {})) headers[name] = values.map(utf8Bytes);
   if (request.upgrade !== undefined) Object.assign(headers, { connection: 'Upgrade', upgrade: request.upgrade });
   return (secure ? httpsRequest : httpRequest)({
     host,

@@ -31,9 +31,6 @@ export function identityHeaders({ name, uid, groups, extra }: UserInfo): Record<
   };
 }
 
-/** Whether a client's header is one that only a front proxy may send. */
-export const isIdentityHeader = (name: string): boolean => /^x-remote-(user|uid|group|extra-.*)$/i.test(name);
-
 /** Where the server of an APIService is: the address of one of its Service's endpoints, and how it is known there. */
 export interface Peer {
   /** Scheme and authority: `https://10.2.0.7:8443`. */

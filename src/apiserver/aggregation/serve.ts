@@ -10,7 +10,7 @@ import { revocableOutbound } from '../proxy/revocable.ts';
 import { plainText } from '../request/error-response.ts';
 import { hasDotSegments, writtenPath } from '../request/url.ts';
 import { tenantOf } from '../tenants/resolve.ts';
-import { identityHeaders, isIdentityHeader, type Peer, peerOf } from './peer.ts';
+import { identityHeaders, type Peer, peerOf } from './peer.ts';
 
 /** Discovery has to be quick: clients wait for all groups. */
 const DISCOVERY_MS = 5000;
@@ -49,9 +49,7 @@ function addressAt(ctx: RequestContext, origin: string): string {
 }
 
 const ownHeaders = (ctx: RequestContext, { origin }: Peer): Record<string, string> => ({
-  ...Object.fromEntries(
-    Object.entries(forwardedHeaders(ctx.request, ctx.user)).filter(([name]) => !isIdentityHeader(name)),
-  ),
+  ...forwardedHeaders(ctx.request, ctx.user),
   'audit-id': ctx.auditId,
   'x-forwarded-host': new URL(origin).host,
   'x-forwarded-proto': 'https',

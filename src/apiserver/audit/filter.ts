@@ -14,6 +14,8 @@ export interface FilterVariables {
   issued?: IssuedCredential;
   /** Audit annotations from authentication, which precedes the record. */
   annotations?: Record<string, string>;
+  /** For rate limits only: it has the credential, and a cluster's settings cannot hide a header from it. */
+  unfilteredHeaders?: Pick<Headers, 'get'>;
   audit: AuditRecord | undefined;
   policy: RequestPolicy;
 }

@@ -1,6 +1,7 @@
 import { AUTHENTICATED, type UserInfo } from '../../machinery/api/identity.ts';
 import type { Filter } from '../audit/filter.ts';
 import type { Metrics } from '../metrics/metrics.ts';
+import { identityHeaderFilter } from './identity-headers.ts';
 
 /** Names the controller that makes an in-process call. Only the loopback app reads it. */
 export const CONTROLLER_HEADER = 'gunwale-controller';
@@ -14,6 +15,8 @@ function identityOf(name: string): UserInfo {
   return { name, groups: [...accounts, AUTHENTICATED], extra: {} };
 }
 
+const withoutIdentity = identityHeaderFilter();
+
 /** Takes the place of authentication in the app for the server's own calls: every request is trusted. */
 export const loopbackAuthentication =
   (self: UserInfo): Filter<{ metrics: Metrics }> =>
@@ -23,5 +26,6 @@ export const loopbackAuthentication =
     const user = controller === null ? self : identityOf(controller);
     metrics.authenticated(user.name);
     c.set('user', user);
+    c.req.raw = withoutIdentity(c.req.raw) as Request;
     return next();
   };

@@ -2,9 +2,8 @@ import { ANONYMOUS, type UserInfo } from '../../machinery/api/identity.ts';
 import { BRIDGED_HEADER } from '../outbound/egress-protocol.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 
-/** Headers of one hop, and those that no backend may see: credentials of the client, what the edge adds. */
+/** Headers of one hop, and cookies. Authentication has removed the identity headers. */
 const WITHHELD: ReadonlySet<string> = new Set([
-  'authorization',
   'connection',
   'content-length',
   'cookie',

@@ -53,7 +53,8 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
   }
 
   return async (c, next) => {
-    const { method, headers, signal } = c.req.raw;
+    const { method, signal } = c.req.raw;
+    const headers = c.get('unfilteredHeaders') ?? c.req.raw.headers;
     const token = headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
     const isKnown = c.get('user').name !== ANONYMOUS && !revoked.has(token);
     const client = isKnown ? holderOf(uid, c.get('user'), config) : `${uid}/unauthenticated`;

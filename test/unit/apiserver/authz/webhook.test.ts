@@ -8,6 +8,7 @@ import { OutboundError, type OutboundRequest } from '../../../../src/apiserver/o
 import { RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
+import { testApp } from '../../../support/app.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { infoOf } from '../authn/support.ts';
 import { attributes, statusOf, userOf } from './support.ts';
@@ -278,5 +279,24 @@ describe('a configuration is refused with the path and the reason', () => {
 
   test('a wrong ABAC policy', () => {
     expect(() => parseConfig(JSON.stringify({ tenant, authorization: { abacPolicy: '{}\nx' } }))).toThrow('line 2');
+  });
+});
+
+test('the impersonate-on check has the selectors of the request', async () => {
+  const asked: JsonObject[] = [];
+  const outbound = async ({ body }: OutboundRequest): Promise<Response> => {
+    asked.push(JSON.parse(body as string).spec.resourceAttributes);
+    return Response.json({ status: { allowed: true } });
+  };
+  const app = await testApp(
+    [],
+    outbound,
+    { authorization: { authorizers: [webhook('one')] } },
+    { loopback: userOf('ann') },
+  );
+  await app.call('GET', '/api/v1/pods?labelSelector=team%3Da', undefined, { 'impersonate-user': 'bob' });
+  expect(asked[0]).toMatchObject({
+    verb: 'impersonate-on:user-info:list',
+    labelSelector: { requirements: [{ key: 'team', operator: 'In', values: ['a'] }] },
   });
 });

@@ -84,6 +84,12 @@ const why = (request: OutboundRequest) =>
   );
 
 describe('an exchange', () => {
+  test.each(['équipe', '团队', '🙂'])('sends the group %s as UTF-8', async (group) => {
+    await outbound(post('/', { repeated: { 'X-Remote-Group': [group] } }));
+    const headers = seen.pop()!.headers as Record<string, string>;
+    expect(Buffer.from(headers['x-remote-group']!, 'latin1').toString()).toBe(group);
+  });
+
   test('the peer gets method, path, host, headers and body, and nothing of the hop', async () => {
     const response = await outbound(
       post('/a?b=c', { headers: { 'content-type': 'application/json' }, body: '{"x":1}' }),
