@@ -103,20 +103,26 @@ export async function matchRequest(
   return namespaces(await namespace.labels()) ? row : undefined;
 }
 
-/** Resources that no webhook and no policy is asked about: those that configure them. */
-const EXEMPT: ReadonlySet<string> = new Set([
-  ...['validatingwebhookconfigurations', 'mutatingwebhookconfigurations']
-    .concat(['validatingadmissionpolicies', 'validatingadmissionpolicybindings'])
-    .concat(['mutatingadmissionpolicies', 'mutatingadmissionpolicybindings'])
-    .map((resource) => `admissionregistration.k8s.io/${resource}`),
+const POLICY_RESOURCES: ReadonlySet<string> = new Set([
+  'validatingadmissionpolicies',
+  'validatingadmissionpolicybindings',
+  'mutatingadmissionpolicies',
+  'mutatingadmissionpolicybindings',
+]);
+const WEBHOOK_RESOURCES: ReadonlySet<string> = new Set([
+  'validatingwebhookconfigurations',
+  'mutatingwebhookconfigurations',
 ]);
 
-const keyOf = ({ group, resource }: Resource) => `${group}/${resource}`;
+const isAmong = (resources: ReadonlySet<string>, { group, resource }: Resource): boolean =>
+  group === 'admissionregistration.k8s.io' && resources.has(resource);
 
-/** Whether webhooks are not asked about a request. */
+/** Whether webhooks skip a request. They must not be able to block the repair of any admission configuration. */
 export const isExempt = ({ ctx, resource }: Attributes): boolean =>
-  EXEMPT.has(keyOf(resource)) ||
+  isAmong(POLICY_RESOURCES, resource) ||
+  isAmong(WEBHOOK_RESOURCES, resource) ||
   (isReview(resource.group, resource.resource) && isEnabled(ctx.config, 'ExcludeAdmissionWebhookVirtualResources'));
-/** Whether policies are not asked about a request. */
+
+/** Whether policies skip a request. Unlike webhooks, they do apply to webhook configurations. */
 export const isExemptFromPolicies = ({ resource }: Attributes): boolean =>
-  EXEMPT.has(keyOf(resource)) || isReview(resource.group, resource.resource);
+  isAmong(POLICY_RESOURCES, resource) || isReview(resource.group, resource.resource);
