@@ -1,4 +1,5 @@
-import { unauthorized } from '../../machinery/status/status.ts';
+import { forbiddenPath, unauthorized } from '../../machinery/status/status.ts';
+import { frontProxyError } from '../config/authn/front-proxy.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
 import { repeatedValues } from '../request/repeated.ts';
 import { AGENT_PROXY_GROUP } from '../tenants/nodes.ts';
@@ -49,6 +50,9 @@ export async function requestHeader(
   const { headers } = request;
   const name = proxy.usernameHeaders.map((h) => headers.get(h) ?? '').find((value) => value !== '');
   if (name === undefined) return undefined;
+  const unsafe = frontProxyError(deps.config);
+  // After a 401, the next authenticator would serve the proxy's users with the proxy's own rights.
+  if (unsafe !== undefined) throw forbiddenPath(unsafe);
   const uid = proxy.uidHeaders.map((h) => headers.get(h) ?? '').find((value) => value !== '');
   const groups = proxy.groupHeaders.flatMap((h) => values(headers, h));
   const extra = extraOf(headers, proxy.extraHeaderPrefixes);

@@ -71,6 +71,21 @@ describe('the front proxy', () => {
     expect(await statusOf(ask(requestWith(await issue(proxyCA, subject, more), remote)))).toMatchObject({ code: 401 });
   });
 
+  test('needs allowed names if its CA also signs client certificates', async () => {
+    const pem = clientCA.certificate.toString('pem');
+    const bundle = `${proxyCA.certificate.toString('pem')}\n${pem.replaceAll('\n', '\r\n')}`;
+    const eve = await issue(clientCA, 'CN=eve');
+    const userOf = async (allowedNames: string[], request: Request, clients = pem): Promise<string> => {
+      const authentication = { requestHeader: { clientCA: bundle, allowedNames, ...headersOf } };
+      return (await authenticate(request, makeDeps(await makeConfig({ clientCA: clients, authentication })))).user.name;
+    };
+    await expect(userOf([], requestWith(eve, remote))).rejects.toThrow('set --requestheader-allowed-names');
+    expect(await userOf([], requestWith(eve))).toBe('eve');
+    expect(await userOf(['front'], requestWith(eve, remote))).toBe('eve');
+    expect(await userOf(['front'], requestWith(proxy, remote))).toBe('ann');
+    expect(await userOf([], requestWith(proxy, remote), '')).toBe('ann');
+  });
+
   test('without a user is nobody that the client authority knows', async () => {
     expect(await statusOf(ask(requestWith(proxy)))).toMatchObject({ code: 401 });
   });
