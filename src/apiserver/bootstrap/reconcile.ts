@@ -6,7 +6,7 @@ import type { TenantUid } from '../../machinery/api/identity.ts';
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { Condition, Keyspace, Operation } from '../../protocol/keyspace.ts';
+import type { Condition, Keyspace, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import type { Config } from '../config/index.ts';
 import { isDeleting } from '../resources/controlled.ts';
 import { workOfDelete } from '../resources/meta.ts';
@@ -18,6 +18,8 @@ import { type Cause, isProtected, revisions } from './revise.ts';
 const AT_START = /^(apiservices|priorityclasses|(cluster)?role(binding)?s)$/;
 /** The Service is written through the API, which allocates its address and port. */
 const ALLOCATED = /^(services|ipaddresses)$/;
+const PUBLIC_INFO = '/registry/clusterrolebindings/system:public-info-viewer';
+const DISCOVERY = '/registry/clusterrolebindings/system:discovery';
 
 function operationsFor(entry: BootstrapObject, current: KubeObject | undefined, cause: Cause, now: Date): Operation[] {
   const create = (): Operation => putObject(entry, createdFrom(entry, now), undefined);
@@ -30,17 +32,35 @@ function operationsFor(entry: BootstrapObject, current: KubeObject | undefined, 
   return [putObject(entry, updatedTo(entry, current, revised, now), current)];
 }
 
+/** A missing `system:public-info-viewer` binding starts from `system:discovery`, so that a restriction there carries over. */
+function withInheritedSubjects(
+  entry: BootstrapObject,
+  discovery: StoredRecord | undefined,
+  cause: Cause,
+): BootstrapObject {
+  if (discovery === undefined) return entry;
+  const {
+    subjects = [],
+    metadata: { labels = {}, annotations = {} },
+  } = decodeStored(discovery);
+  const inherited = { ...entry.object, metadata: { ...entry.object.metadata, labels, annotations }, subjects };
+  return { ...entry, object: arrange(revisions[entry.resource]!(inherited, entry.object, cause)) };
+}
+
 /** Returns false if another write came first. */
 export async function reconcileObjects(config: Config, keyspace: Keyspace, now: Date, cause: Cause): Promise<boolean> {
   const entries = bootstrapObjects({ config, now, identity: await identityOf(config.tenant.uid as TenantUid) }).filter(
     ({ resource }) => !ALLOCATED.test(resource) && (cause !== 'edit' || !AT_START.test(resource)),
   );
-  const { records } = await keyspace.get(entries.map(keyOfEntry), { type: 'linearizable' });
+  const keys = entries.map(keyOfEntry);
+  const { records } = await keyspace.get(keys, { type: 'linearizable' });
   const conditions: Condition[] = [];
   const operations: Operation[] = [];
   for (const [i, entry] of entries.entries()) {
     const [key, record] = [keyOfEntry(entry), records[i]];
-    const needed = operationsFor(entry, record && decodeStored(record), cause, now);
+    const inherits = key === PUBLIC_INFO && record === undefined;
+    const wanted = inherits ? withInheritedSubjects(entry, records[keys.indexOf(DISCOVERY)], cause) : entry;
+    const needed = operationsFor(wanted, record && decodeStored(record), cause, now);
     if (needed.length === 0) continue;
     conditions.push(record ? { type: 'revision', key, revision: record.modRevision } : { type: 'absent', key });
     operations.push(...needed);
