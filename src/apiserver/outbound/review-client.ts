@@ -1,8 +1,10 @@
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
+import { plainValue } from '../../machinery/codec/json.ts';
+import { decodeTyped } from '../../machinery/codec/typed.ts';
 import type { Connection } from './connection.ts';
 import { answerTo, HookError } from './hook.ts';
 import { boundedText } from './response-text.ts';
-import type { Outbound } from './types.ts';
+import { type Outbound, OutboundError } from './types.ts';
 
 /** First pause between two tries, by how much each is longer, and how many tries there are (upstream's defaults). */
 const FIRST_PAUSE_MS = 500;
@@ -29,6 +31,11 @@ class Refusal extends ReviewError {
     this.again = again;
   }
 }
+
+const isRetryable = (error: unknown): boolean =>
+  error instanceof Refusal
+    ? error.again
+    : error instanceof OutboundError && error.reason.endsWith('connection reset by peer');
 
 /** Statuses of answers after which client-go tries again. */
 export const isTransient = (status: number): boolean => TRANSIENT.has(status);
@@ -72,7 +79,7 @@ export async function sendReview(
 ): Promise<JsonObject> {
   const attempt = () => tryOnce(review, connection, timeoutMilliseconds, outbound);
   try {
-    return await withRetries(attempt, (error) => error instanceof Refusal && error.again, sleep);
+    return await withRetries(attempt, isRetryable, sleep);
   } catch (error) {
     if (error instanceof Refusal) throw error;
     throw new ReviewError(error instanceof Error ? error.message : String(error));
@@ -106,7 +113,9 @@ async function tryOnce(
   const text = await boundedText(response, LARGEST_BYTES);
   if (text === undefined) throw new Refusal('the webhook answers too much', false);
   try {
-    const { status } = answerTo(review, response, text);
+    // A field of the wrong type fails the call. The status of v1beta1 has the same fields as that of v1.
+    const version = review.apiVersion.replace('v1beta1', 'v1');
+    const { status } = decodeTyped(plainValue(answerTo(review, response, text)), version, review.kind).object;
     return isObject(status) ? status : {};
   } catch (error) {
     if (!(error instanceof HookError)) throw error;

@@ -1,3 +1,4 @@
+import { mapOf as fieldsOf, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { spendOnMessage } from '../../../machinery/cel/expressions.ts';
 import { dynValue } from '../../../machinery/cel/json-values.ts';
@@ -41,9 +42,13 @@ export const compileMatchCondition = (source: string): MatchCondition =>
     kind === 'bool' ? undefined : `must evaluate to bool but got ${name}`,
   );
 
-/** The spec with every text that it may leave out, as conditions see it. */
+/** The spec with every empty field. A missing one would fail the condition, which can skip a webhook that denies. */
 function whole(spec: JsonObject): JsonObject {
-  const { resourceAttributes: resource, ...rest } = spec;
+  const { resourceAttributes: resource, nonResourceAttributes: other, ...rest } = spec;
+  const labels = objects(fieldsOf(fieldsOf(resource).labelSelector).requirements);
+  const selectors = labels.length > 0 && {
+    labelSelector: { requirements: labels.map((one) => ({ values: [], ...one })) },
+  };
   const texts = { namespace: '', verb: '', group: '', version: '', resource: '', subresource: '', name: '' };
   return {
     user: '',
@@ -51,7 +56,8 @@ function whole(spec: JsonObject): JsonObject {
     groups: [],
     extra: {},
     ...rest,
-    ...(resource === undefined ? {} : { resourceAttributes: { ...texts, ...(resource as JsonObject) } }),
+    ...(resource === undefined ? {} : { resourceAttributes: { ...texts, ...fieldsOf(resource), ...selectors } }),
+    ...(other === undefined ? {} : { nonResourceAttributes: { path: '', verb: '', ...fieldsOf(other) } }),
   };
 }
 
@@ -72,7 +78,9 @@ function evaluateAll(conditions: readonly MatchCondition[], spec: JsonObject): M
     if (!outcome.ok) spendOnMessage(outcome.fault.message);
     if (!outcome.ok)
       errors.push(`cel evaluation error: expression '${source}' resulted in error: ${outcome.fault.message}`);
-    else if (outcome.value !== true) return { matches: false };
+    else if (outcome.value === false) return { matches: false };
+    else if (outcome.value !== true)
+      errors.push(`cel evaluation error: expression '${source}' eval result type should be bool`);
   }
   if (errors.length === 0) return { matches: true };
   return { error: errors.length === 1 ? errors[0]! : `[${[...new Set(errors)].join(', ')}]` };

@@ -131,6 +131,11 @@ describe('a webhook authorizer', () => {
   test.each<[string, () => Answer, string]>([
     ['500', () => new Response('', { status: 500 }), 'an error on the server ("") has prevented the request'],
     ['500 with a Status', () => Response.json(failure, { status: 500 }), 'out of order'],
+    [
+      'with a reset',
+      () => new OutboundError({ method: 'POST', url: 'https://authz.example' }, 'read: connection reset by peer'),
+      'connection reset',
+    ],
     ['429', () => new Response('', { status: 429 }), 'too many requests'],
     [
       '503 with Retry-After',
@@ -148,6 +153,7 @@ describe('a webhook authorizer', () => {
   test.each<[string, () => Answer]>([
     ['is away', () => new OutboundError({ method: 'POST', url: 'https://authz.example' }, 'connection refused')],
     ['answers 403', () => new Response('', { status: 403 })],
+    ['answers a denial of the wrong type', () => ({ allowed: true, denied: 'true' })],
     ['answers no JSON', () => new Response('<html>')],
     ['answers another kind', () => Response.json({ apiVersion: 'v1', kind: 'Pod', status: { allowed: true } })],
     [
@@ -172,6 +178,22 @@ describe('a webhook authorizer', () => {
     }
   });
 
+  test('caches a decision for exactly one user and request', async () => {
+    const { ask, asked } = await cluster([webhook('one')], () => ({ allowed: true }));
+    const variants: Parameters<typeof attributes>[0][] = [
+      {},
+      ...['namespace', 'verb', 'group', 'version', 'resource', 'subresource', 'name'].map((key) => ({ [key]: 'x' })),
+      ...[{ name: 'x' }, { uid: 'x' }, { groups: ['x'] }, { extra: { x: ['x'] } }].map((change) => ({
+        user: { ...userOf('ann'), ...change },
+      })),
+      { labelSelector: [{ op: 'exists', key: 'x' }] },
+      { fieldSelector: [{ key: 'x', operator: '=', value: 'x' }] },
+      ...['/a', '/b'].map((path) => ({ isResourceRequest: false, path })),
+    ];
+    for (const variant of [...variants, ...variants]) await ask(variant);
+    expect(asked).toHaveLength(variants.length);
+  });
+
   test('that says yes and no says no', async () => {
     const { ask } = await cluster([webhook('one')], () => ({ allowed: true, denied: true }));
     expect(await ask()).toMatchObject({ decision: 'deny', error: expect.stringContaining('both allow and deny') });
@@ -194,6 +216,8 @@ describe('a webhook authorizer', () => {
     const broken = await only("request.extra['k'][0] == 'v'");
     expect(await broken.ask()).toMatchObject({ decision: 'noOpinion', error: expect.stringContaining('no such key') });
     expect(broken.asked).toHaveLength(0);
+    const labelled = await only("request.resourceAttributes.labelSelector.requirements.all(r, !('a' in r.values))");
+    expect((await labelled.ask({ labelSelector: [{ op: 'notExists', key: 'x' }] })).decision).toBe('allow');
     const decided = await only("request.extra['k'][0] == 'v'", 'false');
     expect(await decided.ask()).toEqual({ decision: 'noOpinion', reason: '' });
   });
@@ -233,8 +257,25 @@ describe('several authorizers', () => {
 
 describe('a configuration is refused with the path and the reason', () => {
   const at = 'authorization.authorizers[0]';
+  const matching = (...expressions: string[]): object[] => [
+    webhook('a', {
+      matchConditionSubjectAccessReviewVersion: 'v1',
+      matchConditions: expressions.map((expression) => ({ expression })),
+    }),
+  ];
   test.each<[object[], string]>([
     [[], 'authorization.authorizers: Required value'],
+    [[{ name: 'a' }], `${at}.type: Required value`],
+    [[webhook('a', { timeout: '-1s' })], 'must be a duration'],
+    [[webhook('a', { authorizedTTL: '-1s' })], 'must be a duration'],
+    [[webhook('a', { unauthorizedTTL: '-1s' })], 'must be a duration'],
+    [[webhook('a', { failurePolicy: '' })], `${at}.failurePolicy: Required value`],
+    [[webhook('a', { subjectAccessReviewVersion: '' })], `${at}.subjectAccessReviewVersion: Required value`],
+    [[webhook('a', { matchConditionSubjectAccessReviewVersion: 'v1beta1' })], 'Unsupported value: "v1beta1"'],
+    [matching(' '), 'matchConditions[0].expression: Required value'],
+    [matching('true', 'true'), 'matchConditions[1].expression: Duplicate value'],
+    [matching(...Array(65).fill('true')), 'matchConditions: Too many: 65'],
+    [matching("authorizer.path('/').check('get').allowed()"), "undeclared reference to 'authorizer'"],
     [[{ type: 'X', name: 'a' }], `${at}.type: Unsupported value: "X"`],
     [[{ type: 'RBAC', name: '' }], `${at}.name: Required value`],
     [[{ type: 'RBAC', name: 'A_b' }], `${at}.name: Invalid value: "A_b": authorizer name is invalid`],
