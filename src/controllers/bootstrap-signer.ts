@@ -2,6 +2,7 @@ import { CompactSign } from 'jose';
 import { BOOTSTRAP_TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { mapOf, text } from '../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
+import { parseRfc3339 } from '../machinery/api/time.ts';
 import { type Cluster, core, fieldIs, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
 
@@ -13,7 +14,7 @@ function signingToken({ metadata, data }: KubeObject, now: number): { id: string
   const field = (key: string): string => atob(text(mapOf(data)[key]));
   const [id, secret, expiration] = [field('token-id'), field('token-secret'), field('expiration')];
   const isUsable = /^[a-z0-9]{6}$/.test(id) && metadata.name === `bootstrap-token-${id}` && secret !== '';
-  const isCurrent = expiration === '' || Date.parse(expiration) > now;
+  const isCurrent = expiration === '' || parseRfc3339(expiration) > now;
   return isUsable && isCurrent && field('usage-bootstrap-signing') === 'true' ? { id, secret } : undefined;
 }
 

@@ -1,4 +1,5 @@
 import { mapOf, text } from '../machinery/api/fields.ts';
+import { parseRfc3339 } from '../machinery/api/time.ts';
 import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
@@ -9,7 +10,7 @@ export async function cleanBootstrapToken(name: string, connection: LoopConnecti
   const secret = await unlessMissing(api.get(path));
   const encoded = secret === undefined ? '' : text(mapOf(secret.data).expiration);
   if (secret === undefined || encoded === '') return 'done';
-  const left = Date.parse(atob(encoded)) - connection.now().getTime();
+  const left = parseRfc3339(atob(encoded)) - connection.now().getTime();
   if (left > 0) return { again: left };
   try {
     await unlessMissing(api.delete(path, { preconditions: { uid: secret.metadata.uid ?? '' } }));

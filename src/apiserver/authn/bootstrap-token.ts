@@ -1,5 +1,6 @@
 import { passiveOf, unauthenticatedBudget } from '../../keyspace/view.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { parseRfc3339 } from '../../machinery/api/time.ts';
 import type { ListPage, Selector } from '../../protocol/keyspace.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { Config } from '../config/index.ts';
@@ -16,7 +17,7 @@ function field(data: JsonObject, key: string): string {
   const value = data[key];
   if (typeof value !== 'string') return '';
   try {
-    return new TextDecoder().decode(Uint8Array.from(atob(value), (c) => c.charCodeAt(0)));
+    return atob(value);
   } catch {
     return '';
   }
@@ -75,9 +76,10 @@ function identityOf(
   const data = secret.data;
   if (!equalText(secretPart, field(data, 'token-secret')) || field(data, 'token-id') !== id) return undefined;
   const expiration = field(data, 'expiration');
-  if (expiration !== '' && !(Date.parse(expiration) > deps.now().getTime())) return undefined;
+  if (expiration !== '' && !(parseRfc3339(expiration) > deps.now().getTime())) return undefined;
   if (field(data, 'usage-bootstrap-authentication') !== 'true') return undefined;
-  const groups = field(data, 'auth-extra-groups').split(',').filter(Boolean);
+  const extraGroups = field(data, 'auth-extra-groups');
+  const groups = extraGroups === '' ? [] : extraGroups.split(',');
   if (!groups.every((g) => groupPattern.test(g))) return undefined;
   const all = [...new Set([GROUP, ...groups])].sort();
   return { user: { name: `system:bootstrap:${id}`, groups: all, extra: {} } };

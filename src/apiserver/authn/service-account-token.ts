@@ -1,4 +1,6 @@
 import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
+import * as v from 'valibot';
+import { isEnabled } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { ExpiringCache } from '../../util/cache.ts';
@@ -35,7 +37,32 @@ interface Claims {
   pod?: Ref;
   secret?: Ref;
   node?: Ref;
+  isWebhookBound: boolean;
 }
+
+const string = v.nullish(v.string());
+const number = v.nullish(v.pipe(v.number(), v.finite()));
+const struct = (entries: v.ObjectEntries): v.GenericSchema =>
+  v.nullish(v.pipe(v.custom<object>(isObject), v.object(entries)));
+const reference = struct({ name: string, uid: string });
+
+/** Another program may hold a signing key. A malformed limit in its token must not read as no limit. */
+const payloadSchema = v.object({
+  sub: string,
+  jti: string,
+  aud: v.optional(v.union([v.string(), v.array(v.string())])),
+  exp: number,
+  nbf: number,
+  iat: number,
+  'kubernetes.io': struct({
+    namespace: string,
+    serviceaccount: reference,
+    pod: reference,
+    secret: reference,
+    node: reference,
+    warnafter: number,
+  }),
+});
 
 const text = (value: unknown): string => (typeof value === 'string' ? value : '');
 const seconds = (value: unknown): number | undefined => (typeof value === 'number' ? value : undefined);
@@ -57,6 +84,8 @@ function readClaims(payload: JsonObject): Claims {
     ...(issuedAt === undefined ? {} : { issuedAt }),
     warnAfter: seconds(kubernetes.warnafter),
     id: text(payload.jti),
+    isWebhookBound:
+      (kubernetes.validatingwebhookconfiguration ?? kubernetes.mutatingwebhookconfiguration ?? null) !== null,
     namespace: text(kubernetes.namespace),
     serviceAccount: ref(kubernetes.serviceaccount) ?? { name: '', uid: '' },
     ...(pod === undefined ? {} : { pod }),
@@ -104,6 +133,8 @@ async function signedPayload(token: string, { config, now }: TokenDeps): Promise
   if (claimed === undefined || ![LEGACY_ISSUER, ...issuersOf(config)].includes(claimed.issuer)) return undefined;
   const all = await verificationKeys(config);
   const payload = await verifiedPayload(token, claimed.kid ? all.filter(({ kid }) => kid === claimed.kid) : all);
+  const [issue] = v.safeParse(payloadSchema, payload).issues ?? [];
+  if (issue !== undefined) throw new TokenFault(`the claim ${v.getDotPath(issue)} has the wrong type`);
   cache.set(id, payload, now().getTime());
   return payload;
 }
@@ -125,37 +156,42 @@ function isDeleted(object: KubeObject, now: number): boolean {
   return at !== undefined && Date.parse(at) / 1000 < now - LEEWAY_SECONDS;
 }
 
-/** The bound object that a token lives and dies with. */
-function boundTo(claims: Claims): { kind: string; ref: Ref; key: string } | undefined {
-  const { namespace, pod, secret, node } = claims;
-  if (secret !== undefined) return { kind: 'secret', ref: secret, key: keys.secret(namespace, secret.name) };
-  if (pod !== undefined) return { kind: 'pod', ref: pod, key: keys.pod(namespace, pod.name) };
-  if (node !== undefined) return { kind: 'node', ref: node, key: keys.node(node.name) };
-  return undefined;
+/** The objects that a token lives and dies with. Beside a pod, the node is only information. */
+function boundTo({ namespace, pod, secret, node }: Claims): { kind: string; ref: Ref; key: string }[] {
+  return [
+    secret && { kind: 'secret', ref: secret, key: keys.secret(namespace, secret.name) },
+    pod
+      ? { kind: 'pod', ref: pod, key: keys.pod(namespace, pod.name) }
+      : node && { kind: 'node', ref: node, key: keys.node(node.name) },
+  ].filter((bound) => bound !== undefined);
 }
 
-/** Why the token's account and bound object do not back it; undefined if they do. */
-function faultOf(claims: Claims, [account, object]: (KubeObject | undefined)[], now: number): string | undefined {
+/** Why the token's account and bound objects do not back it; undefined if they do. */
+function faultOf(claims: Claims, [account, ...objects]: (KubeObject | undefined)[], now: number): string | undefined {
   const { namespace, serviceAccount } = claims;
-  const bound = boundTo(claims);
   if (account === undefined) return `serviceaccounts ${JSON.stringify(serviceAccount.name)} not found`;
   if (account.metadata.uid !== serviceAccount.uid)
     return `service account UID (${account.metadata.uid}) does not match claim (${serviceAccount.uid})`;
   if (isDeleted(account, now)) return `service account ${namespace}/${serviceAccount.name} has been deleted`;
-  if (bound === undefined) return undefined;
-  if (object === undefined || isDeleted(object, now)) return 'service account token has been invalidated';
-  if (object.metadata.uid === bound.ref.uid) return undefined;
-  return `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`;
+  for (const [i, bound] of boundTo(claims).entries()) {
+    const object = objects[i];
+    if (object === undefined || isDeleted(object, now)) return 'service account token has been invalidated';
+    if (object.metadata.uid !== bound.ref.uid)
+      return `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`;
+  }
+  return undefined;
 }
 
 async function checkBoundToken(claims: Claims, deps: TokenDeps): Promise<Claims> {
   const now = Math.floor(deps.now().getTime() / 1000);
   checkTimes(claims, now);
+  if (claims.isWebhookBound && isEnabled(deps.config, 'WebhookBoundTokenClaims'))
+    throw new TokenFault('feature gate "APIServerWebhookAuthenticationToken" is disabled, but token is webhook bound');
   const { namespace, serviceAccount, subject, warnAfter } = claims;
   const bound = boundTo(claims);
   await checkObjects(deps, {
-    keys: [keys.serviceAccount(namespace, serviceAccount.name), ...(bound ? [bound.key] : [])],
-    uids: [serviceAccount.uid, bound?.ref.uid],
+    keys: [keys.serviceAccount(namespace, serviceAccount.name), ...bound.map(({ key }) => key)],
+    uids: [serviceAccount.uid, ...bound.map(({ ref }) => ref.uid)],
     faultOf: (objects) => faultOf(claims, objects, now),
     isFinal: () => true,
   });

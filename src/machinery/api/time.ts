@@ -64,6 +64,17 @@ export function parseTime(text: string): number {
   return Date.parse(year === undefined ? text : `${sign || '+'}${year.padStart(6, '0')}${rest}`);
 }
 
+/** Milliseconds since 1970, or NaN for what Go rejects. `Date.parse` would also take `2999` and 31 February. */
+export function parseRfc3339(text: string): number {
+  try {
+    const { epochSeconds, fraction } = read(text, SECONDS);
+    return epochSeconds * 1000 + Number(fraction.slice(0, 3).padEnd(3, '0'));
+  } catch (error) {
+    if (error instanceof TimeError) return Number.NaN;
+    throw error;
+  }
+}
+
 /** Whether the server may have written it. Release f110e01 wrote such years as `+010000` and `-000001`. */
 export const isStoredTime = (text: string): boolean => ANY_YEAR.test(text) && Number.isFinite(parseTime(text));
 

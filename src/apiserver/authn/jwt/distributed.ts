@@ -1,10 +1,12 @@
-import { isObject, type JsonObject } from '../../../machinery/api/object.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
 import type { Outbound } from '../../outbound/index.ts';
 import { boundedText } from '../../outbound/response-text.ts';
 import { TokenFault } from '../token.ts';
+import { registeredClaims } from './claims.ts';
 import { decodedPart } from './decoded.ts';
 
 const MAX_TOKEN_BYTES = 1 << 20;
+const LAST_SUCCESS_STATUS = 226;
 const TIMEOUT_MILLISECONDS = 30_000;
 
 const fault = (why: string) => new TokenFault(`oidc: could not expand distributed claims: ${why}`);
@@ -19,15 +21,17 @@ export async function expandDistributed(
   peer: { outbound: Outbound; authority: string },
   verify: (jwt: string, issuer: string) => Promise<JsonObject>,
 ): Promise<void> {
-  if (Object.hasOwn(claims, claim) || !isObject(claims._claim_names)) return;
-  if (!isObject(claims._claim_sources)) throw fault('oidc: no claim sources');
-  const source = Object.hasOwn(claims._claim_names, claim) ? claims._claim_names[claim] : undefined;
-  if (typeof source !== 'string') return;
-  const endpoint = Object.hasOwn(claims._claim_sources, source) ? claims._claim_sources[source] : undefined;
-  if (!isObject(endpoint)) throw fault(`id token _claim_names contained a source ${source} missing in _claims_sources`);
-  if (typeof endpoint.endpoint !== 'string' || endpoint.endpoint === '') return;
+  if (Object.hasOwn(claims, claim) || claims._claim_names === undefined) return;
+  if (claims._claim_sources === undefined) throw fault('oidc: no claim sources');
+  const { _claim_names: names, _claim_sources: sources } = registeredClaims({
+    _claim_names: claims._claim_names,
+    _claim_sources: claims._claim_sources,
+  });
+  const source = names?.get(claim);
+  const endpoint = source === undefined ? undefined : sources?.get(source);
+  if (!endpoint?.endpoint) return;
   if (!endpoint.endpoint.startsWith('https://')) throw fault('the endpoint is no https URL');
-  const access = typeof endpoint.access_token === 'string' ? endpoint.access_token : '';
+  const access = endpoint.access_token ?? '';
   const answer = await peer
     .outbound({
       url: endpoint.endpoint,
@@ -39,7 +43,8 @@ export async function expandDistributed(
     .catch(() => {
       throw fault(`the endpoint of ${claim} does not answer`);
     });
-  if (!answer.ok) throw fault(`error while getting distributed claim JWT: ${answer.status}`);
+  if (!answer.ok || answer.status > LAST_SUCCESS_STATUS)
+    throw fault(`error while getting distributed claim JWT: ${answer.status}`);
   const jwt = (await boundedText(answer, MAX_TOKEN_BYTES)) ?? '';
   const issuer = decodedPart(jwt, 1)?.iss;
   if (typeof issuer !== 'string') throw fault(`the endpoint of ${claim} answers no token`);

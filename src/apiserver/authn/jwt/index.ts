@@ -1,10 +1,10 @@
 import { withGates } from '../../../machinery/api/features.ts';
-import { isObject, type JsonObject } from '../../../machinery/api/object.ts';
-import { jsonTypeName } from '../../../machinery/apply/json-type.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
 import { type JwtConfiguration, SIGNING_ALGORITHMS } from '../../config/authn/jwt.ts';
 import type { Config } from '../../config/index.ts';
-import { TokenFault, type TokenIdentity } from '../token.ts';
+import type { TokenIdentity } from '../token.ts';
 import type { TokenDeps } from '../types.ts';
+import { type RegisteredClaims, registeredClaims, unverified } from './claims.ts';
 import { decodedPart } from './decoded.ts';
 import { expandDistributed } from './distributed.ts';
 import { Provider } from './provider.ts';
@@ -15,25 +15,18 @@ const GOOGLE = 'https://accounts.google.com';
 
 /** As far as dates go. */
 const MAX_SECONDS = 8.64e12;
-/** Claims that must be texts where they are given. */
-const TEXT_CLAIMS = ['iss', 'sub', 'nonce', 'at_hash'] as const;
-
-const unverified = (why: string) => new TokenFault(`oidc: verify token: oidc: ${why}`);
+/** A later time overflows in Go, into the past. */
+const OVERFLOW_SECONDS = 2 ** 63 - 62_135_596_800;
 
 /** A time as Go prints it; the zero time where there is none. */
 function goTime(seconds: number | undefined): string {
   if (seconds === undefined) return '0001-01-01 00:00:00 +0000 UTC';
+  if (Math.abs(seconds) > MAX_SECONDS) return String(seconds);
   return new Date(Math.floor(seconds) * 1000).toISOString().replace('T', ' ').replace('.000Z', ' +0000 UTC');
 }
 
 /** Google's tokens leave out the scheme, whatever its own documents say. */
-const issuerOf = (claims: JsonObject) => (claims.iss === 'accounts.google.com' ? GOOGLE : claims.iss);
-
-/** Seconds since 1970 of a claim: a number, which may be written as a text. */
-function secondsOf(claim: unknown): number | undefined {
-  const seconds = typeof claim === 'string' && claim !== '' ? Number(claim) : claim;
-  return typeof seconds === 'number' && Math.abs(seconds) <= MAX_SECONDS ? seconds : undefined;
-}
+const issuerOf = (claims: { iss?: unknown }) => (claims.iss === 'accounts.google.com' ? GOOGLE : claims.iss);
 
 /** One configured issuer, ready for use: its provider's keys stay with it. */
 class JwtIssuer {
@@ -83,35 +76,32 @@ class JwtIssuer {
         `id token signed with unsupported algorithm, expected ${expected} got ${JSON.stringify(algorithm)}`,
       );
     }
-    const kid = typeof header?.kid === 'string' ? header.kid : '';
+    const kid = header?.kid ?? '';
+    if (typeof kid !== 'string' || header?.b64 === false) throw unverified('malformed jwt');
     const payload = await provider.verified(token, { alg: algorithm, kid }, deps.outbound, deps.now().getTime());
-    const claims: unknown = JSON.parse(payload);
-    if (!isObject(claims as JsonObject)) throw new TokenFault('oidc: failed to unmarshal claims');
-    this.#check(claims as JsonObject, issuer, deps.now().getTime() / 1000);
-    return claims as JsonObject;
+    const claims = JSON.parse(payload) as JsonObject;
+    this.#check(registeredClaims(claims), issuer, deps.now().getTime() / 1000);
+    return claims;
   }
 
-  #check(claims: JsonObject, issuer: string, now: number): void {
-    const wrong = TEXT_CLAIMS.find((name) => !['string', 'undefined'].includes(typeof (claims[name] ?? undefined)));
-    if (wrong !== undefined)
+  #check(claims: RegisteredClaims, issuer: string, now: number): void {
+    if (issuerOf(claims) !== issuer)
       throw unverified(
-        `failed to unmarshal claims: json: cannot unmarshal ${jsonTypeName(claims[wrong]!)} into Go struct field idToken.${wrong} of type string`,
+        `id token issued by a different provider, expected ${JSON.stringify(issuer)} got ${JSON.stringify(claims.iss)}`,
       );
-    if (issuerOf(claims) !== issuer) throw unverified('id token issued by a different provider');
     const several = this.#config.issuer.audiences.length > 1;
     if (!several) this.#checkAudience(claims);
-    const expiry = secondsOf(claims.exp);
-    if (expiry === undefined || expiry < now) throw unverified(`token is expired (Token Expiry: ${goTime(expiry)})`);
-    const notBefore = secondsOf(claims.nbf);
+    const { exp: expiry, nbf: notBefore } = claims;
+    if (expiry === undefined || expiry < now || expiry >= OVERFLOW_SECONDS)
+      throw unverified(`token is expired (Token Expiry: ${goTime(expiry)})`);
     if (notBefore !== undefined && now + NOT_BEFORE_LEEWAY_SECONDS < notBefore)
       throw unverified(`current time ${goTime(now)} before the nbf (not before) time: ${goTime(notBefore)}`);
     if (several) this.#checkAudience(claims);
   }
 
-  #checkAudience({ aud }: JsonObject): void {
+  #checkAudience({ aud: given = [] }: RegisteredClaims): void {
     const { audiences } = this.#config.issuer;
-    const given = Array.isArray(aud) ? aud : [aud];
-    if (given.some((audience) => typeof audience === 'string' && audiences.includes(audience))) return;
+    if (given.some((audience) => audiences.includes(audience))) return;
     const list = (all: readonly unknown[]) => `[${all.map((one) => JSON.stringify(one)).join(' ')}]`;
     const expected = audiences.length === 1 ? JSON.stringify(audiences[0]) : `in ${list([...audiences].sort())}`;
     throw unverified(`expected audience ${expected} got ${list(given)}`);

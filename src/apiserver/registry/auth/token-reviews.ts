@@ -1,6 +1,6 @@
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
-import { badRequest } from '../../../machinery/status/status.ts';
+import { badRequest, StatusError } from '../../../machinery/status/status.ts';
 import { anonymous } from '../../authn/anonymous.ts';
 import { apiAudiences } from '../../authn/audiences.ts';
 import { authenticateToken } from '../../authn/bearer.ts';
@@ -43,7 +43,7 @@ async function identityOf(
   ctx: RequestContext,
   sent: string,
   audiences: string[],
-): Promise<Required<TokenIdentity> | { error: string }> {
+): Promise<Required<TokenIdentity> | { error?: string }> {
   const { tenant, keyspace, now, outbound = unreachable, sleep = async () => undefined } = ctx;
   const deps = { config, tenant, keyspace, now, outbound, sleep, loopbackFetch: ctx.loopbackFetch };
   const [token = ''] = sent.trimEnd().split(' ');
@@ -55,6 +55,7 @@ async function identityOf(
     return { user: identity.user, audiences: identity.audiences ?? audiences.filter((a) => own.has(a)) };
   } catch (error) {
     if (error instanceof TokenFault) return { error: reasonOf(error) };
+    if (token === '' && error instanceof StatusError) return {};
     throw error;
   }
 }
@@ -71,8 +72,8 @@ export async function tokenReview(config: Config, ctx: RequestContext, body: Kub
   // What the sender put into the status stays where nothing takes its place.
   const { authenticated: _, ...sent } = isObject(body.status) ? body.status : {};
   const status =
-    'error' in found
-      ? { user: {}, ...sent, error: found.error }
-      : { ...sent, authenticated: true, user: userInfo(found.user), audiences: found.audiences };
+    'user' in found
+      ? { ...sent, authenticated: true, user: userInfo(found.user), audiences: found.audiences }
+      : { user: {}, ...sent, ...found };
   return { ...body, status };
 }

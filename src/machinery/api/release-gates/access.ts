@@ -4,6 +4,8 @@ import type { Release } from '../releases.ts';
 export const ACCESS_CHANGES = {
   /** When no authorizer has an opinion, each reason starts with its authorizer's name. */
   AuthorizerNameInReasons: '1.37',
+  /** A service account token that is bound to a webhook configuration is recognized, and rejected. */
+  WebhookBoundTokenClaims: '1.37',
   /** The admission plugins PodGroupWorkloadExists and JobValidation no longer exist. */
   WorkloadAdmissionPluginsRemoved: '1.37',
   /** The Service proxy finds its backends in EndpointSlices instead of Endpoints. */

@@ -180,6 +180,18 @@ describe('OpenID tokens', () => {
     expect((await ask(await sign(keys))).name).toBe('ann');
   });
 
+  test.each([
+    ['.well-known/openid-configuration', undefined],
+    ['.well-known/openid-configuration', '<html>'],
+    ['.well-known/openid-configuration', { issuer }],
+    ['keys', undefined],
+    ['keys', '<html>'],
+    ['keys', { keys: [] }],
+  ])('are refused when the document %s is %j', async (path, document) => {
+    provider.documents.set(`${issuer}/${path}`, document);
+    expect(await statusOf(asker(configured(plain()))(await sign(keys)))).toMatchObject({ code: 401 });
+  });
+
   test('are refused when the provider says that it is another', async () => {
     provider.documents.set(`${issuer}/.well-known/openid-configuration`, {
       issuer: 'https://evil.example',
@@ -324,6 +336,12 @@ describe('claims become a user', () => {
 describe('a configuration is refused with the path and the reason', () => {
   const at = (path: string) => `authentication.jwt[0].${path}`;
   const username = { claim: 'sub', prefix: '' };
+  const withIssuer = (more: object): object => plain({ issuer: { url: issuer, audiences: ['a'], ...more } });
+  const mapping = (more: object): object => plain({}, { username, ...more });
+  const claimRules = (...claimValidationRules: object[]): object => plain({ claimValidationRules });
+  const userRules = (...userValidationRules: object[]): object => plain({ userValidationRules });
+  const both = { claim: 'a', expression: 'true' };
+  const extra = { key: 'example.org/a', valueExpression: '"x"' };
   test.each<[object, string]>([
     [
       { ...plain(), issuer: { url: 'http://x', audiences: ['a'] } },
@@ -355,8 +373,42 @@ describe('a configuration is refused with the path and the reason', () => {
     [plain({ claimValidationRules: [{ claim: 'a', message: 'm' }] }), 'may not be specified when claim is set'],
     [plain({ userValidationRules: [{ expression: 'user.nobody == ""' }] }), "undefined field 'nobody'"],
     [plain({ more: 1 }), 'more'],
+    [withIssuer({ url: '' }), 'issuer.url: Required value'],
+    [withIssuer({ url: 'https://a b' }), 'issuer.url: Invalid value'],
+    [withIssuer({ url: 'https://x#f' }), 'must not contain a fragment'],
+    [withIssuer({ discoveryURL: `${issuer}/` }), 'discoveryURL must be different from URL'],
+    [withIssuer({ discoveryURL: 'http://x' }), 'URL scheme must be https'],
+    [withIssuer({ audiences: [''] }), 'audiences[0]: Required value'],
+    [withIssuer({ audiences: ['a', 'a'] }), 'audiences[1]: Duplicate value'],
+    [withIssuer({ audienceMatchPolicy: 'MatchAll' }), 'must be empty or MatchAny for single audience'],
+    [withIssuer({ egressSelectorType: 'etcd' }), 'egress selector must be either controlplane or cluster'],
+    [mapping({ username: both }), "claim and expression can't both be set"],
+    [mapping({ groups: both }), "claim and expression can't both be set"],
+    [mapping({ uid: both }), "claim and expression can't both be set"],
+    [mapping({ groups: { claim: 'a' } }), 'groups.prefix: Required value'],
+    [mapping({ groups: { expression: '"a"', prefix: '' } }), 'may not be specified when expression is set'],
+    [mapping({ uid: { expression: 'user.uid' } }), "undeclared reference to 'user'"],
+    [mapping({ extra: [{ ...extra, key: '' }] }), 'extra[0].key: Required value'],
+    [mapping({ extra: [extra, extra] }), 'extra[1].key: Duplicate value'],
+    [mapping({ extra: [{ ...extra, valueExpression: '' }] }), 'valueExpression: Required value'],
+    [mapping({ extra: [{ ...extra, valueExpression: '(' }] }), 'compilation failed'],
+    [claimRules(both), "claim and expression can't both be set"],
+    [claimRules({}), 'claim or expression is required'],
+    [claimRules({ claim: 'a' }, { claim: 'a' }), '[1].claim: Duplicate value'],
+    [claimRules({ expression: 'true' }, { expression: 'true' }), '[1].expression: Duplicate value'],
+    [claimRules({ expression: 'true', requiredValue: 'a' }), 'may not be specified when expression is set'],
+    [userRules({}), '[0].expression: Required value'],
+    [userRules({ expression: 'true' }, { expression: 'true' }), '[1].expression: Duplicate value'],
+    [userRules({ expression: 'user.uid' }), 'must evaluate to bool'],
+    [userRules({ expression: 'has(claims.a)' }), "undeclared reference to 'claims'"],
   ])('%#', (jwt, message) => {
     expect(() => configured(jwt)).toThrow(message);
+  });
+
+  test('too many issuers, or two with one discovery URL', () => {
+    const many = Array.from({ length: 65 }, (_, i) => withIssuer({ url: `${issuer}/${i}`, discoveryURL: issuer }));
+    expect(() => configured(...many)).toThrow('jwt: Too many: 65');
+    expect(() => configured(...many.slice(0, 2))).toThrow('jwt[1].issuer.discoveryURL: Duplicate value');
   });
 
   test('two of one issuer', () => {
