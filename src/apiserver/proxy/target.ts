@@ -1,4 +1,5 @@
 import { addressText, parseLeniently } from '../../machinery/meta/cidr.ts';
+import { serviceUnavailable } from '../../machinery/status/status.ts';
 
 /** What a name in a proxy path asks for: `name`, `name:port` or `scheme:name:port`. */
 export interface Target {
@@ -43,9 +44,16 @@ export function isGlobalUnicast(text: string): boolean {
 /** Whether a text is an address of any kind. */
 export const isAddress = (text: string): boolean => parseLeniently(text) !== undefined;
 
-/** Host and port as a URL has them: IPv6 addresses in brackets, no port where there is none. */
+/**
+ * Host and port as a URL has them: IPv6 addresses in brackets, no port where there is none. Users choose both, so this
+ * throws 503 if a URL parser would read another destination from them, as from the port `80@other` or the host `0x7f.1`.
+ */
 export function authorityOf(host: string, port: string): string {
   const read = host.includes(':') ? parseLeniently(host) : undefined;
   const shown = read === undefined ? host : `[${addressText(6, read.address)}]`;
-  return port === '' ? shown : `${shown}:${port}`;
+  const authority = port === '' ? shown : `${shown}:${port}`;
+  const url = /^\d*$/.test(port) ? URL.parse(`https://${authority}`) : null;
+  if (url === null || (read === undefined && url.hostname !== host.toLowerCase()))
+    throw serviceUnavailable(`error trying to reach service: invalid address ${JSON.stringify(authority)}`);
+  return authority;
 }
