@@ -1,6 +1,5 @@
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
 import { noSuchResource, StatusError } from '../../machinery/status/status.ts';
-import { trim } from '../../util/go-strings.ts';
 import type { RequestContext } from '../context/context.ts';
 import { OutboundError } from '../outbound/index.ts';
 import { ServiceError } from '../outbound/service.ts';
@@ -8,8 +7,7 @@ import { isUpgrade, passUpgradeOn } from '../proxy/backend.ts';
 import { answeredHeaders, forwardedHeaders } from '../proxy/headers.ts';
 import { revocableOutbound } from '../proxy/revocable.ts';
 import { plainText } from '../request/error-response.ts';
-import { hasDotSegments, writtenPath } from '../request/url.ts';
-import { tenantOf } from '../tenants/resolve.ts';
+import { hasDotSegments } from '../request/url.ts';
 import { identityHeaders, type Peer, peerOf } from './peer.ts';
 
 /** Discovery has to be quick: clients wait for all groups. */
@@ -17,16 +15,13 @@ const DISCOVERY_MS = 5000;
 const UNAVAILABLE = 'service unavailable';
 const REDIRECTED = 'the backend attempted to redirect this request, which is not permitted';
 
-const isDiscovery = ({ isResourceRequest, path }: RequestContext['info']) =>
-  !isResourceRequest && trim(path, '/').split('/').length === 3;
-
 /**
  * Passes a request for an aggregated group version on to its server, as the user who has sent it, and the answer back.
  * Failures are plain text, as kube-apiserver's proxy answers. Throws 404 for a path with segments that the call would
  * resolve: it would ask for something else than was authorized.
  */
 export async function serveAggregated(ctx: RequestContext, version: AggregatedVersion): Promise<Response> {
-  if (hasDotSegments(ctx.info.path)) throw noSuchResource();
+  if (hasDotSegments(ctx.info.escapedPath)) throw noSuchResource();
   if (!version.available || ctx.config === undefined) return plainText(UNAVAILABLE, 503);
   let peer: Peer;
   try {
@@ -38,14 +33,11 @@ export async function serveAggregated(ctx: RequestContext, version: AggregatedVe
   return isUpgrade(ctx.request) ? upgrade(ctx, peer) : exchange(ctx, peer);
 }
 
-/** The path below the tenant, as its client wrote it. */
-const pathOf = ({ request, config }: RequestContext): string => tenantOf(writtenPath(request.url), config!).path;
-
 /** Parameters in the order of their names, as upstream writes them. */
 function addressAt(ctx: RequestContext, origin: string): string {
   const query = new URLSearchParams(ctx.url.searchParams);
   query.sort();
-  return `${origin}${pathOf(ctx)}${query.size === 0 ? '' : `?${query}`}`;
+  return `${origin}${ctx.info.escapedPath}${query.size === 0 ? '' : `?${query}`}`;
 }
 
 const ownHeaders = (ctx: RequestContext, { origin }: Peer): Record<string, string> => ({
@@ -53,7 +45,7 @@ const ownHeaders = (ctx: RequestContext, { origin }: Peer): Record<string, strin
   'audit-id': ctx.auditId,
   'x-forwarded-host': new URL(origin).host,
   'x-forwarded-proto': 'https',
-  'x-forwarded-uri': pathOf(ctx),
+  'x-forwarded-uri': ctx.info.escapedPath,
 });
 
 async function exchange(ctx: RequestContext, peer: Peer): Promise<Response> {
@@ -66,7 +58,7 @@ async function exchange(ctx: RequestContext, peer: Peer): Promise<Response> {
       headers: ownHeaders(ctx, peer),
       repeated: identityHeaders(user),
       ...(request.body && { body: request.body }),
-      ...(isDiscovery(ctx.info) && { timeoutMilliseconds: DISCOVERY_MS }),
+      ...(ctx.info.route === '/apis/{groupVersion}' && { timeoutMilliseconds: DISCOVERY_MS }),
       signal: request.signal,
     });
     const { status, statusText, headers } = answer;

@@ -1,6 +1,7 @@
 import type { RequestInfo, UserInfo } from '../../machinery/api/identity.ts';
 import { type AuditLevel, type AuditPolicy, auditConfig } from '../config/audit/policy.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
+import { writtenPath } from '../request/url.ts';
 import { AuditRecord } from './event.ts';
 import type { EventWriter } from './sink.ts';
 
@@ -64,7 +65,7 @@ export class Auditor {
     const config = auditConfig(this.#policy, user === NOBODY ? undefined : user, info);
     this.#counts.auditLevel(config.level);
     if (config.level === 'None') return undefined;
-    const uri = `${url.pathname}${url.search}`;
+    const uri = `${writtenPath(request.url)}${url.search}`;
     const facts = { auditId, request, uri, info, user, received, sourceIPs: sourceIPs(request.headers) };
     const record: AuditRecord = new AuditRecord(facts, config, (event) => {
       this.#counts.auditEvents(1);

@@ -11,8 +11,8 @@ export const audit: Filter = (deps) => async (c, next) => {
   const failure = record?.blocking.length ? (await Promise.all(record.blocking)).find((ok) => ok !== true) : undefined;
   if (failure instanceof Error) throw failure;
   if (failure === false) {
-    const { pathname, search } = c.get('url');
-    c.res = plainInternalError(pathname + search, 'failed to store audit event');
+    const { prefix, escapedPath } = c.get('info');
+    c.res = plainInternalError(prefix + escapedPath + c.get('url').search, 'failed to store audit event');
     return;
   }
   await next();

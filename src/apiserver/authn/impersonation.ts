@@ -281,11 +281,10 @@ export async function impersonate(
   info: RequestInfo,
   policy: RequestPolicy,
   memory: ModeMemory | undefined,
-  query?: URLSearchParams,
 ): Promise<Impersonation | undefined> {
   const wanted = wantedUser(headers);
   if (wanted === undefined) return undefined;
-  const request = attributesOf(requestor, info, query);
+  const request = attributesOf(requestor, info);
   const attempt = (mode: Mode, bundle: PolicyBundle) =>
     new Attempt(mode, wanted, requestor, policy, bundle).run(request);
   if (memory === undefined || isSuperuser(requestor)) {

@@ -1,14 +1,11 @@
-import { methodNotAllowed, notAcceptable } from '../../machinery/status/status.ts';
+import { notAcceptable } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { trimRight } from '../../util/go-strings.ts';
 import { agentEndpoint } from '../config/agents.ts';
 import { externalAddress } from '../config/fields/keys.ts';
 import { hostPort } from '../config/fields/network.ts';
 import type { Config } from '../config/index.ts';
-import { isDiscoverable } from '../config/service-accounts.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { requestUrl } from '../request/url.ts';
-import { pathPrefixOf } from '../tenants/resolve.ts';
+import { pathPrefixOf, requestUrl } from '../request/url.ts';
 import { verificationKeys } from './service-account-keys.ts';
 
 const JWK_SET = 'application/jwk-set+json';
@@ -51,18 +48,4 @@ export async function serveConfiguration(config: Config, request: ClientRequest)
     id_token_signing_alg_values_supported: algorithms,
   };
   return new Response(JSON.stringify(document), { headers: { 'Content-Type': 'application/json', ...cacheable } });
-}
-
-const paths: Record<string, (config: Config, request: ClientRequest) => Promise<Response>> = {
-  '/openid/v1/jwks': serveKeys,
-  '/.well-known/openid-configuration': serveConfiguration,
-};
-
-/** Answers the issuer's two paths; undefined for any other, and unless the issuer is discoverable. Throws 405 for all but GET, 406 as the two do. */
-export async function serveIssuer(config: Config, request: ClientRequest, path: string): Promise<Response | undefined> {
-  const known = trimRight(path, '/');
-  const serve = Object.hasOwn(paths, known) ? paths[known] : undefined;
-  if (serve === undefined || !isDiscoverable(config.serviceAccountIssuer)) return undefined;
-  if (request.method !== 'GET') throw methodNotAllowed();
-  return serve(config, request);
 }

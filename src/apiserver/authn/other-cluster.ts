@@ -3,8 +3,7 @@ import { decodeJwt } from 'jose';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { Config } from '../config/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { requestUrl } from '../request/url.ts';
-import { pathPrefixOf } from '../tenants/resolve.ts';
+import { pathPrefixOf, requestUrl } from '../request/url.ts';
 import { hasValidMac, tokenId } from './issued-token-format.ts';
 
 export const OTHER_CLUSTER: string =

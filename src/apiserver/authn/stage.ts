@@ -25,9 +25,9 @@ export const authentication: Filter<{ metrics: Metrics }> = (deps) => {
       keyspace: c.get('keyspace'),
       outbound,
       sleep,
-      path: c.get('path'),
+      path: c.get('info').path,
       untrusted: true,
-      passive: isMonitoringPath(c.get('info').path),
+      passive: isMonitoringPath(c.get('info').route),
       loopbackFetch: deps.loopbackFetch,
       keep: deps.keep,
       warn: (text) => c.get('warnings').push(text),
@@ -66,14 +66,7 @@ export const impersonation: Filter = ({ config, now }) => {
   return async (c, next) => {
     const record = c.get('audit');
     const memory = modes && new ModeMemory(modes, c.get('keyspace'), now());
-    const work = impersonate(
-      c.req.raw.headers,
-      c.get('user'),
-      c.get('info'),
-      c.get('policy'),
-      memory,
-      c.get('url').searchParams,
-    ).catch(refuse);
+    const work = impersonate(c.req.raw.headers, c.get('user'), c.get('info'), c.get('policy'), memory).catch(refuse);
     const outcome = await timed(record, 'impersonation', work);
     if (outcome !== undefined) {
       record?.impersonated(outcome.user, outcome.constraint);

@@ -1,14 +1,12 @@
 import type { RequestInfo, UserInfo } from '../../machinery/api/identity.ts';
-import { forbidden, StatusError } from '../../machinery/status/status.ts';
-import type { Requirement } from '../../protocol/keyspace.ts';
+import { forbidden, type StatusError } from '../../machinery/status/status.ts';
 import type { Attributes, FieldRequirement } from '../policy/authorizer.ts';
-import { parseLabelSelector } from '../request/selectors.ts';
+import { parseFieldTerms, parseLabelSelector, unlessMalformed } from '../request/selectors.ts';
 
-/** The attributes of a request. `query` tells the selectors of list, watch and deletecollection. */
-export function attributesOf(user: UserInfo, info: RequestInfo, query?: URLSearchParams): Attributes {
+/** The attributes of a request. */
+export function attributesOf(user: UserInfo, info: RequestInfo): Attributes {
   const { verb, isResourceRequest, path, group, version, resource, subresource, namespace, name } = info;
-  const selector = info.isResourceRequest ? (query?.get('fieldSelector') ?? '') : '';
-  const labels = info.isResourceRequest ? (query?.get('labelSelector') ?? '') : '';
+  const { fieldSelector: fields, labelSelector: labels } = info;
   return {
     user,
     verb,
@@ -20,30 +18,14 @@ export function attributesOf(user: UserInfo, info: RequestInfo, query?: URLSearc
     subresource,
     namespace,
     name,
-    ...(selector === '' ? {} : { fieldSelector: fieldRequirements(selector) }),
-    ...(labels === '' ? {} : { labelSelector: labelRequirements(labels) }),
+    ...(fields === '' ? {} : { fieldSelector: fieldRequirements(fields) }),
+    ...(labels === '' ? {} : { labelSelector: unlessMalformed(parseLabelSelector, labels) ?? [] }),
   };
 }
 
-/** Reads a label selector leniently: a malformed one is answered later, when the list is decoded. */
-function labelRequirements(selector: string): Requirement[] {
-  try {
-    return parseLabelSelector(selector);
-  } catch (error) {
-    if (error instanceof StatusError) return [];
-    throw error;
-  }
-}
-
-/** Reads `a=b,c!=d` leniently: what is malformed is answered later, when the list is decoded. */
-export function fieldRequirements(selector: string): FieldRequirement[] {
-  const out: FieldRequirement[] = [];
-  for (const part of selector.split(',')) {
-    const match = /^([^=!]+)(==|=|!=)(.*)$/.exec(part);
-    if (match !== null) out.push({ key: match[1]!, operator: match[2] === '!=' ? '!=' : '=', value: match[3]! });
-  }
-  return out;
-}
+/** Empty for a malformed selector, which limits nothing. */
+export const fieldRequirements = (selector: string): FieldRequirement[] =>
+  unlessMalformed(parseFieldTerms, selector) ?? [];
 
 const escapes: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;' };
 const quote = (s: string) => JSON.stringify(s);

@@ -1,7 +1,7 @@
-import type { RequestInfo, UserInfo } from '../../machinery/api/identity.ts';
+import type { UserInfo } from '../../machinery/api/identity.ts';
 import type { Attributes, AuthorizationData, Verdict } from '../policy/authorizer.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
-import { attributesOf, forbiddenError } from './attributes.ts';
+import { forbiddenError } from './attributes.ts';
 import { aggregate } from './rbac.ts';
 
 const SUPERUSERS = 'system:masters';
@@ -50,18 +50,4 @@ export async function requireAllowed(
     if (verdict.error !== undefined) throw new AuthorizerError(verdict.error);
     throw forbiddenError(attributes, verdict.reason);
   });
-}
-
-/**
- * The authorization stage: throws the 403 of a request that its user may not make. The decision is made again by
- * `policy` whenever an answer shows a newer policy.
- */
-export async function authorizeRequest(
-  user: UserInfo,
-  info: RequestInfo,
-  query: URLSearchParams,
-  policy: RequestPolicy,
-  told?: (verdict: Verdict) => void,
-): Promise<void> {
-  await requireAllowed(attributesOf(user, info, query), policy, told);
 }

@@ -13,7 +13,7 @@ import type { Deployment } from '../tenants/tenant.ts';
 import { attributesOf } from './attributes.ts';
 import { authorizerChain } from './chain.ts';
 import { authorizeClusterRequest, isClusterRequest } from './cluster-owner.ts';
-import { authorizeRequest } from './index.ts';
+import { requireAllowed } from './index.ts';
 
 export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> = ({
   config,
@@ -42,22 +42,19 @@ export const authorization: Filter<{ deployment?: Deployment }> =
   ({ deployment }) =>
   async (c, next) => {
     const record = c.get('audit');
-    const query = c.get('url').searchParams;
     const told = (verdict: Verdict) => record?.authorized(verdict);
     const [user, info] = [c.get('user'), c.get('info')];
     const { issued } = c.get('policy');
-    if ((issued?.node ?? issued?.join) !== undefined && isAgentPath(info.path)) {
+    if ((issued?.node ?? issued?.join) !== undefined && isAgentPath(info.route)) {
       told({ decision: 'allow', reason: "the credential is an agent's" });
       return next();
     }
-    if (issued !== undefined && isSignInPath(info.path)) {
+    if (issued !== undefined && isSignInPath(info.route)) {
       told({ decision: 'allow', reason: 'an issued credential may sign in to the console' });
       return next();
     }
-    const work =
-      deployment !== undefined && isClusterRequest(info)
-        ? authorizeClusterRequest(attributesOf(user, info, query), c.get('policy'), told)
-        : authorizeRequest(user, info, query, c.get('policy'), told);
+    const authorize = deployment !== undefined && isClusterRequest(info) ? authorizeClusterRequest : requireAllowed;
+    const work = authorize(attributesOf(user, info), c.get('policy'), told);
     await timed(record, 'authorization', work.catch(refuse));
     return next();
   };

@@ -3,6 +3,7 @@ import { releaseOf } from '../../machinery/api/releases.ts';
 import type { Apis } from '../../machinery/api/resource.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
 import { methodNotAllowed, noSuchResource } from '../../machinery/status/status.ts';
+import { ownValue } from '../../util/own.ts';
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import { servedApis } from '../config/served-apis.ts';
 import { acceptsGzip, GZIP_THRESHOLD, gzipInit, isNotModified } from '../request/compression.ts';
@@ -17,12 +18,13 @@ import {
   negotiateAggregated,
   wantsPretty,
 } from '../request/negotiate.ts';
+import type { NonResourceRoute } from '../request/non-resource-routes.ts';
 import { type Elsewhere, groupDiscoveryList } from './aggregated.ts';
 import { type Catalog, catalogOf, derived, isBuiltinGroup, withLocalVersions } from './catalog.ts';
 import { type Document, documentBody, gzipOf, makeDocument, sha512 } from './document.ts';
 import { apiGroup, apiGroupList, apiResourceList, apiVersions } from './groups.ts';
 import { answerCheck, answerHealth, checksOf, type HealthEndpoint, healthEndpoints } from './health.ts';
-import { answerOpenApi } from './openapi/routes.ts';
+import { answerIndex, answerV2, answerV3 } from './openapi/routes.ts';
 import { answerFlagz, answerStatusz } from './pages.ts';
 import type { DiscoveryDeps, DiscoveryRequest } from './types.ts';
 
@@ -50,9 +52,8 @@ export function unknownPath(path: string, served?: Apis): Response {
  * of them (then it is a resource's, or {@link unknownPath}). Throws a StatusError for a wrong method or Accept header.
  */
 export function answerDiscovery(request: DiscoveryRequest, deps: DiscoveryDeps): Answer {
-  const parts = request.path.split('/').slice(1);
-  while (parts.length > 1 && parts.at(-1) === '') parts.pop();
-  return isPathDisabled(deps.config, request.path) ? undefined : sections.get(parts[0] ?? '')?.(request, deps, parts);
+  const { route } = request.info;
+  return isPathDisabled(deps.config, route) ? undefined : ownValue<Section>(sections, route)?.(request, deps);
 }
 
 const catalogFor = ({ custom, aggregated, config }: DiscoveryDeps): Catalog =>
@@ -60,50 +61,41 @@ const catalogFor = ({ custom, aggregated, config }: DiscoveryDeps): Catalog =>
 
 const legacyCatalogFor = (deps: DiscoveryDeps): Catalog => withLocalVersions(catalogFor(deps), deps.localVersions);
 
-type Section = (request: DiscoveryRequest, deps: DiscoveryDeps, parts: string[]) => Answer;
+type Section = (request: DiscoveryRequest, deps: DiscoveryDeps) => Answer;
 
-const health: Section = ({ path, query }, deps, parts) => {
-  const endpoint = parts[0] as HealthEndpoint;
-  if (path === `/${endpoint}`)
-    return answerHealth(endpoint, query, deps.health, (outcomes) => deps.metrics.healthChecked(endpoint, outcomes));
-  const check = checksOf(endpoint).find(({ name }) => path === `/${endpoint}/${name}`);
+const health: Section = ({ info, query }, deps) => {
+  const endpoint = info.params.health as HealthEndpoint;
+  return answerHealth(endpoint, query, deps.health, (outcomes) => deps.metrics.healthChecked(endpoint, outcomes));
+};
+
+const healthCheck: Section = ({ info: { params } }, deps) => {
+  const check = checksOf(params.health as HealthEndpoint).find(({ name }) => name === params.check);
   return check === undefined ? undefined : answerCheck(check, deps.health);
 };
 
-const root: Section = ({ path }, deps) =>
-  path === '/' || path === '/index.html' ? rawJson({ paths: rootPaths(deps) }) : undefined;
+const root: Section = (_request, deps) => rawJson({ paths: rootPaths(deps) });
 
-const version: Section = (request, { config }, parts) => {
-  if (parts.length > 1) return undefined;
+const version: Section = (request, { config }) => {
   onlyGet(request);
   negotiate(request.headers.get('accept'), { routed: [JSON_TYPE], plain: mediaTypes, transforms: () => true });
   return rawJson(versionInfo(releaseOf(config)));
 };
 
-const api: Section = (request, deps, parts) => {
-  const catalog = catalogFor(deps);
-  if (parts.length === 2 && parts[1] === 'v1') return answerVersion(request, catalog, 'v1');
-  if (parts.length !== 1) return undefined;
+const api: Section = (request, deps) => {
   onlyGet(request);
-  const aggregated = answerAggregated(request, catalog, true, undefined);
+  const aggregated = answerAggregated(request, catalogFor(deps), true, undefined);
   if (aggregated !== undefined) return aggregated;
   return respond(request, makeDocument(apiVersions(request.host), 'v1', 'APIVersions'), endpoints.discovery);
 };
 
-const apis: Section = (request, deps, parts) => {
-  const catalog = catalogFor(deps);
-  const [, name, versionName] = parts;
-  if (name === undefined) {
-    if (request.path.endsWith('//')) return undefined;
-    // upstream only offers the aggregated form on the very path
-    const aggregated = request.path === '/apis' ? answerAggregated(request, catalog, false, deps.documents) : undefined;
-    if (aggregated !== undefined) return aggregated;
-    const legacy = legacyCatalogFor(deps);
-    const list = () => makeDocument(apiGroupList(legacy), 'v1', 'APIGroupList');
-    return respond(request, derived(legacy, 'groups', list), endpoints.groups);
-  }
-  if (name === '' || parts.length > 3) return undefined;
-  if (versionName !== undefined) return answerVersion(request, catalog, `${name}/${versionName}`);
+const groupList: Section = (request, deps) => {
+  const legacy = legacyCatalogFor(deps);
+  const list = () => makeDocument(apiGroupList(legacy), 'v1', 'APIGroupList');
+  return respond(request, derived(legacy, 'groups', list), endpoints.groups);
+};
+
+const oneGroup: Section = (request, deps) => {
+  const name = request.info.params.group;
   const legacy = legacyCatalogFor(deps);
   const group = legacy.legacyGroups.find((g) => g.name === name);
   if (group === undefined) return undefined;
@@ -112,30 +104,32 @@ const apis: Section = (request, deps, parts) => {
   return respond(request, document, name === ROUTED_GROUP ? endpoints.discovery : endpoints.groups);
 };
 
-const statusz: Section = async (request, deps, parts) => {
-  const paths = rootPaths(deps);
-  return parts.length > 1 || request.path.endsWith('/') ? pageNotFound() : answerStatusz(request, deps, paths);
-};
+const dated = (request: DiscoveryRequest, deps: DiscoveryDeps): DiscoveryRequest & { now: Date } => ({
+  ...request,
+  now: deps.now?.() ?? new Date(),
+});
 
-const flagz: Section = async (request, deps, parts) =>
-  parts.length > 1 || request.path.endsWith('/') ? pageNotFound() : answerFlagz(request, deps);
-
-const sections: ReadonlyMap<string, Section> = new Map<string, Section>([
-  ['', root],
-  ['index.html', root],
-  ['api', api],
-  ['apis', apis],
-  ['flagz', flagz],
-  ['healthz', health],
-  ['livez', health],
-  ['readyz', health],
-  [
-    'openapi',
-    (request, deps) => answerOpenApi({ ...request, now: deps.now?.() ?? new Date() }, catalogFor(deps), deps.documents),
-  ],
-  ['statusz', statusz],
-  ['version', version],
-]);
+const sections = {
+  '/': root,
+  '/index.html': root,
+  '/api': api,
+  '/api/v1': (request, deps) => answerVersion(request, catalogFor(deps), 'v1'),
+  '/apis': (request, deps) =>
+    answerAggregated(request, catalogFor(deps), false, deps.documents) ?? groupList(request, deps),
+  '/apis/': groupList,
+  '/apis/{group}': oneGroup,
+  '/apis/{groupVersion}': (request, deps) =>
+    answerVersion(request, catalogFor(deps), request.info.params.groupVersion!),
+  '/openapi/v2': (request, deps) => answerV2(dated(request, deps), catalogFor(deps), deps.documents),
+  '/openapi/v3': (_request, deps) => answerIndex(catalogFor(deps), deps.documents),
+  '/openapi/v3/{document}': (request, deps) =>
+    answerV3(dated(request, deps), catalogFor(deps), request.info.params.document!),
+  '/{health}': health,
+  '/{health}/{check}': healthCheck,
+  '/flagz': async (request, deps) => answerFlagz(request, deps),
+  '/statusz': async (request, deps) => answerStatusz(request, deps, rootPaths(deps)),
+  '/version': version,
+} satisfies Partial<Record<NonResourceRoute, Section>>;
 
 function onlyGet({ method }: DiscoveryRequest): void {
   if (method !== 'GET') throw methodNotAllowed();

@@ -1,4 +1,5 @@
 import type { LocalVersion } from '../../machinery/api/api-service.ts';
+import type { RequestInfo } from '../../machinery/api/identity.ts';
 import type { AggregatedDocuments } from '../aggregation/documents.ts';
 import type { ApiSettings } from '../config/served-apis.ts';
 import type { Metrics } from '../metrics/metrics.ts';
@@ -8,10 +9,7 @@ import type { HealthProbes } from './health.ts';
 
 /** What a request for discovery says. */
 export interface DiscoveryRequest {
-  /** Path below the tenant. */
-  path: string;
-  /** What the client put before `path`. */
-  pathPrefix?: string;
+  info: Pick<RequestInfo, 'route' | 'params' | 'prefix'>;
   method: string;
   /** Without it, no document is streamed. */
   signal?: AbortSignal;

@@ -4,7 +4,6 @@ import { ESTIMATED_SECONDS } from './queue-set.ts';
 
 type LevelMap = ReadonlyMap<string, Level>;
 
-const PATH = '/debug/api_priority_and_fairness/';
 const LEVEL_COLUMNS =
   'PriorityLevelName ActiveQueues IsIdle IsQuiescing WaitingRequests ExecutingRequests DispatchedRequests RejectedRequests TimedoutRequests CancelledRequests';
 const QUEUE_COLUMNS =
@@ -13,10 +12,9 @@ const REQUEST_COLUMNS =
   'PriorityLevelName FlowSchemaName QueueIndex RequestIndexInQueue FlowDistingsher ArriveTime InitialSeats FinalSeats AdditionalLatency StartTime';
 const DETAIL_COLUMNS = 'UserName Verb APIPath Namespace Name APIVersion Resource SubResource';
 
-/** Upstream's dumps of priority and fairness under `/debug`; undefined for other paths. */
-export function dumpOf(path: string, query: URLSearchParams, levels: LevelMap): Response | undefined {
-  if (!path.startsWith(PATH)) return undefined;
-  const make = ownValue(dumps, path.slice(PATH.length));
+/** Upstream's dumps of priority and fairness under `/debug`; undefined for an unknown name. */
+export function dumpOf(name: string, query: URLSearchParams, levels: LevelMap): Response | undefined {
+  const make = ownValue(dumps, name);
   if (make === undefined) return undefined;
   const details = (query.get('includeRequestDetails') ?? '') !== '';
   return new Response(table(make(levels, details)), { headers: { 'Content-Type': 'text/plain; charset=utf-8' } });

@@ -29,9 +29,9 @@ export async function serveManagement(
     await installManagement(deployment).catch((error: unknown) => logPlatformError('upgrading "system"', error));
   const ctx = isLimitedToOwned(authorized.policy) ? await limitToOwned(authorized) : authorized;
   const { info } = ctx;
-  if (isClusterRequest(info) && info.parts.join('/') === `clusters/${ALL_CLUSTERS}/usage`)
+  if (isClusterRequest(info) && info.route === 'clusters/{name}/usage' && info.name === ALL_CLUSTERS)
     return (await import('./usage/report.ts')).serveUsage(ctx, deployment, isLimitedToOwned(ctx.policy));
-  if (isClusterRequest(info) && info.parts.length === 3 && isOperation(info.subresource)) {
+  if (isClusterRequest(info) && isOperation(info)) {
     const response = await serveOperation(ctx, deployment);
     if (info.subresource === 'credentials' && info.verb === 'delete')
       await replaceRevokedKubeconfig(deployment, info.name);

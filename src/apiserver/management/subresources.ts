@@ -1,8 +1,8 @@
 /** Operations on a cluster, served at `clusters/NAME/SUBRESOURCE` in `system`. */
 
+import type { RequestInfo } from '../../machinery/api/identity.ts';
 import { badRequest, conflict, methodNotSupported, notFound } from '../../machinery/status/status.ts';
 import type { RequestContext } from '../context/context.ts';
-import { METHOD_VERBS } from '../request/info.ts';
 import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { mayIssueCredentials } from './credentials/permission.ts';
@@ -25,14 +25,19 @@ const subresources: Record<string, () => Promise<Subresource>> = {
   nodes: async () => (await import('./nodes/subresource.ts')).nodes,
 };
 
-export const isOperation = (subresource: string): boolean => Object.hasOwn(subresources, subresource);
+/** A list or watch may have a name from its selector, but no operation may be served under those verbs. */
+export const isOperation = ({ route, verb, name, subresource }: RequestInfo): boolean =>
+  route === `clusters/{name}/${subresource}` &&
+  Object.hasOwn(subresources, subresource) &&
+  name !== '' &&
+  verb !== 'list' &&
+  verb !== 'watch';
 
 /** The read of the Cluster object also confirms the request's authorization. */
 export async function serveOperation(ctx: RequestContext, deployment: Deployment): Promise<Response> {
   const { request, url, user, info } = ctx;
   const handler = (await subresources[info.subresource]!())[request.method as keyof Subresource];
-  // The /watch/ and /proxy/ path prefixes are authorized under their own verb, whatever the method.
-  if (handler === undefined || info.verb !== METHOD_VERBS.get(request.method))
+  if (handler === undefined)
     throw methodNotSupported({ ...CLUSTER_RESOURCE, name: `clusters/${info.subresource}` }, info.verb);
   if (url.searchParams.has('dryRun')) throw badRequest(`clusters/${info.subresource} does not support dryRun`);
   if (info.name === 'system') await requireEscalate(ctx, info.name, `clusters/${info.subresource}`);

@@ -81,7 +81,7 @@ export class RequestMetrics {
     this.#durations.observe([component, dry, ...labels], seconds);
     if (bytes !== undefined && (verb === 'GET' || verb === 'LIST')) this.#sizes.observe([component, ...labels], bytes);
     // A scrape waits for unreachable replicas, which must not use up the error budget.
-    if (dry !== '' || isMonitoringPath(info.path)) return;
+    if (dry !== '' || isMonitoringPath(info.route)) return;
     const excludedMs = observed ? observed.queueMs + observed.mutatingMs + observed.validatingMs : 0;
     this.#sli.observe([component, ...labels], Math.max(0, seconds - excludedMs / 1000));
   }

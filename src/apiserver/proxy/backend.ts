@@ -40,13 +40,13 @@ export async function passOn(ctx: RequestContext, location: Location): Promise<R
   const { request, url } = ctx;
   if (isUpgrade(request)) return passUpgradeOn(ctx, `${location.origin}${location.path}${url.search}`, location.peer);
   if (location.path === '' && ['GET', 'HEAD'].includes(request.method)) {
-    return new Response(null, { status: 301, headers: { Location: `${url.pathname}/${url.search}` } });
+    return new Response(null, { status: 301, headers: { Location: `${location.prefix}/${url.search}` } });
   }
   const answer = await reach(revocableOutbound(ctx), {
     ...location.peer,
     url: `${location.origin}${location.path}${url.search}`,
     method: request.method,
-    headers: { ...forwardedHeaders(request, ctx.user), 'x-forwarded-uri': url.pathname },
+    headers: { ...forwardedHeaders(request, ctx.user), 'x-forwarded-uri': location.prefix + location.path },
     ...(request.body && { body: request.body }),
     signal: request.signal,
   });

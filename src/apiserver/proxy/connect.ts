@@ -1,5 +1,6 @@
 import { deepCopy, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { badRequest } from '../../machinery/status/status.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -13,6 +14,7 @@ export async function admitConnect(
   kind: string,
   options: JsonObject,
 ): Promise<JsonObject> {
+  if (ctx.url.searchParams.has('dryRun')) throw badRequest('dryRun is not supported');
   const { namespace, name, subresource } = ctx.info;
   const scope = { ctx, resource, subresource, namespace, name, options: { dryRun: false } };
   return byPolicy(ctx, async () => {

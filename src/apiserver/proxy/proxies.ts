@@ -5,7 +5,7 @@ import { badRequest, notFound, serviceUnavailable } from '../../machinery/status
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { OutboundRequest } from '../outbound/types.ts';
-import { writtenPath } from '../request/url.ts';
+import { canonicalPath, decodedPath } from '../request/url.ts';
 import { nodeNameOf } from '../resources/controlled.ts';
 import { type Location, passOn } from './backend.ts';
 import { admitConnect } from './connect.ts';
@@ -88,20 +88,35 @@ const kinds = {
 /** The resources that requests are passed on to. */
 const isProxied = (resource: string): resource is keyof typeof kinds => Object.hasOwn(kinds, resource);
 
-const PATH = /\/api\/v1\/(?:namespaces\/[^/]+\/)?(?:pods|services|nodes)\/[^/]+\/proxy(\/.*|$)/s;
+/** Go's `path.Join`, keeping a trailing slash. */
+function cleanPath(path: string): string {
+  if (path === '') return '';
+  const segments: string[] = [];
+  for (const segment of path.split('/')) {
+    if (segment === '..') segments.pop();
+    else if (segment !== '' && segment !== '.') segments.push(segment);
+  }
+  return `/${[...segments, ...(path.endsWith('/') ? [''] : [])].join('/')}`;
+}
+
+/** Admits the connection with the unescaped path, and returns the escaped path that the backend gets. */
+async function admitPath(ctx: RequestContext, resource: Resource, kind: string): Promise<string> {
+  const escaped = ctx.info.params.path!;
+  const path = decodedPath(escaped);
+  const admitted = text((await admitConnect(ctx, resource, kind, path === '' ? {} : { path })).path);
+  // Only the escaped form has the bytes that are not UTF-8.
+  return cleanPath(admitted === path ? escaped : canonicalPath(admitted.replaceAll('%', '%25')));
+}
 
 /** Any request below `proxy` of a node, pod or service: passed on with its method, query and body. */
 export async function serveProxy(ctx: RequestContext, resource: Resource): Promise<Response> {
   const { name: id, resource: plural } = ctx.info;
   if (!isProxied(plural)) throw new TypeError(`no proxy of ${plural}`);
   const kind = kinds[plural];
-  const written = writtenPath(ctx.request.url);
-  const path = PATH.exec(written)?.[1];
-  const prefix = path === undefined ? '' : written.slice(0, written.length - path.length);
-  await admitConnect(ctx, resource, kind.options, path ? { path } : {});
+  const path = await admitPath(ctx, resource, kind.options);
   const target = parseTarget(id);
   if (target === undefined) throw badRequest(`invalid ${kind.word} request ${JSON.stringify(id)}`);
   const found = await kind.locate(ctx, target, id);
   const landed = ctx.longRunning(resource);
-  return passOn(ctx, { ...found, path: path ?? '', prefix }).finally(landed);
+  return passOn(ctx, { ...found, path, prefix: ctx.info.params.base! }).finally(landed);
 }

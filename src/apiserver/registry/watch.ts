@@ -47,15 +47,15 @@ function watchStart({ resourceVersion, sendInitialEvents }: ListOptions): WatchR
  * GET of a collection (or of one name on the deprecated paths) with `watch`: streams events until the client goes, the
  * timeout comes or history is gone, as chunked HTTP or as WebSocket messages when the client asks to upgrade.
  */
-export async function serveWatch(ctx: RequestContext, resource: Resource, forceWatch = false): Promise<Response> {
+export async function serveWatch(ctx: RequestContext, resource: Resource): Promise<Response> {
   const form = negotiateWatch(
     ctx.request.headers.get('accept'),
     resource.custom ? endpoints.custom : endpoints.collection,
   );
   const protocols = offeredProtocols(ctx.request.headers);
   if (protocols.length > 1) throw badRequest('a watch chooses no subprotocol: offer one at most');
-  const options = parseListOptions(ctx.url.searchParams, resource, forceWatch, isEnabled(ctx.config, 'WatchList'));
-  const request = watchRequest(ctx, resource, options, forceWatch);
+  const options = parseListOptions(ctx.url.searchParams, resource, true, isEnabled(ctx.config, 'WatchList'));
+  const request = watchRequest(ctx, resource, options);
   const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
   const { stream, lease } = await openWithinQuota(withCustomFields(ctx, resource), request, idleBytes(ctx, resource));
   const pump = new WatchPump({
@@ -96,19 +96,15 @@ function timeoutMs({ policy, now, config }: RequestContext, { timeoutSeconds }: 
   return policy?.issued ? Math.min(requested, remainingMs(policy.issued, now())) : requested;
 }
 
-function watchRequest(
-  ctx: RequestContext,
-  resource: Resource,
-  options: ListOptions,
-  forceWatch: boolean,
-): WatchRequest {
-  const selected = singleName(options.fields);
-  if (forceWatch && ctx.info.name !== '' && selected !== undefined && selected !== ctx.info.name) {
+/** The authorized name always becomes a field requirement: without a namespace, no key prefix can express it. */
+function watchRequest({ info }: RequestContext, resource: Resource, options: ListOptions): WatchRequest {
+  const byName: ListOptions['fields'] = [{ op: 'in', key: 'metadata.name', values: [info.name] }];
+  const fields = info.name !== '' && options.fields.length === 0 ? byName : options.fields;
+  const name = singleName(fields);
+  if (info.name !== '' && name !== info.name)
     throw badRequest("fieldSelector metadata.name doesn't match requested name");
-  }
-  const name = selected ?? (forceWatch ? ctx.info.name : '');
-  const prefix = collectionPrefix(resource, ctx.info.namespace, options.fields, name);
-  const selector = selectorOf(options, prefix);
+  const prefix = collectionPrefix(resource, info.namespace, fields, name);
+  const selector = selectorOf({ labels: options.labels, fields }, prefix);
   return { prefix, start: watchStart(options), ...(selector && { selector }) };
 }
 

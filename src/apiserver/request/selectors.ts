@@ -1,6 +1,6 @@
 import type { Resource } from '../../machinery/api/resource.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../../machinery/meta/labels.ts';
-import { badRequest } from '../../machinery/status/status.ts';
+import { badRequest, StatusError } from '../../machinery/status/status.ts';
 import type { Requirement } from '../../protocol/keyspace.ts';
 
 type Token = { kind: 'symbol' | 'word' | 'end'; text: string };
@@ -168,20 +168,39 @@ function splitTerms(text: string): string[] {
  * backslash escapes in values. Fields that the resource does not select by are refused with 400.
  */
 export function parseFieldSelector(text: string, resource: Resource): Requirement[] {
-  const terms = splitTerms(text)
-    .sort()
-    .map((term) => fieldTerm(term, text));
-  return terms.map(({ key, operator, value }) => {
+  return parseFieldTerms(text).map(({ key, operator, value }) => {
     if (!isSelectable(resource, key)) throw badRequest(resource.unknownFieldMessage.replaceAll('<field>', key));
     return { op: operator === '!=' ? 'notIn' : 'in', key, values: [value] };
   });
+}
+
+interface FieldTerm {
+  key: string;
+  operator: '=' | '!=';
+  value: string;
+}
+
+/** The terms of a field selector, whatever their fields. Throws 400. */
+export const parseFieldTerms = (text: string): FieldTerm[] =>
+  splitTerms(text)
+    .sort()
+    .map((term) => fieldTerm(term, text));
+
+/** For readers that come before the handler, which reports the error. */
+export function unlessMalformed<T>(parse: (selector: string) => T, selector: string): T | undefined {
+  try {
+    return parse(selector);
+  } catch (error) {
+    if (error instanceof StatusError) return undefined;
+    throw error;
+  }
 }
 
 /** Unlike most built-in resources, a cluster-scoped custom resource cannot be selected by namespace. */
 const isSelectable = ({ fields, custom, namespaced }: Resource, key: string): boolean =>
   fields.includes(key) && (key !== 'metadata.namespace' || namespaced || custom === undefined);
 
-function fieldTerm(term: string, whole: string): { key: string; operator: string; value: string } {
+function fieldTerm(term: string, whole: string): FieldTerm {
   const [, key, operator, raw] = /^((?:[^\\]|\\.)*?)(!=|==|=)(.*)$/s.exec(term) ?? [];
   if (key === undefined || operator === undefined || raw === undefined)
     throw badRequest(`invalid selector: '${whole}'; can't understand '${term}'`);
@@ -191,5 +210,5 @@ function fieldTerm(term: string, whole: string): { key: string; operator: string
     if (/^[\\,=]$/.test(escaped)) return escaped;
     throw badRequest(`invalid field selector: invalid escape sequence: ${found}`);
   });
-  return { key, operator, value };
+  return { key, operator: operator === '!=' ? '!=' : '=', value };
 }

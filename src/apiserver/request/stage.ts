@@ -5,7 +5,7 @@ import type { Keyspace } from '../../protocol/keyspace.ts';
 import { deadlineOf, endsWithin, tooLate } from './deadline.ts';
 import { isLasting, requestInfo } from './info.ts';
 import { StreamedResponse } from './streamed-response.ts';
-import { requestUrl } from './url.ts';
+import { requestUrl, writtenPath } from './url.ts';
 import { warningHeaders } from './warnings.ts';
 import { unwrapped } from './wrapped-upgrade.ts';
 
@@ -28,8 +28,6 @@ export interface RequestVariables {
   received: Date;
   warnings: string[];
   tenant: TenantUid;
-  /** Path below the tenant, without escapes. */
-  path: string;
   info: RequestInfo;
   observed: Observed;
   keyspace: Keyspace;
@@ -64,7 +62,7 @@ export const responseHeaders: Stage<{ config: { explicitIdentity: boolean } }> =
 
 export const info: Stage = () => (c, next) => {
   c.req.raw = unwrapped(c.req.raw) as Request;
-  c.set('info', requestInfo(c.req.raw.method, c.get('path'), c.get('url').searchParams));
+  c.set('info', requestInfo(c.req.raw.method, writtenPath(c.req.raw.url), c.get('url').searchParams));
   return next();
 };
 

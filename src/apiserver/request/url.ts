@@ -18,6 +18,29 @@ export function decodedPath(path: string): string {
   );
 }
 
+const NEEDS_ESCAPE = /[^\w.~$&+,/:;=@-]/;
+const ESCAPE_OR_SPECIAL = /%[0-9a-fA-F]{2}|[^\w.~$&+,/:;=@-]/gu;
+const encoder = new TextEncoder();
+
+function escapeByte(byte: number): string {
+  const character = String.fromCharCode(byte);
+  return NEEDS_ESCAPE.test(character) ? `%${byte.toString(16).toUpperCase().padStart(2, '0')}` : character;
+}
+
+/**
+ * Escapes a written path as Go does after unescaping it. The result has the segments of {@link decodedPath}, and no
+ * character that a URL parser would take for a separator, such as a backslash.
+ */
+export const canonicalPath = (written: string): string =>
+  written.replace(ESCAPE_OR_SPECIAL, (found) =>
+    found.length === 3
+      ? escapeByte(parseInt(found.slice(1), 16))
+      : Array.from(encoder.encode(found), escapeByte).join(''),
+  );
+
+/** `/clusters/NAME` if a request was sent below it, else empty. */
+export const pathPrefixOf = (written: string): string => /^\/clusters\/[^/]*/.exec(written)?.[0] ?? '';
+
 /** Whether a path has segments that a URL would resolve. */
 export const hasDotSegments = (path: string): boolean => /(?:^|\/)\.\.?(?:\/|$)/.test(path);
 

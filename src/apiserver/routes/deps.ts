@@ -3,12 +3,14 @@ import type { TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import type { DocumentCache } from '../aggregation/documents.ts';
 import type { FilterDeps } from '../audit/filter.ts';
+import type { RequestContext } from '../context/context.ts';
 import type { FanOut } from '../context/fan-out.ts';
 import type { FlowControl } from '../flowcontrol/index.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Reporters } from '../metrics/reporters.ts';
 import type { MetricSources } from '../metrics/sources.ts';
 import type { Tunnels } from '../nodes/tunnel.ts';
+import type { RequestPolicy } from '../policy/guard.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 
 /** What the pipeline is made of; functions and values, so that tests give their own. */
@@ -34,3 +36,6 @@ export interface AppDeps extends FilterDeps, Reporters {
   /** Set by `createLoopbackApp` only. */
   loopback?: UserInfo;
 }
+
+/** Serves a non-resource route. Undefined if what the route's variables name does not exist. */
+export type PathHandler = (ctx: RequestContext, policy: RequestPolicy, deps: AppDeps) => Promise<Response | undefined>;

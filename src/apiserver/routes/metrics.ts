@@ -21,7 +21,7 @@ import { apiServiceNames, inspectShards } from './inventory.ts';
 /** Serves `/metrics` and `/metrics/slis`. */
 export async function serveMetrics(ctx: RequestContext, policy: RequestPolicy, deps: AppDeps): Promise<Response> {
   const { metrics, reporter, config } = deps;
-  const isHealth = ctx.info.path === '/metrics/slis';
+  const isHealth = ctx.info.route === '/metrics/slis';
   const current = await (isHealth ? collectHealth(ctx, policy, deps) : collectState(policy, deps));
   const totals = await reporter?.totals();
   const startedAt = totals?.startedAt ?? metrics.startedAt.getTime();

@@ -2,7 +2,6 @@
 
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
 import { MAIN } from '../../keyspace/shards.ts';
-import { methodNotAllowed } from '../../machinery/status/status.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { Location } from '../../protocol/placement.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -11,8 +10,7 @@ import { estimateCost } from '../metrics/cost.ts';
 import type { Overview, RaftGroupView, ReplicaView } from '../tenants/overview.ts';
 import type { AppDeps } from './deps.ts';
 
-export async function serveOverview({ request, tenant, now }: RequestContext, deps: AppDeps): Promise<Response> {
-  if (request.method !== 'GET') throw methodNotAllowed();
+export async function serveOverview({ tenant, now }: RequestContext, deps: AppDeps): Promise<Response> {
   const inspect = async (shard: string): Promise<RaftGroupView> => {
     const members = deps.members?.(tenant, shard);
     return groupOf(shard, (await members?.reports()) ?? [], (id) => members?.locationOf(id));

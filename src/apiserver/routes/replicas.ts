@@ -1,16 +1,13 @@
+/**
+ * The members of one of a cluster's shards. Like every non-resource path it needs a rule, which leaves `system:masters`
+ * and cluster administrators. In a managed cluster only the operator's token passes, which arrives by the loopback entry.
+ */
 import * as v from 'valibot';
-import { MembershipError } from '../../keyspace/members.ts';
-import { badRequest, forbidden, methodNotAllowed, serviceUnavailable } from '../../machinery/status/status.ts';
+import { MembershipError, type ShardMembers } from '../../keyspace/members.ts';
+import { badRequest, forbidden, serviceUnavailable } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { RequestContext } from '../context/context.ts';
-import type { AppDeps } from './deps.ts';
-
-/**
- * The members of one of the tenant's shards, for its operator: a path of our own beside Kubernetes'. Like every path that is no
- * resource's it is closed to all who have no rule for it, which leaves `system:masters` and cluster administrators. In a
- * managed cluster only the operator's token passes, whose requests arrive by the loopback entry.
- */
-const PATH = /^\/gunwale\/shards\/([a-z0-9-]+)\/replicas$/;
+import type { AppDeps, PathHandler } from './deps.ts';
 
 /** How long one request works on a change; a client that finds it not done asks again. */
 const WORK_MS = 10_000;
@@ -18,26 +15,27 @@ const WORK_MS = 10_000;
 const id = v.pipe(v.number(), v.integer(), v.minValue(1));
 const schema = v.union([v.strictObject({ replace: id }), v.strictObject({ transfer: id })]);
 
-/**
- * GET: the members by the leader's word, with their locations and round trips.
- * POST `{"replace": ID}` puts a new replica in a member's place, POST
- * `{"transfer": ID}` hands leadership over; both may be repeated. Undefined for any other path.
- */
-export async function serveReplicas(ctx: RequestContext, deps: AppDeps): Promise<Response | undefined> {
-  const shard = PATH.exec(ctx.info.path)?.[1];
-  if (shard === undefined) return undefined;
-  if (!traitsOf(ctx.tenant).trusted && deps.loopback === undefined)
+function membersOf({ tenant, info }: RequestContext, deps: AppDeps): ShardMembers | undefined {
+  const shard = info.params.shard!;
+  if (!traitsOf(tenant).trusted && deps.loopback === undefined)
     throw forbidden({ group: '', name: '' }, shard, "only the deployment's operator token may manage replicas");
   if (deps.members === undefined) throw serviceUnavailable('this process does not lead to the replicas');
-  const members = deps.members(ctx.tenant, shard);
+  return deps.members(tenant, shard);
+}
+
+/** The members as the leader reports them, with their locations and round trips. */
+export const showReplicas: PathHandler = async (ctx, _policy, deps) => {
+  const members = membersOf(ctx, deps);
+  if (members === undefined) return undefined;
+  const shown = await members.show(Date.now() + WORK_MS);
+  return Response.json({ members: shown, ...(await members.locate(shown)), colo: ctx.request.cf?.colo });
+};
+
+/** `{"replace": ID}` puts a new replica in a member's place, and `{"transfer": ID}` moves leadership. Both are idempotent. */
+export const changeReplicas: PathHandler = async (ctx, _policy, deps) => {
+  const members = membersOf(ctx, deps);
   if (members === undefined) return undefined;
   const deadline = Date.now() + WORK_MS;
-  const { method } = ctx.request;
-  if (method === 'GET') {
-    const shown = await members.show(deadline);
-    return Response.json({ members: shown, ...(await members.locate(shown)), colo: ctx.request.cf?.colo });
-  }
-  if (method !== 'POST') throw methodNotAllowed();
   const wanted = v.safeParse(schema, await new Response(ctx.request.body).json().catch(() => undefined));
   if (!wanted.success) throw badRequest('expected {"replace": ID} or {"transfer": ID}');
   try {
@@ -47,4 +45,4 @@ export async function serveReplicas(ctx: RequestContext, deps: AppDeps): Promise
     if (error instanceof MembershipError) throw badRequest(error.message);
     throw error;
   }
-}
+};

@@ -1,7 +1,7 @@
 /** The routes that sign a browser in to the console and out again. */
 import * as v from 'valibot';
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
-import { forbiddenPath, methodNotAllowed, tooManyRequests } from '../../machinery/status/status.ts';
+import { forbiddenPath, tooManyRequests } from '../../machinery/status/status.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import type { RequestContext } from '../context/context.ts';
 import { closeSession, createLink, linkEntries, openSession } from '../management/credentials/sign-in.ts';
@@ -10,8 +10,8 @@ import { identitySchema } from '../management/credentials/subresources.ts';
 import { readJson, respondJson } from '../management/json.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { IssuedCredential } from '../policy/issued-credentials.ts';
-import { LINKS_PATH, type SignInLink } from '../tenants/sign-in.ts';
-import type { AppDeps } from './deps.ts';
+import type { SignInLink } from '../tenants/sign-in.ts';
+import type { AppDeps, PathHandler } from './deps.ts';
 
 const LINK_BURST = 20;
 const LINK_SECONDS = 5;
@@ -24,24 +24,25 @@ function spendBudget(credential: IssuedCredential, now: Date): void {
   if (!budget.take(now.getTime())) throw tooManyRequests('too many sign-in links, please try again', LINK_SECONDS);
 }
 
-export async function serveSignIn(ctx: RequestContext, policy: RequestPolicy, { config }: AppDeps): Promise<Response> {
-  const { method } = ctx.request;
-  const { issued } = policy;
-  const store = { config, keyspace: policy.bare, now: ctx.now() };
-  if (ctx.info.path === LINKS_PATH) {
-    if (method !== 'POST') throw methodNotAllowed();
-    return respondJson(await linkForCaller(ctx, policy, store), 201);
-  }
-  if (method === 'POST') {
-    if (issued?.link === undefined)
-      throw forbiddenPath('this is not the code of a sign-in link: run "gunwale console"');
-    return respondJson(await openSession(store, issued), 201);
-  }
-  if (method !== 'DELETE') throw methodNotAllowed();
-  if (!issued?.session) throw forbiddenPath('this is not the credential of a console session');
-  await closeSession(store, issued);
-  return respondJson({});
+function storeOf({ now }: RequestContext, policy: RequestPolicy, { config }: AppDeps): PolicyStore {
+  return { config, keyspace: policy.bare, now: now() };
 }
+
+export const serveLink: PathHandler = async (ctx, policy, deps) =>
+  respondJson(await linkForCaller(ctx, policy, storeOf(ctx, policy, deps)), 201);
+
+export const serveSignIn: PathHandler = async (ctx, policy, deps) => {
+  const { issued } = policy;
+  if (issued?.link === undefined) throw forbiddenPath('this is not the code of a sign-in link: run "gunwale console"');
+  return respondJson(await openSession(storeOf(ctx, policy, deps), issued), 201);
+};
+
+export const serveSignOut: PathHandler = async (ctx, policy, deps) => {
+  const { issued } = policy;
+  if (!issued?.session) throw forbiddenPath('this is not the credential of a console session');
+  await closeSession(storeOf(ctx, policy, deps), issued);
+  return respondJson({});
+};
 
 async function linkForCaller(
   { request, user }: RequestContext,

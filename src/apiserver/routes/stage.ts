@@ -33,7 +33,7 @@ export const dispatch: Filter<AppDeps> = (deps) => {
       : async (ctx) => (await import('../management/api.ts')).serveManagement(ctx, deployment, serveOrdinary);
   return async (c) => {
     const ctx = contextOf(c, deps, plugins);
-    if (!ctx.info.isResourceRequest) return serveNonResource(ctx, deps);
+    if (!ctx.info.isResourceRequest) return serveNonResource(ctx, c.get('policy'), deps);
     try {
       return await confirmedBy(() => c.get('policy').confirmResponse(), serve(ctx));
     } finally {
@@ -112,9 +112,9 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
 /** Turns an error of any stage into its response. */
 export function onError(error: Error, c: Context<Env>): Response {
   if (error instanceof UnreadablePathError)
-    return plainInternalError(c.get('path'), `failed to create RequestInfo: ${error.message}`);
+    return plainInternalError(error.path, `failed to create RequestInfo: ${error.message}`);
   const { url } = c.var;
-  if (error instanceof AuthorizerError) return plainInternalError(`${c.get('path')}${url.search}`, error.message);
+  if (error instanceof AuthorizerError) return plainInternalError(`${c.get('info').path}${url.search}`, error.message);
   // Clients repeat a request that gets Retry-After, which is wrong once part of it has committed.
   const retryable = error instanceof OverloadedError || error instanceof MemoryExhaustedError;
   if (retryable && c.get('observed')) c.get('observed').terminated = true;

@@ -1,14 +1,15 @@
 import type { TenantUid } from '../../machinery/api/identity.ts';
+import { noSuchResource } from '../../machinery/status/status.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import type { Config } from '../config/index.ts';
 import type { Stage } from '../request/stage.ts';
-import { decodedPath, writtenPath } from '../request/url.ts';
-import { tenantOf } from './resolve.ts';
+import { pathPrefixOf, writtenPath } from '../request/url.ts';
 
 export const tenant: Stage<{ config: Config; keyspace: (tenant: TenantUid) => Keyspace }> = (deps) => (c, next) => {
-  const found = tenantOf(writtenPath(c.req.raw.url), deps.config);
-  c.set('tenant', found.tenant);
-  c.set('path', decodedPath(found.path));
-  c.set('keyspace', deps.keyspace(found.tenant));
+  const prefix = pathPrefixOf(writtenPath(c.req.raw.url));
+  if (prefix !== '' && prefix !== `/clusters/${deps.config.tenant.name}`) throw noSuchResource();
+  const uid = deps.config.tenant.uid as TenantUid;
+  c.set('tenant', uid);
+  c.set('keyspace', deps.keyspace(uid));
   return next();
 };

@@ -1,16 +1,13 @@
 import { isLasting, requestInfo, UnreadablePathError } from '../../apiserver/request/info.ts';
-import { decodedPath, requestUrl, writtenPath } from '../../apiserver/request/url.ts';
-import { pathPrefixOf } from '../../apiserver/tenants/resolve.ts';
+import { requestUrl, writtenPath } from '../../apiserver/request/url.ts';
 
 const ORDINARY_CPU_MS = 10_000;
 
 /** Undefined for requests whose work grows with a collection or with time. They keep the Worker's own limit. */
 export function cpuLimitOf({ method, url }: { method: string; url: string }): number | undefined {
   if (method !== 'GET' && method !== 'DELETE') return ORDINARY_CPU_MS;
-  const written = writtenPath(url);
-  const path = decodedPath(written.slice(pathPrefixOf(written).length));
   try {
-    const info = requestInfo(method, path, requestUrl(url).searchParams);
+    const info = requestInfo(method, writtenPath(url), requestUrl(url).searchParams);
     return isLasting(info) || info.verb === 'list' || info.verb === 'deletecollection' ? undefined : ORDINARY_CPU_MS;
   } catch (error) {
     if (error instanceof UnreadablePathError) return ORDINARY_CPU_MS;

@@ -10,21 +10,33 @@ export interface UserInfo {
   extra: Record<string, string[]>;
 }
 
-/** The verbs that authorization knows. Non-resource requests use the lower-case HTTP method. */
+/** The one reading of a request's method and URL, which authorization, admission, audit and the handler share. */
 export interface RequestInfo {
   isResourceRequest: boolean;
-  /** Path below the tenant, for example `/api/v1/namespaces/default/pods`. */
+  /** `/clusters/NAME` if the request was sent below it, else empty. */
+  prefix: string;
+  /** The unescaped path below `prefix`, for example `/api/v1/namespaces/default/pods`. */
   path: string;
+  /** `path` as it is forwarded to another server. */
+  escapedPath: string;
+  /**
+   * The template of the whole path, which selects the handler: `/apis/{group}`, or for a resource the part after its
+   * version, such as `namespaces/{namespace}/pods/{name}/log`. Empty if no route can match.
+   */
+  route: string;
+  /** The values of the template's variables that have no field below. */
+  params: Readonly<Record<string, string>>;
+  /** For a non-resource request, the lower-case HTTP method. */
   verb: string;
-  apiPrefix: string;
   group: string;
   version: string;
   namespace: string;
   resource: string;
   subresource: string;
   name: string;
-  /** Path parts after the resource, for proxies. */
-  parts: string[];
+  /** The selectors that authorizers may rely on. They are empty unless the handler applies them. */
+  fieldSelector: string;
+  labelSelector: string;
 }
 
 export const ANONYMOUS = 'system:anonymous';

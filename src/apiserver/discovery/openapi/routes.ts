@@ -21,8 +21,7 @@ import { withOwnKinds, writeV3 } from './v3.ts';
 
 /** What the answers depend on. */
 interface OpenApiRequest {
-  path: string;
-  pathPrefix?: string;
+  info: { prefix: string };
   method: string;
   signal?: AbortSignal;
   headers: ClientHeaders;
@@ -220,19 +219,7 @@ async function wholeDocument(catalog: Catalog): Promise<OpenApiDocument> {
   return derived(catalog, 'openapi v2', () => ({ hash, specification: () => writeAll(catalog), bodies }));
 }
 
-/** Answers `/openapi/v2` and everything below `/openapi/v3`; `undefined` for other paths. */
-export function answerOpenApi(
-  request: OpenApiRequest,
-  catalog: Catalog,
-  documents?: AggregatedDocuments,
-): Promise<Response> | undefined {
-  const { path } = request;
-  if (path === '/openapi/v2') return answerV2(request, catalog, documents);
-  if (path === '/openapi/v3') return answerIndex(catalog, documents);
-  return path.startsWith(PREFIX) ? answerV3(request, catalog, path.slice(PREFIX.length)) : undefined;
-}
-
-async function answerV2(
+export async function answerV2(
   request: OpenApiRequest,
   catalog: Catalog,
   documents: AggregatedDocuments | undefined,
@@ -263,7 +250,7 @@ async function merged(
   return made;
 }
 
-async function answerIndex(catalog: Catalog, documents: AggregatedDocuments | undefined): Promise<Response> {
+export async function answerIndex(catalog: Catalog, documents: AggregatedDocuments | undefined): Promise<Response> {
   const addresses = new Map<string, string>();
   for (const [name, { address }] of (await documents?.openApi()) ?? []) addresses.set(name, address);
   for (const [name, { hash }] of await documentsOf(catalog)) addresses.set(name, addressOf(name, hash));
@@ -275,7 +262,7 @@ async function answerIndex(catalog: Catalog, documents: AggregatedDocuments | un
 /** Without the cluster's path prefix, which client-go adds itself. */
 const addressOf = (name: string, hash: string) => `${PREFIX}${name}?hash=${hash}`;
 
-async function answerV3(request: OpenApiRequest, catalog: Catalog, name: string): Promise<Response> {
+export async function answerV3(request: OpenApiRequest, catalog: Catalog, name: string): Promise<Response> {
   const document = (await documentsOf(catalog)).get(name);
   if (document === undefined) return new Response(null, { status: 404 });
   const headers = new Headers({ Vary: 'Accept' });
@@ -283,7 +270,7 @@ async function answerV3(request: OpenApiRequest, catalog: Catalog, name: string)
   if (encoding === undefined) return new Response(null, { status: 406, headers });
   const asked = request.query.get('hash');
   if (asked !== null && asked !== '' && asked !== document.hash) {
-    headers.set('Location', (request.pathPrefix ?? '') + addressOf(name, document.hash));
+    headers.set('Location', request.info.prefix + addressOf(name, document.hash));
     headers.set('ETag', `"${document.hash}"`);
     headers.set('Content-Type', encoding.contentType);
     return new Response(null, { status: 301, headers });

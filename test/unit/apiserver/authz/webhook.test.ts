@@ -78,8 +78,8 @@ describe('a webhook authorizer', () => {
     const { asked, policy } = await cluster([webhook('one', { subjectAccessReviewVersion: 'v1beta1' })], () => ({
       allowed: true,
     }));
-    const query = new URLSearchParams({ labelSelector: 'app in (a,b),!old', fieldSelector: 'spec.nodeName=n1' });
-    await requireAllowed(attributesOf(userOf('ann'), infoOf({ verb: 'list' }), query), policy);
+    const selectors = { labelSelector: 'app in (a,b),!old', fieldSelector: 'spec.nodeName=n1' };
+    await requireAllowed(attributesOf(userOf('ann'), infoOf({ verb: 'list', ...selectors })), policy);
     expect(asked[0]!.spec).toMatchObject({
       group: ['system:authenticated'],
       resourceAttributes: {

@@ -3,6 +3,7 @@ import { answerDiscovery } from '../../../../src/apiserver/discovery/routes.ts';
 import type { DiscoveryDeps } from '../../../../src/apiserver/discovery/types.ts';
 import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
 import { customResources } from '../../../../src/apiserver/policy/custom-resources.ts';
+import { requestInfo } from '../../../../src/apiserver/request/info.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import type { Resource } from '../../../../src/machinery/api/resource.ts';
 
@@ -29,7 +30,8 @@ export async function ask(target: string, { method = 'GET', accept, headers = {}
   const url = new URL(`https://cluster.example:6443${target}`);
   const all = new Headers(headers);
   if (accept !== undefined) all.set('accept', accept);
-  return answerDiscovery({ path: url.pathname, method, headers: all, query: url.searchParams, host: url.host }, from);
+  const info = requestInfo(method, url.pathname, url.searchParams);
+  return answerDiscovery({ info, method, headers: all, query: url.searchParams, host: url.host }, from);
 }
 
 export async function askJson(target: string, how?: Ask, from?: DiscoveryDeps): Promise<JsonObject> {

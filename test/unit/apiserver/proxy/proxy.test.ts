@@ -51,7 +51,9 @@ describe('requests passed on', () => {
   test.each([
     ['pods/p/proxy/a/b?c=d', 'http://10.2.0.5:8080/a/b?c=d'],
     ['pods/https:p:9/proxy/', 'https://10.2.0.5:9/'],
-    ['services/s:web/proxy/x%2Fy', 'http://10.2.0.5:8080/x%2Fy'],
+    ['services/s:web/proxy/x%2Fy', 'http://10.2.0.5:8080/x/y'],
+    ['%70ods/p/%70roxy/%61%20b%ff%3F%2561', 'http://10.2.0.5:8080/a%20b%FF%3F%2561'],
+    ['pods/p/proxy//a//b%2F..%2Fc//', 'http://10.2.0.5:8080/a/c/'],
     ['services/s:80/proxy/', 'http://10.2.0.5:8080/'],
   ])('%s reaches %s', async (path, url) => {
     const { call, sent } = await cluster(ok);
@@ -75,6 +77,28 @@ describe('requests passed on', () => {
     await call('GET', '/api/v1/nodes/n/proxy/metrics');
     expect(sent[0]).toMatchObject({ url: 'https://10.1.0.1:10250/metrics', insecure: true });
   });
+
+  test.each(['80@other.test', '80%23', '80%3F', '80%5C', 'http', '65536'])(
+    'the port %s is not dialed',
+    async (port) => {
+      const { call, sent } = await cluster(ok);
+      for (const target of [`${ns}/pods/p`, '/api/v1/nodes/n'])
+        expect((await call('GET', `${target}:${port}/proxy/`)).status).toBe(503);
+      expect(sent).toEqual([]);
+    },
+  );
+
+  test.each(['other.test:10250/pods#', 'n@other.test', 'other.test/', '0x7f.1', '2130706433', '0177.0.0.1'])(
+    'the node address %s does not redirect a call with the kubelet credential',
+    async (address) => {
+      const { call, sent } = await cluster(ok);
+      const status = { addresses: [{ type: 'Hostname', address }] };
+      expect((await call('PUT', '/api/v1/nodes/n/status', core('Node', 'n', { status }))).status).toBe(200);
+      for (const path of [`${ns}/pods/p/log`, '/api/v1/nodes/n/proxy/'])
+        expect((await call('GET', path)).body.message).toContain('invalid address');
+      expect(sent).toEqual([]);
+    },
+  );
 
   test('no backend sees whom the client is', async () => {
     const { call, sent } = await cluster(ok);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { attributesOf } from '../../../../src/apiserver/authz/attributes.ts';
 import { requestInfo, UnreadablePathError } from '../../../../src/apiserver/request/info.ts';
 
 const of = (method: string, url: string) => {
@@ -41,6 +42,35 @@ describe('requestInfo', () => {
       expect(of('GET', path)).toMatchObject({ verb: 'get', isResourceRequest: false });
     },
   );
+
+  it.each([
+    ['GET', 'namespaces/a/secrets', true],
+    ['DELETE', 'namespaces/a/secrets', true],
+    ['POST', 'namespaces/a/secrets', false],
+    ['GET', 'namespaces/a/secrets/s', false],
+    ['PATCH', 'namespaces/a/secrets/s', false],
+    ['DELETE', 'namespaces/a/secrets/s', false],
+    ['GET', 'watch/namespaces/a/secrets', false],
+    ['GET', 'watch/namespaces/a/secrets/s', false],
+  ])('%s %s reports its selectors to authorizers: %s', (method, path, isReported) => {
+    const query = new URLSearchParams({ labelSelector: 'team=a', fieldSelector: 'type=x\\,y' });
+    const user = { name: 'ann', groups: [], extra: {} };
+    const { labelSelector, fieldSelector } = attributesOf(user, requestInfo(method, `/api/v1/${path}`, query));
+    const reported = [[{ op: 'in', key: 'team', values: ['a'] }], [{ key: 'type', operator: '=', value: 'x,y' }]];
+    expect([labelSelector, fieldSelector]).toEqual(isReported ? reported : [undefined, undefined]);
+  });
+
+  it('forwards a path in which a URL parser finds the segments that were authorized', () => {
+    const info = requestInfo(
+      'GET',
+      '/clusters/c/apis/g/v1/namespaces/a/things/..\\..\\b\t%2Fé%',
+      new URLSearchParams(),
+    );
+    expect(info).toMatchObject({ prefix: '/clusters/c', namespace: 'a', name: '..\\..\\b\t', subresource: 'é%' });
+    expect(new URL(info.escapedPath, 'http://x').pathname).toBe(
+      '/apis/g/v1/namespaces/a/things/..%5C..%5Cb%09/%C3%A9%25',
+    );
+  });
 
   it('cannot read a special verb alone', () => {
     expect(() => of('GET', '/api/v1/watch')).toThrow(UnreadablePathError);
