@@ -56,11 +56,12 @@ export async function startReference(
   etcdMembers: 1 | 3 = 3,
   fixedPort?: number,
   moreFlags: readonly string[] = [],
+  moreTokens = '',
 ): Promise<Server & { startMs: number }> {
   await buildReference();
   const { ca, admin } = await clusterKeys(join(folder, 'pki'), ['127.0.0.1']);
   const [port, token, file] = [fixedPort ?? (await freePort()), randomUUID(), join(folder, 'kubeconfig')];
-  writePrivately(join(folder, 'tokens.csv'), `${token},admin,admin,system:masters\n`);
+  writePrivately(join(folder, 'tokens.csv'), `${token},admin,admin,system:masters\n${moreTokens}`);
   writePrivately(file, kubeconfig(`https://127.0.0.1:${port}`, ca.cert, credential === 'token' ? { token } : admin));
   const started = performance.now();
   const processes = new Processes(folder);
