@@ -1,6 +1,6 @@
-/** Reads from Cloudflare's API what no command of wrangler prints. Every change is left to wrangler. */
-import { type IncomingMessage, get as plainGet } from 'node:http';
-import { Agent, get as secureGet } from 'node:https';
+/** Calls Cloudflare's API with wrangler's login. */
+import { type IncomingMessage, request as plainRequest } from 'node:http';
+import { Agent, request as secureRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import * as v from 'valibot';
 import { UsageError } from '../local/usage.ts';
@@ -21,8 +21,16 @@ const envelopeSchema = v.pipe(
   }),
 );
 
+const headersSchema = v.pipe(v.string(), v.parseJson(), v.record(v.string(), v.string()));
+
 type Credentials = { token: string } | { key: string; email: string };
 type Headers = Record<string, string>;
+
+interface ApiRequest {
+  method: string;
+  url: string;
+  body?: object | undefined;
+}
 
 /** `code` is Cloudflare's, and undefined if it sent none. */
 export class LookupError extends UsageError {
@@ -35,46 +43,75 @@ export class LookupError extends UsageError {
     this.status = status;
     this.code = code;
   }
+
+  /** Whether the login lacks the permission, so that trying again cannot help. */
+  get isDenied(): boolean {
+    return this.status === 401 || this.status === 403;
+  }
 }
 
 export interface Account {
   id: string;
   /** `path` is below `/accounts/ID/`. Throws LookupError. */
   get<T>(path: string, schema: v.GenericSchema<unknown, T>): Promise<T>;
+  change(method: 'PATCH' | 'DELETE', path: string, body?: object): Promise<unknown>;
 }
 
-/** The account that wrangler uses with this configuration, through wrangler's login. Throws UsageError. */
+/** The account of the configuration, or else the login's only one. Throws UsageError. */
 export async function openAccount(config: WranglerConfig): Promise<Account> {
-  const { CLOUDFLARE_API_TOKEN: token, CLOUDFLARE_API_KEY, CF_API_KEY } = process.env;
+  let headers = await loginHeaders(config);
+  const id = config.account_id ?? (await onlyAccountId(config));
+  const base = `${baseUrl(config)}/accounts/${encodeURIComponent(id)}/`;
+  let renewal: Promise<Headers> | undefined;
+  async function authorized<T>(request: ApiRequest, schema: v.GenericSchema<unknown, T>): Promise<T> {
+    const sent = headers;
+    try {
+      return await call(request, sent, schema);
+    } catch (error) {
+      if (!(error instanceof LookupError && error.isDenied)) throw error;
+      // The token of `gunwale login` can expire during a backup or a rotation.
+      renewal ??= loginHeaders(config).finally(() => (renewal = undefined));
+      headers = await renewal;
+      if (headers.authorization === sent.authorization) throw error;
+      return call(request, headers, schema);
+    }
+  }
+  return {
+    id,
+    get: (path, schema) => authorized({ method: 'GET', url: base + path }, schema),
+    change: (method, path, body) => authorized({ method, url: base + path, body }, v.unknown()),
+  };
+}
+
+async function loginHeaders(config: WranglerConfig): Promise<Headers> {
+  const { CLOUDFLARE_API_TOKEN: token, CLOUDFLARE_API_KEY, CF_API_KEY, CLOUDFLARE_API_HEADERS } = process.env;
+  const custom = v.safeParse(headersSchema, CLOUDFLARE_API_HEADERS || '{}');
+  if (!custom.success) throw new UsageError('CLOUDFLARE_API_HEADERS must be a JSON object of strings.');
   // Saves a run of wrangler, which prefers a global key to the token.
   const credentials: Credentials =
     token && !CLOUDFLARE_API_KEY && !CF_API_KEY ? { token } : await query<Credentials>(config, ['auth', 'token']);
-  const headers: Headers =
-    'token' in credentials
-      ? { authorization: `Bearer ${credentials.token}` }
-      : { 'x-auth-key': credentials.key, 'x-auth-email': credentials.email };
-  const base = baseUrl(config);
-  const id = configuredAccountId(config) ?? (await onlyAccountId(config));
-  return { id, get: (path, schema) => get(`${base}/accounts/${encodeURIComponent(id)}/${path}`, headers, schema) };
+  return 'token' in credentials
+    ? { ...custom.output, authorization: `Bearer ${credentials.token}` }
+    : { ...custom.output, 'x-auth-key': credentials.key, 'x-auth-email': credentials.email };
 }
-
-export const configuredAccountId = (config: WranglerConfig): string | undefined =>
-  config.account_id || process.env.CLOUDFLARE_ACCOUNT_ID || process.env.CF_ACCOUNT_ID || undefined;
 
 async function onlyAccountId(config: WranglerConfig): Promise<string> {
   const { accounts } = await query<{ accounts: { id: string }[] }>(config, ['whoami']);
   if (accounts.length === 1) return accounts[0]!.id;
-  throw new UsageError(`Your login has ${accounts.length} Cloudflare accounts: choose one with --account-id.`);
+  throw new UsageError(
+    `Your login has ${accounts.length} Cloudflare accounts: choose one with --account-id (${accounts.map(({ id }) => id).join(', ')}).`,
+  );
 }
 
 function baseUrl(config: WranglerConfig & { compliance_region?: string }): string {
   const { env } = process;
   const region = (env.CLOUDFLARE_COMPLIANCE_REGION ?? config.compliance_region) === 'fedramp_high' ? '.fed' : '';
-  return env.CLOUDFLARE_API_BASE_URL ?? env.CF_API_BASE_URL ?? `https://api${region}.cloudflare.com/client/v4`;
+  const stage = env.WRANGLER_API_ENVIRONMENT === 'staging' ? '.staging' : '';
+  return env.CLOUDFLARE_API_BASE_URL ?? env.CF_API_BASE_URL ?? `https://api${region}${stage}.cloudflare.com/client/v4`;
 }
 
-async function get<T>(url: string, headers: Headers, schema: v.GenericSchema<unknown, T>): Promise<T> {
-  const { status, body } = await send(url, headers).catch((error: NodeJS.ErrnoException) => {
+async function call<T>(request: ApiRequest, headers: Headers, schema: v.GenericSchema<unknown, T>): Promise<T> {
+  const { status, body } = await send(request, headers).catch((error: NodeJS.ErrnoException) => {
     throw new LookupError(undefined, `Cloudflare cannot be reached: ${error.message || error.code}`);
   });
   const envelope = v.safeParse(envelopeSchema, body);
@@ -87,13 +124,20 @@ async function get<T>(url: string, headers: Headers, schema: v.GenericSchema<unk
   throw new LookupError(undefined, 'Cloudflare sent an unexpected response', status);
 }
 
-async function send(url: string, headers: Headers): Promise<{ status: number | undefined; body: string }> {
-  const options = { headers: { 'user-agent': 'gunwale', ...headers }, signal: AbortSignal.timeout(REQUEST_MS) };
+async function send(
+  { method, url, body }: ApiRequest,
+  headers: Headers,
+): Promise<{ status: number | undefined; body: string }> {
+  const options = {
+    method,
+    headers: { 'user-agent': 'gunwale', ...(body && { 'content-type': 'application/json' }), ...headers },
+    signal: AbortSignal.timeout(REQUEST_MS),
+  };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const request = url.startsWith('http:')
-      ? plainGet(url, { ...options, agent: false }, resolve)
-      : secureGet(url, { ...options, agent: new Agent(proxyOptions(url)) }, resolve);
-    request.on('error', reject);
+      ? plainRequest(url, { ...options, agent: false }, resolve)
+      : secureRequest(url, { ...options, agent: new Agent(proxyOptions(url)) }, resolve);
+    request.on('error', reject).end(body && JSON.stringify(body));
   });
   return { status: response.statusCode, body: await text(response) };
 }

@@ -1,7 +1,7 @@
-/** `gunwale destroy` with real wrangler and the mock of Cloudflare's API. A rule of the zone plays the deployment. */
+/** `gunwale destroy` with the mock of Cloudflare's API. A rule of the zone plays the deployment. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -88,11 +88,7 @@ test('a dry run lists escaped names, shows no secret, and changes nothing', asyn
     /Account +account\n +Address +https:\/\/gunwale\S+\n +Clusters +team\\u001b\[2J forged/,
   );
   expect([code, deletions.requests, has('file'), has('.gunwale/kubeconfig')]).toEqual([0, [], false, true]);
-  const logs = readdirSync(join(folder, '.home'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.log'))
-    .map((name) => readFileSync(join(folder, '.home', name), 'utf8'));
-  expect(logs).not.toEqual([]);
-  for (const secret of [KEY, env.CLOUDFLARE_API_TOKEN!]) expect([stdout, stderr, ...logs].join()).not.toContain(secret);
+  for (const secret of [KEY, env.CLOUDFLARE_API_TOKEN!]) expect([stdout, stderr].join()).not.toContain(secret);
 });
 
 test.each<[string, string[], RegExp, NodeJS.ProcessEnv?]>([
@@ -133,12 +129,9 @@ test('without a key or a data folder it is still removed', async () => {
   expect([deletions.requests, has('ci')]).toEqual([['false'], false]);
 });
 
-test('a broken deployment is removed, also if a lookup and the cleanup of wrangler fail', async () => {
+test('a broken deployment is removed, also if the login may not list its domains', async () => {
   zone.rule = (_, response) => response.writeHead(500).end('error code: 1101');
-  for (const route of ['GET domains', 'GET /accounts/account/storage/kv/namespaces'])
-    cloudflare.handlers.set(route, () => {
-      throw failure(403, 9109, 'Unauthorized');
-    });
+  cloudflare.faults.set('GET domains', [403]);
   const { stdout, stderr } = await expectDeletion(['--yes']);
   expect(stdout).toMatch(/cannot be listed or backed up.*1101/);
   expect(stderr).toContain('custom domains could not be looked up');
@@ -158,4 +151,53 @@ test('a rejected deletion keeps the files, and a later run finishes after the Wo
 test('in a terminal, Ctrl-C and Ctrl-D cancel, and the name is the only confirmation', async () => {
   expect([await inTerminal('\u0003'), await inTerminal('\u0004'), deletions.requests]).toEqual([130, 1, []]);
   expect([await inTerminal('n\ngunwale\n'), deletions.requests]).toEqual([0, ['false']]);
+});
+
+function addStaging(): MockCloudflare {
+  const staging = Object.assign(new MockCloudflare(), { name: 'gunwale-staging', bindings: cloudflare.bindings });
+  serveDeletion(staging);
+  cloudflare.others = [staging];
+  return staging;
+}
+
+test.each(['the environment', '.env'])('CLOUDFLARE_ENV in %s selects what is checked and deleted', async (place) => {
+  const staging = addStaging();
+  if (place === '.env') write(place, 'CLOUDFLARE_ENV=staging\n');
+  const more = { GUNWALE_ROOT_KEY: KEY, ...(place !== '.env' && { CLOUDFLARE_ENV: 'staging' }) };
+  const { stdout, stderr } = await destroy(['--yes', '--data=ci'], more);
+  expect(stdout, stderr).toContain('Deleted the Worker gunwale-staging ');
+  expect([staging.bindings, cloudflare.requests]).toEqual([undefined, ['GET domains']]);
+});
+
+test('after staging is deleted, its data folder does not turn to production', async () => {
+  addStaging();
+  expect((await destroy(['--yes'], { CLOUDFLARE_ENV: 'staging' })).code).toBe(0);
+  expect((await destroy(['--yes'])).stderr).toContain('belongs to the Worker gunwale-staging');
+  expect(deletions.requests).toEqual([]);
+});
+
+test.each([
+  ['GET scripts/gunwale/references', 429],
+  ['GET tails/by-consumer/gunwale', 403],
+  ['GET workers/gunwale', 500],
+  ['GET domains', 503],
+  ['GET scripts/gunwale/versions', 500],
+])('one failure of %s with %i stops it', (route, status) => {
+  cloudflare.faults.set(route, [status]);
+  return expectRefusal(['--yes'], /be looked up \(Injected/);
+});
+
+test('a Worker that was bound to it after the lookup is not broken', async () => {
+  cloudflare.handlers.set('GET scripts/gunwale/references', () => ({}));
+  deletions.dependants = ['portal'];
+  expect((await destroy(['--yes'])).stderr).toContain('The Worker is in use');
+  expect(deletions.requests).toEqual(['false']);
+});
+
+test('a Worker that was replaced after the lookup is not deleted', () => {
+  cloudflare.handlers.set('GET tails/by-consumer/gunwale', () => {
+    cloudflare.bindings![1]!.text = '{"keyId":"other"}';
+    return [];
+  });
+  return expectRefusal(['--yes'], /has changed since it was checked/);
 });

@@ -15,6 +15,7 @@ const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge
 const SLOW = [
   'alarms',
   'cost',
+  'deploy-guards',
   'deploy-upgrade',
   'destroy',
   'destroy-guards',

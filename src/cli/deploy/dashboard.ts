@@ -34,6 +34,7 @@ export interface Route {
 /** Of an existing Worker. The last three are undefined if the login may not read them. */
 export interface WorkerState {
   workersDev: boolean;
+  workersDevUrl?: string | undefined;
   previewUrls: boolean;
   domains?: Route[] | undefined;
   routes?: Route[] | undefined;

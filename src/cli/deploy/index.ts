@@ -18,20 +18,22 @@ import {
 } from '../../local/kubeconfig.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
-import { portableConfig, type WranglerConfig } from '../../local/wrangler.ts';
 import { Client } from '../client.ts';
 import { say } from '../output.ts';
 import { clearTextEgressWarning } from './bindings.ts';
 import { ciVariable } from './ci.ts';
 import { awaitVersion, confirmVersion, defersUpdates } from './code-update.ts';
 import { dashboardNotes } from './dashboard.ts';
+import { withCheckedDomains } from './domains.ts';
 import type { DeployFlags } from './flags.ts';
 import { lookUpWorker } from './look-up.ts';
 import { locationWarning } from './placement.ts';
 import { type Inputs, type Plan, planDeploy } from './plan.ts';
 import { awaitReady, provision } from './provision.ts';
 import { deploySettings, recordedFlags, warningsOf } from './settings.ts';
-import { type DeploymentRecord, readRecord, readRootKey, rootKeyFile, saveRootKey, writeRecord } from './state.ts';
+import { readRecord, readRootKey, rootKeyFile, saveRootKey, writeRecord } from './state.ts';
+import { chooseWorker, openTarget, type WorkerTarget } from './target.ts';
+import { verifyUpload } from './verify.ts';
 import { checkVersion, type DeployedVersion, deployedVersion } from './version.ts';
 import { bundleOnly, upload } from './wrangler.ts';
 
@@ -52,24 +54,30 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   settingsFor('unknown');
   const rootKey = readRootKey(flags.data, process.env.GUNWALE_ROOT_KEY);
   const egressKey = flags.egressKeyFile === undefined ? undefined : readEgressKey(flags.egressKeyFile);
-  const config = workerConfig(flags, record);
-  if (!flags.dryRun) say(`Looking up the Worker ${config.name} …`);
-  const found = flags.dryRun ? { deployed: undefined } : await lookUpWorker(config);
+  // Unlike destroy, deploy takes an empty --account-id for none.
+  const choice = chooseWorker({ ...flags, accountId: flags.accountId || undefined }, record);
+  if (!flags.dryRun) say(`Looking up the Worker ${choice.config.name} …`);
+  const target = flags.dryRun ? undefined : await openTarget(choice);
+  const { config } = target ?? choice;
+  const found = target ? await lookUpWorker(target.account, config.name) : { deployed: undefined };
   const ci = ciVariable(process.env);
   const interactive = ci === undefined && process.stdin.isTTY && process.stderr.isTTY;
   const inputs: Inputs = { flags, config, record, rootKey, egressKey, ...found, ci, interactive };
   const plan = await planDeploy(inputs);
+  // Before any request to the deployment, whose address may lead to another Worker.
+  const checked = target ? await withCheckedDomains(target.account, inputs, plan.config) : plan.config;
   const version = await versionOf(inputs, plan);
   const settings = settingsFor(version.existing);
   warn(inputs, plan, settings);
   const outcome = await checkVersion(flags, version, settings);
-  if (flags.dryRun) return dryRun(flags, plan, settings, outcome);
+  if (target === undefined) return dryRun(flags, plan, settings, outcome);
 
   markDataFolder(flags.data);
   markDataFolder(join(flags.data, DEPLOYMENT));
   const lock = await lockFolder(join(flags.data, DEPLOYMENT));
   try {
-    const uploaded = await uploadWorker(inputs, plan);
+    const uploaded = await uploadWorker(target, inputs, { ...plan, config: checked });
+    await verifyUpload(target.account, { ...plan, version: uploaded.version, deployed: found.deployed });
     say(`Waiting for ${uploaded.url} …`);
     if (plan.cluster === undefined) await finishCodeUpgrade(flags, uploaded, plan.rootKey);
     else await finishCluster(flags, uploaded, plan.cluster.rootKey, settings);
@@ -105,21 +113,6 @@ function warn({ flags, deployed = [], dashboard, egressKey }: Inputs, { config }
   for (const note of notes) if (note) say(`Note: ${note}`);
 }
 
-function workerConfig(flags: DeployFlags, record: DeploymentRecord): WranglerConfig {
-  for (const field of ['name', 'accountId'] as const) {
-    if (record.url && record[field] && flags[field] && flags[field] !== record[field])
-      throw new UsageError(
-        `${flags.data} belongs to the deployment at ${record.url}: choose another --data for a second one.`,
-      );
-  }
-  const config = portableConfig();
-  return {
-    ...config,
-    name: flags.name ?? record.name ?? config.name,
-    account_id: flags.accountId ?? record.accountId ?? config.account_id,
-  };
-}
-
 async function dryRun(
   flags: DeployFlags,
   { config, url, cluster }: Plan,
@@ -144,9 +137,13 @@ async function dryRun(
   process.stdout.write(`${lines.join('\n')}\n`);
 }
 
-async function uploadWorker({ flags, record, rootKey, deployed }: Inputs, plan: Plan): Promise<Uploaded> {
+async function uploadWorker(
+  { account, recorded }: WorkerTarget,
+  { flags, record, rootKey, deployed }: Inputs,
+  plan: Plan,
+): Promise<Uploaded> {
   const { config, cluster } = plan;
-  const named = { ...record, name: config.name, accountId: config.account_id };
+  const named = { ...record, ...recorded, workerAccountId: record.url && record.workerAccountId };
   writeRecord(flags.data, { ...named, ...(deployed === undefined && { creating: true }) });
   if (plan.rootKey !== undefined && rootKey === undefined) {
     saveRootKey(flags.data, plan.rootKey);
@@ -161,7 +158,13 @@ async function uploadWorker({ flags, record, rootKey, deployed }: Inputs, plan: 
     throw new UsageError(
       'The code was uploaded, but the Worker has no address: deploy again with --domain or --server.',
     );
-  writeRecord(flags.data, { ...named, creating: undefined, url, placement: JSON.stringify(cluster?.placement) });
+  writeRecord(flags.data, {
+    ...named,
+    workerAccountId: account.id,
+    creating: undefined,
+    url,
+    placement: JSON.stringify(cluster?.placement),
+  });
   return { url, version };
 }
 

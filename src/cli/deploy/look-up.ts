@@ -1,16 +1,22 @@
-/** Reads the deployed Worker before an upload. */
+/** Reads the deployed Worker. */
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
-import type { WranglerConfig } from '../../local/wrangler.ts';
-import { type Account, LookupError, openAccount } from '../cloudflare-api.ts';
+import { type Account, LookupError } from '../cloudflare-api.ts';
 import { type Dashboard, pick, type Route, type WorkerSettings, type WorkerState } from './dashboard.ts';
-import { type Binding, deployedBindings } from './wrangler.ts';
+import { advice, type Binding } from './wrangler.ts';
 
-const NO_SUBDOMAIN = 10007;
+/** Cloudflare's code for a missing Worker or workers.dev subdomain. */
+const NOT_FOUND = 10007;
 
 const flag = v.nullish(v.boolean());
 const text = v.nullish(v.string());
-const workerSchema = v.object({ subdomain: v.object({ enabled: flag, previews_enabled: flag }) });
+const workerSchema = v.object({ subdomain: v.object({ enabled: flag, previews_enabled: flag, url: text }) });
+const versionsSchema = v.object({
+  items: v.array(v.object({ id: v.string(), metadata: v.object({ created_on: v.string() }) })),
+});
+const versionSchema = v.object({
+  resources: v.object({ bindings: v.nullish(v.array(v.looseObject({ name: v.string(), type: v.string() })), []) }),
+});
 const domainsSchema = v.array(v.object({ hostname: v.string(), service: text, enabled: flag, previews_enabled: flag }));
 const routesSchema = v.array(v.object({ pattern: v.string(), zone_id: text, zone_name: text }));
 
@@ -20,9 +26,39 @@ export interface FoundWorker {
   dashboard: Dashboard;
 }
 
-export async function lookUpWorker(config: WranglerConfig): Promise<FoundWorker> {
-  const deployed = await deployedBindings(config);
-  return { deployed, dashboard: await readDashboard(await openAccount(config), deployed && config.name) };
+export const isNotFound = (error: unknown): boolean => error instanceof LookupError && error.code === NOT_FOUND;
+
+export async function lookUpWorker(account: Account, name: string): Promise<FoundWorker> {
+  const deployed = await deployedBindings(account, name);
+  return { deployed, dashboard: await readDashboard(account, deployed && name) };
+}
+
+/** The bindings of the Worker's newest version, which the next upload inherits from. Undefined if there is no Worker. */
+export async function deployedBindings(account: Account, name: string): Promise<Binding[] | undefined> {
+  const failed = (error: unknown): never => {
+    if (!(error instanceof LookupError)) throw error;
+    const { code, message } = error;
+    throw new UsageError(advice(code, message) ?? `The Worker ${name} cannot be looked up (${message}): try again.`);
+  };
+  const versions = await account
+    .get(`workers/scripts/${name}/versions?deployable=true`, versionsSchema)
+    .catch((error: unknown) => (isNotFound(error) ? undefined : failed(error)));
+  const newest = versions?.items.sort((a, b) => a.metadata.created_on.localeCompare(b.metadata.created_on)).at(-1);
+  return newest && versionBindings(account, name, newest.id).catch(failed);
+}
+
+export async function versionBindings(account: Account, name: string, version: string): Promise<Binding[]> {
+  return (await account.get(`workers/scripts/${name}/versions/${version}`, versionSchema)).resources.bindings;
+}
+
+/** The Worker that has a custom domain, if any. Throws UsageError. */
+export async function domainOwner(account: Account, host: string): Promise<string | undefined> {
+  const domains = await account
+    .get(`workers/domains?hostname=${encodeURIComponent(host)}`, domainsSchema)
+    .catch(({ message }: Error) => {
+      throw new UsageError(`The owner of ${host} cannot be looked up (${message}), so nothing was uploaded.`);
+    });
+  return domains.find(({ hostname }) => hostname === host)?.service ?? undefined;
 }
 
 /** `name` is undefined for a new Worker. */
@@ -46,14 +82,14 @@ async function readSubdomain(account: Account): Promise<boolean> {
   try {
     return Boolean((await account.get('workers/subdomain', v.nullable(v.object({ subdomain: text }))))?.subdomain);
   } catch (error) {
-    if (error instanceof LookupError && error.code === NO_SUBDOMAIN) return false;
-    return unlessTemporary(error) ?? true;
+    if (isNotFound(error)) return false;
+    return ifDenied(error) ?? true;
   }
 }
 
-async function readWorker(account: Account, name: string): Promise<WorkerState> {
+export async function readWorker(account: Account, name: string): Promise<WorkerState> {
   const optional = <T>(path: string, schema: v.GenericSchema<unknown, T>): Promise<T | undefined> =>
-    account.get(`workers/${path}`, schema).catch(unlessTemporary);
+    account.get(`workers/${path}`, schema).catch(ifDenied);
   const [{ subdomain }, domains, routes, settings] = await Promise.all([
     account.get(`workers/workers/${name}`, workerSchema),
     optional(`domains?service=${name}`, domainsSchema).then(
@@ -64,6 +100,7 @@ async function readWorker(account: Account, name: string): Promise<WorkerState> 
   ]);
   return {
     workersDev: subdomain.enabled === true,
+    workersDevUrl: subdomain.url?.replace(/\/$/, ''),
     previewUrls: subdomain.previews_enabled === true,
     domains: domains
       ?.filter(({ service }) => (service ?? name) === name)
@@ -77,7 +114,6 @@ async function readWorker(account: Account, name: string): Promise<WorkerState> 
 }
 
 /** A token that may deploy need not have every permission to read. */
-function unlessTemporary(error: unknown): undefined {
-  const status = error instanceof LookupError ? error.status : undefined;
-  if (status === undefined || status === 429 || status >= 500) throw error;
+function ifDenied(error: unknown): undefined {
+  if (!(error instanceof LookupError && error.isDenied)) throw error;
 }

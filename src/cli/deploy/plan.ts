@@ -83,7 +83,7 @@ async function optionalRootKey(inputs: Inputs, { keyId }: Metadata): Promise<str
   return hasKey || inputs.flags.enableClusters ? chooseRootKey(inputs, keyId) : undefined;
 }
 
-function storedMetadata(inputs: Inputs): Metadata {
+export function storedMetadata(inputs: Inputs): Metadata {
   const text = bindingOf(inputs, 'GUNWALE_DEPLOYMENT')?.text ?? '{}';
   const stored = v.safeParse(v.pipe(v.string(), v.parseJson(), metadataSchema), text);
   if (!stored.success)

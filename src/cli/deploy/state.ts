@@ -10,6 +10,9 @@ import { UsageError } from '../../local/usage.ts';
 const recordSchema = v.looseObject({
   name: v.optional(v.string()),
   accountId: v.optional(v.string()),
+  /** What those two came to with CLOUDFLARE_ENV, the other variables and the login. Earlier releases wrote neither. */
+  worker: v.optional(v.string()),
+  workerAccountId: v.optional(v.string()),
   /** Set once an upload has succeeded. From then on the folder belongs to that Worker. */
   url: v.optional(v.string()),
   /** Set while the first upload is unfinished. */

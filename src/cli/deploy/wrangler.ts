@@ -1,4 +1,4 @@
-/** Runs wrangler, which does all the talking to Cloudflare's API. */
+/** Runs wrangler for logins and uploads. Its configuration alone names the Worker and the account. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,6 @@ import { UsageError } from '../../local/usage.ts';
 import { type WranglerConfig, wranglerScript } from '../../local/wrangler.ts';
 
 /** Error codes of Cloudflare's API. */
-const WORKER_NOT_FOUND = 10007;
 const FREE_PLAN = 100328;
 const BAD_CREDENTIALS = [6003, 6111, 9103, 9106, 9109, 10000];
 
@@ -36,37 +35,15 @@ interface Outcome {
   last: OutputEntry | undefined;
 }
 
-class WranglerError extends UsageError {
-  readonly code: number | undefined;
-
-  constructor(code: number | undefined, message: string) {
-    super(advice(code, message));
-    this.code = code;
-  }
-}
-
-function advice(code: number | undefined, message: string): string {
+/** What to do about an error of wrangler or of Cloudflare's API, if that is known. */
+export function advice(code: number | undefined, message: string): string | undefined {
   if (code === FREE_PLAN)
     return 'Gunwale needs the Workers Paid plan and this account is on the Free plan: upgrade it under Workers plans in the Cloudflare dashboard, then try again.';
   if (/Not logged in|necessary to set a CLOUDFLARE_API_TOKEN/.test(message))
     return 'You are not logged in to Cloudflare: run `gunwale login` (in a checkout, `npx wrangler login`) or set CLOUDFLARE_API_TOKEN, then try again.';
   if (code !== undefined && BAD_CREDENTIALS.includes(code))
     return 'Cloudflare rejected your credentials: run `gunwale login`, or set CLOUDFLARE_API_TOKEN to a token that may edit Workers in this account.';
-  if (message.includes('More than one account'))
-    return `Your login has several Cloudflare accounts: choose one with --account-id.\n${message}`;
-  return `wrangler failed: ${message}`;
-}
-
-/** The bindings of the Worker's newest version, which the next upload inherits from. Undefined if there is no Worker. */
-export async function deployedBindings(config: WranglerConfig): Promise<Binding[] | undefined> {
-  const versions = await query<{ id: string }[]>(config, ['versions', 'list']).catch((error: unknown) => {
-    if (error instanceof WranglerError && error.code === WORKER_NOT_FOUND) return [];
-    throw error;
-  });
-  const newest = versions.at(-1);
-  if (newest === undefined) return undefined;
-  const version = await query<{ resources: { bindings?: Binding[] } }>(config, ['versions', 'view', newest.id]);
-  return version.resources.bindings ?? [];
+  return undefined;
 }
 
 export interface Upload {
@@ -102,11 +79,7 @@ export async function query<T>(config: WranglerConfig, args: string[]): Promise<
 }
 
 /** wrangler writes beside its configuration and the package may be read-only, so each run gets a private folder. */
-export async function run(
-  config: WranglerConfig,
-  args: string[],
-  secrets: Record<string, string> = {},
-): Promise<Outcome> {
+async function run(config: WranglerConfig, args: string[], secrets: Record<string, string> = {}): Promise<Outcome> {
   const folder = mkdtempSync(join(tmpdir(), 'gunwale-deploy-'));
   const remove = (): void => rmSync(folder, { recursive: true, force: true });
   const file = (flag: string, content: object): string => {
@@ -125,16 +98,19 @@ export async function run(
 
 async function runIn(folder: string, args: string[]): Promise<Outcome> {
   const output = join(folder, 'output.ndjson');
-  writeFileSync(output, '');
-  const captured = args.includes('--json') || args[0] === 'delete';
-  const child = spawn(process.execPath, [wranglerScript(), ...args], {
+  // It replaces the .env files, which `chooseWorker` has read and which would set the variables below again.
+  const noVariables = join(folder, 'empty.env');
+  for (const path of [output, noVariables]) writeFileSync(path, '');
+  const captured = args.includes('--json');
+  const child = spawn(process.execPath, [wranglerScript(), ...args, `--env-file=${noVariables}`], {
     // A deploy keeps the terminal: wrangler asks before it takes over a DNS record.
     stdio: captured ? ['ignore', 'pipe', 'pipe'] : ['inherit', 2, 2],
     env: {
       ...process.env,
       GUNWALE_ROOT_KEY: undefined,
       GUNWALE_NEW_ROOT_KEY: undefined,
-      // It would redirect the upload to a Worker whose key was not checked.
+      // Either would redirect the upload to a Worker whose key was not checked.
+      CLOUDFLARE_ENV: undefined,
       WRANGLER_CI_OVERRIDE_NAME: undefined,
       WRANGLER_OUTPUT_FILE_PATH: output,
       WRANGLER_CACHE_DIR: folder,
@@ -152,8 +128,6 @@ async function runIn(folder: string, args: string[]): Promise<Outcome> {
     .map((line) => JSON.parse(line) as OutputEntry);
   const last = entries.findLast(({ type }) => type === 'deploy' || type === 'command-failed');
   if (status === 0) return { stdout: await stdout!, last };
-  throw new WranglerError(
-    last?.code,
-    stripVTControlCharacters(await stderr!).trim() || (last?.message ?? `exit status ${status}`),
-  );
+  const message = stripVTControlCharacters(await stderr!).trim() || (last?.message ?? `exit status ${status}`);
+  throw new UsageError(advice(last?.code, message) ?? `wrangler failed: ${message}`);
 }

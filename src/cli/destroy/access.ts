@@ -7,6 +7,7 @@ import { rootKeysByFingerprint } from '../backup/keys.ts';
 import { deploymentInfo } from '../backup/restore.ts';
 import { ApiError, Client } from '../client.ts';
 import { listClusters } from '../cluster/show.ts';
+import { nameFlag } from '../deploy/target.ts';
 import { clusterUrl } from '../target.ts';
 import { bindingOf, type Worker } from './worker.ts';
 
@@ -25,7 +26,7 @@ export interface NoAccess {
 }
 
 export const withoutKeyAdvice = (name: string): string =>
-  `To remove the Worker ${name} without a key, pass --name ${name} and a --data folder that does not exist, and leave GUNWALE_ROOT_KEY unset.`;
+  `To remove the Worker ${name} without a key, pass ${nameFlag(name)} and a --data folder that does not exist, and leave GUNWALE_ROOT_KEY unset.`;
 
 const otherKey = ({ name }: Worker): UsageError =>
   new UsageError(

@@ -32,7 +32,8 @@ function namesOnly(path: string, url: string): boolean {
 export function forgetDeployment(data: string, record: DeploymentRecord): void {
   if (record.url === undefined) return;
   for (const path of staleKubeconfigs(data, record)) rmSync(path, { force: true });
-  writeRecord(data, { name: record.name, accountId: record.accountId, flags: {} });
+  const { name, accountId, worker, workerAccountId } = record;
+  writeRecord(data, { name, accountId, worker, workerAccountId, flags: {} });
 }
 
 export function keptRows(data: string, hasKey: boolean): Row[] {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
 import { UsageError } from '../../local/usage.ts';
-import { portableConfig, type WranglerConfig } from '../../local/wrangler.ts';
 import { type DeploymentRecord, readRecord, readRootKey } from '../deploy/state.ts';
+import { chooseWorker, nameFlag, openTarget, type WorkerTarget } from '../deploy/target.ts';
 import { ignoreClosedPipe, say } from '../output.ts';
 import { oneLine } from '../terminal.ts';
 import {
@@ -26,9 +26,8 @@ import { deletedRows, formatRows, leftRows, type Row } from './listing.ts';
 import { askToDestroy } from './prompt.ts';
 import { deleteWorker, findWorker, type Worker } from './worker.ts';
 
-interface Inputs {
+interface Inputs extends WorkerTarget {
   flags: DestroyFlags;
-  config: WranglerConfig;
   record: DeploymentRecord;
   ring: string | undefined;
 }
@@ -42,44 +41,34 @@ export async function destroy(flags: DestroyFlags): Promise<void> {
   const folder = join(flags.data, DEPLOYMENT);
   const lock = existsSync(folder) && !flags.dryRun ? await lockFolder(folder) : undefined;
   try {
-    const inputs = readInputs(flags);
+    const record = readRecord(flags.data);
+    const choice = chooseWorker(flags, record);
+    const { name } = choice.config;
+    const ring = readRing(flags.data, name);
     if (typeof flags.backup === 'string') await checkBackupFile(flags.backup);
-    say(`Looking up the Worker ${inputs.config.name} …`);
-    const worker = await findWorker(inputs.config);
+    say(`Looking up the Worker ${name} …`);
+    const inputs = { ...(await openTarget(choice)), flags, record, ring };
+    const worker = await findWorker(inputs.account, name, flags.force === true);
     await (worker === undefined ? finishEarlierRun(inputs) : destroyWorker(inputs, worker));
   } finally {
     lock?.close();
   }
 }
 
-function readInputs(flags: DestroyFlags): Inputs {
-  const record = readRecord(flags.data);
-  for (const [field, flag] of [
-    ['name', '--name'],
-    ['accountId', '--account-id'],
-  ] as const) {
-    if (flags[field] === '') throw new UsageError(`${flag} is empty.`);
-    if (record.url && record[field] && flags[field] && flags[field] !== record[field])
-      throw new UsageError(
-        `${flags.data} belongs to the deployment at ${record.url}, whose ${flag} is ${record[field]}: omit the flag, or choose another --data. Nothing was changed.`,
-      );
-  }
-  const base = portableConfig();
-  const name = flags.name ?? record.name ?? base.name;
-  const config = { ...base, name, account_id: flags.accountId ?? record.accountId ?? base.account_id };
+function readRing(data: string, name: string): string | undefined {
   try {
-    return { flags, config, record, ring: readRootKey(flags.data, process.env.GUNWALE_ROOT_KEY) };
+    return readRootKey(data, process.env.GUNWALE_ROOT_KEY);
   } catch (error) {
     throw error instanceof UsageError ? new UsageError(`${error.message}\n${withoutKeyAdvice(name)}`) : error;
   }
 }
 
 async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
-  const { flags, config, record, ring } = inputs;
+  const { flags, account, record, ring } = inputs;
   const hasKey = await checkKey(worker, ring);
   if (record.url !== undefined && !isOwnUrl(worker, record.url))
     throw new UsageError(
-      `${flags.data} belongs to the deployment at ${record.url}, which is not an address of the Worker ${worker.name} in this account. Check your login and --account-id. If the address has changed, pass --name, another --data and GUNWALE_ROOT_KEY. Nothing was changed.`,
+      `${flags.data} belongs to the deployment at ${record.url}, which is not an address of the Worker ${worker.name} in this account. Check your login, --account-id and CLOUDFLARE_ENV. If the address has changed, pass --name, another --data and GUNWALE_ROOT_KEY. Nothing was changed.`,
     );
   const addresses = addressesOf(worker, record.url);
   const access = await reach(worker, ring, flags.server ? [flags.server] : addresses);
@@ -100,16 +89,16 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
   // Otherwise a script that runs in the wrong folder would delete whichever deployment has the default name.
   if (flags.yes && !(flags.name ?? record.name) && !hasKey && 'reason' in access)
     throw new UsageError(
-      `${flags.data} has no deployment on record. To delete the Worker ${worker.name}, pass --name ${worker.name}. Nothing was changed.`,
+      `${flags.data} has no deployment on record. To delete the Worker ${worker.name}, pass ${nameFlag(worker.name)}. Nothing was changed.`,
     );
   const backup = await confirm(flags, worker.name, access);
   if (backup && 'operator' in access) await saveVerified(backup, access);
   say(`Deleting the Worker ${worker.name}${backup ? '' : ' without a backup'} …`);
-  await deleteWorker(config, flags.force === true);
+  await deleteWorker(account, worker, flags.force === true);
   print(`Deleted the Worker ${worker.name} and all of its clusters.\n\n`);
   const saved: Row = ['Backup', backup ? [`${backup}: gunwale deploy and gunwale backup restore bring it back`] : []];
   print(formatRows('Left:', [...left, saved]));
-  forgetDeployment(flags.data, record);
+  forgetDeployment(flags.data, { ...record, worker: worker.name, workerAccountId: account.id });
 }
 
 /** Returns the file for the backup, if one is wanted. */
@@ -129,7 +118,7 @@ async function finishEarlierRun({ flags, config, record, ring }: Inputs): Promis
   const missing = `The Worker ${config.name} does not exist in this account`;
   if (record.url !== undefined && ring !== undefined && (await connect(record.url, ring).catch(() => undefined)))
     throw new UsageError(
-      `${missing}, but ${record.url} still serves the deployment. Check your login and --account-id. If it has just been deleted, try again in a minute. Nothing was changed.`,
+      `${missing}, but ${record.url} still serves the deployment. Check your login, --account-id and CLOUDFLARE_ENV. If it has just been deleted, try again in a minute. Nothing was changed.`,
     );
   print(`${missing}, so there is nothing to delete${flags.backup ? ' or to back up' : ''}.\n`);
   if (record.url === undefined) return;

@@ -27,7 +27,7 @@ export function deletedRows(worker: Worker, addresses: string[], clusters: strin
   const classes = ownClasses(worker).join(', ') || 'all';
   return [
     ['Worker', [`${worker.name}, with its versions, variables and console`]],
-    ['Account', [worker.accountId ?? 'that of your login']],
+    ['Account', [worker.accountId]],
     ['Address', addresses],
     ['Custom domains', domainsOf(worker)],
     ['Routes', routesOf(worker)],

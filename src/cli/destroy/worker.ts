@@ -1,9 +1,9 @@
 /** What Cloudflare knows of the Worker, and its deletion. */
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
-import type { WranglerConfig } from '../../local/wrangler.ts';
-import { type Account, configuredAccountId, openAccount } from '../cloudflare-api.ts';
-import { type Binding, deployedBindings, run } from '../deploy/wrangler.ts';
+import { type Account, LookupError } from '../cloudflare-api.ts';
+import { deployedBindings, isNotFound } from '../deploy/look-up.ts';
+import type { Binding } from '../deploy/wrangler.ts';
 import { say } from '../output.ts';
 
 /** Not every `GUNWALE_` name: a Worker that only calls a deployment may have its URL or a key. */
@@ -16,6 +16,8 @@ const metadataSchema = v.pipe(
   v.object({ keyId: optionalText, domain: optionalText, server: optionalText, wildcardZone: optionalText }),
 );
 const subdomainSchema = v.object({ subdomain: v.object({ enabled: v.nullish(v.boolean()), url: optionalText }) });
+const domainsSchema = v.array(v.object({ hostname: v.string(), service: optionalText }));
+const routesSchema = v.array(v.object({ pattern: v.string() }));
 const callers = v.nullish(v.array(v.object({ service: optionalText, script: optionalText })), []);
 const referencesSchema = v.object({
   services: v.nullish(v.object({ incoming: callers, pages_function: v.nullish(v.boolean()) }), {}),
@@ -32,14 +34,15 @@ export interface WorkerBinding extends Binding {
   service?: string;
 }
 
-/** The last four fields are undefined if their lookup failed. */
+/** The last four fields are undefined if the login may not read them. */
 export interface Worker {
   name: string;
-  accountId: string | undefined;
+  accountId: string;
   bindings: WorkerBinding[];
   /** GUNWALE_DEPLOYMENT; empty if it is missing or damaged. */
   metadata: v.InferOutput<typeof metadataSchema>;
-  workersDev?: { url: string; enabled: boolean } | undefined;
+  /** Without `url` in an account that has no subdomain. */
+  workersDev?: { url?: string; enabled: boolean } | undefined;
   domains?: string[] | undefined;
   routes?: string[] | undefined;
   /** The Workers that are bound to this one. */
@@ -60,50 +63,37 @@ export function isGunwale(worker: Pick<Worker, 'name' | 'bindings'>): boolean {
   );
 }
 
-/** Undefined if there is no such Worker. Throws UsageError if it is not Gunwale. */
-export async function findWorker(config: WranglerConfig): Promise<Worker | undefined> {
-  const { name } = config;
-  const bindings = await deployedBindings(config);
+/** Undefined if there is no such Worker. Throws UsageError if it is not Gunwale, or a lookup fails. */
+export async function findWorker(account: Account, name: string, force: boolean): Promise<Worker | undefined> {
+  const bindings = await deployedBindings(account, name);
   if (bindings === undefined) return undefined;
   if (!isGunwale({ name, bindings }))
     throw new UsageError(`The Worker ${name} is not Gunwale: check --name and --account-id. Nothing was changed.`);
   const metadata = v.safeParse(metadataSchema, bindingOf({ bindings }, 'GUNWALE_DEPLOYMENT')?.text);
-  const account = await orWarning('addresses and dependants', openAccount(config));
-  return {
-    name,
-    accountId: account?.id ?? configuredAccountId(config),
-    bindings,
-    metadata: metadata.success ? metadata.output : {},
-    ...(account && (await lookUp(account, name))),
-  };
+  const worker = { name, accountId: account.id, bindings, metadata: metadata.success ? metadata.output : {} };
+  return { ...worker, ...(await lookUp(account, worker, force)) };
 }
 
-function orWarning<T>(subject: string, lookup: Promise<T>): Promise<T | undefined> {
+/** Every failure stops the command, except that the login may lack the permission for an optional lookup. */
+function checked<T>(subject: string, isOptional: boolean, lookup: Promise<T>): Promise<T | undefined> {
   return lookup.catch((error: unknown) => {
-    if (!(error instanceof UsageError)) throw error;
-    say(`Warning: the Worker's ${subject} could not be looked up: ${error.message}`);
+    if (!(error instanceof LookupError)) throw error;
+    const problem = `Worker's ${subject} could not be looked up (${error.message})`;
+    const advice = error.isDenied ? 'use a login that may, or check the dashboard and pass --force' : 'try again';
+    if (!error.isDenied || !isOptional) throw new UsageError(`The ${problem}: ${advice}. Nothing was changed.`);
+    say(`Warning: the ${problem}.`);
     return undefined;
   });
 }
 
-async function lookUp(account: Account, name: string): Promise<Partial<Worker>> {
+async function lookUp(account: Account, { name, metadata }: Worker, force: boolean): Promise<Partial<Worker>> {
   const [workersDev, domains, routes, dependants] = await Promise.all([
-    orWarning('workers.dev address', workersDevOf(account, name)),
-    orWarning(
-      'custom domains',
-      account.get(
-        `workers/domains?service=${name}`,
-        v.array(v.object({ hostname: v.string(), service: optionalText })),
-      ),
-    ),
-    orWarning(
-      'routes',
-      account.get(
-        `workers/services/${name}/environments/production/routes`,
-        v.array(v.object({ pattern: v.string() })),
-      ),
-    ),
-    orWarning('dependants', dependantsOf(account, name)),
+    checked('workers.dev address', force, workersDevOf(account, name)),
+    // A backup through a domain that has moved would be of another deployment.
+    checked('custom domains', force || !metadata.domain, account.get(`workers/domains?service=${name}`, domainsSchema)),
+    // They are only listed.
+    checked('routes', true, account.get(`workers/services/${name}/environments/production/routes`, routesSchema)),
+    checked('dependants', force, dependantsOf(account, name)),
   ]);
   return {
     workersDev,
@@ -116,8 +106,13 @@ async function lookUp(account: Account, name: string): Promise<Partial<Worker>> 
 async function workersDevOf(account: Account, name: string): Promise<Worker['workersDev']> {
   const { enabled, url } = (await account.get(`workers/workers/${name}`, subdomainSchema)).subdomain;
   if (url) return { url: url.replace(/\/$/, ''), enabled: enabled === true };
-  const { subdomain } = await account.get('workers/subdomain', v.object({ subdomain: v.string() }));
-  return { url: `https://${name}.${subdomain}.workers.dev`, enabled: enabled === true };
+  try {
+    const { subdomain } = await account.get('workers/subdomain', v.object({ subdomain: v.string() }));
+    return { url: `https://${name}.${subdomain}.workers.dev`, enabled: enabled === true };
+  } catch (error) {
+    if (isNotFound(error)) return { enabled: false };
+    throw error;
+  }
 }
 
 async function dependantsOf(account: Account, name: string): Promise<string[]> {
@@ -130,18 +125,26 @@ async function dependantsOf(account: Account, name: string): Promise<string[]> {
   return [...new Set(names), ...(services.pages_function ? ['a Pages project'] : [])];
 }
 
-/** wrangler's exit status does not tell: it also fails in a cleanup after the deletion, or if the response is lost. */
-export async function deleteWorker(config: WranglerConfig, force: boolean): Promise<void> {
-  const failure = await run(config, ['delete', `--name=${config.name}`, ...(force ? ['--force'] : [])]).then(
+/** Without `force`, Cloudflare also protects the Workers that were bound to this one since the lookup. */
+export async function deleteWorker(account: Account, worker: Worker, force: boolean): Promise<void> {
+  const { name } = worker;
+  // The confirmation and the backup can take long.
+  const bindings = await deployedBindings(account, name);
+  if (bindings === undefined) return;
+  const [before, now] = [worker, { bindings }].map((each) => bindingOf(each, 'GUNWALE_DEPLOYMENT')?.text);
+  if (before !== now || !isGunwale({ name, bindings }))
+    throw new UsageError(`The Worker ${name} has changed since it was checked, so it was not deleted.`);
+  // The response can be lost after the deletion.
+  const failure = await account.change('DELETE', `workers/services/${name}?force=${force}`).then(
     () => undefined,
     (error: Error) => error,
   );
   // A token that is limited to this Worker may not look it up any more.
-  const exists = await deployedBindings(config).then(
+  const exists = await deployedBindings(account, name).then(
     (bindings) => bindings !== undefined,
     () => failure !== undefined,
   );
   if (!exists) return;
   const cause = failure?.message ?? 'Cloudflare accepted the deletion, but still lists the Worker.';
-  throw new UsageError(`${cause}\nThe Worker ${config.name} may still exist. It is safe to run destroy again.`);
+  throw new UsageError(`${cause}\nThe Worker ${name} may still exist. It is safe to run destroy again.`);
 }

@@ -10,14 +10,16 @@ import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
 import { parseOptions } from '../../local/options.ts';
 import { localRootKey, localRootKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
-import { portableConfig } from '../../local/wrangler.ts';
 import { Client } from '../client.ts';
 import { ciVariable } from '../deploy/ci.ts';
 import { confirmVersion, withImmediateUpdate } from '../deploy/code-update.ts';
 import { dashboardNotes } from '../deploy/dashboard.ts';
+import { withCheckedDomains } from '../deploy/domains.ts';
 import { lookUpWorker } from '../deploy/look-up.ts';
 import { type Inputs, metadataOf, planDeploy } from '../deploy/plan.ts';
 import { readRecord, readRootKey, rootKeyFile } from '../deploy/state.ts';
+import { chooseWorker, openTarget, type WorkerTarget } from '../deploy/target.ts';
+import { verifyUpload } from '../deploy/verify.ts';
 import { upload } from '../deploy/wrangler.ts';
 import { clusterPath } from '../management.ts';
 import { say } from '../output.ts';
@@ -85,40 +87,53 @@ async function cloudflareStorage(data: string, worker: Client, timeoutMs: number
   const resumes = existsSync(keyFile) && existsSync(`${keyFile}.rotation`);
   const ring = readRootKey(data, resumes ? undefined : process.env.GUNWALE_ROOT_KEY);
   if (ring === undefined) throw new UsageError(`Put the current root key in ${keyFile} or GUNWALE_ROOT_KEY.`);
+  const target = await openTarget(chooseWorker({ data }, readRecord(data)));
   return {
     keyFile,
     ring,
-    fingerprint: metadataOf(await deployInputs(data, ring)).keyId ?? (await fingerprintOf(ring)),
+    fingerprint: metadataOf(await deployInputs(target, data, ring)).keyId ?? (await fingerprintOf(ring)),
     gradual: true,
     ci: ciVariable(process.env),
     // Also if the ring is unchanged: the upload of an interrupted run may have left objects on the one before.
     async install(next, current) {
-      const version = await uploadRing(await deployInputs(data, current), next);
+      const inputs = await deployInputs(target, data, current);
+      const [config, secrets] = [await configWithRing(inputs, next), { GUNWALE_ROOT_KEY: next }];
+      const { version } = await upload(await withCheckedDomains(target.account, inputs, config), secrets, []);
       writePrivately(keyFile, `${next}\n`, { flush: true });
+      await verifyUpload(target.account, { config, secrets, version, deployed: inputs.deployed });
       await confirmVersion(worker, version, { data, timeoutMs });
     },
   };
 }
 
 /** Those of a `gunwale deploy` without flags. */
-async function deployInputs(data: string, rootKey: string): Promise<Inputs> {
+async function deployInputs({ account, config }: WorkerTarget, data: string, rootKey: string): Promise<Inputs> {
   const record = readRecord(data);
-  const base = portableConfig();
-  const config = { ...base, name: record.name ?? base.name, account_id: record.accountId ?? base.account_id };
-  const { deployed, dashboard } = await lookUpWorker(config);
+  const { deployed, dashboard } = await lookUpWorker(account, config.name);
   if (deployed === undefined) throw new UsageError(`The Worker ${config.name} does not exist in this account.`);
   const flags = { data, timeoutMs: REQUEST_MS, cluster: parseOptions([]) };
-  return { flags, config, record, rootKey, egressKey: undefined, deployed, dashboard };
+  const inputs = { flags, config, record, rootKey, egressKey: undefined, deployed, dashboard };
+  if (record.worker === undefined && !hasRecordedUrl(inputs))
+    throw new UsageError(
+      `${record.url} is not an address of the Worker ${config.name}: check CLOUDFLARE_ENV and your login, or run gunwale deploy first.`,
+    );
+  return inputs;
+}
+
+/** For the record of an earlier release, which does not say which of two Workers with one key it belongs to. */
+function hasRecordedUrl(inputs: Inputs): boolean {
+  const { workersDevUrl, domains = [] } = inputs.dashboard?.worker ?? {};
+  const urls = [workersDevUrl, metadataOf(inputs).server, ...domains.map(({ pattern }) => `https://${pattern}`)];
+  return urls.includes(inputs.record.url);
 }
 
 /**
- * Unlike `wrangler secret put`, an upload changes the secret and its fingerprint in one version, whose id is returned. A
+ * Unlike `wrangler secret put`, an upload changes the secret and its fingerprint in one version. A
  * Durable Object keeps its secrets until it is reset, so the update is never deferred.
  */
-async function uploadRing(inputs: Inputs, ring: string): Promise<string> {
+async function configWithRing(inputs: Inputs, ring: string): Promise<Inputs['config']> {
   const config = withImmediateUpdate((await planDeploy(inputs)).config);
   for (const note of dashboardNotes(config, inputs.dashboard?.worker)) say(`Note: ${note}`);
   const GUNWALE_DEPLOYMENT = JSON.stringify({ ...metadataOf(inputs), keyId: await fingerprintOf(ring) });
-  const vars = { ...config.vars, GUNWALE_DEPLOYMENT };
-  return (await upload({ ...config, vars }, { GUNWALE_ROOT_KEY: ring }, [])).version;
+  return { ...config, vars: { ...config.vars, GUNWALE_DEPLOYMENT } };
 }

@@ -1,4 +1,4 @@
-/** A mock of the part of Cloudflare's API that wrangler uses to deploy one Worker. Uploads run on the edge rig. */
+/** A mock of the part of Cloudflare's API that wrangler uses to deploy a Worker. Uploads run on the edge rig. */
 import { randomUUID } from 'node:crypto';
 import { createServer, type IncomingMessage } from 'node:http';
 import { buffer } from 'node:stream/consumers';
@@ -32,6 +32,16 @@ export const failure = (status: number, code: number, message: string): Error =>
   Object.assign(new Error(message), { status, code });
 
 export class MockCloudflare {
+  /** Routes and handlers call every Worker `gunwale`, whatever its name. */
+  name = 'gunwale';
+  /** The account's other Workers, which are served through this one's address. */
+  others: MockCloudflare[] = [];
+  /** If false, uploads are only stored. */
+  runsUploads = true;
+  /** By route, the statuses with which its next requests fail. */
+  readonly faults = new Map<string, number[]>();
+  /** The routes of all requests. */
+  readonly requests: string[] = [];
   plan: 'free' | 'paid' = 'paid';
   /** Undefined until the Worker exists. Secrets have their text here. */
   bindings: Binding[] | undefined;
@@ -40,7 +50,7 @@ export class MockCloudflare {
   /** Both are off after the upload that creates the Worker. */
   workersDev = true;
   previewUrls = true;
-  /** What the dashboard can change too. A deployment replaces it. */
+  /** What the dashboard can change too. Log settings belong to the script, and the others to a version. */
   settings: WorkerSettings = {};
   /** Of each deployment. */
   readonly strategies: (Strategy | undefined)[] = [];
@@ -58,7 +68,8 @@ export class MockCloudflare {
   onUpload: (() => unknown) | undefined;
   /** Further routes, such as `DELETE services/gunwale`. They come first. */
   readonly handlers = new Map<string, (body: Response, url: string) => unknown>();
-  #migration: string | undefined;
+  /** The tag of the last Durable Object migration. */
+  migration: string | undefined;
   #version = randomUUID();
   #bundle: Bundle | undefined;
 
@@ -99,35 +110,51 @@ export class MockCloudflare {
     if (incoming.headers.authorization === `Bearer ${UPLOAD_TOKEN}`) return this.#uploadAssets(await body.formData());
     if (incoming.headers.authorization !== `Bearer ${TOKEN}`) throw failure(403, 10000, 'Authentication error');
     const route = `${incoming.method} ${incoming.url!.split('?')[0]!.replace('/accounts/account/workers/', '')}`;
-    if (this.handlers.has(route)) return this.handlers.get(route)!(body, incoming.url!);
+    const all = [this, ...this.others];
+    const worker = all.find(({ name }) => route.split('/').includes(name)) ?? this;
+    return worker.#serve(route.replace(`/${worker.name}`, '/gunwale'), body, incoming.url!, all);
+  }
+
+  async #serve(route: string, body: Response, url: string, all: MockCloudflare[]): Promise<unknown> {
+    this.requests.push(route);
+    const fault = this.faults.get(route)?.shift();
+    if (fault !== undefined) throw failure(fault, fault === 403 ? 10000 : 10013, `Injected ${fault}`);
+    if (this.handlers.has(route)) return this.handlers.get(route)!(body, url);
     if (route === 'GET subdomain' && this.subdomain === undefined) throw failure(404, 10007, 'No subdomain.');
     if (route === 'GET subdomain') return { subdomain: this.subdomain };
-    if (route === 'GET domains') return this.domains.map((hostname) => ({ hostname, service: 'gunwale' }));
+    if (route === 'GET domains') {
+      const query = new URL(url, 'http://mock').searchParams;
+      return all
+        .flatMap(({ name, domains }) => domains.map((hostname) => ({ hostname, service: name })))
+        .filter((domain) => Object.entries(domain).every(([field, value]) => (query.get(field) ?? value) === value));
+    }
     // With workers.dev off, wrangler checks that no other Worker has the routes.
     if (route === 'GET /zones') return [{ id: 'zone' }];
     if (route === 'GET /zones/zone/workers/routes')
-      return (this.routes as object[]).map((each) => ({ ...each, script: 'gunwale' }));
+      return (this.routes as object[]).map((each) => ({ ...each, script: this.name }));
     if (route === 'GET /accounts/account/r2/buckets/backups') return { name: 'backups' };
     if (route === 'POST scripts/gunwale/assets-upload-session') return this.#beginAssets(await body.json());
     if (route === 'PUT scripts/gunwale') {
       const uploaded = await this.#upload(await body.formData());
+      const { logpush, tail_consumers, observability } = this.uploads.at(-1)!;
+      this.settings = { logpush, tail_consumers, observability };
       await this.#deploy(this.uploads.at(-1)!.code_update_strategy);
       return uploaded;
     }
     if (this.bindings === undefined) throw failure(404, 10007, 'This Worker does not exist on your account.');
-    const handler = this.#routes(body)[route];
+    const handler = this.#routes(body, all)[route];
     if (handler === undefined) throw failure(404, 7003, `The mock has no route ${route}`);
     return handler();
   }
 
-  #routes(body: Response): Record<string, () => unknown> {
+  #routes(body: Response, all: MockCloudflare[]): Record<string, () => unknown> {
     const id = this.#version;
     const visible = this.bindings!.map((each) => (each.type === 'secret_text' ? { ...each, text: undefined } : each));
     const url = this.subdomain && `https://${WORKERS_HOST}`;
     const subdomain = { enabled: this.workersDev, previews_enabled: this.previewUrls, url };
     return {
       'GET services/gunwale': () => ({
-        default_environment: { script: { tag: 'tag', migration_tag: this.#migration } },
+        default_environment: { script: { tag: 'tag', migration_tag: this.migration } },
       }),
       'GET scripts/gunwale/versions': () => ({ items: [{ id, metadata: { created_on: '2026-01-01T00:00:00Z' } }] }),
       [`GET scripts/gunwale/versions/${id}`]: () => ({ id, resources: { bindings: visible } }),
@@ -140,7 +167,7 @@ export class MockCloudflare {
       'GET scripts/gunwale/secrets': () => visible.filter(({ type }) => type === 'secret_text'),
       'GET scripts/gunwale/settings': () => ({ ...this.settings, bindings: visible }),
       'GET services/gunwale/environments/production/routes': () => this.routes,
-      'PATCH scripts/gunwale/script-settings': () => ({}),
+      'PATCH scripts/gunwale/script-settings': async () => Object.assign(this.settings, await body.json()),
       'GET scripts/gunwale/subdomain': () => subdomain,
       'GET workers/gunwale': () => ({ subdomain }),
       'POST scripts/gunwale/subdomain': async () => {
@@ -155,9 +182,12 @@ export class MockCloudflare {
         return this.routes;
       },
       'PUT scripts/gunwale/domains/records': async () => {
-        this.domains = ((await body.json()) as { origins: { hostname: string }[] }).origins.map(
-          ({ hostname }) => hostname,
-        );
+        const sent = (await body.json()) as { origins: { hostname: string }[]; override_existing_origin: boolean };
+        const hosts = sent.origins.map(({ hostname }) => hostname);
+        const owners = all.filter((other) => other !== this && other.domains.some((host) => hosts.includes(host)));
+        if (owners.length > 0 && !sent.override_existing_origin) throw failure(409, 100116, 'The domain is in use.');
+        for (const owner of owners) owner.domains = owner.domains.filter((host) => !hosts.includes(host));
+        this.domains = hosts;
         return {};
       },
     };
@@ -189,7 +219,7 @@ export class MockCloudflare {
       return given ? given.type === 'inherit' : metadata.keep_bindings?.includes(type);
     });
     this.bindings = [...kept, ...metadata.bindings.filter(({ type }) => type !== 'inherit')];
-    this.#migration = metadata.migrations?.new_tag ?? this.#migration;
+    this.migration = metadata.migrations?.new_tag ?? this.migration;
     this.#version = randomUUID();
     this.#bundle = await bundleOfUpload(form);
     return { id: this.#version, deployment_id: this.#version, resources: { script: { etag: 'etag' } } };
@@ -198,8 +228,9 @@ export class MockCloudflare {
   /** Serves the newest upload. */
   async #deploy(requested: Strategy | undefined): Promise<void> {
     this.strategies.push(requested);
-    const { logpush, tail_consumers, placement, observability, limits } = this.uploads.at(-1)!;
-    this.settings = { logpush, tail_consumers, placement, observability, limits };
+    const { placement, limits } = this.uploads.at(-1)!;
+    Object.assign(this.settings, { placement, limits });
+    if (!this.runsUploads) return;
     const strategy = this.forcedStrategy ?? requested;
     const [bundle, bindings, id] = [this.#bundle!, this.values, this.#version];
     const deferMs = strategy?.mode === 'immediate' ? 0 : (strategy?.max_delay ?? DEFAULT_DELAY_SECONDS) * 1000;

@@ -1,4 +1,4 @@
-/** The routes that `gunwale destroy` and `wrangler delete` use, added to the mock of Cloudflare's API. */
+/** The routes that `gunwale destroy` uses, added to the mock of Cloudflare's API. */
 import { failure, type MockCloudflare } from './api.ts';
 
 export interface Deletions {
@@ -11,15 +11,11 @@ export interface Deletions {
 export function serveDeletion(cloudflare: MockCloudflare): Deletions {
   const state: Deletions = { requests: [], dependants: [] };
   const { handlers } = cloudflare;
-  handlers.set('GET domains', () => cloudflare.domains.map((hostname) => ({ hostname, service: 'gunwale' })));
-  handlers.set('GET services/gunwale/environments/production/routes', () => cloudflare.routes);
   handlers.set('GET scripts/gunwale/references', () => ({
     services: { incoming: state.dependants.map((service) => ({ service })) },
-    durable_objects: [{ service: 'gunwale' }],
+    durable_objects: [{ service: cloudflare.name }],
   }));
   handlers.set('GET tails/by-consumer/gunwale', () => []);
-  handlers.set('GET durable_objects/namespaces', () => []);
-  handlers.set('GET /accounts/account/storage/kv/namespaces', () => []);
   handlers.set('DELETE services/gunwale', async (_, url) => {
     const force = new URL(url, 'http://mock').searchParams.get('force');
     state.requests.push(force);
