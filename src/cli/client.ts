@@ -28,6 +28,8 @@ export interface Target extends Partial<Connection> {
   proxyUrl?: string | undefined;
   /** Used only without `authorization` and `identity`, as in kubectl. */
   plugin?: ExecPlugin | undefined;
+  /** The `Impersonate-` headers of every request. */
+  impersonation?: Record<string, string[]> | undefined;
 }
 
 export interface TransferOptions {
@@ -164,7 +166,7 @@ export class Client {
   }
 
   #options({ identity, authorization }: Partial<Credentials>, headers: Record<string, string>): RequestOptions {
-    const { authority, insecure, serverName } = this.target;
+    const { authority, insecure, serverName, impersonation } = this.target;
     return {
       agent: this.#agent,
       rejectUnauthorized: !insecure,
@@ -177,6 +179,7 @@ export class Client {
         'accept-encoding': 'gzip',
         'user-agent': 'gunwale',
         ...(authorization && { authorization }),
+        ...impersonation,
         ...headers,
       },
     };

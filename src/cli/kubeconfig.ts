@@ -4,11 +4,11 @@ import * as v from 'valibot';
 import type { Connection } from '../apiserver/outbound/connection.ts';
 import { readGiven } from '../local/files.ts';
 import { UsageError } from '../local/usage.ts';
-import { type KubeconfigContext, parseContext, parseFields } from '../local/webhook-kubeconfig.ts';
+import { impersonationField, type KubeconfigContext, parseContext, parseFields } from '../local/webhook-kubeconfig.ts';
 import type { Target } from './client.ts';
 import { ExecPlugin, execSchema } from './exec-plugin.ts';
 
-export type KubeconfigTarget = Connection & Pick<Target, 'plugin' | 'proxyUrl'>;
+export type KubeconfigTarget = Connection & Pick<Target, 'plugin' | 'proxyUrl' | 'impersonation'>;
 
 const EXEC_EXTENSION = 'client.authentication.k8s.io/exec';
 
@@ -32,11 +32,36 @@ function targetOf({ connection, cluster, user }: KubeconfigContext, folder: stri
   const hasCredentials = connection.authorization !== '' || connection.identity !== undefined;
   const fields = { ...cluster, exec: hasCredentials ? undefined : user?.exec };
   const { 'proxy-url': proxyUrl, extensions, exec } = parseFields(schema, fields);
-  const target = { ...connection, ...(proxyUrl && { proxyUrl }) };
+  if (connection.insecure && (cluster['certificate-authority'] || cluster['certificate-authority-data']))
+    throw new Error('insecure-skip-tls-verify: it would switch the certificate authority off; remove one of them');
+  if (user?.token && user.username) throw new Error('username: the user also has a token; remove one of them');
+  const impersonation = impersonationOf(user);
+  const target = { ...connection, ...(proxyUrl && { proxyUrl }), ...(impersonation && { impersonation }) };
   if (!exec && !hasCredentials && user?.['auth-provider'])
     throw new Error('auth-provider: it is not supported; use an exec plugin or a token');
   if (!exec) return target;
   const command = exec.command.includes(sep) ? resolve(folder, exec.command) : exec.command;
   const config = extensions.find(({ name }) => name === EXEC_EXTENSION)?.extension;
   return { ...target, plugin: new ExecPlugin({ ...exec, command }, config) };
+}
+
+function impersonationOf(user: KubeconfigContext['user']): Target['impersonation'] {
+  const field = user && impersonationField(user);
+  if (user === undefined || field === undefined) return undefined;
+  if (!user.as?.trim()) throw new Error(`${field}: impersonation needs a user name in "as"`);
+  const headers: [string, string[]][] = [
+    ['impersonate-user', [user.as]],
+    ['impersonate-uid', user['as-uid'] ? [user['as-uid']] : []],
+    ['impersonate-group', user['as-groups']],
+    ...Object.entries(user['as-user-extra']).map(([key, values]): [string, string[]] => [
+      `impersonate-extra-${encodeURIComponent(key).replaceAll('(', '%28').replaceAll(')', '%29')}`,
+      values,
+    ]),
+  ];
+  if (headers.some(([, values]) => /\p{Cc}/u.test(values.join())))
+    throw new Error('as: the impersonation fields may not have control characters');
+  // Node.js writes headers as Latin-1, and servers read them as UTF-8.
+  return Object.fromEntries(
+    headers.map(([name, values]) => [name, values.map((value) => Buffer.from(value).toString('latin1'))]),
+  );
 }

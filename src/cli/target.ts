@@ -1,7 +1,7 @@
 /** Finds the deployment that a management command talks to. */
 import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
 import { UsageError } from '../local/usage.ts';
@@ -53,12 +53,12 @@ export function findTarget({ kubeconfig, data }: TargetFlags): FoundTarget {
   const folder = resolve(data ?? '.gunwale');
   // Earlier versions wrote no operator.kubeconfig.
   const files = [OPERATOR_KUBECONFIG, KUBECONFIG].map((name) => join(folder, name)).filter((path) => existsSync(path));
-  const found = files.map(read);
+  const found = files[0] === undefined ? undefined : read(files[0]);
   // Only `start` writes a client certificate.
-  const stopped = found[0]?.localData === undefined && found.some(({ connection }) => connection.identity);
-  if (found[0] === undefined || stopped)
+  const stopped = found?.localData === undefined && files.some((file) => readKubeconfig(file).identity);
+  if (found === undefined || stopped)
     throw new UsageError(`No cluster runs on ${folder}. Start or deploy one, or pass --kubeconfig.`);
-  return found[0];
+  return found;
 }
 
 /** For commands about one cluster: `--cluster`, else the kubeconfig's own, where `system` stands for `default`. */
@@ -67,7 +67,7 @@ export function findCluster(flags: TargetFlags & { cluster?: string }): FoundTar
   const own = clusterAt(connection.server);
   const name = flags.cluster ?? (own === 'system' ? 'default' : own);
   if (name === own) return { file, connection, localData, name };
-  const admin = localData && join(localData, KUBECONFIG);
+  const admin = localData && basename(file) === OPERATOR_KUBECONFIG && join(localData, KUBECONFIG);
   // The certificate lets the doctor test client certificates.
   if (name === 'default' && admin && existsSync(admin)) return { ...read(admin), name };
   return { file, connection: { ...connection, server: clusterUrl(connection.server, name) }, localData, name };
@@ -75,6 +75,11 @@ export function findCluster(flags: TargetFlags & { cluster?: string }): FoundTar
 
 function read(file: string): FoundTarget {
   const connection = readKubeconfig(file);
+  // These commands also use the operator's routes, the root key and credentials of their own, where it cannot hold.
+  if (connection.impersonation)
+    throw new UsageError(
+      `The kubeconfig ${file} impersonates another user ("as"), which this command does not support: use a kubeconfig with that user's own credentials.`,
+    );
   const run = join(dirname(file), 'run.json');
   const url = existsSync(run) && (JSON.parse(readFileSync(run, 'utf8')) as { url: string }).url;
   return { file, connection, localData: url === clusterUrl(connection.server, 'default') ? dirname(file) : undefined };

@@ -1,6 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
 import { parse } from 'yaml';
+import { dictionary } from '../apiserver/config/fields/dictionary.ts';
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
 import { readGiven } from './files.ts';
 import { UsageError } from './usage.ts';
@@ -27,13 +28,24 @@ const user = v.object({
   password: text,
   exec: v.optional(v.unknown()),
   'auth-provider': v.optional(v.unknown()),
+  as: text,
+  'as-uid': text,
+  'as-groups': v.nullish(v.array(v.string()), []),
+  'as-user-extra': v.nullish(dictionary(v.string(), v.nullish(v.array(v.string()), [])), {}),
 });
 
-/** Fields that webhooks ignore are left for the commands to check. */
+/** As for kubectl, a repeated name is an error. */
+const namedList = <T extends { name: string }>(entry: v.GenericSchema<unknown, T>): v.GenericSchema<unknown, T[]> =>
+  v.pipe(
+    v.array(entry),
+    v.check((list) => new Set(list.map(({ name }) => name)).size === list.length, 'two entries have the same name'),
+  );
+
+/** Fields that only the commands support are left for them to check. */
 const schema = v.object({
-  clusters: v.array(v.object({ name: v.string(), cluster })),
-  users: v.optional(v.nullable(v.array(v.object({ name: v.string(), user: v.nullable(user) }))), []),
-  contexts: v.array(v.object({ name: v.string(), context: v.object({ cluster: v.string(), user: text }) })),
+  clusters: namedList(v.object({ name: v.string(), cluster })),
+  users: v.optional(v.nullable(namedList(v.object({ name: v.string(), user: v.nullable(user) }))), []),
+  contexts: namedList(v.object({ name: v.string(), context: v.object({ cluster: v.string(), user: text }) })),
   'current-context': text,
 });
 
@@ -61,7 +73,7 @@ function parseQuietly(source: string): unknown {
   const json = v.safeParse(v.pipe(v.string(), v.parseJson()), source);
   if (json.success) return json.output;
   try {
-    return parse(source, { logLevel: 'error' });
+    return parse(source, { logLevel: 'error', merge: true });
   } catch (error) {
     throw new Error((error as Error).message.replace(/:?\n.*/s, ''));
   }
@@ -95,10 +107,25 @@ export function parseContext(path: string, source: string, named?: string): Kube
 function shownBy(who: User, folder: string): Credentials {
   const certificate = dataOf(who['client-certificate-data'], who['client-certificate'], folder);
   const key = dataOf(who['client-key-data'], who['client-key'], folder);
+  if (certificate !== '' && key === '') throw new Error('client-key: the client certificate needs its key');
   return {
-    ...(certificate !== '' && key !== '' ? { identity: { certificate, key } } : {}),
+    ...(certificate !== '' ? { identity: { certificate, key } } : {}),
     authorization: authorizationOf(who, folder),
   };
+}
+
+/** The first of the user's impersonation fields that is set. */
+export const impersonationField = (who: User): string | undefined =>
+  (['as', 'as-uid', 'as-groups', 'as-user-extra'] as const).find((field) => Object.keys(who[field] ?? '').length > 0);
+
+/** Throws if the webhook would be called as someone other than the file says. */
+function webhookCredentials(who: User, folder: string): Credentials {
+  const shown = shownBy(who, folder);
+  const plugins = shown.authorization || shown.identity ? [] : (['exec', 'auth-provider'] as const);
+  const field = impersonationField(who) ?? plugins.find((name) => who[name]);
+  if (field !== undefined)
+    throw new Error(`${field}: it is not supported for webhooks; use only a token or a client certificate`);
+  return shown;
 }
 
 /** A kubeconfig file that gives credentials by the names of those whom they are shown to. */
@@ -116,7 +143,9 @@ export function credentialsOf(what: string, path: string): Record<string, Creden
   const source = readGiven(what, path);
   try {
     const { users, contexts, 'current-context': current } = parseFields(credentialsFile, parseQuietly(source));
-    const shown = (users ?? []).map(({ name, user: who }) => [name, who && shownBy(who, dirname(path))] as const);
+    const shown = (users ?? []).map(
+      ({ name, user: who }) => [name, who && webhookCredentials(who, dirname(path))] as const,
+    );
     const all = Object.fromEntries(shown.filter((entry): entry is [string, Credentials] => entry[1] !== null));
     const usual = all[contexts?.find(({ name }) => name === current)?.context.user ?? ''];
     return usual === undefined ? all : { '*': usual, ...all };
@@ -141,7 +170,9 @@ function authorizationOf({ token, tokenFile, username, password }: User, folder:
 export function connectionOf(what: string, path: string): Connection {
   const source = readGiven(what, path);
   try {
-    return parseContext(path, source).connection;
+    const { connection, cluster: found, user: who } = parseContext(path, source);
+    if (found['proxy-url']) throw new Error('proxy-url: it is not supported for webhooks');
+    return { ...connection, ...(who && webhookCredentials(who, dirname(path))) };
   } catch (error) {
     throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
   }

@@ -1,0 +1,76 @@
+import { createServer } from 'node:https';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { Client } from '../../../src/cli/client.ts';
+import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
+import { findCluster, findTarget } from '../../../src/cli/target.ts';
+import { connectionOf, credentialsOf } from '../../../src/local/webhook-kubeconfig.ts';
+import { listen } from '../../e2e/cli/run.ts';
+import { authority } from '../../support/authority.ts';
+import { temporaryFolder } from '../../support/temporary.ts';
+
+const textOf = (user: string, cluster = '', server = 'https://k8s.test'): string => `
+clusters: [{name: a, cluster: {server: "${server}", ${cluster}}}]
+users: [{name: a, user: {${user}}}]
+contexts: [{name: a, context: {cluster: a, user: a}}]
+current-context: a`;
+const fileOf = (...args: Parameters<typeof textOf>): string =>
+  join(temporaryFolder({ config: textOf(...args) }), 'config');
+
+test('the client of a kubeconfig sends its impersonation fields', async () => {
+  const server = createServer(await (await authority('mock')).issue(['127.0.0.1']), ({ headersDistinct }, response) =>
+    response.end(JSON.stringify(headersDistinct), 'latin1'),
+  );
+  onTestFinished(() => server.close().closeAllConnections());
+  const user = 'token: t, as: zoë, as-uid: "7", as-groups: ["a,b", c], as-user-extra: {acme.test/scope: [x, z]}';
+  const file = fileOf(user, 'insecure-skip-tls-verify: true', `https://127.0.0.1:${await listen(server)}`);
+  expect(await new Client(readKubeconfig(file)).json('GET', '/version')).toMatchObject({
+    authorization: ['Bearer t'],
+    'impersonate-user': ['zoë'],
+    'impersonate-uid': ['7'],
+    'impersonate-group': ['a,b', 'c'],
+    'impersonate-extra-acme.test%2fscope': ['x', 'z'],
+  });
+});
+
+test.each(['as: ann', 'as-uid: "7"', 'as-groups: [a]', 'as-user-extra: {a: [b]}', '<<: {as: ann}'])(
+  'management commands and webhooks refuse %s',
+  (field) => {
+    const kubeconfig = fileOf(`token: t, ${field}`);
+    expect(() => findTarget({ kubeconfig })).toThrow('impersonat');
+    for (const read of [connectionOf, credentialsOf])
+      expect(() => read('file', kubeconfig)).toThrow(/as[a-z-]*: it is not supported/);
+  },
+);
+
+test('empty impersonation fields are accepted', () => {
+  const kubeconfig = fileOf('token: t, as: "", as-groups: null, as-user-extra: {}');
+  expect(findTarget({ kubeconfig }).connection).toEqual(connectionOf('file', kubeconfig));
+});
+
+test.each([
+  ['client-certificate-data: YQ==', '', 'needs its key'],
+  ['token: t, username: ann', '', 'also has a token'],
+  ['token: t}}, {name: a, user: {token: u', '', 'users: two entries have the same name'],
+  ['as: "a\\nb"', '', 'control characters'],
+  ['', 'insecure-skip-tls-verify: true, certificate-authority-data: YQ==', 'switch the certificate authority off'],
+])('commands refuse the user {%s} with the cluster {%s}', (user, cluster, message) => {
+  expect(() => readKubeconfig(fileOf(user, cluster))).toThrow(message);
+});
+
+test.each([
+  ['exec', 'exec: {command: a}', ''],
+  ['auth-provider', 'auth-provider: {name: oidc}', ''],
+  ['proxy-url', 'token: t', 'proxy-url: "http://proxy.test"'],
+])('webhooks refuse %s', (field, user, cluster) => {
+  expect(() => connectionOf('file', fileOf(user, cluster))).toThrow(`${field}: it is not supported`);
+});
+
+test("a user's kubeconfig in a data folder is not exchanged for the administrator's", () => {
+  const data = temporaryFolder({
+    'run.json': '{"url":"https://k8s.test"}',
+    kubeconfig: textOf('token: admin'),
+    ann: textOf('token: ann', '', 'https://k8s.test/clusters/system'),
+  });
+  expect(findCluster({ kubeconfig: join(data, 'ann') }).connection.authorization).toBe('Bearer ann');
+});
