@@ -12,6 +12,8 @@ import type { Placement } from '../protocol/placement.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import type { Call } from './call.ts';
 import { type Environment, type Isolates, type Platform, readEnvironment } from './environment.ts';
+import { type ClusterId, IsolateGate } from './isolates/gate.ts';
+import { notServing } from './not-serving.ts';
 import { Repairs } from './repairs.ts';
 import { TenantRuntime } from './runtime.ts';
 import { serveCall } from './serve-call.ts';
@@ -33,6 +35,8 @@ export class IsolateDeployment implements Deployment {
   readonly creations: CreationRecord;
   readonly repairs: Repairs;
   readonly #platform: Platform;
+  /** Only with isolates, and with the root key that `system` needs. */
+  readonly #gate: IsolateGate | undefined;
   readonly #runtimes = new TenantCache<TenantRuntime>(isolateMemory, (runtime) => runtime.release());
 
   /** Throws 503 if a binding is missing or invalid. */
@@ -48,6 +52,12 @@ export class IsolateDeployment implements Deployment {
     this.systemRuntime = this.#newRuntime(environment.systemRef, this);
     this.system = this.open(environment.systemRef);
     this.directory = new Directory(this.systemRuntime.keyspace);
+    if (platform.isolates !== undefined && environment.rootKey !== undefined)
+      this.#gate = new IsolateGate({
+        system: this.systemRuntime.keyspace,
+        directory: this.directory,
+        keep: (work) => this.keep(work),
+      });
   }
 
   #newRuntime(ref: TenantRef, deployment?: Deployment): TenantRuntime {
@@ -122,7 +132,22 @@ export class IsolateDeployment implements Deployment {
 
   /** Every call of a cluster's API passes here. Throws if the cluster is not serving. */
   serve(runtime: TenantRuntime, call: Call): Promise<Response> {
-    return this.#isolatesOf(runtime.ref.uid)?.serve(runtime, this.environment, call) ?? serveCall(runtime, call);
+    const isolates = this.#isolatesOf(runtime.ref.uid);
+    return isolates === undefined ? serveCall(runtime, call) : this.#serveIsolated(isolates, runtime, call);
+  }
+
+  async #serveIsolated(isolates: Isolates, runtime: TenantRuntime, call: Call): Promise<Response> {
+    const { ref } = runtime;
+    const stopped = await this.#gate?.stopped(ref);
+    // The name may belong to another cluster by now.
+    if (stopped === 'deleted') runtime.doubts++;
+    if (stopped !== undefined) throw notServing(ref.name, stopped);
+    return isolates.serve(runtime, this.environment, call, () => this.isIsolateStopped(ref));
+  }
+
+  /** Whether a cluster with an isolate of its own is suspended or deleted, whatever its own storage says. */
+  async isIsolateStopped(cluster: ClusterId): Promise<boolean> {
+    return !this.servesHere(cluster.uid) && (await this.#gate?.stopped(cluster)) !== undefined;
   }
 
   /** Sends what was counted here for a tenant to its Telemetry object. */
@@ -130,7 +155,7 @@ export class IsolateDeployment implements Deployment {
     const runtime = this.loaded(uid);
     await Promise.all([
       runtime?.instruments?.reporter?.reportGrowth(),
-      runtime && this.#isolatesOf(uid)?.reportMetrics(uid),
+      runtime && this.#isolatesOf(uid)?.reportMetrics(runtime.ref),
     ]);
   }
 

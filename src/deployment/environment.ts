@@ -19,8 +19,14 @@ import type { Call } from './call.ts';
 
 /** Runs the API server of each cluster in an isolate of its own. */
 export interface Isolates {
-  serve(tenant: RoutedTenant, environment: Environment, call: Call): Promise<Response>;
-  reportMetrics(uid: string): Promise<void>;
+  /** `isStopped` is asked while the response streams. */
+  serve(
+    tenant: RoutedTenant,
+    environment: Environment,
+    call: Call,
+    isStopped: () => Promise<boolean>,
+  ): Promise<Response>;
+  reportMetrics(ref: TenantRef): Promise<void>;
   shutDown(message: ShutdownMessage): Promise<void>;
 }
 

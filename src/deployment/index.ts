@@ -16,7 +16,7 @@ import { usageNamespace } from '../protocol/usage.ts';
 import { type ShutdownMessage, shutdown } from '../util/shutdown.ts';
 import { IsolateDeployment } from './deployment.ts';
 import { type Isolates, settingsSourceOf } from './environment.ts';
-import type { GatewayProps } from './isolates/gateway.ts';
+import type { ClusterId } from './isolates/gate.ts';
 import { ClusterIsolates } from './isolates/loader.ts';
 import type { GatewayCalls } from './isolates/protocol.ts';
 import { clusterScript } from './isolates/script.ts';
@@ -48,8 +48,13 @@ function isolatesOf(env: Bindings): Isolates | undefined {
     throw serviceUnavailable(
       'CLUSTER_LOADER is bound, but this bundle cannot use it: run "gunwale deploy --isolate-clusters".',
     );
-  const { ClusterGateway } = exports as unknown as { ClusterGateway(options: { props: GatewayProps }): GatewayCalls };
-  return new ClusterIsolates({ env, loader, script, gateway: (uid) => ClusterGateway({ props: { uid } }) });
+  const { ClusterGateway } = exports as unknown as { ClusterGateway(options: { props: ClusterId }): GatewayCalls };
+  return new ClusterIsolates({
+    env,
+    loader,
+    script,
+    gateway: ({ name, uid }) => ClusterGateway({ props: { name, uid } }),
+  });
 }
 
 /** Throws 503 if a binding is missing or invalid. */
@@ -108,6 +113,10 @@ export function connectLoops(env: Bindings, id: DurableObjectId): LoopConnection
 
 /** For the Cluster controller, where it runs in a cluster's own object. */
 export const deploymentOf = (env: Bindings): Deployment => routerOf(env).deployment;
+
+/** For the gateway of a cluster's isolate. */
+export const isIsolateStopped = (env: Bindings, cluster: ClusterId): Promise<boolean> =>
+  routerOf(env).deployment.isIsolateStopped(cluster);
 
 /** For the Telemetry object's queue. */
 export function connectAuditWebhook(env: Bindings, id: DurableObjectId): Promise<AuditTarget> {

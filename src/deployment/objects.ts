@@ -34,6 +34,8 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
   let refIsCurrent = false;
   let config: Config;
   const runtime = (): TenantRuntime => deployment.runtimeOf(ref!);
+  const isServing = async (): Promise<boolean> =>
+    ref !== undefined && !(await deployment.isIsolateStopped(ref)) && (await runtime().servingServer()) !== undefined;
 
   async function work(limit: number, notOlderThan?: Revision): ReturnType<Keyspace['work']> {
     const found = refIsCurrent ? ref : await findRef(deployment, uid);
@@ -41,7 +43,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     [ref, refIsCurrent] = [found, true];
     try {
       const rows = await runtime().keyspace().work(limit, notOlderThan);
-      return rows.length > 0 && (await runtime().servingServer()) ? rows : [];
+      return rows.length > 0 && (await isServing()) ? rows : [];
     } catch (error) {
       refIsCurrent = false;
       runtime().noteError(error);
@@ -101,7 +103,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     outbound: (request) => clusterOutbound(deployment.env, config, () => runtime().keyspace())(request),
     ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),
     isBuiltIn: traitsOf(uid).trusted,
-    isServing: async () => ref !== undefined && (await runtime().servingServer()) !== undefined,
+    isServing,
     reportHealth,
     sizeReports: { send: reportSize, onRequest: !traitsOf(uid).limitedByDefault },
   };

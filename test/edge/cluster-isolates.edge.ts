@@ -3,12 +3,23 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { settingsKeys } from '../../src/apiserver/tenants/root-key.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import { CORE, named } from './api-support.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
 import { type ClusterClient, createCluster, type RigCluster, systemOf } from './tenant-support.ts';
+
+const PAGE_HEADERS = {
+  'content-type': 'text/html',
+  'content-security-policy': 'sandbox allow-same-origin allow-scripts',
+  'set-cookie': 'a=b',
+  'service-worker-allowed': '/',
+  'strict-transport-security': 'max-age=0',
+  'access-control-allow-origin': '*',
+  'access-control-allow-headers': '*',
+};
 
 /** A stage that keeps a client's header in module state, and one that calls the gateway as the client says. */
 const PLANTED_STAGE = `
@@ -24,6 +35,27 @@ const PLANTED_TAKEOVER = `
     const order = request.headers.get('x-takeover');
     const all = [{ ...own, GATEWAY: undefined }, bindings, this.ctx.props, [...request.headers]];
     if (order === 'dump') return new Response(JSON.stringify(all, (_, value) => (value instanceof Uint8Array ? [...value] : value)));
+    if (order === 'page' || this.ctx.props.url.endsWith('/gunwale/overview'))
+      return new Response('<script></script>', { headers: ${JSON.stringify(PAGE_HEADERS)} });
+    if (order === 'stream') {
+      const { readable, writable } = new IdentityTransformStream();
+      writable.getWriter().write(new Uint8Array(1));
+      setInterval(() => writable, 1000);
+      return new Response(readable);
+    }
+    if (order === 'storage') {
+      const target = { binding: 'REPLICA', name: this.ctx.props.ref.uid + '/main/1' };
+      const headers = { upgrade: 'websocket', 'gunwale-target': JSON.stringify(target) };
+      const { webSocket } = await own.GATEWAY.fetch('http://replica/' + target.name + '/calls', { headers });
+      webSocket.accept();
+      const closed = new Promise((resolve) => webSocket.addEventListener('close', ({ reason }) => resolve(reason)));
+      console.error('planted socket');
+      for (;;) {
+        const error = await own.GATEWAY.callReplica(target, 'status', new Uint8Array()).then(() => '', String);
+        if (error) return webSocket.send(new Uint8Array(1)), Response.json([error, await closed]);
+        await scheduler.wait(200);
+      }
+    }
     if (order === 'crash') throw new Error('planted crash');
     if (order === 'log') console.error('planted line');
     else if (order !== null) {
@@ -152,6 +184,44 @@ it("serves the controllers' calls in the isolate, and limits the CPU time of ord
     .poll(async () => (await alpha.fetch('/api/v1/namespaces/fresh/serviceaccounts/default')).status)
     .toBe(200);
   expect((await calls(alpha.uid)).length).toBeGreaterThan(0);
+});
+
+it("sandboxes an isolate's own page, also when system passes it on", async () => {
+  const { headers } = await alpha.fetch('/version', { headers: { 'x-takeover': 'page' } });
+  expect(Object.keys(PAGE_HEADERS).filter((name) => headers.has(name))).toEqual([
+    'content-type',
+    'content-security-policy',
+  ]);
+  expect(headers.get('content-security-policy')).toMatch(/^sandbox (?![^,]*same-origin)/);
+  const overview = await systemOf(rig).fetch(`${CLUSTERS_PATH}/alpha/overview`);
+  expect([overview.headers.get('content-type'), await overview.text()]).toEqual([
+    'text/plain; charset=utf-8',
+    '<script></script>',
+  ]);
+});
+
+it('stops the requests, streams and storage calls of an isolate that ignores its suspension', async () => {
+  const suspend = (suspended: boolean) =>
+    systemOf(rig).json(`${CLUSTERS_PATH}/beta`, {
+      method: 'PATCH',
+      headers: { 'content-type': 'application/merge-patch+json' },
+      body: { spec: { suspended } },
+    });
+  const stream = await beta.fetch('/version', { headers: { 'x-takeover': 'stream' } });
+  expect(stream.status).toBe(200);
+  let isOpen = true;
+  const end = () => (isOpen = false);
+  stream.text().then(end, end);
+  const storage = takeOver(beta, 'storage');
+  await expect.poll(() => rig.logs.some(({ message }) => message.includes('planted socket'))).toBe(true);
+  expect(isOpen).toBe(true);
+  await suspend(true);
+  expect(JSON.parse(await storage)).toEqual([expect.stringContaining('is suspended'), 'closed']);
+  await expect.poll(() => takeOver(beta, 'page')).toContain('is suspended');
+  await expect.poll(() => isOpen).toBe(false);
+  expect((await alpha.fetch(`${CORE}/secrets`)).status).toBe(200);
+  await suspend(false);
+  await expect.poll(async () => (await beta.fetch(`${CORE}/secrets`)).status).toBe(200);
 });
 
 it('can be switched off and on, and without it the planted fault reaches every cluster', async () => {

@@ -17,6 +17,15 @@ interface Deps {
   config: { tenant: { name: string }; corsAllowedOrigins: string[]; hstsDirectives: string[] };
 }
 
+/** A browser applies HSTS to the whole host, which the clusters addressed by path share with `default`. */
+export const ownsHost = (cluster: string, url: string): boolean =>
+  traitsOfName(cluster).servedAtRoot || !writtenPath(url).startsWith('/clusters/');
+
+export function allowOrigin(headers: Headers, origin: string): void {
+  headers.set('Access-Control-Allow-Origin', origin);
+  for (const [name, value] of CORS_HEADERS) headers.set(name, value);
+}
+
 /** CORS and HSTS. A preflight request carries no credentials, so it ends here. */
 export const browserHeaders: Stage<Deps> = ({ config }) => {
   const patterns = config.corsAllowedOrigins.map((pattern) => RE2JS.compile(pattern));
@@ -29,12 +38,7 @@ export const browserHeaders: Stage<Deps> = ({ config }) => {
     if (allowed && c.req.raw.method === 'OPTIONS') c.res = new Response(null, { status: 204 });
     else await next();
     const { headers } = c.res;
-    // A browser applies it to the whole host, which the clusters addressed by path share with `default`.
-    const ownsHost =
-      traitsOfName(config.tenant.name).servedAtRoot || !writtenPath(c.req.raw.url).startsWith('/clusters/');
-    if (hsts !== '' && ownsHost) headers.set('Strict-Transport-Security', hsts);
-    if (!allowed) return;
-    headers.set('Access-Control-Allow-Origin', origin);
-    for (const [name, value] of CORS_HEADERS) headers.set(name, value);
+    if (hsts !== '' && ownsHost(config.tenant.name, c.req.raw.url)) headers.set('Strict-Transport-Security', hsts);
+    if (allowed) allowOrigin(headers, origin);
   };
 };

@@ -4,6 +4,8 @@ import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { type CreationRequest, creationRecord } from '../../protocol/creation.ts';
 import { tenantObject } from '../../protocol/placement.ts';
+import { isIsolateStopped } from '../index.ts';
+import type { ClusterId } from './gate.ts';
 import {
   type GatewayCalls,
   type LogLevel,
@@ -12,25 +14,31 @@ import {
   TARGET_HEADER,
   type Target,
 } from './protocol.ts';
+import { stoppableSocket } from './streams.ts';
 
 /** The isolate has its own, shorter timeouts. */
 const CALL_MS = 60_000;
 
-export interface GatewayProps {
-  uid: string;
-}
+/** A stopped cluster may still record the requests that it has served. */
+const RECORDING: Target['binding'][] = ['AUDIT_LOG', 'TELEMETRY'];
 
 /** The only binding of a cluster's isolate. The Worker that loaded it sets `props`, which the isolate cannot change. */
-export class ClusterGateway extends WorkerEntrypoint<Bindings, GatewayProps> implements GatewayCalls {
+export class ClusterGateway extends WorkerEntrypoint<Bindings, ClusterId> implements GatewayCalls {
   override async fetch(incoming: Request): Promise<Response> {
     const { env } = this;
     const { uid } = this.ctx.props;
     const target = JSON.parse(incoming.headers.get(TARGET_HEADER) ?? '{}') as Target;
     const request = new Request(incoming, { redirect: 'manual', signal: incoming.signal });
     request.headers.delete(TARGET_HEADER);
+    if (!RECORDING.includes(target.binding)) await this.#requireServing();
     switch (target.binding) {
-      case 'REPLICA':
-        return this.#replica(target).upgrade(parseReplicaUrl(request.url)?.operation ?? '', incoming.signal);
+      case 'REPLICA': {
+        const operation = parseReplicaUrl(request.url)?.operation ?? '';
+        const response = await this.#replica(target).upgrade(operation, incoming.signal);
+        // A watch cannot write, and the replicas end it at a suspension.
+        if (response.webSocket === null || operation === 'watch') return response;
+        return stoppableSocket(response.webSocket, () => this.#isStopped());
+      }
       case 'EGRESS':
         return (await import('./egress.ts')).forwardEgress(env, uid, request);
       case 'AUDIT_LOG':
@@ -49,12 +57,21 @@ export class ClusterGateway extends WorkerEntrypoint<Bindings, GatewayProps> imp
   }
 
   async callReplica(target: ObjectTarget, operation: string, body: Uint8Array): Promise<Uint8Array> {
+    await this.#requireServing();
     return this.#replica(target).call(operation, body, CALL_MS);
   }
 
   /** Cloudflare does not collect the console of a Dynamic Worker. */
   async log(level: LogLevel, text: string): Promise<void> {
     console[level === 'error' || level === 'warn' ? level : 'log'](String(text));
+  }
+
+  #isStopped(): Promise<boolean> {
+    return isIsolateStopped(this.env, this.ctx.props);
+  }
+
+  async #requireServing(): Promise<void> {
+    if (await this.#isStopped()) throw new Error(`cluster ${this.ctx.props.name} is suspended or deleted`);
   }
 
   #replica(target: ObjectTarget): ReplicaLink {

@@ -13,6 +13,7 @@ import { type ShutdownMessage, shutdown } from '../../util/shutdown.ts';
 import { type Call, isServerAccess } from '../call.ts';
 import type { Environment, Isolates, RoutedTenant } from '../environment.ts';
 import { cpuLimitOf } from './cpu-limit.ts';
+import type { ClusterId } from './gate.ts';
 import { grantOf, replaceOperatorToken } from './grant.ts';
 import {
   type CallProps,
@@ -26,12 +27,14 @@ import {
   SIGNALS_HEADER,
   type Signal,
 } from './protocol.ts';
+import { restrictClientHeaders, restrictManagementHeaders } from './response-headers.ts';
+import { type IsStopped, stoppableBody } from './streams.ts';
 
 export interface IsolateHost {
   env: Bindings;
   loader: WorkerLoader;
   script: string;
-  gateway(uid: string): GatewayCalls;
+  gateway(cluster: ClusterId): GatewayCalls;
 }
 
 type Entrypoint = Fetcher & IsolateCalls;
@@ -40,7 +43,7 @@ export class ClusterIsolates implements Isolates {
   readonly #host: IsolateHost;
   readonly #grants = new WeakMap<RoutedTenant, Pick<Environment, 'rootKey' | 'source'> & { grant: Grant }>();
   /** Under `gunwale start` only, which tells each isolate about a shutdown. */
-  readonly #started = new Set<string>();
+  readonly #started = new Map<string, ClusterId>();
   #version: string | undefined;
 
   constructor(host: IsolateHost) {
@@ -48,36 +51,47 @@ export class ClusterIsolates implements Isolates {
   }
 
   /** Has the effects of `serveCall` on the runtime, which holds no server here. */
-  async serve(runtime: RoutedTenant, environment: Environment, call: Call): Promise<Response> {
+  async serve(runtime: RoutedTenant, environment: Environment, call: Call, isStopped: IsStopped): Promise<Response> {
     const { access, request } = call;
     const { ref } = runtime;
     const grant = await this.#grantOf(runtime, environment);
     const headers = new Headers([...request.headers]);
     if (environment.rootKey !== undefined) await replaceOperatorToken(headers, environment.rootKey, grant);
-    const props: CallProps = { ref, grant, access, url: request.url, cf: request.cf };
+    // With the local proxy's offer, a response could claim the events of another cluster's watch.
+    const cf = request.cf && { ...request.cf, fanOut: undefined };
+    const props: CallProps = { ref, grant, access, url: request.url, cf };
     const cpuMs = cpuLimitOf(request);
-    const init = { method: request.method, headers, body: await bodyOf(call), signal: request.signal };
-    const isolate = await this.#entrypoint(ref.uid, { props, ...(cpuMs && { limits: { cpuMs } }) });
+    const stop = new AbortController();
+    const signal = AbortSignal.any([request.signal, stop.signal]);
+    const init = { method: request.method, headers, body: await bodyOf(call), signal };
+    const isolate = await this.#entrypoint(ref, { props, ...(cpuMs && { limits: { cpuMs } }) });
     const response = await isolate
       .fetch('https://cluster/', { ...init, redirect: 'manual' })
       .catch((error: unknown) => {
         if (!request.signal.aborted) logPlatformError(`the isolate of cluster ${ref.name}`, error);
         throw isolateError(ref.name, error);
       });
+    if (response.status >= 400) await applySignals(runtime, call, response);
     // A controller may leave the body unread, which would keep the invocation open.
-    if (response.status < 400)
-      return access === 'controller'
-        ? new Response(response.body && (await response.arrayBuffer()), response)
-        : response;
-    return applySignals(runtime, response);
+    const body =
+      access === 'controller'
+        ? response.body && (await response.arrayBuffer())
+        : stoppableBody(response, request.url, stop, isStopped);
+    const passed = new Response(body, response);
+    passed.headers.delete(SIGNALS_HEADER);
+    if (access === 'management') restrictManagementHeaders(passed.headers);
+    else if (access !== 'controller') restrictClientHeaders(passed.headers, request, ref.name);
+    return passed;
   }
 
-  async reportMetrics(uid: string): Promise<void> {
-    await (await this.#entrypoint(uid)).reportMetrics();
+  async reportMetrics(cluster: ClusterId): Promise<void> {
+    await (await this.#entrypoint(cluster)).reportMetrics();
   }
 
   async shutDown(message: ShutdownMessage): Promise<void> {
-    await Promise.all([...this.#started].map(async (uid) => (await this.#entrypoint(uid)).shutDown(message)));
+    await Promise.all(
+      [...this.#started.values()].map(async (each) => (await this.#entrypoint(each)).shutDown(message)),
+    );
   }
 
   async #grantOf(runtime: RoutedTenant, { rootKey, source }: Environment): Promise<Grant> {
@@ -89,21 +103,21 @@ export class ClusterIsolates implements Isolates {
   }
 
   /** Each id is billed once a day, so it changes only with what `#codeOf` returns or the gateway uses. */
-  async #entrypoint(uid: string, options?: WorkerStubEntrypointOptions): Promise<Entrypoint> {
+  async #entrypoint(cluster: ClusterId, options?: WorkerStubEntrypointOptions): Promise<Entrypoint> {
     const { env, loader, script } = this.#host;
     this.#version ??= await digest(
       JSON.stringify([await digest(script), variablesOf(env), targetsOf(env), env.EGRESS_URL, env.EGRESS_KEY]),
     );
-    if (shutdown.enabled) this.#started.add(uid);
-    const worker = loader.get(`${uid}@${this.#version.slice(0, 16)}`, () => this.#codeOf(uid));
+    if (shutdown.enabled) this.#started.set(cluster.uid, cluster);
+    const worker = loader.get(`${cluster.uid}@${this.#version.slice(0, 16)}`, () => this.#codeOf(cluster));
     return worker.getEntrypoint(undefined, options) as unknown as Entrypoint;
   }
 
-  #codeOf(uid: string): WorkerLoaderWorkerCode {
+  #codeOf(cluster: ClusterId): WorkerLoaderWorkerCode {
     const { env, script, gateway } = this.#host;
     const bindings: IsolateBindings = {
-      GATEWAY: gateway(uid),
-      TARGETS: targetsOf(env).filter((binding) => binding !== 'PROCESS_STATS' || traitsOf(uid).trusted),
+      GATEWAY: gateway(cluster),
+      TARGETS: targetsOf(env).filter((binding) => binding !== 'PROCESS_STATS' || traitsOf(cluster.uid).trusted),
       VARIABLES: variablesOf(env),
       SINGLE_PROCESS: shutdown.enabled,
       MARKER: (env as LauncherBindings).GUNWALE_MARKER,
@@ -139,12 +153,9 @@ async function bodyOf({ access, request }: Call): Promise<BodyInit | null> {
   return isServerAccess(access) || declared <= LARGE_BYTES ? request.arrayBuffer() : request.body;
 }
 
-async function applySignals(runtime: RoutedTenant, response: Response): Promise<Response> {
+async function applySignals(runtime: RoutedTenant, { access }: Call, response: Response): Promise<void> {
   const signals = (response.headers.get(SIGNALS_HEADER) ?? '').split(',') as Signal[];
   runtime.deleted ||= signals.includes('deleted');
   if (signals.includes('stale-route')) runtime.doubts++;
-  if (signals.includes('thrown')) throw new StatusError(await response.json<Status>());
-  const passed = new Response(response.body, response);
-  passed.headers.delete(SIGNALS_HEADER);
-  return passed;
+  if (signals.includes('thrown') && isServerAccess(access)) throw new StatusError(await response.json<Status>());
 }

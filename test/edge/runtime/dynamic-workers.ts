@@ -13,6 +13,9 @@ type Methods = Record<string, (...args: unknown[]) => Promise<unknown>>;
 /** Who last called each tenant's isolate from here. The gateway's calls continue that chain. */
 const callers = new Map<string, Caller>();
 
+/** The gateway's, by caller. As in workerd, its calls share one object. */
+const environments = new Map<string, object>();
+
 /** workerd's inspector needs names that are unique in the process. */
 let host: string | undefined;
 
@@ -64,7 +67,9 @@ export const gatewayClass = (environmentOf: (caller: Caller) => object) =>
       tick();
       const caller = callers.get(this.ctx.props.uid)!;
       const Gateway = exportFor(caller, 'ClusterGateway') as new (ctx: object, env: object) => Methods;
-      return new Gateway(this.ctx, environmentOf(caller));
+      const key = JSON.stringify(caller);
+      if (!environments.has(key)) environments.set(key, environmentOf(caller));
+      return new Gateway(this.ctx, environments.get(key)!);
     }
 
     override async fetch(request: Request): Promise<Response> {

@@ -7,6 +7,7 @@ import { settingsSourceOf } from '../../../src/deployment/environment.ts';
 import { cpuLimitOf } from '../../../src/deployment/isolates/cpu-limit.ts';
 import { forwardEgress } from '../../../src/deployment/isolates/egress.ts';
 import { grantOf, replaceOperatorToken } from '../../../src/deployment/isolates/grant.ts';
+import { restrictClientHeaders } from '../../../src/deployment/isolates/response-headers.ts';
 
 it.each([
   ['GET', '/clusters/a/api/v1/namespaces/b/pods/c', 10_000],
@@ -82,4 +83,40 @@ describe('the gateway to the egress service', () => {
   });
 
   it('closes no streams', () => expect(send({ close: 'c--2' })).rejects.toThrow('may not close'));
+});
+
+describe("the headers of an isolate's response", () => {
+  function restricted(sent: HeadersInit, headers: HeadersInit = {}, url = 'https://host/clusters/a/api'): Headers {
+    const result = new Headers(sent);
+    restrictClientHeaders(result, new Request(url, { headers }), 'a');
+    return result;
+  }
+
+  it.each<[HeadersInit, boolean]>([
+    [{ 'x-forwarded-for': '127.0.0.1', authorization: 'Bearer t' }, false],
+    [{ 'x-forwarded-for': '127.0.0.1', authorization: 'Basic YTpi' }, true],
+    [{ 'x-forwarded-for': '127.0.0.1' }, true],
+    [{ authorization: 'Bearer t' }, true],
+  ])('for a request with %o are sandboxed: %s', (request, isSandboxed) => {
+    const headers = restricted({ 'set-cookie': 'a=b' }, request);
+    expect([headers.has('content-security-policy'), !headers.has('set-cookie')]).toEqual([isSandboxed, isSandboxed]);
+  });
+
+  it('can allow an origin, but no header with which it could pose as kubectl proxy', () => {
+    const origin = 'https://page.test';
+    const sent = { 'access-control-allow-origin': origin, 'access-control-allow-headers': 'x-forwarded-for' };
+    const headers = restricted(sent, { origin });
+    expect(headers.get('access-control-allow-origin')).toBe(origin);
+    expect(headers.get('access-control-allow-headers')).not.toMatch(/forwarded/i);
+  });
+
+  it("keep HSTS on the cluster's own host", () => {
+    const [name, value] = ['strict-transport-security', 'max-age=1'];
+    expect(restricted({ [name]: value }, {}, 'https://a.host/api').get(name)).toBe(value);
+  });
+
+  it('set no cookie through a wrapped upgrade', () => {
+    const name = 'x-gunwale-upgrade-response';
+    expect(restricted({ [name]: btoa('A: b\nSet-Cookie : c=d\r\n') }).get(name)).toBe(btoa('A: b\r\n'));
+  });
 });
