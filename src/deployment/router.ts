@@ -18,7 +18,7 @@ import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
 import { passiveOf } from '../keyspace/view.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../machinery/api/releases.ts';
-import { conflict, noSuchResource, tooManyRequests, unauthorized } from '../machinery/status/status.ts';
+import { badRequest, conflict, noSuchResource, tooManyRequests, unauthorized } from '../machinery/status/status.ts';
 import { CODE_VERSION_PATH } from '../protocol/code-version.ts';
 import { CreationRecordError } from '../protocol/creation.ts';
 import { StorageLostError } from '../protocol/keyspace.ts';
@@ -40,6 +40,12 @@ type LookUp = (name: string) => Promise<TenantRef | undefined> | TenantRef | und
 
 export const errorResponse = (error: unknown, request: ClientRequest): Response =>
   answerError(error, request, new URLSearchParams());
+
+/** The operator's routes bypass authorization, so they would act with the operator's rights. */
+function rejectImpersonation({ headers }: ClientRequest): void {
+  if ([...headers].some(([name]) => name.startsWith('impersonate-')))
+    throw badRequest("the operator's routes do not support impersonation");
+}
 
 export class Router {
   readonly deployment: IsolateDeployment;
@@ -121,7 +127,7 @@ export class Router {
   }
 
   async #requireOperator(request: ClientRequest): Promise<void> {
-    if (await this.#isOperator(request)) return;
+    if (await this.#isOperator(request)) return rejectImpersonation(request);
     throw unauthorized(
       'This is not the operator token of this deployment: use the root key that it was deployed with.',
     );
@@ -251,6 +257,7 @@ export class Router {
   async #serveTenant(ref: TenantRef, request: ReplayableRequest): Promise<Response> {
     try {
       const byOperator = REPLICA_ROUTE.test(writtenPath(request.url)) && (await this.#isOperator(request));
+      if (byOperator) rejectImpersonation(request);
       const access = byOperator ? 'operator' : 'client';
       return await this.#serveClient(this.deployment.runtimeOf(ref), { access, request });
     } catch (error) {

@@ -205,3 +205,10 @@ describe('GUNWALE_CONFIG', () => {
     }
   });
 });
+
+test.each(['/gunwale/v1/clusters/default', '/gunwale/backup/info'])('%s refuses impersonation', async (path) => {
+  const deployment = await memoryDeployment();
+  const headers = { authorization: `Bearer ${deployment.operatorToken}`, 'impersonate-user': 'ann' };
+  const response = await deployment.fetch(new Request(`https://example.test${path}`, { headers }));
+  expect(await response.json()).toMatchObject({ code: 400, message: expect.stringContaining('impersonation') });
+});
