@@ -1,7 +1,7 @@
 /** `gunwale destroy` with the mock of Cloudflare's API. A rule of the zone plays the deployment. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -200,4 +200,27 @@ test('a Worker that was replaced after the lookup is not deleted', () => {
     return [];
   });
   return expectRefusal(['--yes'], /has changed since it was checked/);
+});
+
+test("with wrangler's login, it acts on the only account, and never on a cached choice of several", async () => {
+  for (const path of ['.home/.wrangler/config', 'node_modules/.cache/wrangler'])
+    mkdirSync(join(folder, path), { recursive: true });
+  write(
+    '.home/.wrangler/config/default.toml',
+    `oauth_token = "${env.CLOUDFLARE_API_TOKEN}"\nexpiration_time = "2999-01-01T00:00:00Z"\n`,
+  );
+  write('node_modules/.cache/wrangler/wrangler-account.json', '{"account":{"id":"other","name":"other"}}');
+  const accounts = ['account', 'other'].map((id) => ({ id, name: id }));
+  cloudflare.handlers
+    .set('GET /user', () => ({ email: 'ann@example.test' }))
+    .set('GET /accounts', () => accounts)
+    .set('GET /memberships', () => accounts.map((account) => ({ account })));
+  const login = { CLOUDFLARE_API_TOKEN: undefined, CLOUDFLARE_ACCOUNT_ID: undefined };
+  await expectRefusal(['--yes'], /has 2 Cloudflare accounts/, login);
+  accounts.pop();
+  await expectDeletion(['--yes'], login);
+  const logs = join(folder, '.home/.wrangler/logs');
+  const texts = readdirSync(logs).map((name) => readFileSync(join(logs, name), 'utf8'));
+  expect(texts).not.toEqual([]);
+  expect(texts.join()).not.toContain(env.CLOUDFLARE_API_TOKEN);
 });
