@@ -9,6 +9,7 @@
  */
 
 import * as v from 'valibot';
+import { PROTECTIONS } from '../apiserver/config/protections.ts';
 import { beginRebuild } from '../apiserver/management/backup/begin.ts';
 import { type DeploymentInfo, headSchema } from '../apiserver/management/backup/protocol.ts';
 import { finishRebuild, writePart } from '../apiserver/management/backup/rebuild.ts';
@@ -34,6 +35,7 @@ const beginSchema = v.strictObject({
   whole: v.boolean(),
   revision: count,
   kubernetesVersion: v.optional(v.picklist(RELEASES)),
+  protections: v.optional(v.array(v.picklist(PROTECTIONS))),
   head: v.optional(headSchema),
 });
 const finishSchema = v.strictObject({ id, lines: count });

@@ -1,5 +1,6 @@
 /** What the operator imposes on a cluster. None of it is in the configuration schema, so no setting can change it. */
 import type { EgressPolicy } from '../outbound/destinations.ts';
+import type { Protection } from './protections.ts';
 
 /** `Infinity` where there is no limit. */
 export interface Limits {
@@ -27,6 +28,8 @@ export interface Restrictions {
   limitsPerUser?: boolean;
   /** Clusters of one owner together get a share of an isolate. */
   owner?: string | undefined;
+  /** Set in a copy of a live cluster: see `StoredSettings`. */
+  protections?: Protection[];
   /** Absent: every destination is allowed. */
   egress?: EgressPolicy;
   /** Set from the cluster's first join token on. */

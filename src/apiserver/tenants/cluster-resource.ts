@@ -4,6 +4,7 @@ import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';
 import type { Placement } from '../../protocol/placement.ts';
+import type { Protection } from '../config/protections.ts';
 
 export const TENANCY_GROUP = 'tenancy.gunwale.dev';
 export const TENANCY_VERSION: string = `${TENANCY_GROUP}/v1`;
@@ -101,6 +102,10 @@ export interface ClusterStatus {
   /** The Kubernetes release that the cluster serves. */
   version?: Release;
   url?: string;
+  /** The settings in effect, own and inherited, without defaults and secrets. */
+  settings?: Record<string, unknown>;
+  /** Set in a copy of a live cluster. */
+  protections?: Protection[];
   expiresAt?: string;
   /** As last reported by the cluster's leader. */
   sizeBytes?: number;

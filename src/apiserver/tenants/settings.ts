@@ -10,10 +10,12 @@ import {
   type StatusError,
   serviceUnavailable,
 } from '../../machinery/status/status.ts';
+import { traitsOfName } from '../../protocol/cluster-traits.ts';
 import { ShardAbsentError } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
+import { keptProtections, type Protection } from '../config/protections.ts';
 import type { ApiSettings } from '../config/served-apis.ts';
 import type { ClusterSpec } from './cluster-resource.ts';
 import type { EncryptionSettings } from './encryption/settings.ts';
@@ -54,8 +56,10 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   moved?: { placement: Placement; members: number[] };
   /** What the operator set: top-level fields of {@link Config}, before defaults. */
   settings: Record<string, unknown>;
-  /** A clone's settings from its source; `settings` override them. */
+  /** A clone's settings from its source; a top-level field of `settings` replaces the one here. */
   inherited?: Record<string, unknown>;
+  /** Records that the cluster holds objects of a live one. Each is on unless the settings explicitly turn it off. */
+  protections?: Protection[];
   /** How clients reached the deployment when the cluster was created. */
   deployment?: Partial<Config>;
   /** In `system`: the origin of the request that created it. */
@@ -77,6 +81,12 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
     retiringKubeletClient?: Identity;
     nextFrontProxy?: { ca: KeyPair; client: KeyPair };
   };
+}
+
+/** Empty unless the cluster is a copy. `default` becomes one only by a restore. */
+export function protectionsOf(name: string, stored: StoredSettings | undefined): Protection[] {
+  if (traitsOfName(name).hasDeploymentSettings) return stored?.protections ?? [];
+  return keptProtections({ ...stored?.inherited, ...stored?.settings }, stored?.protections);
 }
 
 /** Begins or ends an operation that stops the cluster. A suspended cluster stays suspended. */

@@ -3,9 +3,10 @@
 import { traitsOfName } from '../../protocol/cluster-traits.ts';
 import { advertisesLoopback } from '../config/agents.ts';
 import type { Config } from '../config/index.ts';
+import { protect } from '../config/protections.ts';
 import { restrict } from './limits.ts';
 import { operatorTokens, type TenantSecrets } from './root-key.ts';
-import type { StoredSettings } from './settings.ts';
+import { protectionsOf, type StoredSettings } from './settings.ts';
 import type { SettingsSource } from './settings-source.ts';
 import type { TenantRef } from './tenant.ts';
 
@@ -31,13 +32,24 @@ function agentsOf({ name }: TenantRef, config: Config, { settings, keys }: Store
   };
 }
 
+/** `start` and `deploy` give `default` values that nobody asked for, so its recorded protections override them. */
+export function protectedByRecord<T extends Partial<Config>>(
+  { name }: TenantRef,
+  settings: T,
+  stored: StoredSettings | undefined,
+): T {
+  const protections = protectionsOf(name, stored);
+  if (protections.length === 0) return settings;
+  return { ...protect(settings, traitsOfName(name).hasDeploymentSettings ? protections : [], {}), protections };
+}
+
 /** `stored` may be undefined if the source needs no record. Throws an Error that names an invalid field. */
 export async function configOf(
   ref: TenantRef,
   stored: StoredSettings | undefined,
   deployment: DeploymentConfig,
 ): Promise<Config> {
-  const config = deployment.source.of(ref.uid).load(ref, stored);
+  const config = protectedByRecord(ref, deployment.source.of(ref.uid).load(ref, stored), stored);
   const staticTokens = [config.staticTokens, await operatorLines(ref, deployment)].filter(Boolean).join('\n');
   const agents = stored?.nodeAgents && { agents: agentsOf(ref, config, stored) };
   return restrict({ ...config, staticTokens, ...agents }, stored ?? {}, traitsOfName(ref.name));

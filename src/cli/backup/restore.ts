@@ -9,7 +9,7 @@ import {
   seal,
   unseal,
 } from '../../apiserver/management/backup/protocol.ts';
-import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
+import { chunksOf, snapshotProtections } from '../../apiserver/management/snapshots/format.ts';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
@@ -57,6 +57,8 @@ class Rebuild {
     // A plain snapshot has no head to tell the version. Older servers reject the field, and know only the default.
     const { kubernetesVersion } = header.settings;
     if (head === undefined && kubernetesVersion !== DEFAULT_RELEASE) request.kubernetesVersion = kubernetesVersion;
+    const protections = snapshotProtections(header);
+    if (head === undefined && protections.length > 0) request.protections = protections;
     const status = await this.#call('begin', name, request);
     this.#begun.set(name, status);
     this.outcome.set(name, status.phase === 'Kept' ? 'Kept' : status.phase === 'Done' ? 'Unchanged' : 'Restored');

@@ -1,4 +1,6 @@
 import { type Command, Option } from 'commander';
+import { protect } from '../../apiserver/config/protections.ts';
+import { snapshotProtections } from '../../apiserver/management/snapshots/format.ts';
 import {
   CLUSTERS_PATH,
   type ClusterObject,
@@ -9,7 +11,6 @@ import { JURISDICTIONS } from '../../protocol/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
 import { type ImportFlags, withImportFlags } from '../import/flags.ts';
-import { settingsFromSnapshot } from '../import/settings.ts';
 import { clusterName, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson, say } from '../output.ts';
 import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
@@ -70,12 +71,9 @@ async function createFromSnapshot(
     import('../snapshot/restore.ts'),
   ]);
   const snapshot = await openSnapshot(flags.fromSnapshot!, flags);
-  const { kubernetesVersion: version, ...settings } = snapshot.header.settings;
-  const created = await postCluster(
-    system,
-    name,
-    change({ version, settings: settingsFromSnapshot(settings) }, version),
-  );
+  const { kubernetesVersion: version, protections: _, ...saved } = snapshot.header.settings;
+  const settings = protect(saved, snapshotProtections(snapshot.header), {});
+  const created = await postCluster(system, name, change({ version, settings }, version));
   try {
     await untilSettled(system, created, flags);
     await restoreSnapshot(system, name, snapshot, { isClone: true });

@@ -1,6 +1,7 @@
 /** `cluster list` and `cluster get`. They read only Cluster objects, so they wake no cluster. */
 
 import type { Command } from 'commander';
+import { stateOf } from '../../apiserver/config/protections.ts';
 import {
   CLUSTERS_PATH,
   type ClusterObject,
@@ -8,6 +9,7 @@ import {
   versionOf,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { conditionOf, isSettled, phaseOf, progressOf } from '../../apiserver/tenants/conditions.ts';
+import { isObject } from '../../machinery/api/object.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
 import type { Client } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
@@ -44,6 +46,8 @@ const DETAILS: Fields = {
     Object.keys(spec.settings ?? {})
       .filter((name) => name !== 'flags')
       .join(', '),
+  Protections: ({ status }) =>
+    status?.protections?.map((each) => (stateOf(status.settings, each) ? each : `${each} (off)`)).join(', '),
   Message: (cluster) => (isSettled(cluster) ? undefined : progressOf(cluster)),
 };
 
@@ -51,6 +55,14 @@ const pairs = (fields: object = {}): string =>
   Object.entries(fields)
     .map((pair) => pair.join('='))
     .join(', ');
+
+/** One `path=value` for each value that is not a map. */
+const leaves = (fields: object, prefix = ''): string[] =>
+  Object.entries(fields).flatMap(([name, value]) =>
+    isObject(value)
+      ? leaves(value, `${prefix}${name}.`)
+      : `${prefix}${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
+  );
 
 export function declareList(parent: Command): void {
   managementCommand(parent, 'list', 'list the clusters')
@@ -73,7 +85,8 @@ export function declareGet(parent: Command): void {
       if (flags.output === 'json') return printJson(cluster);
       const fields: Fields = { ...COLUMNS, URL: () => clusterUrl(system.target.server, name), ...DETAILS };
       const rows = Object.entries(fields).map(([label, read]) => [`${label}:`, read(cluster) ?? '']);
-      printTable(rows.filter(([, value]) => value !== ''));
+      const effective = leaves(cluster.status?.settings ?? {}).map((line, i) => [i === 0 ? 'In effect:' : '', line]);
+      printTable([...rows.filter(([, value]) => value !== ''), ...effective]);
     });
 }
 

@@ -9,6 +9,7 @@ import { locationWarning } from '../deploy/placement.ts';
 import { deploySettings } from '../deploy/settings.ts';
 import { say } from '../output.ts';
 import { declareSettingFlags } from '../setting-flags.ts';
+import { requestedSettings } from './requested-settings.ts';
 
 /** `false` comes from a `--no-` flag and removes the field. */
 interface SpecFlags extends Partial<Placement> {
@@ -102,7 +103,10 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
     egress: allowEgress && { allow: allowEgress },
     snapshots: scheduleOf(current, flags),
     kubeconfigSecret: flags.kubeconfigSecret,
-    settings: nonEmpty({ ...kept, ...settings }),
+    settings: nonEmpty({
+      ...kept,
+      ...requestedSettings(settings, cluster, { from: from ?? current.from, settings: kept }),
+    }),
   });
   return merge(spec, { limits: nonEmpty(limitsOf(current, flags)) });
 }

@@ -3,7 +3,6 @@ import { type ClusterObject, versionOf } from '../../apiserver/tenants/cluster-r
 import { updateRecord } from '../../local/data-folder.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
 import { type Client, hasStatus } from '../client.ts';
-import { withCopySettingsKept } from '../import/settings.ts';
 import { clusterPath, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
 import { retry } from '../retry.ts';
@@ -54,7 +53,6 @@ async function replaceSpec(
 ): Promise<[ClusterObject, ClusterObject]> {
   const before = await system.json<ClusterObject>('GET', clusterPath(name));
   const spec = change(before.spec, before.spec.version ?? versionOf(before) ?? 'unknown');
-  if (before.spec.settings?.offline === true) spec.settings = withCopySettingsKept(before.spec.settings, spec.settings);
   const after = await checkedWrite<ClusterObject>(system, {
     method: 'PATCH',
     path: clusterPath(name) + writeQuery(dryRun),

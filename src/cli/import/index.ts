@@ -2,6 +2,7 @@
 import type { Buffer } from 'node:buffer';
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { familiesOf } from '../../apiserver/config/fields/pod-ranges.ts';
+import { PROTECTIONS, protect, protectionsOn } from '../../apiserver/config/protections.ts';
 import type { ApiSettings } from '../../apiserver/config/served-apis.ts';
 import { encodeEntry, lineOf, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
 import {
@@ -30,7 +31,6 @@ import { createFilled, type PostCluster } from './provisional.ts';
 import { Reader } from './read.ts';
 import { addImpliedObjects, consistentRecords } from './references.ts';
 import { readOwnService, serviceRangeOf } from './service-range.ts';
-import { COPY_SETTINGS } from './settings.ts';
 import { Source } from './source.ts';
 import { Staging } from './staging.ts';
 
@@ -85,7 +85,7 @@ export async function importCluster(
   };
   const { actual, closest } = await versionOf(source).catch(unreadable);
   const specWith = (settings: object): ClusterSpec =>
-    change({ version: closest, settings: { ...COPY_SETTINGS, ...settings } }, closest);
+    change({ version: closest, settings: protect({ ...settings }, PROTECTIONS, {}) }, closest);
   // A name that is taken or a quota that is used up must not show only after all has been read.
   const draft = await post(specWith({}), true);
   const settings = apiSettingsOf(draft.spec);
@@ -116,7 +116,13 @@ export async function importCluster(
   if (actual !== kubernetesVersion)
     notes.add(`Changed: the source is Kubernetes ${actual}, and the copy is ${kubernetesVersion}`);
 
-  const header = { cluster: host, createdAt, revision: 0, settings: { serviceClusterIPRange, kubernetesVersion } };
+  const protections = protectionsOn(spec.settings);
+  const header = {
+    cluster: host,
+    createdAt,
+    revision: 0,
+    settings: { serviceClusterIPRange, kubernetesVersion, protections },
+  };
   const snapshot = {
     label: `the objects of ${host}`,
     open: async () => snapshotOf(header, consistentRecords(staging, notes)),

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
 import type { RestoreStatus } from '../../apiserver/management/snapshots/restore-record.ts';
-import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { clusterPath } from '../management.ts';
@@ -35,10 +34,7 @@ export async function restoreSnapshot(
   const state = initialReadState();
   try {
     let index = 0;
-    for await (const part of partsOf(source, state, 'Uploading')) {
-      if (index === 0 && state.header?.settings.offline && !isClone) await requireOffline(system, name);
-      await call('PUT', `&part=${index++}`, part);
-    }
+    for await (const part of partsOf(source, state, 'Uploading')) await call('PUT', `&part=${index++}`, part);
   } catch (error) {
     const aborted = await system.json('DELETE', path).catch(() => undefined);
     const unchanged = aborted !== undefined || !state.complete || !isTransient(error);
@@ -52,16 +48,6 @@ export async function restoreSnapshot(
   say(
     `Restored ${state.objects} objects of ${state.header!.cluster}, saved at ${state.header!.createdAt}, to ${name}.`,
   );
-}
-
-/** A restore keeps the target's settings, and the objects of an offline cluster may name a live cluster's servers. */
-async function requireOffline(system: Pick<Client, 'json'>, name: string): Promise<void> {
-  const risk = `The snapshot is of an offline cluster, and cluster ${name} would call the webhooks in it`;
-  // Its settings are not in its Cluster object.
-  if (name === 'default') return say(`Warning: ${risk} unless it runs with --offline.`);
-  const { spec } = await system.json<ClusterObject>('GET', clusterPath(name));
-  if (spec.settings?.offline !== true)
-    throw new UsageError(`${risk}: run "gunwale cluster update ${name} --offline" first.`);
 }
 
 async function awaitEnd(poll: () => Promise<RestoreStatus>): Promise<RestoreStatus> {

@@ -159,9 +159,8 @@ test('a copy stays closed until a flag of its own opens it, and its snapshot fit
     join(folder, 'auth.json'),
     '{"apiVersion":"apiserver.config.k8s.io/v1","kind":"AuthenticationConfiguration"}',
   );
-  expect(await failure(run('cluster update closed --authentication-config auth.json'))).toContain(
-    'would undo --anonymous-auth',
-  );
+  await succeeded(run('cluster update closed --authentication-config auth.json'));
+  await expect(anonymous.json('GET', '/version')).rejects.toThrow('401');
   await succeeded(run('cluster update closed --reset-settings'));
   expect((await clusterNamed('closed'))!.spec.settings).toMatchObject({ offline: true, skipSimulatedWebhooks: true });
   await expect(anonymous.json('GET', '/version')).rejects.toThrow('401');
@@ -176,4 +175,5 @@ test('a copy stays closed until a flag of its own opens it, and its snapshot fit
   await succeeded(run('cluster update online --offline'));
   await succeeded(run('snapshot restore online closed.snapshot'));
   expect(await namesAt(await clientOf('online'), `${SHOP}/configmaps`)).toContain('map-0');
+  await expect((await clientOf('online')).withCredentials({}).json('GET', '/version')).rejects.toThrow('401');
 });

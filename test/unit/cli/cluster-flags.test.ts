@@ -86,3 +86,16 @@ test('the kubeconfig Secret is kept, removed, or refused if it is malformed', ()
   for (const text of ['/a', 'a/', 'a/b/c'])
     expect(() => specAfter(`--kubeconfig-secret ${text}`)).toThrow('Expected NAMESPACE or NAMESPACE/NAME.');
 });
+
+test.each([
+  ['--audit-log-mode blocking', { auditLogOptions: { mode: 'blocking' } }],
+  ['--node-cidr-mask-size-ipv4 25', { nodeCIDRMaskSizeIPv4: 25 }],
+  ['--oidc-issuer-url=', { authentication: { jwt: [], signingAlgorithms: [] } }],
+  [
+    '--oidc-issuer-url https://id.test --oidc-client-id a',
+    { authentication: { jwt: [expect.anything()], signingAlgorithms: ['RS256'] } },
+  ],
+  ['--anonymous-auth', { authentication: { anonymous: { enabled: true, conditions: [] } } }],
+])('%s sends a clone no default in place of an inherited value', (line, settings) => {
+  expect(specAfter(line, { from: 'source' }).settings).toEqual({ ...settings, flags: expect.anything() });
+});

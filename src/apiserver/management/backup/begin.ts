@@ -7,6 +7,7 @@ import { beginEpoch } from '../../../protocol/epoch.ts';
 import { PLAIN_META, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
 import { firstMembers } from '../../../protocol/placement.ts';
 import { isBootstrapped } from '../../bootstrap/index.ts';
+import { type Protection, stateOf } from '../../config/protections.ts';
 import { CLUSTER_RESOURCE, isBuiltIn } from '../../tenants/cluster-resource.ts';
 import {
   encryptSettings,
@@ -16,6 +17,8 @@ import {
   withVersion,
 } from '../../tenants/settings.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { readCluster } from '../lifecycle/objects.ts';
+import { requireProtections } from '../settings/guards.ts';
 import { clearObjects, deletesOf } from '../snapshots/writer.ts';
 import { Progress, type Rebuild } from './progress.ts';
 import { type RebuildRequest, type RebuildStatus, unseal } from './protocol.ts';
@@ -31,7 +34,7 @@ export async function beginRebuild(
   request: RebuildRequest,
   origin: string,
 ): Promise<RebuildStatus> {
-  const { id, whole, revision, head } = request;
+  const { id, whole, revision, head, protections } = request;
   const saved = await savedSettings(deployment, name, request);
   if (whole && name !== 'system') await requireBegun(deployment, id);
   let tenant = await targetOf(deployment, name, request);
@@ -49,6 +52,7 @@ export async function beginRebuild(
   if (missing?.includesMain === false && head !== undefined && (await isBootstrapped(tenant.keyspace())))
     throw refusal(name, 'only its events and leases are lost: restore a snapshot saved with --from-replica instead');
   if (whole && name === 'system' && !isUnfinished) await requireEmptyDefault(deployment);
+  if (protections !== undefined && !isBuiltIn(name)) await requireProtectable(deployment, name, protections);
   if (missing !== undefined) {
     const ref = { ...tenant.ref, members: missing.members ?? tenant.ref.members };
     await deployment.foundAgain(ref);
@@ -57,7 +61,17 @@ export async function beginRebuild(
   const suspended = saved?.state === 'suspended';
   const placement = head?.ref.placement;
   const finalVersion = head ? undefined : isUnfinished ? earlier.value.finalVersion : await versionOf(tenant);
-  const fresh: Rebuild = { id, whole, revision, phase: 'Clearing', lines: 0, suspended, placement, finalVersion };
+  const fresh: Rebuild = {
+    id,
+    whole,
+    revision,
+    phase: 'Clearing',
+    lines: 0,
+    suspended,
+    placement,
+    finalVersion,
+    protections,
+  };
   const progress = (missing ? await Progress.read(tenant) : earlier) ?? new Progress(tenant, fresh);
   // Isolates take settings only at a revision above those that they have cached.
   await progress.update(fresh, progress.advance(deployment.now()));
@@ -72,6 +86,14 @@ export async function beginRebuild(
   if (head !== undefined) await clearCredentials(progress);
   await progress.update({ phase: 'Writing' });
   return progress.status;
+}
+
+/** A value in the spec from before the cluster was a copy is no request to expose one. */
+async function requireProtectable({ system }: Deployment, name: string, protections: Protection[]): Promise<void> {
+  const { spec, status } = (await readCluster(system.keyspace(), name)) ?? {};
+  const isOff = (each: Protection): boolean =>
+    stateOf(spec?.settings, each) === false && !status?.protections?.includes(each);
+  requireProtections(name, protections.filter(isOff));
 }
 
 /** Undefined if it was lost with the storage. */

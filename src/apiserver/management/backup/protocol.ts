@@ -10,6 +10,7 @@ import * as v from 'valibot';
 import type { TenantUid } from '../../../machinery/api/identity.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import { type Placement, parsePlacement } from '../../../protocol/placement.ts';
+import type { Protection } from '../../config/protections.ts';
 import { deriveKey, withAnyRootKey } from '../../tenants/root-key.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import type { TenantRef } from '../../tenants/tenant.ts';
@@ -82,6 +83,8 @@ export interface RebuildRequest {
   revision: number;
   /** Of a plain snapshot. Absent: the default release. */
   kubernetesVersion?: Release | undefined;
+  /** Of a plain snapshot of a copy. */
+  protections?: Protection[] | undefined;
   /** Absent for a plain snapshot. */
   head?: SectionHead | undefined;
 }

@@ -12,12 +12,14 @@ import type { Placement } from '../../../protocol/placement.ts';
 import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import { bootstrap } from '../../bootstrap/index.ts';
+import { unionOf } from '../../config/protections.ts';
 import { CLUSTER_RESOURCE, CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
 import { ifAbsent, type StoredSettings, withVersion } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { workForAllClusters } from '../lifecycle/install.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { withSpec } from '../lifecycle/provision.ts';
+import { withProtections } from '../settings/resolve.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
 import { linesOf } from '../snapshots/format.ts';
 import { writeEntries } from '../snapshots/writer.ts';
@@ -98,7 +100,10 @@ export async function finishRebuild(
   const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
   const specified = (stored: StoredSettings): StoredSettings => {
     const next = withVersion(stored, value.finalVersion);
-    return cluster === undefined ? next : withSpec(next, cluster);
+    // A plain snapshot has no settings record, and the cluster's own may be lost.
+    const protections = unionOf(value.protections, cluster?.status?.protections);
+    if (cluster !== undefined) return withProtections(withSpec(next, cluster), protections, cluster);
+    return withProtections(next, protections, { metadata: { name }, spec: { settings: next.settings } });
   };
   await tenant.updateSettings(specified, [], { rebuild: 'finish' });
   // Adds nothing unless a plain snapshot came without the marker.

@@ -15,7 +15,6 @@ import {
   CLUSTER_FINALIZER,
   CLUSTER_KIND,
   type ClusterObject,
-  type ClusterSpec,
   isBuiltIn,
   OWNER_ANNOTATION,
   OWNER_LABEL,
@@ -23,7 +22,8 @@ import {
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import { inheritedBy, privilegedClone } from './clone-limits.ts';
+import { admitProtections } from '../settings/guards.ts';
+import { inheritanceOf, privilegedClone } from './clone-limits.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
 import { setMarks } from './marks.ts';
@@ -50,6 +50,7 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     const version = old === undefined ? DEFAULT_RELEASE : at(old, 'spec', 'version');
     if (version !== undefined && !isServer(attributes.ctx.user)) object.spec.version ??= version;
     setSpecDefaults(object.spec, old, deployment.placement);
+    admitProtections(object.spec, old as ClusterObject | undefined, attributes.ctx.warnings);
     await setMarks(attributes.ctx, object, old);
   },
   validate: (attributes) => validate(attributes, deployment),
@@ -135,8 +136,7 @@ async function specChange(
   if (spec.from === undefined || isSame) return costlyChange(metadata.name, old?.spec ?? {}, spec);
   // The operator must not depend on a read of the clone.
   if (await mayEscalate(ctx, metadata.name)) return undefined;
-  const inherited = await inheritedBy(deployment, old ?? cluster);
-  const merged = (own: ClusterSpec): ClusterSpec => ({ ...own, settings: { ...inherited, ...own.settings } });
+  const merged = await inheritanceOf(deployment, old ?? cluster);
   if (old !== undefined) return costlyChange(metadata.name, merged(old.spec), merged(spec));
   return costlyChange(metadata.name, {}, merged(spec)) ?? privilegedClone(deployment, cluster);
 }

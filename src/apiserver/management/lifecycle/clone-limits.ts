@@ -1,10 +1,18 @@
 /** What a clone brings with it that would otherwise pass its limits. */
 
+import { DEFAULT_RELEASE } from '../../../machinery/api/releases.ts';
 import { REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
 import { currentPolicy } from '../../policy/bundle.ts';
-import { type ClusterObject, SOURCE_ANNOTATION, SUSPENDED_BY_ANNOTATION } from '../../tenants/cluster-resource.ts';
+import {
+  type ClusterObject,
+  type ClusterSpec,
+  SOURCE_ANNOTATION,
+  SUSPENDED_BY_ANNOTATION,
+} from '../../tenants/cluster-resource.ts';
 import { limitsOf } from '../../tenants/limits.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { withInherited } from '../settings/inherit.ts';
+import { stillInherited } from '../settings/resolve.ts';
 import { publishedTenant, readCluster } from './objects.ts';
 
 export async function findSource(
@@ -15,14 +23,24 @@ export async function findSource(
   return source?.ref.uid === metadata.annotations?.[SOURCE_ANNOTATION] ? source : undefined;
 }
 
-/** The settings below `spec.settings`: those that the clone has copied, or else those that it will copy. */
-export async function inheritedBy(deployment: Deployment, clone: ClusterObject): Promise<Record<string, unknown>> {
+const merging =
+  (inherited: ClusterSpec['settings'], merged: ClusterSpec['settings'] = inherited) =>
+  (spec: ClusterSpec): ClusterSpec => ({
+    ...spec,
+    settings: { ...inherited, ...withInherited(merged, spec.settings ?? {}, spec.version ?? DEFAULT_RELEASE) },
+  });
+
+/** Completes a spec with the settings that the clone has copied, or else with those that it will copy. */
+export async function inheritanceOf(
+  deployment: Deployment,
+  clone: ClusterObject,
+): Promise<(spec: ClusterSpec) => ClusterSpec> {
   const stored = clone.metadata.resourceVersion
     ? await (await publishedTenant(deployment, clone))?.settings()
     : undefined;
-  if (stored !== undefined && stored.state !== 'provisioning') return stored.inherited ?? {};
+  if (stored !== undefined && stored.state !== 'provisioning') return merging(stored.inherited, stillInherited(stored));
   const source = await findSource(deployment, clone);
-  return source ? (await import('../snapshots/clone.ts')).inheritedSettings(source) : {};
+  return merging(source && (await (await import('../snapshots/clone.ts')).inheritedSettings(source)));
 }
 
 /** Describes why creating this clone needs `escalate`. Storage is checked as it is copied. */

@@ -5,7 +5,7 @@ import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 5;
+export const DEFINITION_VERSION = 6;
 
 const field =
   (type: string) =>
@@ -122,6 +122,14 @@ const status = object('The observed state. Reading it does not wake the cluster.
   }),
   version: string('The Kubernetes release that the cluster serves.'),
   url: string("Address of the cluster's API server."),
+  settings: field('object')(
+    'The settings in effect, including inherited ones. One that is absent has its default. Values that may be secret are hidden.',
+    { 'x-kubernetes-preserve-unknown-fields': true, 'x-kubernetes-map-type': 'atomic' },
+  ),
+  protections: array(
+    'Set if the cluster holds objects copied from a live cluster. Each is on unless spec.settings explicitly turns it off.',
+    { items: { type: 'string' } },
+  ),
   expiresAt: time('When the TTL ends.'),
   sizeBytes: integer("Size of one replica's database, as last reported by the cluster's leader.", { format: 'int64' }),
   size: string('sizeBytes, rounded for display.'),

@@ -2,10 +2,13 @@ import { shardSize } from '../../../keyspace/size.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { type Keyspace, type Operation, PLAIN_META, type WorkItem } from '../../../protocol/keyspace.ts';
 import { tenantObject } from '../../../protocol/placement.ts';
+import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { hex } from '../../../util/cache.ts';
 import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, CLUSTERS_PREFIX, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
+import type { TenantSource } from '../../tenants/settings-source.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import { quotaDefinition } from '../quotas/definition.ts';
+import { settingsStatus } from '../settings/status.ts';
 import { clusterDefinition, DEFINITION_VERSION } from './definition.ts';
 import { callSystem, eachRecord, isConflict, readCluster } from './objects.ts';
 import { READY, RECONCILED, readyStatus, updateStatus } from './status.ts';
@@ -17,12 +20,34 @@ const DIGEST_KEY = '/gunwale/management-digest';
 const DEFINITIONS = [clusterDefinition, quotaDefinition];
 
 const installed = new WeakSet<Deployment>();
+const reported = new WeakSet<TenantSource>();
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 /** Gives `system` the current definitions and the objects of the built-in clusters. Safe to run concurrently. */
 export async function installManagement(deployment: Deployment): Promise<void> {
-  if (installed.has(deployment)) return;
+  if (!installed.has(deployment)) await install(deployment);
+  const { source } = deployment.system;
+  if (deployment.env.GUNWALE_CONFIG === undefined || reported.has(source)) return;
+  reported.add(source);
+  deployment.keep(
+    reportDefaultSettings(deployment).catch((error: unknown) =>
+      logPlatformError('reporting the settings of "default"', error),
+    ),
+  );
+}
+
+/** `GUNWALE_CONFIG` changes with a restart or a reload, neither of which runs the controller. */
+async function reportDefaultSettings(deployment: Deployment): Promise<void> {
+  const [tenant, cluster] = await Promise.all([
+    deployment.find('default'),
+    readCluster(deployment.system.keyspace(), 'default'),
+  ]);
+  if (tenant && cluster)
+    await updateStatus(deployment, cluster, settingsStatus(tenant, await tenant.settings('passive')));
+}
+
+async function install(deployment: Deployment): Promise<void> {
   const keyspace = deployment.system.keyspace();
   const { records } = await keyspace.get([VERSION_KEY, DIGEST_KEY], { type: 'linearizable' });
   const [version = '0', digest] = records.map((record) => record && new TextDecoder().decode(record.value));

@@ -13,6 +13,7 @@ import {
 import type { Deployment } from '../../tenants/tenant.ts';
 import { isApart } from '../jurisdiction.ts';
 import { type ManagedCluster, PermanentError, type ReconcileStep, type RunResult } from '../operations.ts';
+import { settingsStatus } from '../settings/status.ts';
 import { steps as featureSteps } from '../steps.ts';
 import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
 import { applySettings, provision } from './provision.ts';
@@ -64,13 +65,13 @@ async function expire(deployment: Deployment, { metadata }: ClusterObject): Prom
 async function converge(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
   const published = isReady(cluster) ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
   if (published !== undefined) return runSteps({ deployment, cluster, tenant: published }, steps);
-  const { tenant, isNew, pending, dueAt, conditions = [] } = await provision(deployment, cluster);
+  const { tenant, isNew, pending, dueAt, conditions = [], status: settings } = await provision(deployment, cluster);
   if (pending !== undefined) {
     const ready = unmet(READY, cluster.spec.suspended ? 'Suspended' : 'Provisioning', pending);
     await updateStatus(deployment, cluster, {}, [ready, unmet(RECONCILED, 'Progressing', pending), ...conditions]);
     return { dueAt: dueAt ?? deployment.now().getTime() };
   }
-  const status = await readyStatus(deployment, cluster, tenant.ref);
+  const status = { ...(await readyStatus(deployment, cluster, tenant.ref)), ...settings };
   if (isNew) return finishNew({ deployment, cluster, tenant, isNew }, steps, status);
   const ready = await updateStatus(deployment, cluster, status, [
     READY,
@@ -87,20 +88,34 @@ async function finishNew(managed: ManagedCluster, steps: Steps, status: ClusterS
   return result;
 }
 
-/** An older controller reports a generation without applying its version, and that of `default` has other sources. */
-async function isBehind({ cluster: { metadata, spec, status }, tenant }: ManagedCluster): Promise<boolean> {
+/** An older controller reports a generation without applying its version. */
+function isBehind({ metadata, spec, status }: ClusterObject): boolean {
   if (status?.observedGeneration !== metadata.generation) return true;
-  if (spec.version !== undefined && spec.version !== status?.version) return true;
-  return isBuiltIn(metadata.name) && releaseOf(await tenant.settings('passive')) !== status?.version;
+  return spec.version !== undefined && spec.version !== status?.version;
+}
+
+/** Applies the spec if that is due. Returns the parts of the status that it has had to read. */
+async function syncSettings(managed: ManagedCluster): Promise<ClusterStatus> {
+  const { cluster, tenant } = managed;
+  const { metadata, status } = cluster;
+  if (!isBehind(cluster)) {
+    // The settings of `default` have other sources, and a restore can add to a copy's protections.
+    if (!isBuiltIn(metadata.name) && status?.settings !== undefined && status.protections === undefined) return {};
+    const stored = await tenant.settings('passive');
+    if (!isBuiltIn(metadata.name) || releaseOf(stored) === status?.version) return settingsStatus(tenant, stored);
+  }
+  const applied = await applySettings(managed);
+  return { version: releaseOf(applied), ...settingsStatus(tenant, applied) };
 }
 
 const settingsStep: ReconcileStep = async (managed) => {
   const { metadata, spec, status } = managed.cluster;
-  let version = managed.isNew ? spec.version : status?.version;
-  if (!managed.isNew && (await isBehind(managed))) version = releaseOf(await applySettings(managed));
+  const { version = status?.version, ...settings } = managed.isNew
+    ? { version: spec.version }
+    : await syncSettings(managed);
   if (spec.version !== undefined && spec.version !== version) await withdrawVersion(managed);
   const url = await managed.deployment.urlOf(metadata.name);
-  return { status: { observedGeneration: metadata.generation, version: version ?? DEFAULT_RELEASE, url } };
+  return { status: { observedGeneration: metadata.generation, version: version ?? DEFAULT_RELEASE, url, ...settings } };
 };
 
 /** A deploy or a restart has given `default` another version since its spec was applied. */

@@ -1,6 +1,7 @@
 /** The status of a Cluster object. */
 
-import { deepEqual, type JsonValue } from '../../../machinery/api/object.ts';
+import { at } from '../../../machinery/api/fields.ts';
+import { deepEqual, isObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { DEFAULT_RELEASE } from '../../../machinery/api/releases.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
@@ -95,6 +96,13 @@ const withStatusOf = (
   status,
 });
 
+/** The merge patch that turns `before` into `after`. */
+function replacing(before: JsonValue | undefined, after: JsonValue | undefined): JsonValue {
+  if (!isObject(before) || !isObject(after)) return after ?? null;
+  const keys = Object.keys({ ...before, ...after });
+  return Object.fromEntries(keys.map((key) => [key, replacing(at(before, key), at(after, key))]));
+}
+
 async function patchStatus(
   deployment: Deployment,
   cluster: ClusterObject,
@@ -116,6 +124,7 @@ async function patchStatus(
   if (changed.length === 0) return cluster;
   const { name, uid, resourceVersion } = cluster.metadata;
   const status = Object.fromEntries(changed.map(([key, value]) => [key, value ?? null]));
+  if (status.settings) status.settings = replacing(cluster.status?.settings as JsonValue, status.settings);
   // A patch replaces the whole list of conditions, to which the cluster's control loops write too.
   const patch = { metadata: { uid, ...('conditions' in status && { resourceVersion }) }, status };
   const path = `${CLUSTERS_PATH}/${name}/status`;

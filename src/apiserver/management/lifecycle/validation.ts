@@ -109,6 +109,7 @@ function settingsErrors(
 ): StatusCause[] {
   if (Object.keys(settings).length === 0 || (old !== undefined && !differs(settings, old.spec.settings))) return [];
   if (metadata.name === 'default') {
+    if (old?.status?.protections !== undefined && onlyLiftsProtections(settings)) return [];
     const why = 'set the settings of "default" with the flags of "gunwale deploy" or "gunwale start"';
     return [causes.forbidden('spec.settings', why)];
   }
@@ -141,6 +142,16 @@ function settingsErrors(
   const ranges = rangesOf(settings);
   if (old === undefined || rangesOf(old.spec.settings).every((range, i) => range === ranges[i])) return [];
   return [causes.forbidden(RANGE_FIELD, 'field is immutable, except that a range of the other IP family may be added')];
+}
+
+function onlyLiftsProtections({ flags: _, ...settings }: Record<string, unknown>): boolean {
+  const lifts = [
+    { offline: false },
+    { skipSimulatedWebhooks: false },
+    { authentication: { anonymous: { enabled: true } } },
+    { authentication: { anonymous: { enabled: true, conditions: [] } } },
+  ];
+  return Object.entries(settings).every(([name, value]) => lifts.some((lift) => !differs(lift, { [name]: value })));
 }
 
 function abacLines(settings: ClusterSpec['settings']): number {

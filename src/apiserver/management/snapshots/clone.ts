@@ -1,6 +1,7 @@
 /** Copies a cluster's objects and settings, but none of its credentials, into one that is being provisioned. */
 
 import { mapOf } from '../../../machinery/api/fields.ts';
+import { releaseOf } from '../../../machinery/api/releases.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import { controllerWork, enqueue, resyncOperation } from '../../../protocol/controller-work.ts';
 import { type Condition, type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../../protocol/keyspace.ts';
@@ -9,9 +10,13 @@ import { MARKER as BOOTSTRAP_MARKER } from '../../config/bootstrap-marker.ts';
 import { requestFields } from '../../config/fields/requests.ts';
 import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
+import { passedProtections } from '../../config/protections.ts';
+import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { formatBytes } from '../../tenants/limits.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
+import { withInherited } from '../settings/inherit.ts';
+import { withProtections } from '../settings/resolve.ts';
 import { addFinding, messagesOf, noFindings } from '../versions/check.ts';
 import { adaptedEntries, entryBlocker } from '../versions/copies.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
@@ -84,7 +89,7 @@ async function beginAttempt(target: Tenant): Promise<Commit> {
   };
 }
 
-async function* copy(target: Tenant, source: Tenant): Job {
+async function* copy(cluster: ClusterObject, target: Tenant, source: Tenant): Job {
   // With the marker, bootstrap adds nothing that the source does not have.
   const [
     commit,
@@ -96,7 +101,10 @@ async function* copy(target: Tenant, source: Tenant): Job {
   yield* clearObjects(target.keyspace(), commit);
   const reader = await ObjectReader.open(source);
   const inherited = await inheritedSettings(source);
-  await target.updateSettings((current) => ({ ...current, inherited }));
+  await target.updateSettings((current) => {
+    const settings = withInherited(inherited, current.settings, releaseOf(current));
+    return withProtections({ ...current, inherited, settings }, passedProtections(reader.config), cluster);
+  });
   const config = await target.config();
   try {
     yield* copyObjects(reader, target, config, commit);
@@ -159,6 +167,6 @@ function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
 
 export function cloneInto(managed: ManagedCluster, source: Tenant): Promise<StepResult> {
   return runJob(managed, `copying cluster ${source.ref.name}`, () =>
-    copy(managed.tenant.sharingRound(), source.sharingRound()),
+    copy(managed.cluster, managed.tenant.sharingRound(), source.sharingRound()),
   );
 }

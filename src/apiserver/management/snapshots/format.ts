@@ -5,7 +5,7 @@
  * - Header: `format`, `version`, `cluster`, `createdAt`, `revision`, and `settings` with `serviceClusterIPRange` and
  *   `kubernetesVersion`. Without the latter it is 1.36. Any other release makes the file version 2, which older code refuses.
  *   An offline cluster's file is version 3, because older code would call the addresses in its objects. Only there does
- *   `settings` have `offline`, `skipSimulatedWebhooks` and `simulatedNodes`.
+ *   `settings` have `offline`, `skipSimulatedWebhooks` and `simulatedNodes`. A copy's file lists its `protections` there.
  * - One line per object. It starts with `{"resource":` and the plural name, and its `object` has no resourceVersion. A
  *   custom resource also has `definition`: its CRD's `generation`, and the `selectableFields` when it was last written.
  * - Trailer: `objects` (the count) and `checksum`. A download that fails ends with `error` instead.
@@ -18,6 +18,7 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import * as v from 'valibot';
 import { DEFAULT_RELEASE, RELEASES } from '../../../machinery/api/releases.ts';
+import { PROTECTIONS, type Protection, passedProtections, unionOf } from '../../config/protections.ts';
 
 export const FORMAT = { format: 'gunwale-snapshot', version: 1 } as const;
 const OTHER_RELEASE_VERSION = 2;
@@ -60,10 +61,15 @@ const headerSchema = v.object({
     offline: v.optional(v.literal(true)),
     skipSimulatedWebhooks: v.optional(v.boolean()),
     simulatedNodes: v.optional(v.pipe(v.number(), v.integer(), v.minValue(0))),
+    protections: v.optional(v.pipe(v.array(v.picklist(PROTECTIONS)), v.maxLength(PROTECTIONS.length))),
   }),
 });
 
 export type SnapshotHeader = v.InferOutput<typeof headerSchema>;
+
+/** What a cluster needs to hold the snapshot's objects. Files of release 0.2.0 say only that their cluster was offline. */
+export const snapshotProtections = ({ settings }: SnapshotHeader): Protection[] =>
+  unionOf(settings.protections, passedProtections(settings));
 
 /** How far a snapshot has been read. Plain data, so that another request can continue. */
 export interface ReadState {

@@ -16,6 +16,7 @@ import {
   type StoredRecord,
 } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
+import { passedProtections } from '../../config/protections.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
 import { formatFor, joinLines, jsonLine, nextChecksum, type SnapshotHeader } from './format.ts';
@@ -114,10 +115,12 @@ function explainCompaction(error: unknown): never {
 
 function savedSettings(config: Config): SnapshotHeader['settings'] {
   const { serviceClusterIPRange, kubernetesVersion, offline, skipSimulatedWebhooks, simulatedNodes } = config;
+  const protections = passedProtections(config);
   return {
     serviceClusterIPRange,
     kubernetesVersion,
     ...(offline && { offline, skipSimulatedWebhooks, simulatedNodes }),
+    ...(protections.length > 0 && { protections }),
   };
 }
 

@@ -28,6 +28,8 @@ export interface RestoreStatus {
 export interface Restore extends RestoreStatus, CopySize {
   read: ReadState;
   policyBytes: number;
+  /** The cluster was created for this snapshot, so its settings are requests about these objects. */
+  isClone?: boolean;
   /** The snapshot is of another cluster, whose real nodes give way to simulated ones. */
   replacesNodes?: boolean;
   /** The cluster's version, for which the objects are checked. Absent in the uploads of earlier releases. */

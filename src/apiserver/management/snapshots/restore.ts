@@ -9,12 +9,14 @@ import { type Operation, STAGING_PREFIX, type StoredRecord, UnavailableError } f
 import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import type { Config } from '../../config/index.ts';
-import { withState } from '../../tenants/settings.ts';
+import { type StoredSettings, withState } from '../../tenants/settings.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { withProtections } from '../settings/resolve.ts';
+import { settingsStatus } from '../settings/status.ts';
 import { changeInto } from '../versions/change.ts';
 import { adaptedEntries } from '../versions/copies.ts';
 import { type Entry, entryOf } from './entries.ts';
-import { linesOf } from './format.ts';
+import { linesOf, snapshotProtections } from './format.ts';
 import { type Job, runJob } from './jobs.ts';
 import { restoreMarker } from './marker.ts';
 import { shardKeys } from './reader.ts';
@@ -38,7 +40,7 @@ export const finishRestore: ReconcileStep = async (managed) => {
       conditions: [{ type: 'revision', key, revision: marker.modRevision }],
       operations: [{ type: 'delete', key }],
     });
-    return removed.ok ? {} : { dueAt: managed.deployment.now().getTime() };
+    return removed.ok ? result : { ...result, dueAt: managed.deployment.now().getTime() };
   });
 };
 
@@ -52,8 +54,8 @@ async function* settle(managed: ManagedCluster): Job {
   if (record.value.phase === 'Uploading') return { dueAt: expiresAt };
   const config = await tenant.config();
   if (record.value.phase === 'Verified') await decide(record, config);
-  if (isCommitted(record.value)) yield* rollForward(managed, record, config);
-  else yield* removeStaged(managed, record);
+  if (isCommitted(record.value)) return yield* rollForward(managed, record, config);
+  yield* removeStaged(managed, record);
   return {};
 }
 
@@ -71,21 +73,23 @@ async function decide(record: RestoreRecord, config: Config): Promise<void> {
 }
 
 /** Every batch advances the revision. That hides the states in between, frees their space and lifts the storage quota. */
-async function* rollForward(
-  managed: ManagedCluster,
-  record: RestoreRecord,
-  config: Config,
-): AsyncGenerator<void, void> {
-  const { tenant, deployment } = managed;
+async function* rollForward(managed: ManagedCluster, record: RestoreRecord, config: Config): Job {
+  const { tenant, deployment, cluster } = managed;
+  const protections = snapshotProtections(record.value.read.header!);
   const advance = (): Operation[] => {
     const advanceTo = Math.max(deployment.now().getTime() * REVISIONS_PER_MS, record.value.read.header!.revision + 1);
     return shardKeys(config).map((key) => ({ type: 'compact', key, advanceTo }));
   };
   const commit = (operations: Operation[]) => record.commit([...operations, ...advance()]);
+  // Only once: the spec may change while the objects are written.
+  const protectedForSnapshot = (current: StoredSettings): StoredSettings =>
+    protections.every((each) => current.protections?.includes(each))
+      ? current
+      : withProtections(current, protections, cluster);
   // The last step changes the settings and the record together, so a run that another has overtaken changes neither.
-  const enter = (state: 'restoring' | undefined, alongside: Operation[]): Promise<unknown> =>
+  const enter = (state: 'restoring' | undefined, alongside: Operation[]): Promise<StoredSettings> =>
     tenant.updateSettings(
-      (current) => record.confirm().then(() => withState(current, state)),
+      (current) => record.confirm().then(() => withState(protectedForSnapshot(current), state)),
       [beginEpoch(Date.now()), ...alongside],
     );
   if (record.value.phase === 'Clearing') {
@@ -104,7 +108,8 @@ async function* rollForward(
     yield;
   }
   yield* removeStaged(managed, record);
-  await enter(undefined, [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })]);
+  const stored = await enter(undefined, [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })]);
+  return protections.length > 0 ? { status: settingsStatus(tenant, stored) } : {};
 }
 
 async function* stagedEntries({ tenant }: ManagedCluster, part: number): AsyncGenerator<Entry> {

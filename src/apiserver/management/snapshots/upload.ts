@@ -6,11 +6,13 @@ import { releaseOf } from '../../../machinery/api/releases.ts';
 import { badRequest, conflict, forbidden } from '../../../machinery/status/status.ts';
 import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
+import { type Protection, stateOf } from '../../config/protections.ts';
 import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
 import { receiveBody } from '../../request/upload.ts';
-import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
+import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
+import { flagsFor, requireProtections } from '../settings/guards.ts';
 import { changeInto, type VersionChange } from '../versions/change.ts';
 import { addFinding, messagesOf, noFindings, requireNoBlockers } from '../versions/check.ts';
 import { entryBlocker } from '../versions/copies.ts';
@@ -25,6 +27,7 @@ import {
   nextChecksum,
   readLine,
   SnapshotError,
+  snapshotProtections,
 } from './format.ts';
 import { markRestore } from './marker.ts';
 import {
@@ -69,6 +72,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     throw conflictOf(managed, 'another restore is in progress');
   }
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
+  const isClone = managed.url.searchParams.get('clone') === 'true';
   const fresh: Restore = {
     id: crypto.randomUUID(),
     phase: 'Uploading',
@@ -78,7 +82,8 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     read: initialReadState(),
     bytes: 0,
     policyBytes: 0,
-    replacesNodes: managed.url.searchParams.get('clone') === 'true' && simulatedNodes > 0,
+    isClone,
+    replacesNodes: isClone && simulatedNodes > 0,
     kubernetesVersion,
     lastPart: '',
     expiresAt: expiry(managed),
@@ -184,7 +189,26 @@ async function acceptLines(
   const [saved, own] = [read.header?.settings.serviceClusterIPRange, config.serviceClusterIPRange];
   if (saved !== undefined && saved !== own)
     restore.message ??= `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
+  checkProtections(request.cluster, restore, config);
   return accepted;
+}
+
+/** A restore adds the snapshot's protections, but neither takes a serving cluster offline nor overrules its settings. */
+function checkProtections({ metadata: { name }, spec }: ClusterObject, restore: Restore, config: Config): void {
+  if (restore.read.header === undefined || restore.isClone) return;
+  // One that is on record and off was turned off explicitly.
+  const missing = snapshotProtections(restore.read.header).filter(
+    (each) => !stateOf(config, each) && !config.protections?.includes(each),
+  );
+  const isRequestedOff = (each: Protection): boolean => stateOf(spec.settings, each) === false;
+  requireProtections(
+    name,
+    missing.filter((each) => each === 'offline' || isRequestedOff(each)),
+  );
+  const added = missing.filter((each) => !isRequestedOff(each));
+  if (added.length === 0 || !restore.read.complete) return;
+  const notice = `the snapshot is of a protected copy, so the cluster now has ${flagsFor(added)}`;
+  restore.message = restore.message === undefined ? notice : `${restore.message}; ${notice}`;
 }
 
 const responding =

@@ -3,6 +3,7 @@ import { gateFields } from '../../config/fields/gates.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { tenantSettingsError } from '../../tenants/settings.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
+import { withInherited } from '../settings/inherit.ts';
 import { inheritedSettings } from '../snapshots/clone.ts';
 import { apiSettingsOf } from './change.ts';
 import { checkObjects, requireNoBlockers } from './check.ts';
@@ -13,7 +14,8 @@ import { settingsBlockers } from './settings.ts';
 export async function checkClone({ metadata, spec }: ClusterObject, source: Tenant, warnings: string[]): Promise<void> {
   const from = apiSettingsOf(await source.config());
   if (spec.version === from.kubernetesVersion) return;
-  const settings = { ...(await inheritedSettings(source)), ...spec.settings };
+  const inherited = await inheritedSettings(source);
+  const settings = { ...inherited, ...withInherited(inherited, spec.settings ?? {}, spec.version!) };
   const change = { from, to: v.parse(v.object(gateFields), { ...settings, kubernetesVersion: spec.version }) };
   const report = await checkObjects(source.keyspace(), change, { isCopy: true });
   warnings.push(...(await removedApiWarnings(change)), ...report.warnings);

@@ -130,7 +130,8 @@ describe('a cluster stored with settings above the defaults', () => {
 
   test('does not pass them to a clone, even behind an override', async () => {
     expect(await tryCreate({ from: 'old' })).toContain('more than 100 simulated nodes');
-    const spec = { from: 'old', settings: { simulatedNodes: 1, auditLogOptions: {} } };
+    const spec = { from: 'old', settings: { simulatedNodes: 1, auditLogOptions: { format: 'json' } } };
+    expect(await tryCreate({ ...spec, settings: { simulatedNodes: 1, auditLogOptions: {} } })).toContain('format');
     expect(await outcome('POST', CLUSTERS, manifest('copy', spec), 'ann')).toBe('allowed');
     for (const _ of ['before the copy', 'after it']) {
       expect(await tryUpdate('copy', { settings: { simulatedNodes: null } })).toContain('more than 100 simulated');
