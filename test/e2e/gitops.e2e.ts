@@ -20,10 +20,19 @@ test('one manifest gives a usable cluster, and removing the field ends the acces
         KUBECONFIG: '.gunwale/operator.kubeconfig',
       }),
     );
-  const [apply, update, ...others] = codeBlocksOf(readPage('docs/gitops.md'));
+  const [apply, update, role, ...others] = codeBlocksOf(readPage('docs/gitops.md'));
   expect(others).toEqual([]);
   expect(await run(apply!.text)).toContain('namespace/web created');
   expect(await run(update!.text)).toBe('Cluster shop is updated.\n'.repeat(2));
   expect(await run('kubectl get secrets -o name')).toBe('');
   await expect(run('kubectl --kubeconfig shop.kubeconfig get --raw /clusters/shop/api')).rejects.toThrow('logged in');
+
+  await run(`${role!.text}
+    kubectl create clusterrole creator --verb=create --resource=clusters.tenancy.gunwale.dev
+    kubectl create clusterrolebinding creator --clusterrole=creator --user=ann@example.com`);
+  const asOwner = apply!.text
+    .replaceAll('shop', 'own')
+    .replace('namespace: default', 'namespace: ann')
+    .replaceAll(/kubectl (apply|wait|get)/g, '$& --as ann@example.com --namespace ann');
+  expect(await run(asOwner)).toContain('namespace/web created');
 }, 120_000);
