@@ -17,6 +17,7 @@ spec:
           claimMappings:
             # Clusters belong to a user name, so all runs of a repository share theirs.
             username: { claim: repository, prefix: "ci:" }
+            uid: { claim: repository_id }
             groups: { claim: repository_owner, prefix: "ci:" }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -51,3 +52,5 @@ spec:
   clusters: 20
   replicas: 60
   storage: 20Gi
+  # Repository 7 may use preview-7-42, but neither staging nor a name of repository 8.
+  names: ["*-{uid}-{word}"]

@@ -4,6 +4,8 @@ import { readFileSync } from 'node:fs';
 import type { HostedInputs } from './inputs.ts';
 import { runnerVariable } from './runner.ts';
 
+const MAX_NAME_LENGTH = 63;
+
 export interface Plan {
   name: string;
   /** A pull request's preview has the same name in every run, and the others have a new one. */
@@ -27,11 +29,14 @@ export function planPreview(inputs: HostedInputs): Plan {
   const pull = event.pull_request;
   requireToken(pull);
   const keep = inputs.keep ?? pull !== undefined;
+  // Every name ends with the repository's id and one word, which a quota reserves with `*-{uid}-{word}`.
+  const repository = runnerVariable('GITHUB_REPOSITORY_ID');
   if (pull === undefined || !keep) {
-    const name = `${inputs.name}-${runnerVariable('GITHUB_RUN_ID')}-${randomBytes(4).toString('hex')}`;
+    const end = `-${repository}-${randomBytes(4).toString('hex')}`;
+    const name = `${inputs.name}-${runnerVariable('GITHUB_RUN_ID')}`.slice(0, MAX_NAME_LENGTH - end.length) + end;
     return { name, operation: 'create', keep };
   }
-  const name = `${inputs.name}-${runnerVariable('GITHUB_REPOSITORY_ID')}-${pull.number}`;
+  const name = `${inputs.name}-${repository}-${pull.number}`;
   return { name, operation: pull.state === 'closed' ? 'delete' : 'replace', keep };
 }
 

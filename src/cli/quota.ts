@@ -3,14 +3,20 @@ import { createHash } from 'node:crypto';
 import { type Command, InvalidArgumentError } from 'commander';
 import { TENANCY_VERSION } from '../apiserver/tenants/cluster-resource.ts';
 import { DEFAULT_QUOTA, type OwnerQuota, type OwnerQuotaSpec, QUOTAS_PATH } from '../apiserver/tenants/owner-quota.ts';
-import { UsageError } from '../local/usage.ts';
+import { names as commaList, UsageError } from '../local/usage.ts';
 import type { Client } from './client.ts';
 import { managementCommand, ownerName, systemClient } from './management.ts';
 import { outputOption, printJson, printTable, say } from './output.ts';
 import type { TargetFlags } from './target.ts';
 
 type SelectFlags = TargetFlags & { owner?: string; default?: boolean };
-type SetFlags = SelectFlags & { clusters?: number; replicas?: number; storage?: string; maxTtl?: string };
+type SetFlags = SelectFlags & {
+  clusters?: number;
+  replicas?: number;
+  storage?: string;
+  maxTtl?: string;
+  names?: string[];
+};
 
 export function declareQuota(parent: Command): void {
   const quota = parent.command('quota').description("limit each owner's clusters");
@@ -27,6 +33,7 @@ export function declareQuota(parent: Command): void {
     .option('--replicas <count>', 'sum of their replicas', count)
     .option('--storage <quantity>', 'sum of their storage limits, such as 20Gi')
     .option('--max-ttl <duration>', 'longest TTL, such as 72h, or "unlimited"')
+    .option('--names <patterns>', 'names that the clusters may have, such as team-a-*,dev-{owner-id}', commaList)
     .action(setQuota);
   withSelection(managementCommand(quota, 'delete', 'delete a quota')).action(deleteQuota);
 }
@@ -58,9 +65,9 @@ const nameFor = (owner: string | undefined): string =>
 
 async function setQuota(flags: SetFlags): Promise<void> {
   const { owner, clusters, replicas, storage, maxTtl: maxTTL } = flags;
-  if ((clusters ?? replicas ?? storage ?? maxTTL) === undefined)
-    throw new UsageError('Pass at least one of --clusters, --replicas, --storage and --max-ttl.');
-  const spec: OwnerQuotaSpec = { owner, clusters, replicas, storage, maxTTL };
+  if ((clusters ?? replicas ?? storage ?? maxTTL ?? flags.names) === undefined)
+    throw new UsageError('Pass at least one of --clusters, --replicas, --storage, --max-ttl and --names.');
+  const spec: OwnerQuotaSpec = { owner, clusters, replicas, storage, maxTTL, names: flags.names };
   const { system, names } = await selected(flags);
   const quota = { apiVersion: TENANCY_VERSION, kind: 'OwnerQuota', metadata: { name: nameFor(owner) }, spec };
   const requests =
@@ -84,6 +91,7 @@ function printQuotas(quotas: OwnerQuota[]): void {
     metadata.name,
     spec.owner ?? '<all>',
     ...[spec.clusters, spec.replicas, spec.storage, spec.maxTTL].map((limit) => String(limit ?? '-')),
+    spec.names === undefined ? '-' : spec.names.join() || '<none>',
   ]);
-  printTable([['NAME', 'OWNER', 'CLUSTERS', 'REPLICAS', 'STORAGE', 'MAX TTL'], ...rows]);
+  printTable([['NAME', 'OWNER', 'CLUSTERS', 'REPLICAS', 'STORAGE', 'MAX TTL', 'NAMES'], ...rows]);
 }

@@ -1,5 +1,5 @@
 /** Interprets the conditions of a Cluster. */
-import type { ClusterCondition, ClusterObject } from './cluster-resource.ts';
+import { CLUSTER_FINALIZER, type ClusterCondition, type ClusterObject } from './cluster-resource.ts';
 
 /** These are absent until they first apply, and True while they do. */
 export const WORK_SET_ASIDE = 'WorkSetAside';
@@ -35,7 +35,13 @@ export function failureOf(cluster: ClusterObject): string | undefined {
   return condition?.reason === 'Failed' ? condition.message : undefined;
 }
 
+export const finalizerWait = (finalizers: string[]): string =>
+  `the data is erased, and the deletion waits for the finalizer${finalizers.length > 1 ? 's' : ''} ${finalizers.join(', ')}`;
+
 export function progressOf(cluster: ClusterObject): string {
+  const { deletionTimestamp, finalizers = [] } = cluster.metadata;
+  if (deletionTimestamp && finalizers.length > 0 && !finalizers.includes(CLUSTER_FINALIZER))
+    return finalizerWait(finalizers);
   return reconciled(cluster)?.message || 'waiting for the controller';
 }
 

@@ -20,6 +20,8 @@ export interface OwnerQuotaSpec {
   storage?: string;
   /** A duration, or {@link UNLIMITED_TTL}. */
   maxTTL?: string;
+  /** Patterns, one of which a cluster's name must match when the owner gets it. */
+  names?: string[];
 }
 
 export interface OwnerQuota {

@@ -42,6 +42,7 @@ async function startIssuer(): Promise<Issuer> {
       iss: url,
       aud: searchParams.get('audience')!,
       repository: 'my-org/web',
+      repository_id: '7',
       repository_owner: 'my-org',
     };
     const value = await new SignJWT(claims)

@@ -26,6 +26,7 @@ import { admitProtections } from '../settings/guards.ts';
 import { inheritanceOf, privilegedClone } from './clone-limits.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
+import { overruleFinalizers } from './finalizers.ts';
 import { setMarks } from './marks.ts';
 import { isServer, ownerId } from './owners.ts';
 import { costlyChange, mayEscalate, objectBytes, privilegedChange, requireEscalate } from './privileges.ts';
@@ -94,7 +95,7 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   const { name } = (cluster ?? old)!.metadata;
   if (cluster === undefined) {
     if (isBuiltIn(name)) throw refusal({ ...attributes, name }, 'a built-in cluster cannot be deleted');
-    return;
+    return overruleFinalizers(attributes);
   }
   if (isServer(ctx.user)) return;
   const errors = [

@@ -7,6 +7,7 @@ import {
   LOST_REPLICAS_ANNOTATION,
   SUSPENDED_BY_ANNOTATION,
 } from '../../tenants/cluster-resource.ts';
+import { markFinalizers } from './finalizers.ts';
 import { mayEscalate } from './privileges.ts';
 import { differs } from './validation.ts';
 
@@ -52,6 +53,7 @@ export async function setMarks(ctx: RequestContext, object: KubeObject, old: Kub
   // `kubectl replace` sends no annotations. An empty value withdraws the declaration.
   const lost = before?.metadata.annotations?.[LOST_REPLICAS_ANNOTATION];
   if (lost !== undefined) annotations[LOST_REPLICAS_ANNOTATION] ??= lost;
+  await markFinalizers(ctx, cluster, before);
   const by = await suspendedBy(ctx, cluster, before);
   if (by === undefined) delete annotations[SUSPENDED_BY_ANNOTATION];
   else annotations[SUSPENDED_BY_ANNOTATION] = by;

@@ -48,18 +48,17 @@ export async function reconcileHere(deployment: Deployment, cluster: ClusterObje
   const expiry = expiryOf(cluster);
   const deleting = cluster.metadata.deletionTimestamp !== undefined;
   const ending = deleting || expiry <= deployment.now().getTime();
-  const run = ending
-    ? (deleting ? tearDown : expire)(deployment, cluster).then((): RunResult => ({ dueAt: Infinity }))
-    : converge(deployment, cluster, steps);
+  const run = ending ? (deleting ? tearDown : expire)(deployment, cluster) : converge(deployment, cluster, steps);
   const result = await run.catch((error: unknown) => reportFailure(deployment, cluster, error));
   return ending ? result : { ...result, dueAt: Math.min(result.dueAt, expiry) };
 }
 
 /** The precondition lets a concurrent extension of the TTL win. */
-async function expire(deployment: Deployment, { metadata }: ClusterObject): Promise<void> {
+async function expire(deployment: Deployment, { metadata }: ClusterObject): Promise<RunResult> {
   const { name, uid, resourceVersion } = metadata;
   const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
   await callSystem(deployment, 'DELETE', `${CLUSTERS_PATH}/${name}`, options);
+  return { dueAt: Infinity };
 }
 
 async function converge(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {

@@ -1,18 +1,20 @@
 import { UnavailableError } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
-import { CLUSTER_FINALIZER, CLUSTERS_PATH, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
+import { CLUSTER_FINALIZER, type ClusterObject, isReady } from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { removeKubeconfigSecret } from '../kubeconfig-secret/step.ts';
+import type { RunResult } from '../operations.ts';
 import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';
 import { forgetRestore } from '../snapshots/marker.ts';
 import { closeAccount } from '../usage/accounts.ts';
-import { callSystem, initialRef, publishedTenant, readCluster } from './objects.ts';
+import { releaseFinalizers } from './finalizers.ts';
+import { initialRef, publishedTenant } from './objects.ts';
 import { READY, unmet, updateStatus } from './status.ts';
 import { closeStreams } from './streams.ts';
 
 /** Erases a deleted cluster. The directory entry, which names the replicas, and the finalizer go last. */
-export async function tearDown(deployment: Deployment, cluster: ClusterObject): Promise<void> {
-  if (!cluster.metadata.finalizers?.includes(CLUSTER_FINALIZER)) return;
+export async function tearDown(deployment: Deployment, cluster: ClusterObject): Promise<RunResult> {
+  if (!cluster.metadata.finalizers?.includes(CLUSTER_FINALIZER)) return releaseFinalizers(deployment, cluster);
   const tenant = await publishedTenant(deployment, cluster);
   const marked = tenant !== undefined && isReady(cluster) && (await markDeleted(tenant));
   await updateStatus(deployment, cluster, {}, [unmet(READY, 'Deleting', 'the cluster is being deleted')]);
@@ -30,7 +32,7 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
   await forgetRestore(deployment, ref);
   await deployment.unpublish(ref);
   await (await import('../snapshots/leftovers.ts')).retireSnapshots(deployment, cluster);
-  await removeFinalizer(deployment, cluster);
+  return releaseFinalizers(deployment, cluster);
 }
 
 /** Stops all clients at one revision. A cluster without a quorum must still be deletable, and the purge stops them too. */
@@ -39,12 +41,4 @@ async function markDeleted(tenant: Tenant): Promise<boolean> {
     .updateSettings((current) => ({ ...current, state: 'deleted' }))
     .catch((error: unknown) => void logPlatformError('marking a cluster as deleted', error));
   return stored !== undefined;
-}
-
-async function removeFinalizer(deployment: Deployment, { metadata: { name, uid } }: ClusterObject): Promise<void> {
-  const current = await readCluster(deployment.system.keyspace(), name);
-  if (current === undefined || current.metadata.uid !== uid) return;
-  const { resourceVersion, finalizers = [] } = current.metadata;
-  const metadata = { resourceVersion, finalizers: finalizers.filter((finalizer) => finalizer !== CLUSTER_FINALIZER) };
-  await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${name}`, { metadata });
 }

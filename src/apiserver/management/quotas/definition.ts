@@ -9,6 +9,7 @@ import { DEFAULT_QUOTA, type OwnerQuota, UNLIMITED_TTL } from '../../tenants/own
 import { isServer, ownerId } from '../lifecycle/owners.ts';
 import { limitOf } from './amounts.ts';
 import { touchQuotas } from './enforcement.ts';
+import { isNamePattern } from './names.ts';
 
 const NAME = `ownerquotas.${TENANCY_GROUP}`;
 
@@ -30,6 +31,15 @@ const spec: JsonObject = {
     replicas: count('Sum of spec.replicas.'),
     storage: text('Sum of spec.limits.storage, for example 20Gi.', 32),
     maxTTL: text(`Longest spec.ttl, for example 72h, or "${UNLIMITED_TTL}". With a limit, clusters need a TTL.`, 32),
+    names: {
+      type: 'array',
+      description: "Patterns, one of which a cluster's name must match when it is created or transferred.",
+      maxItems: 64,
+      items: text(
+        '* is any text, {word} is text without a hyphen, {uid} is the uid of the owner, and {owner-id} is a digest of their name.',
+        128,
+      ),
+    },
   },
 };
 
@@ -52,6 +62,7 @@ export const quotaDefinition: JsonObject = {
           { name: 'Replicas', type: 'integer', jsonPath: '.spec.replicas' },
           { name: 'Storage', type: 'string', jsonPath: '.spec.storage' },
           { name: 'Max TTL', type: 'string', jsonPath: '.spec.maxTTL' },
+          { name: 'Names', type: 'string', jsonPath: '.spec.names' },
         ],
         schema: {
           openAPIV3Schema: {
@@ -75,6 +86,15 @@ function quotaErrors({ metadata, spec }: OwnerQuota): StatusCause[] {
     errors.push(causes.invalid('spec.storage', spec.storage, 'must be a quantity of 0 or more, such as 20Gi'));
   if (!((limitOf(spec, 'maxTTL') ?? 1) > 0))
     errors.push(causes.invalid('spec.maxTTL', spec.maxTTL, `must be a duration such as 72h, or "${UNLIMITED_TTL}"`));
+  for (const [i, pattern] of (spec.names ?? []).entries())
+    if (!isNamePattern(pattern))
+      errors.push(
+        causes.invalid(
+          `spec.names[${i}]`,
+          pattern,
+          'may have only lowercase letters, digits, hyphens, *, {word}, {uid} and {owner-id}',
+        ),
+      );
   return errors;
 }
 

@@ -26,6 +26,7 @@ import { formatBytes } from '../../tenants/limits.ts';
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 import { type Amounts, amountsOf, DIMENSIONS, type Dimension, limitOf, NOTHING } from './amounts.ts';
+import { nameViolations } from './names.ts';
 
 /** Written with every quota. Absent if there has never been one. */
 const QUOTAS_KEY = '/gunwale/quotas/changed';
@@ -109,6 +110,8 @@ async function charge(attributes: Attributes, contended: boolean): Promise<Charg
     const quota = bindingQuota(quotas, dimension);
     return quota === undefined ? [] : excess(growth, others, quota, dimension);
   });
+  if (growing.includes('clusters'))
+    reasons.push(...nameViolations(name, { id, uid: owner === user.name ? user.uid : undefined }, quotas));
   if (reasons.length > 0) {
     // This read lets the next writer in the queue go.
     if (contended) await keyspace.get([key], { type: 'linearizable' });
