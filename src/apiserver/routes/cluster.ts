@@ -23,13 +23,13 @@ import {
   clusterUpdateSchema,
   versionUpdateSchema,
 } from '../tenants/management.ts';
-import { generateAdminToken, normalized, type StoredSettings } from '../tenants/settings.ts';
+import { frontProxyChangeError, generateAdminToken, normalized, type StoredSettings } from '../tenants/settings.ts';
 import type { Tenant } from '../tenants/tenant.ts';
 
 const NAME = 'default';
 
 /** Runs after an update that was not a dry run. */
-type Updated = (hasNewVersion: boolean) => unknown;
+type Updated = (changesStatus: boolean) => unknown;
 
 /** The caller has checked the operator token. */
 export function serveCluster(request: ClientRequest, tenant: Tenant, updated: Updated): Promise<Response> {
@@ -112,8 +112,10 @@ async function apply(
         `its replicas cannot be moved by a deploy; deploy with the placement it was created with, ${created}`,
       );
     const settings = { ...(update.replace ? {} : before.settings), ...update.settings };
-    const excess = expressionLimitError({ kubernetesVersion: before.kubernetesVersion, ...settings }, before.settings);
-    if (excess !== undefined) throw badRequest(excess);
+    const error =
+      frontProxyChangeError(settings, before.settings) ??
+      expressionLimitError({ kubernetesVersion: before.kubernetesVersion, ...settings }, before.settings);
+    if (error !== undefined) throw badRequest(error);
     return normalized({
       ...before,
       settings,
@@ -127,6 +129,6 @@ async function apply(
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), new Date());
   // A deploy restarts the server. Changed settings have requested the resync already.
   if (unchanged) await tenant.keyspace().propose({ conditions: [], operations: [resyncOperation()] });
-  await updated(releaseOf(existing) !== releaseOf(stored));
+  await updated(existing === undefined ? releaseOf(existing) !== releaseOf(stored) : !unchanged);
   return stored;
 }

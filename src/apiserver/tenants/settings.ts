@@ -1,7 +1,9 @@
 /** The record that holds a cluster's settings and keys: a JWE under a key derived from the root key. */
 
 import { CompactEncrypt, compactDecrypt, decodeProtectedHeader } from 'jose';
+import { at, text, texts } from '../../machinery/api/fields.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
+import type { JsonObject } from '../../machinery/api/object.ts';
 import { DEFAULT_RELEASE, isRelease, type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { keyPairFault } from '../../machinery/certificates/key-pair.ts';
 import {
@@ -14,6 +16,7 @@ import { traitsOfName } from '../../protocol/cluster-traits.ts';
 import { ShardAbsentError } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import { frontProxyError } from '../config/authn/front-proxy.ts';
 import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
 import { keptProtections, type Protection } from '../config/protections.ts';
 import type { ApiSettings } from '../config/served-apis.ts';
@@ -146,6 +149,18 @@ export function tenantSettingsError(
   } catch (error) {
     return (error as Error).message;
   }
+}
+
+function proxyTrustOf(settings: object | undefined): Parameters<typeof frontProxyError>[0] {
+  const proxy = at(settings as JsonObject, 'authentication', 'requestHeader');
+  const requestHeader = { clientCA: text(at(proxy, 'clientCA')), allowedNames: texts(at(proxy, 'allowedNames')) };
+  return { clientCA: text(at(settings as JsonObject, 'clientCA')), authentication: { requestHeader } };
+}
+
+/** Why a change of the front proxy or the client CAs is unsafe. What is stored may stay. */
+export function frontProxyChangeError(settings: object, before: object | undefined): string | undefined {
+  const trust = proxyTrustOf(settings);
+  return JSON.stringify(trust) === JSON.stringify(proxyTrustOf(before)) ? undefined : frontProxyError(trust);
 }
 
 /** Why a deployment cannot hold these settings of any cluster; undefined if it can. */

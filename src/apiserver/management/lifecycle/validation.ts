@@ -21,7 +21,7 @@ import {
 } from '../../tenants/cluster-resource.ts';
 import { restrictionErrors } from '../../tenants/limits.ts';
 import { MAX_SETTINGS_BYTES } from '../../tenants/management.ts';
-import { tenantSettingsError } from '../../tenants/settings.ts';
+import { frontProxyChangeError, tenantSettingsError } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { scheduleRefusal } from '../jurisdiction.ts';
 
@@ -132,6 +132,7 @@ function settingsErrors(
   const kubernetesVersion = version ?? old?.status?.version;
   const error =
     tenantSettingsError(settings, kubernetesVersion) ??
+    frontProxyChangeError(settings, old?.spec.settings) ??
     expressionLimitError({ ...settings, kubernetesVersion }, old?.spec.settings);
   // The value is left out because it may hold secrets.
   if (error !== undefined)
