@@ -23,7 +23,7 @@ import { requestUrl } from '../apiserver/request/url.ts';
 import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
 import { fingerprintOf, rootKeysOf } from '../apiserver/tenants/root-key.ts';
 import { RELEASES } from '../machinery/api/releases.ts';
-import { badRequest, methodNotAllowed } from '../machinery/status/status.ts';
+import { badRequest } from '../machinery/status/status.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -47,7 +47,6 @@ export async function serveBackup(
   runtime: TenantRuntime,
   action: string,
 ): Promise<Response> {
-  if (request.method !== (['info', 'names', 'section'].includes(action) ? 'GET' : 'POST')) throw methodNotAllowed();
   const url = new URL(requestUrl(request.url));
   if (action === 'info') return respondJson(await infoOf(deployment));
   if (action === 'names') return respondJson(await clusterNames(deployment, url.searchParams.get('after') ?? ''));

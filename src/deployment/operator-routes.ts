@@ -1,5 +1,8 @@
-/** Routes for emergencies. They take the operator token, and reach a cluster without a quorum in it or in `system`. */
+/** The routes that the router serves itself, outside any cluster's request pipeline. */
+
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { CLUSTER_PATH, VERSION_PATH } from '../apiserver/tenants/management.ts';
+import { CODE_VERSION_PATH } from '../protocol/code-version.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -13,26 +16,34 @@ type OperatorHandler = (
 
 type Load = () => Promise<OperatorHandler>;
 
-const OWN_PATH = /^(?:\/clusters\/[^/]+)?\/gunwale(\/.*)$/;
-
-/** By path below `[/clusters/NAME]/gunwale`. */
-const ROUTES: [path: RegExp, load: Load][] = [
-  [/^\/shards\/([a-z0-9-]+)\/recovery$/, async () => (await import('./recovery.ts')).serveRecovery],
-  [/^\/replicas\/(\d{1,9})\/snapshot$/, async () => (await import('./replica-snapshot.ts')).serveReplicaSnapshot],
-  [/^\/backup\/(info|names|section|begin|part|finish)$/, async () => (await import('./backup.ts')).serveBackup],
-];
-
 export interface OperatorRoute {
-  load: Load;
+  methods: readonly string[];
+  /** A name stands for a route of the whole deployment. */
+  handler: 'cluster' | 'version' | 'codeVersion' | Load;
   parameter: string;
 }
 
-export function operatorRouteOf(path: string): OperatorRoute | undefined {
-  const below = OWN_PATH.exec(path)?.[1];
-  if (below === undefined) return undefined;
-  for (const [pattern, load] of ROUTES) {
-    const match = pattern.exec(below);
-    if (match !== null) return { load, parameter: match[1] ?? '' };
+const recovery: Load = async () => (await import('./recovery.ts')).serveRecovery;
+const snapshot: Load = async () => (await import('./replica-snapshot.ts')).serveReplicaSnapshot;
+const backup: Load = async () => (await import('./backup.ts')).serveBackup;
+
+/** Patterns are for emergencies: they reach any cluster without a quorum in it or in `system`. */
+const ROUTES: [path: string | RegExp, methods: string[], handler: OperatorRoute['handler']][] = [
+  [CLUSTER_PATH, ['GET', 'PUT'], 'cluster'],
+  [VERSION_PATH, ['GET', 'PUT'], 'version'],
+  [CODE_VERSION_PATH, ['GET'], 'codeVersion'],
+  [/^\/gunwale\/shards\/([a-z0-9-]+)\/recovery$/, ['GET', 'POST'], recovery],
+  [/^\/gunwale\/replicas\/(\d{1,9})\/snapshot$/, ['GET'], snapshot],
+  [/^\/gunwale\/backup\/(info|names|section)$/, ['GET'], backup],
+  [/^\/gunwale\/backup\/(begin|part|finish)$/, ['POST'], backup],
+];
+
+/** `path` is without `/clusters/NAME`. `cluster` is the one that the URL names, if any. */
+export function operatorRouteOf(path: string, cluster: string | undefined): OperatorRoute | undefined {
+  for (const [pattern, methods, handler] of ROUTES) {
+    if (pattern === path && cluster === undefined) return { methods, handler, parameter: '' };
+    const parameter = typeof pattern === 'string' ? undefined : pattern.exec(path)?.[1];
+    if (parameter !== undefined) return { methods, handler, parameter };
   }
   return undefined;
 }

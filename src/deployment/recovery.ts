@@ -6,7 +6,7 @@ import { MembershipError } from '../keyspace/members.ts';
 import { ShardRecovery } from '../keyspace/recovery.ts';
 import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
-import { badRequest, methodNotAllowed, notFound } from '../machinery/status/status.ts';
+import { badRequest, notFound } from '../machinery/status/status.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -32,7 +32,6 @@ export async function serveRecovery(
   const recovery = new ShardRecovery(route, WORKER);
   try {
     if (request.method === 'GET') return Response.json(await recovery.plan());
-    if (request.method !== 'POST') throw methodNotAllowed();
     const wanted = v.safeParse(schema, new TextDecoder().decode(await receiveBody(request, MAX_BODY_BYTES)));
     if (!wanted.success) throw badRequest('expected {"survivor": ID} or {}');
     if (wanted.output.survivor !== undefined) await recovery.force(wanted.output.survivor);

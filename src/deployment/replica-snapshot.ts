@@ -3,7 +3,6 @@ import { snapshotResponse } from '../apiserver/management/snapshots/download.ts'
 import { ORIGINS_HEADER } from '../apiserver/management/snapshots/format.ts';
 import { ObjectReader, snapshotChunks } from '../apiserver/management/snapshots/reader.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
-import { methodNotAllowed } from '../machinery/status/status.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { openReplicaSource } from './replica-source.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -14,7 +13,6 @@ export async function serveReplicaSnapshot(
   runtime: TenantRuntime,
   id: string,
 ): Promise<Response> {
-  if (request.method !== 'GET') throw methodNotAllowed();
   const source = await openReplicaSource(deployment, runtime, Number(id));
   const chunks = snapshotChunks(await ObjectReader.open(source), deployment.now(), request.signal);
   return snapshotResponse(chunks, request.signal, { [ORIGINS_HEADER]: JSON.stringify(source.origins) });

@@ -4,13 +4,14 @@ import { isSameSecret } from '../apiserver/authn/static-token.ts';
 import { bootstrap, isBootstrapped } from '../apiserver/bootstrap/index.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { answerError } from '../apiserver/request/error-response.ts';
+import { type RequestInfo, requestInfo } from '../apiserver/request/info.ts';
 import { releaseMemory } from '../apiserver/request/memory.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
-import { requestUrl, writtenPath } from '../apiserver/request/url.ts';
+import { decodedPath, pathPrefixOf, requestUrl, writtenPath } from '../apiserver/request/url.ts';
 import { serveCluster, serveVersion } from '../apiserver/routes/cluster.ts';
 import { serveCodeVersion, withCodeVersion } from '../apiserver/routes/code-version.ts';
 import { newEncryption } from '../apiserver/tenants/encryption/settings.ts';
-import { CLUSTER_PATH, CLUSTERS, VERSION_PATH } from '../apiserver/tenants/management.ts';
+import { CLUSTERS } from '../apiserver/tenants/management.ts';
 import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
 import { operatorTokens } from '../apiserver/tenants/root-key.ts';
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
@@ -18,8 +19,14 @@ import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
 import { passiveOf } from '../keyspace/view.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../machinery/api/releases.ts';
-import { badRequest, conflict, noSuchResource, tooManyRequests, unauthorized } from '../machinery/status/status.ts';
-import { CODE_VERSION_PATH } from '../protocol/code-version.ts';
+import {
+  badRequest,
+  conflict,
+  methodNotAllowed,
+  noSuchResource,
+  tooManyRequests,
+  unauthorized,
+} from '../machinery/status/status.ts';
 import { CreationRecordError } from '../protocol/creation.ts';
 import { StorageLostError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
@@ -34,12 +41,18 @@ import { type OperatorRoute, operatorRouteOf } from './operator-routes.ts';
 import { hasCredentials, type TenantRuntime } from './runtime.ts';
 
 const CLUSTER_NAME = /^[a-z0-9-]{1,63}$/;
-const REPLICA_ROUTE = /^(\/clusters\/[^/]+)?\/gunwale\/shards\/([a-z0-9-]+)\/replicas$/;
 
 type LookUp = (name: string) => Promise<TenantRef | undefined> | TenantRef | undefined;
 
 export const errorResponse = (error: unknown, request: ClientRequest): Response =>
   answerError(error, request, new URLSearchParams());
+
+/** The pipeline's match, for paths below `/gunwale/`. Other requests are not matched twice. */
+function ownInfo({ method, url }: ClientRequest): RequestInfo | undefined {
+  const path = writtenPath(url);
+  const isOwn = decodedPath(path.slice(pathPrefixOf(path).length)).startsWith('/gunwale/');
+  return isOwn ? requestInfo(method, path, new URLSearchParams()) : undefined;
+}
 
 /** The operator's routes bypass authorization, so they would act with the operator's rights. */
 function rejectImpersonation({ headers }: ClientRequest): void {
@@ -61,16 +74,16 @@ export class Router {
   route(original: ClientRequest): Promise<Response> {
     const { baseHost } = this.deployment.environment;
     const name = clusterNameOf(original.url, baseHost);
-    const path = writtenPath(original.url);
-    if (name === undefined && path === CLUSTER_PATH) return this.#manageDefault(original);
-    if (name === undefined && path === VERSION_PATH) return this.#manageVersion(original);
-    if (name === undefined && path === CODE_VERSION_PATH) return this.#serveCodeVersion(original);
-    const operatorRoute = operatorRouteOf(path);
+    const info = ownInfo(original);
+    // The host names one cluster, and the path another.
+    if (info?.prefix && info.prefix !== `/clusters/${name}`) throw noSuchResource();
+    // Only as written, because a firewall rule may guard these paths.
+    const operatorRoute = info && operatorRouteOf(writtenPath(original.url).slice(info.prefix.length), name);
     if (operatorRoute !== undefined) return this.#serveOperator(original, name, operatorRoute);
     const redirect = consoleRedirect(original, name);
     if (redirect !== undefined) return Promise.resolve(redirect);
-    const response = this.#serve(name, new ReplayableRequest(original));
-    const shard = REPLICA_ROUTE.exec(path)?.[2];
+    const shard = info?.route === '/gunwale/shards/{shard}/replicas' ? info.params.shard : undefined;
+    const response = this.#serve(name, new ReplayableRequest(original), shard !== undefined);
     if (shard === undefined) return response;
     return response.then(async (done) =>
       withCodeVersion(this.deployment.env, await this.#noteMembers(name, shard, done)),
@@ -87,12 +100,12 @@ export class Router {
     return name === 'default' || name === this.deployment.environment.source.defaultTenant.name;
   }
 
-  #serve(name: string | undefined, request: ReplayableRequest): Promise<Response> {
+  #serve(name: string | undefined, request: ReplayableRequest, isReplicaRoute: boolean): Promise<Response> {
     if (name === undefined || this.#isDefault(name)) return this.#serveDefault(request);
     if (name === 'system') return this.#serveSystem(request);
     if (this.deployment.environment.rootKey === undefined) return this.#serveDefault(request);
     if (!CLUSTER_NAME.test(name)) throw noSuchResource();
-    return this.#serveNamed(name, request);
+    return this.#serveNamed(name, request, isReplicaRoute);
   }
 
   /** Throws 503 without a root key. */
@@ -103,9 +116,7 @@ export class Router {
   }
 
   async #manageDefault(request: ClientRequest): Promise<Response> {
-    const { ref, source } = this.deployment.defaultRuntime;
-    if (source.changeError !== undefined) throw conflict(CLUSTERS, 'default', source.changeError);
-    await this.#requireOperator(request);
+    const { ref } = this.deployment.defaultRuntime;
     return serveCluster(request, this.deployment.open(ref), async (hasNewVersion) => {
       await this.#recordExisting(this.deployment.defaultRuntime);
       if (hasNewVersion) reportVersion(this.deployment);
@@ -114,7 +125,6 @@ export class Router {
 
   async #manageVersion(request: ClientRequest): Promise<Response> {
     const { ref, source } = this.deployment.defaultRuntime;
-    await this.#requireOperator(request);
     if (!source.needsRecord && this.#defaultSource !== source) await this.#createDefault();
     return serveVersion(request, this.deployment.open(ref), () => reportVersion(this.deployment));
   }
@@ -150,8 +160,16 @@ export class Router {
       .catch(() => this.deployment.directory.lookUp(name, true));
 
   async #serveOperator(request: ClientRequest, name: string | undefined, route: OperatorRoute): Promise<Response> {
-    await this.#requireOperator(request);
-    const [serve, runtime] = await Promise.all([route.load(), this.#runtimeNamed(name, this.#findInSurvivor)]);
+    const { handler, methods } = route;
+    const { changeError } = this.deployment.defaultRuntime.source;
+    // Such a Worker may have no operator token.
+    if (handler === 'cluster' && changeError !== undefined) throw conflict(CLUSTERS, 'default', changeError);
+    if (handler !== 'codeVersion') await this.#requireOperator(request);
+    if (!methods.includes(request.method)) throw methodNotAllowed();
+    if (handler === 'codeVersion') return this.#serveCodeVersion(request);
+    if (handler === 'cluster') return this.#manageDefault(request);
+    if (handler === 'version') return this.#manageVersion(request);
+    const [serve, runtime] = await Promise.all([handler(), this.#runtimeNamed(name, this.#findInSurvivor)]);
     return serve(request, this.deployment, runtime, route.parameter).finally(() => releaseMemory(request));
   }
 
@@ -235,14 +253,14 @@ export class Router {
   }
 
   /** A cached directory entry is used until the tenant's response casts doubt on it. */
-  async #serveNamed(name: string, request: ReplayableRequest): Promise<Response> {
+  async #serveNamed(name: string, request: ReplayableRequest, isReplicaRoute: boolean): Promise<Response> {
     const { directory } = this.deployment;
     const cached = directory.cached(name);
     const ref = cached ?? (await directory.lookUp(name, hasCredentials(request)));
     if (ref === undefined) throw noSuchCluster(name);
     const runtime = this.deployment.runtimeOf(ref);
     const { doubts } = runtime;
-    const response = await this.#serveTenant(ref, request);
+    const response = await this.#serveTenant(ref, request, isReplicaRoute);
     this.deployment.measure(runtime);
     if (response.status < 400 && cached === undefined) this.deployment.repairs.checkDirectory(runtime);
     if (response.status < 400 || (!runtime.deleted && runtime.doubts === doubts)) return response;
@@ -251,12 +269,12 @@ export class Router {
     if (current?.uid !== ref.uid) this.deployment.evict(ref.uid);
     if (current === undefined || current.uid === ref.uid) throw noSuchCluster(name);
     if (!request.canReplay) throw tooManyRequests(`cluster "${name}" was created again, please try again`, 1);
-    return this.#serveTenant(current, request);
+    return this.#serveTenant(current, request, isReplicaRoute);
   }
 
-  async #serveTenant(ref: TenantRef, request: ReplayableRequest): Promise<Response> {
+  async #serveTenant(ref: TenantRef, request: ReplayableRequest, isReplicaRoute: boolean): Promise<Response> {
     try {
-      const byOperator = REPLICA_ROUTE.test(writtenPath(request.url)) && (await this.#isOperator(request));
+      const byOperator = isReplicaRoute && (await this.#isOperator(request));
       if (byOperator) rejectImpersonation(request);
       const access = byOperator ? 'operator' : 'client';
       return await this.#serveClient(this.deployment.runtimeOf(ref), { access, request });

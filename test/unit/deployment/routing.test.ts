@@ -212,3 +212,19 @@ test.each(['/gunwale/v1/clusters/default', '/gunwale/backup/info'])('%s refuses 
   const response = await deployment.fetch(new Request(`https://example.test${path}`, { headers }));
   expect(await response.json()).toMatchObject({ code: 400, message: expect.stringContaining('impersonation') });
 });
+
+test("the operator's routes match the method, the whole path and one cluster", async () => {
+  const deployment = await memoryDeployment({ GUNWALE_HOST: 'example.test' });
+  const headers = { authorization: `Bearer ${deployment.operatorToken}` };
+  for (const [method, url, code] of [
+    ['GET', 'system.example.test/clusters/system/gunwale/backup/info', 200],
+    ['GET', 'system.example.test/clusters/default/gunwale/backup/info', 404],
+    ['GET', 'system.example.test/gunwale/backup/info/more', 404],
+    ['GET', 'system.example.test/gunwale/v1/code-version', 404],
+    ['GET', 'example.test/gunwale/backup/begin', 405],
+    ['DELETE', 'example.test/gunwale/shards/main/recovery', 405],
+    ['POST', 'example.test/gunwale/replicas/1/snapshot', 405],
+    ['DELETE', 'example.test/gunwale/v1/clusters/default', 405],
+  ] as const)
+    expect((await deployment.fetch(new Request(`https://${url}`, { method, headers }))).status, url).toBe(code);
+});
