@@ -1,5 +1,6 @@
 /** Turns flags into fields of the Worker's configuration (src/apiserver/config/index.ts). */
 
+import { frontProxyError } from '../apiserver/config/authn/front-proxy.ts';
 import { expressionLimitError } from '../apiserver/config/expression-limits.ts';
 import { parseConfig } from '../apiserver/config/index.ts';
 import { capacityError } from '../apiserver/tenants/settings.ts';
@@ -59,7 +60,8 @@ export function validateSettings(settings: Settings): void {
   const tenant = { uid: 'default', name: 'default', replicas: [1] };
   try {
     // `clusterSigning` is completed later with the cluster's CA.
-    parseConfig(JSON.stringify({ ...settings, clusterSigning: undefined, tenant }));
+    const unsafe = frontProxyError(parseConfig(JSON.stringify({ ...settings, clusterSigning: undefined, tenant })));
+    if (unsafe !== undefined) throw new Error(`configuration: ${unsafe}`);
   } catch (error) {
     throw new UsageError(`Invalid ${(error as Error).message}`);
   }

@@ -87,7 +87,7 @@ function byFlags(flags: AuthorizationFlags): GivenAuthorizer[] | undefined {
   if (new Set(modes).size < modes.length) throw new UsageError('--authorization-mode names one twice.');
   return modes.map((type) => ({
     type,
-    name: type.toLowerCase(),
+    name: type === 'Webhook' ? 'default' : type.toLowerCase(),
     ...(type === 'Webhook' && { webhook: flagWebhook(withDefaults(authorizationFlags, flags)) }),
   }));
 }

@@ -6,6 +6,8 @@ import { workerConfig } from '../../../../src/local/cluster.ts';
 import { authenticationOf } from '../../../../src/local/flags/readers/authentication.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 import type { ClusterKeys } from '../../../../src/local/pki/certificates.ts';
+import { settingsWithDefaults } from '../../../../src/local/settings.ts';
+import { authority } from '../../../support/authority.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-flags-'));
 const read = (...args: string[]) => authenticationOf(parseOptions(args).authentication, 'https://own');
@@ -152,4 +154,17 @@ describe('an authority of clients besides the own one', () => {
     expect(() => clientCA('--client-ca-file', file('empty.pem', 'x'))).toThrow('holds no PEM certificate');
     expect(() => clientCA('--client-ca-file', join(folder, 'none'))).toThrow('cannot be read');
   });
+});
+
+test('a front proxy CA that is also the client CA needs allowed names', async () => {
+  const ca = file('shared.pem', (await authority('shared')).certificate);
+  const flags = [
+    `--client-ca-file=${ca}`,
+    `--requestheader-client-ca-file=${ca}`,
+    '--requestheader-username-headers=X-User',
+  ];
+  expect(() => settingsWithDefaults(parseOptions(flags))).toThrow('any client could act as any user');
+  expect(settingsWithDefaults(parseOptions([...flags, '--requestheader-allowed-names=proxy']))).toHaveProperty(
+    'clientCA',
+  );
 });

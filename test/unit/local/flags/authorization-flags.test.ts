@@ -52,7 +52,11 @@ describe('the flags of authorization', () => {
       authorizers: [
         { type: 'Node' },
         { type: 'ABAC' },
-        { type: 'Webhook', webhook: { subjectAccessReviewVersion: 'v1', authorizedTTL: '1m', connection: reads } },
+        {
+          type: 'Webhook',
+          name: 'default',
+          webhook: { subjectAccessReviewVersion: 'v1', authorizedTTL: '1m', connection: reads },
+        },
       ],
     });
   });

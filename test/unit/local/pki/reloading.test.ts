@@ -69,7 +69,7 @@ test.each([
 
 test('files that kube-apiserver reads once are not reloaded along with others', async () => {
   const { path, poll, config } = await watch(
-    `${SERVING} --token-auth-file=DIR/tokens --client-ca-file=DIR/a.crt --requestheader-client-ca-file=DIR/a.crt --oidc-issuer-url=https://i.example --oidc-client-id=c --oidc-ca-file=DIR/oidc`,
+    `${SERVING} --token-auth-file=DIR/tokens --client-ca-file=DIR/a.crt --requestheader-client-ca-file=DIR/a.crt --requestheader-allowed-names=proxy --oidc-issuer-url=https://i.example --oidc-client-id=c --oidc-ca-file=DIR/oidc`,
     { tokens: 'old-token,u,1\n', oidc: first.cert },
   );
   writeFileSync(path('tokens'), 'new-token,u,1\n');
