@@ -1,9 +1,20 @@
+import { nodeOf } from '../apiserver/authz/node.ts';
+import { chosen } from '../apiserver/config/admission/order.ts';
+import type { Config } from '../apiserver/config/index.ts';
+import { isEnabled } from '../machinery/api/features.ts';
 import { condition, int, mapOf, objects, text, texts } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
 import { removalOf } from '../machinery/certificates/deadlines.ts';
-import { commonName, KUBELET_CLIENT_SIGNER, parseRequest, signers } from '../machinery/certificates/requests.ts';
+import {
+  KUBELET_CLIENT_SIGNER,
+  otherNodeError,
+  signers,
+  superuserError,
+  verifiedRequestOf,
+} from '../machinery/certificates/requests.ts';
 import { SigningError, signRequest } from '../machinery/certificates/sign.ts';
+import { fail, X509Error } from '../machinery/certificates/x509/der.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
@@ -21,6 +32,25 @@ const APPROVALS = [
   },
   { subresource: 'nodeclient', message: 'Auto approving kubelet client certificate after SubjectAccessReview.' },
 ] as const;
+
+/**
+ * Repeats what admission and approval required of the subject. A release up to 0.2.0 may have admitted or approved the
+ * request, and read another name in it.
+ */
+function subjectError(request: KubeObject, config: Config): string | undefined {
+  const spec = mapOf(request.spec);
+  const name = text(spec.username);
+  const plugins = chosen(config.admissionPlugins);
+  const isRenewal = condition(mapOf(request.status).conditions, 'Approved')?.message === APPROVALS[0].message;
+  const isRestrictedNode =
+    plugins.includes('NodeRestriction') &&
+    !isEnabled(config, 'AllowInsecureKubeletCertificateSigningRequests') &&
+    nodeOf({ name, groups: texts(spec.groups), extra: {} }) !== undefined;
+  return (
+    (isRenewal || isRestrictedNode ? otherNodeError(spec, name) : undefined) ??
+    (plugins.includes('CertificateSubjectRestriction') ? superuserError(spec) : undefined)
+  );
+}
 
 /**
  * The controllers of certificate signing requests: approves those of kubelets that may make them, signs those that are
@@ -68,9 +98,10 @@ export class CertificateRequests {
   async #approve(path: string, request: KubeObject): Promise<boolean> {
     const spec = mapOf(request.spec);
     if (spec.signerName !== KUBELET_CLIENT_SIGNER) return false;
-    const parsed = parseRequest(text(spec.request));
+    const parsed = verifiedRequestOf(spec);
+    if (parsed instanceof X509Error) return false;
     if (signers.get(KUBELET_CLIENT_SIGNER)?.(parsed, texts(spec.usages)) !== undefined) return false;
-    const isOwn = spec.username === commonName(parsed);
+    const isOwn = spec.username === parsed.subject.commonName;
     for (const { subresource, message } of APPROVALS) {
       if (subresource === 'selfnodeclient' && !isOwn) continue;
       if (!(await this.#mayCreate(spec, subresource))) continue;
@@ -98,25 +129,28 @@ export class CertificateRequests {
   }
 
   async #sign(path: string, request: KubeObject): Promise<void> {
-    const authority = this.#connection.config.clusterSigning;
-    const { signerName, usages, expirationSeconds, request: encoded } = mapOf(request.spec);
-    const faultOf = signers.get(text(signerName));
-    if (faultOf === undefined || authority === undefined) return;
-    const parsed = parseRequest(text(encoded));
-    const message = faultOf(parsed, texts(usages));
-    if (message !== undefined) {
-      const failed = { type: 'Failed', reason: 'SignerValidationFailure', message };
-      await this.#addCondition(`${path}/status`, request, failed);
-      return;
-    }
+    const { config } = this.#connection;
+    const authority = config.clusterSigning;
+    const spec = mapOf(request.spec);
+    const { signerName, usages, expirationSeconds } = spec;
+    const errorOf = signers.get(text(signerName));
+    if (errorOf === undefined || authority === undefined) return;
     const lifetime = int(expirationSeconds) || undefined;
     try {
+      const parsed = verifiedRequestOf(spec);
+      if (parsed instanceof X509Error) throw parsed;
+      const message = errorOf(parsed, texts(usages)) ?? subjectError(request, config);
+      if (message !== undefined) fail(message);
       const pem = await signRequest(parsed, texts(usages), lifetime, authority, this.#connection.now());
       await this.#api.update(`${path}/status`, {
         ...request,
         status: { ...mapOf(request.status), certificate: btoa(pem) },
       });
     } catch (error) {
+      if (error instanceof X509Error) {
+        const failed = { type: 'Failed', reason: 'SignerValidationFailure', message: error.message };
+        return this.#addCondition(`${path}/status`, request, failed);
+      }
       if (!(error instanceof SigningError)) throw error;
       logLimited('control loop', `certificate signing request ${request.metadata.name}: ${error.message}`);
     }

@@ -1,26 +1,14 @@
-// The X.509 library needs the metadata API, and needs it first.
-import 'reflect-metadata';
-import { Pkcs10CertificateRequest } from '@peculiar/x509';
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue } from '../../machinery/api/object.ts';
-import { decodePem, requireDer } from '../../util/pem-der.ts';
+import { superuserError } from '../../machinery/certificates/requests.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { onlyCollectionFields, requireSigner } from './permission.ts';
 
 const REQUESTS = 'certificates.k8s.io/certificatesigningrequests';
-const CLIENT_SIGNER = 'kubernetes.io/kube-apiserver-client';
 
 const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
 const signerOf = (spec: JsonValue | undefined): string => text(mapOf(spec).signerName);
-
-/** The subject that base64 text of a PEM certificate request asks for. Throws where it is none. */
-export function subjectOfRequest(request: JsonValue | undefined): { names: string[]; organizations: string[] } {
-  const [block] = decodePem(atob(text(request)));
-  if (block === undefined) throw new TypeError('PEM block type must be CERTIFICATE REQUEST');
-  const { subjectName } = new Pkcs10CertificateRequest(requireDer(block.rawData));
-  return { names: subjectName.getField('CN'), organizations: subjectName.getField('O') };
-}
 
 /** Who may approve requests for a signer. */
 export const certificateApproval: Plugin = {
@@ -57,10 +45,8 @@ export const certificateSubjectRestriction: Plugin = {
   resources: [REQUESTS],
   operations: ['CREATE'],
   validate: (attributes) => {
-    const { signerName, request } = mapOf(attributes.object?.spec);
-    if (signerName !== CLIENT_SIGNER) return;
-    if (!subjectOfRequest(request).organizations.includes('system:masters')) return;
-    throw refuse(attributes, `use of ${CLIENT_SIGNER} signer with system:masters group is not allowed`);
+    const error = superuserError(mapOf(attributes.object?.spec));
+    if (error !== undefined) throw refuse(attributes, error);
   },
 };
 

@@ -1,9 +1,9 @@
 import { isEnabled } from '../../machinery/api/features.ts';
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import { deepCopy, deepEqual, type KubeObject } from '../../machinery/api/object.ts';
+import { otherNodeError } from '../../machinery/certificates/requests.ts';
 import { nodeOf } from '../authz/node.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
-import { subjectOfRequest } from './certificates.ts';
 import { refusal } from './chain.ts';
 import { restrictNode } from './node-restriction/nodes.ts';
 import { restrictPodCertificate } from './node-restriction/pod-certificates.ts';
@@ -62,28 +62,12 @@ const restrictResourceSlice: Restriction = (attributes, node) => {
   throw refuse(attributes, `can only ${verb} ResourceSlice with the same NodeName as the requesting node`);
 };
 
-const KUBELET_SIGNERS: readonly string[] = [
-  'kubernetes.io/kubelet-serving',
-  'kubernetes.io/kube-apiserver-client-kubelet',
-];
-
 const restrictRequest: Restriction = (attributes, node) => {
   if (attributes.operation !== 'CREATE') return;
   if (isEnabled(attributes.ctx.config, 'AllowInsecureKubeletCertificateSigningRequests')) return;
-  const { signerName, request } = mapOf(attributes.object?.spec);
-  if (!KUBELET_SIGNERS.includes(text(signerName))) return;
-  const expected = `system:node:${node}`;
-  if (commonName(attributes, request) !== expected)
-    throw refuse(attributes, `can only create a node CSR with CN=${expected}`);
+  const error = otherNodeError(mapOf(attributes.object?.spec), `system:node:${node}`);
+  if (error !== undefined) throw refuse(attributes, error);
 };
-
-function commonName(attributes: Attributes, request: Parameters<typeof subjectOfRequest>[0]): string {
-  try {
-    return subjectOfRequest(request).names.at(-1) ?? '';
-  } catch (error) {
-    throw refuse(attributes, `unable to parse csr: ${error instanceof Error ? error.message : String(error)}`);
-  }
-}
 
 const restrictions: ReadonlyMap<string, Restriction> = new Map<string, Restriction>([
   ['/pods', restrictPod],

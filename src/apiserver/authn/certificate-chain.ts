@@ -1,90 +1,70 @@
-// The X.509 library needs the metadata API, and needs it first.
-import 'reflect-metadata';
-import {
-  type BasicConstraintsExtension,
-  ExtendedKeyUsage,
-  type ExtendedKeyUsageExtension,
-  KeyUsageFlags,
-  type KeyUsagesExtension,
-  type X509Certificate,
-} from '@peculiar/x509';
+/** Verifies a client's certificate chain (RFC 5280), as far as Go's crypto/x509 does. */
+import type { Certificate } from '../../machinery/certificates/x509/certificate.ts';
+import { permitsNames } from '../../machinery/certificates/x509/name-constraints.ts';
+import { satisfiesPolicies } from '../../machinery/certificates/x509/policies.ts';
+import { isWeak, signatureError, usesSha1 } from '../../machinery/certificates/x509/signature.ts';
 
-const BASIC_CONSTRAINTS = '2.5.29.19';
-const EXTENDED_KEY_USAGE = '2.5.29.37';
-const KEY_USAGE = '2.5.29.15';
-const NAME_CONSTRAINTS = '2.5.29.30';
-const ALTERNATIVE_NAMES = '2.5.29.17';
-const ANY_EXTENDED_KEY_USAGE = '2.5.29.37.0';
-/** Extensions that may be critical: Go's verifier knows them, or takes them for known. */
-const KNOWN: ReadonlySet<string> = new Set([
-  ...['14', '15', '17', '19', '30', '31', '32', '33', '35', '36', '37', '54'].map((last) => `2.5.29.${last}`),
-]);
-/** Signatures that are checked for one certificate at most, as Go does it. */
-const MAX_SIGNATURES = 100;
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
+const ANY_USAGE = '2.5.29.37.0';
+/** Issuers that are tried for one chain at most. */
+const MAX_CANDIDATES = 100;
+/** Go's TLS server rejects larger keys, because they are slow to use. */
+const MAX_KEY_BITS = 8192;
 
-function validAt(certificate: X509Certificate, now: number): boolean {
-  return certificate.notBefore.getTime() <= now && now <= certificate.notAfter.getTime();
-}
-
-function mayAuthenticateClients(certificate: X509Certificate): boolean {
-  const usage = certificate.getExtension<ExtendedKeyUsageExtension>(EXTENDED_KEY_USAGE);
-  if (usage === null || usage === undefined) return true;
-  return usage.usages.some((u) => u === ExtendedKeyUsage.clientAuth || u === ANY_EXTENDED_KEY_USAGE);
-}
-
-/** What is asked of every certificate of a chain. */
-const isSound = (certificate: X509Certificate, now: number): boolean =>
-  validAt(certificate, now) &&
-  mayAuthenticateClients(certificate) &&
-  certificate.extensions.every(({ type, critical }) => !critical || KNOWN.has(type));
-
-/** Whether a certificate may sign others, with so many authorities below it. Roots without any extension are of old. */
-function mayIssue(certificate: X509Certificate, below: number, isRoot: boolean): boolean {
-  const constraints = certificate.getExtension<BasicConstraintsExtension>(BASIC_CONSTRAINTS);
-  if (!constraints) return isRoot && certificate.extensions.length === 0;
-  const usages = certificate.getExtension<KeyUsagesExtension>(KEY_USAGE)?.usages;
-  if (usages !== undefined && (usages & KeyUsageFlags.keyCertSign) === 0) return false;
-  return constraints.ca && (constraints.pathLength === undefined || below <= constraints.pathLength);
-}
-
-const has = (certificate: X509Certificate, type: string) => certificate.extensions.some((e) => e.type === type);
-
-/** An authority that may only name some: it speaks for nobody here who has names of that kind, whichever they are. */
-const isWithinNames = (issuer: X509Certificate, chain: readonly X509Certificate[]): boolean =>
-  !has(issuer, NAME_CONSTRAINTS) || !chain.some((below) => has(below, ALTERNATIVE_NAMES));
-
-/**
- * The certificates from a client's to one of the roots: each valid at `now` (ms), good for client authentication and
- * signed by the next, which may sign (RFC 5280, as far as Go's crypto/x509 checks it). Undefined where there is no such
- * chain. Name constraints are not compared: under an authority that has some, certificates with alternative names are
- * refused.
- */
-export async function chainTo(
-  certificate: X509Certificate,
-  roots: readonly X509Certificate[],
-  intermediates: readonly X509Certificate[],
+/** What every certificate of a chain must satisfy. */
+function isUsable(
+  { notBefore, notAfter, extendedUsages = [], hasUnhandledCritical }: Certificate,
   now: number,
-): Promise<X509Certificate[] | undefined> {
-  let signatures = 0;
-  const signed = async (below: X509Certificate, { publicKey }: X509Certificate) =>
-    ++signatures <= MAX_SIGNATURES && below.verify({ publicKey, signatureOnly: true }).catch(() => false);
+): boolean {
+  if (now < notBefore || now > notAfter || hasUnhandledCritical) return false;
+  return extendedUsages.length === 0 || extendedUsages.includes(CLIENT_AUTH) || extendedUsages.includes(ANY_USAGE);
+}
 
-  async function extended(chain: X509Certificate[]): Promise<X509Certificate[] | undefined> {
+/** Only a root that predates extensions may lack basic constraints. */
+function mayIssue(issuer: Certificate, casBelow: number, isRoot: boolean): boolean {
+  const isCA = issuer.isCA ?? (isRoot && issuer.version < 3);
+  return isCA && !issuer.forbidsSigning && casBelow <= (issuer.maxPathLength ?? casBelow);
+}
+
+const isSignedBy = ({ signature }: Certificate, { publicKey }: Certificate): boolean =>
+  !usesSha1(signature) && signatureError(signature, publicKey) === undefined;
+
+/** A chain may not pass through one subject and key twice. */
+const isSameEntity = (a: Certificate, b: Certificate): boolean =>
+  a.rawSubject.equals(b.rawSubject) &&
+  a.publicKey?.spki.toString('hex') === b.publicKey?.spki.toString('hex') &&
+  JSON.stringify(a.names) === JSON.stringify(b.names);
+
+const satisfiesNameConstraints = (chain: readonly Certificate[]): boolean =>
+  chain.every(
+    ({ nameConstraints }, i) =>
+      !nameConstraints || chain.slice(0, i).every(({ names }) => !names || permitsNames(nameConstraints, names)),
+  );
+
+/** A chain from the leaf to one of the roots that is valid for client authentication at `now` (ms), if there is one. */
+export function chainTo(
+  leaf: Certificate,
+  roots: readonly Certificate[],
+  intermediates: readonly Certificate[],
+  now: number,
+): Certificate[] | undefined {
+  let candidates = 0;
+
+  function mayExtend(chain: readonly Certificate[], issuer: Certificate, isRoot: boolean): boolean {
     const last = chain.at(-1)!;
-    if (roots.some((root) => root.equal(last))) return chain;
-    const issuers = [
-      ...roots.map((issuer) => ({ issuer, isRoot: true })),
-      ...intermediates.map((issuer) => ({ issuer, isRoot: false })),
-    ];
-    for (const { issuer, isRoot } of issuers) {
-      if (issuer.subject !== last.issuer || chain.some((known) => known.equal(issuer))) continue;
-      if (!isSound(issuer, now) || !mayIssue(issuer, chain.length - 1, isRoot) || !isWithinNames(issuer, chain))
-        continue;
-      if (!(await signed(last, issuer))) continue;
-      const whole = isRoot ? [...chain, issuer] : await extended([...chain, issuer]);
-      if (whole !== undefined) return whole;
-    }
-    return undefined;
+    if (!issuer.rawSubject.equals(last.rawIssuer) || ++candidates > MAX_CANDIDATES) return false;
+    if (chain.some((below) => isSameEntity(below, issuer))) return false;
+    return isUsable(issuer, now) && mayIssue(issuer, chain.length - 1, isRoot) && isSignedBy(last, issuer);
   }
-  return isSound(certificate, now) ? extended([certificate]) : undefined;
+
+  function* complete(chain: Certificate[]): Generator<Certificate[]> {
+    for (const root of roots) if (mayExtend(chain, root, true)) yield [...chain, root];
+    for (const issuer of intermediates) if (mayExtend(chain, issuer, false)) yield* complete([...chain, issuer]);
+  }
+
+  if ([leaf, ...intermediates].some(({ publicKey }) => (publicKey?.bits ?? 0) > MAX_KEY_BITS)) return undefined;
+  // A TLS proxy may accept a proof of possession with a key that Go would not.
+  if (leaf.publicKey === undefined || isWeak(leaf.publicKey) || !isUsable(leaf, now)) return undefined;
+  if (roots.some(({ raw }) => raw.equals(leaf.raw))) return [leaf];
+  return complete([leaf]).find((chain) => satisfiesPolicies(chain) && satisfiesNameConstraints(chain));
 }

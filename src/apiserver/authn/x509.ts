@@ -1,13 +1,11 @@
-import { requireDer } from '../../util/pem-der.ts';
-import type { ClientRequest } from '../request/client-request.ts';
-// The X.509 library needs the metadata API, and needs it first.
-import 'reflect-metadata';
-import { X509Certificate } from '@peculiar/x509';
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import { AUTHENTICATED } from '../../machinery/api/identity.ts';
+import { type Certificate, parseCertificate } from '../../machinery/certificates/x509/certificate.ts';
+import { orError, X509Error } from '../../machinery/certificates/x509/der.ts';
 import { unauthorized } from '../../machinery/status/status.ts';
 import { ExpiringCache, hex } from '../../util/cache.ts';
-import { certificatesOfPem } from '../config/authn/certificates.ts';
+import { decodeBundle } from '../../util/pem-der.ts';
+import type { ClientRequest } from '../request/client-request.ts';
+import { withAuthenticated } from './anonymous.ts';
 import { chainTo } from './certificate-chain.ts';
 import type { Authenticated, AuthenticationDeps } from './types.ts';
 
@@ -16,9 +14,11 @@ interface Trust {
   readonly clientCA: string;
 }
 
+type CertifiedSubject = Omit<UserInfo, 'uid'> & { uids: readonly string[] };
+
 /** A verified certificate: who it is, and for how long it and its chain are good. */
 interface Verified {
-  user: UserInfo;
+  user: CertifiedSubject;
   notBefore: number;
   notAfter: number;
   /** Of the client's own certificate. */
@@ -39,8 +39,12 @@ function verifiedBy(trust: Trust): ExpiringCache<Verified> {
   return made;
 }
 
-const COMMON_NAME = '2.5.4.3';
-const ORGANIZATION = '2.5.4.10';
+/** A malformed CA vouches for nobody, and does not lock out the users of the others. */
+const parseRoots = (pem: string): Certificate[] =>
+  decodeBundle(pem).flatMap(({ type, headers, rawData }) => {
+    const root = orError(() => parseCertificate(rawData));
+    return type !== 'CERTIFICATE' || headers > 0 || root instanceof X509Error ? [] : [root];
+  });
 
 async function verify(
   der: Uint8Array<ArrayBuffer>,
@@ -48,24 +52,24 @@ async function verify(
   roots: string,
   now: number,
   onCertificate: AuthenticationDeps['onCertificate'],
-) {
-  const certificate = new X509Certificate(requireDer(der));
-  const expires = certificate.notAfter.getTime();
+): Promise<Verified> {
+  const certificate = parseCertificate(der);
+  const { notAfter: expires, subject } = certificate;
   onCertificate?.(expires);
-  const intermediates = chain.map((c) => new X509Certificate(requireDer(c)));
-  const whole = await chainTo(certificate, certificatesOfPem(roots), intermediates, now);
+  const whole = chainTo(certificate, parseRoots(roots), chain.map(parseCertificate), now);
   if (whole === undefined) throw unauthorized();
   const fingerprint = hex(await crypto.subtle.digest('SHA-256', der));
-  const user: UserInfo = {
-    name: certificate.subjectName.getField(COMMON_NAME).at(-1) ?? '',
-    groups: [...certificate.subjectName.getField(ORGANIZATION), AUTHENTICATED],
+  const user: CertifiedSubject = {
+    name: subject.commonName,
+    groups: [...subject.organizations],
+    uids: subject.uids,
     extra: { 'authentication.kubernetes.io/credential-id': [`X509SHA256=${fingerprint}`] },
   };
   return {
     user,
     expires,
-    notBefore: Math.max(...whole.map(({ notBefore }) => notBefore.getTime())),
-    notAfter: Math.min(...whole.map(({ notAfter }) => notAfter.getTime())),
+    notBefore: Math.max(...whole.map(({ notBefore }) => notBefore)),
+    notAfter: Math.min(...whole.map(({ notAfter }) => notAfter)),
   };
 }
 
@@ -84,7 +88,7 @@ export async function certifiedSubject(
   trust: Trust,
   now: number,
   onCertificate?: AuthenticationDeps['onCertificate'],
-): Promise<UserInfo | undefined> {
+): Promise<CertifiedSubject | undefined> {
   const tls = (request.cf as { tlsClientAuth?: { certRFC9440?: string; certChainRFC9440?: string } } | undefined)
     ?.tlsClientAuth;
   const header = tls?.certRFC9440 ?? '';
@@ -113,9 +117,13 @@ export async function clientCertificate(
   deps: AuthenticationDeps,
 ): Promise<Authenticated | undefined> {
   const { clientCA, edgeClientCertificates } = deps.config;
-  const user =
+  const subject =
     clientCA === '' || !edgeClientCertificates
       ? undefined
       : await certifiedSubject(request, deps.config, deps.now().getTime(), deps.onCertificate);
-  return user === undefined || user.name === '' ? undefined : { user };
+  if (subject === undefined || subject.name === '') return undefined;
+  const { uids, ...user } = subject;
+  const [uid] = uids;
+  if (uids.length > 1 || uid === '') throw unauthorized();
+  return { user: withAuthenticated(uid === undefined ? user : { ...user, uid }) };
 }

@@ -28,9 +28,10 @@ async function certificateLibrary(): Promise<typeof import('@peculiar/x509')> {
 
 export async function makeAuthority(name = 'gunwale-ca'): Promise<KeyPair> {
   const x509 = await certificateLibrary();
+  const { literalName } = await import('../../machinery/certificates/issued-name.ts');
   const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
-    name: `CN=${name}`,
+    name: literalName([{ CN: [name] }]),
     keys,
     signingAlgorithm: SIGNATURE,
     ...validity(CA_LIFETIME_MS),
@@ -72,12 +73,13 @@ export async function certify(
   { subject, usage, names, lifetimeMs }: LeafFields,
 ): Promise<string> {
   const x509 = await certificateLibrary();
+  const { literalName } = await import('../../machinery/certificates/issued-name.ts');
   const { issuedBy } = await import('../../machinery/certificates/authority.ts');
   const issued = await issuedBy(new x509.X509Certificate(ca.cert), ca.key);
   const alternatives = names.map((value) => ({ type: isIP(value) ? ('ip' as const) : ('dns' as const), value }));
   const cert = await x509.X509CertificateGenerator.create({
     ...issued,
-    subject,
+    subject: literalName(subject),
     publicKey,
     ...validity(lifetimeMs),
     extensions: [

@@ -1,9 +1,7 @@
-// The X.509 library needs the metadata API, and needs it first.
-import 'reflect-metadata';
-import { X509Certificate } from '@peculiar/x509';
 import { firstDer } from '../../util/pem-der.ts';
 import { mapOf, objects, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
+import { parseCertificate } from './x509/certificate.ts';
 
 const HOUR_MS = 3_600_000;
 /** How long a request is kept that was answered, and one that waits for an answer or a certificate. */
@@ -12,7 +10,7 @@ const WAITING_MS = 24 * HOUR_MS;
 
 function endOf(certificate: string): number {
   try {
-    return new X509Certificate(firstDer(atob(certificate))).notAfter.getTime();
+    return parseCertificate(firstDer(atob(certificate))).notAfter;
   } catch {
     return Number.POSITIVE_INFINITY;
   }

@@ -3,17 +3,20 @@ import 'reflect-metadata';
 import {
   BasicConstraintsExtension,
   ExtendedKeyUsageExtension,
-  type Extension,
+  Extension,
   KeyUsageFlags,
   KeyUsagesExtension,
-  type Pkcs10CertificateRequest,
-  SubjectAlternativeNameExtension,
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509';
 import { firstDer } from '../../util/pem-der.ts';
+import { deepEqual } from '../api/object.ts';
 import { issuedBy } from './authority.ts';
-import { alternativeNames } from './requests.ts';
+import { copiedAttributes, literalName } from './issued-name.ts';
+import type { VerifiedRequest } from './requests.ts';
+import { ALTERNATIVE_NAMES, countNames, encodeAlternativeNames, noNames } from './x509/alternative-names.ts';
+import { type Certificate, parseCertificate } from './x509/certificate.ts';
+import { fail } from './x509/der.ts';
 
 /** Who signs, and for how long at most. */
 export interface SigningAuthority {
@@ -59,25 +62,25 @@ const BACKDATE = 5 * MINUTE;
 const SHORTEST = 10 * MINUTE;
 /** Certificates that live shorter have their whole time from now on. */
 const SHORT = 8 * 60 * MINUTE;
+/** A larger request's certificate would not fit into `status.certificate`. */
+const MAX_REQUEST_BYTES = 90 << 10;
 
-/** The request cannot be signed; the message says why. */
+/** The request cannot be signed now; the message says why. */
 export class SigningError extends Error {}
 
 /**
  * Signs a request: a certificate of its subject, alternative names and key, in PEM. It lives as long as it asks, between
- * ten minutes and the authority's time. Throws SigningError.
+ * ten minutes and the authority's time. Throws SigningError, or X509Error for a request that can never be signed.
  */
 export async function signRequest(
-  request: Pkcs10CertificateRequest,
+  request: VerifiedRequest,
   usages: readonly string[],
   expirationSeconds: number | undefined,
   authority: SigningAuthority,
   now: Date,
 ): Promise<string> {
   const issuer = new X509Certificate(firstDer(authority.certificate));
-  if (!(await request.verify().catch(() => false))) {
-    throw new SigningError('unable to verify certificate request signature');
-  }
+  if (request.signature.data.length > MAX_REQUEST_BYTES) fail(`the request is larger than ${MAX_REQUEST_BYTES} bytes`);
   const lifetime = Math.min(
     Math.max(expirationSeconds ?? Number.POSITIVE_INFINITY, SHORTEST),
     authority.durationSeconds,
@@ -86,14 +89,22 @@ export async function signRequest(
   const end = after(lifetime < SHORT ? lifetime : lifetime - BACKDATE).getTime();
   if (issuer.notAfter <= now) throw new SigningError('the signer has expired');
   const issued = await issuedBy(issuer, authority.key);
+  const subject = copiedAttributes(request.subject);
+  const extensions = [...usageExtensions(usages), ...issued.extensions];
+  if (countNames(request.names) > 0)
+    extensions.push(
+      new Extension(ALTERNATIVE_NAMES, subject.length === 0, new Uint8Array(encodeAlternativeNames(request.names))),
+    );
   const certificate = await X509CertificateGenerator.create({
     ...issued,
-    subject: request.subjectName,
-    publicKey: request.publicKey,
+    subject: literalName(subject),
+    publicKey: new Uint8Array(request.publicKey.spki),
     notBefore: after(-BACKDATE),
     notAfter: new Date(Math.min(end, issuer.notAfter.getTime())),
-    extensions: [...usageExtensions(usages), ...issued.extensions, ...nameExtensions(request)],
+    extensions,
   });
+  if (!matchesRequest(parseCertificate(certificate.rawData), request))
+    fail('the certificate would not have the requested identity');
   return `${certificate.toString('pem')}\n`;
 }
 
@@ -109,7 +120,13 @@ function usageExtensions(usages: readonly string[]): Extension[] {
   ];
 }
 
-function nameExtensions(request: Pkcs10CertificateRequest): Extension[] {
-  const names = alternativeNames(request).toJSON();
-  return names.length === 0 ? [] : [new SubjectAlternativeNameExtension(names, request.subject === '')];
+/** `issued` comes from the parser that authentication uses. */
+function matchesRequest(issued: Certificate, { subject, names, publicKey }: VerifiedRequest): boolean {
+  return (
+    issued.subject.commonName === subject.commonName &&
+    deepEqual(issued.subject.organizations.toSorted(), subject.organizations.toSorted()) &&
+    issued.subject.uids.length === 0 &&
+    encodeAlternativeNames(issued.names ?? noNames()).equals(encodeAlternativeNames(names)) &&
+    issued.publicKey?.spki.equals(publicKey.spki) === true
+  );
 }

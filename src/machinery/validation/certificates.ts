@@ -1,11 +1,10 @@
-// The X.509 library needs the metadata API, and needs it first.
-import 'reflect-metadata';
-import { Pkcs10CertificateRequest, X509Certificate } from '@peculiar/x509';
-import { type DecodedBlock, decodePem, requireDer } from '../../util/pem-der.ts';
+import { type DecodedBlock, decodePem } from '../../util/pem-der.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
+import { verifiedRequestOf } from '../certificates/requests.ts';
+import { readCertificate } from '../certificates/x509/certificate.ts';
+import { DerReader, orError, X509Error } from '../certificates/x509/der.ts';
 import { duplicates, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { requestBytesFault } from './der.ts';
 import { signerFaults } from './signer-names.ts';
 import type { Validator } from './validator.ts';
 
@@ -25,22 +24,14 @@ const MAX_CHAIN_BYTES = 128 << 10;
 
 const blocksOf = (base64: string): DecodedBlock[] => decodePem(Buffer.from(base64, 'base64').toString('latin1'));
 
-function parses(parse: () => unknown): boolean {
-  try {
-    parse();
-    return true;
-  } catch {
-    return false;
+function blockError(der: ArrayBuffer): string | undefined {
+  const input = new DerReader(Buffer.from(der));
+  if (input.done) return 'found CERTIFICATE PEM block containing 0 certificates';
+  while (!input.done) {
+    const certificate = orError(() => readCertificate(input));
+    if (certificate instanceof X509Error) return certificate.message;
   }
-}
-
-function requestFault(base64: string): string | undefined {
-  const block = blocksOf(base64)[0];
-  if (block?.type !== 'CERTIFICATE REQUEST') return 'PEM block type must be CERTIFICATE REQUEST';
-  const bytes = new Uint8Array(block.rawData);
-  const fault = requestBytesFault(bytes);
-  if (fault !== undefined || parses(() => new Pkcs10CertificateRequest(requireDer(bytes)))) return fault;
-  return 'asn1: syntax error: sequence truncated';
+  return undefined;
 }
 
 function certificateFault(base64: string): string | undefined {
@@ -50,7 +41,8 @@ function certificateFault(base64: string): string | undefined {
   for (const { type, rawData, headers } of blocks) {
     if (type !== 'CERTIFICATE') return `only CERTIFICATE PEM blocks are allowed, found ${JSON.stringify(type)}`;
     if (headers > 0) return 'no PEM block headers are permitted';
-    if (!parses(() => new X509Certificate(requireDer(rawData)))) return 'x509: malformed certificate';
+    const error = blockError(rawData);
+    if (error !== undefined) return error;
   }
   return blocks.length === 0 ? 'must contain at least one CERTIFICATE PEM block' : undefined;
 }
@@ -96,13 +88,23 @@ function usageFaults(spec: JsonObject, before: readonly string[] | undefined): S
   return hadTwice ? out : [...out, ...duplicates(usages, at)];
 }
 
+/** Earlier releases stored invalid requests. These cannot be approved or issued, but can be denied or finalized. */
+function reliesOnRequest(object: KubeObject, old: KubeObject | undefined): boolean {
+  const stateOf = (one: KubeObject): (string | boolean)[] => [
+    text(part(one, 'spec').request),
+    typesOf(one).includes('Approved'),
+    certificateOf(one),
+  ];
+  return old === undefined || !deepEqual(stateOf(object), stateOf(old));
+}
+
 function validateRequest(object: KubeObject, old?: KubeObject): StatusCause[] {
   const spec = part(object, 'spec');
   const before = old === undefined ? undefined : part(old, 'spec');
   const types = old === undefined ? [] : typesOf(old);
   const out: StatusCause[] = [];
-  const fault = requestFault(text(spec.request));
-  if (fault !== undefined) out.push(causes.invalid('spec.request', spec.request ?? null, fault));
+  const request = reliesOnRequest(object, old) && verifiedRequestOf(spec);
+  if (request instanceof X509Error) out.push(causes.invalid('spec.request', spec.request ?? null, request.message));
   out.push(...usageFaults(spec, before && texts(before, 'usages')));
   if (spec.signerName === LEGACY_SIGNER && before?.signerName !== LEGACY_SIGNER) {
     const why = 'the legacy signerName is not allowed via this API version';
@@ -147,7 +149,7 @@ function validateChange(object: KubeObject, old: KubeObject, subresource: string
 
 const KEY = 'certificates.k8s.io/certificatesigningrequests';
 
-/** Certificate signing requests. The signature of a request is not looked at. */
+/** Certificate signing requests. */
 export const certificateValidators: readonly [string, Validator][] = [
   [KEY, { create: (object) => validateRequest(object), update: (object, old) => validateChange(object, old, '') }],
   ...['approval', 'status'].map((name): [string, Validator] => [

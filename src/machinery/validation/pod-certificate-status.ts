@@ -1,12 +1,13 @@
-import { X509Certificate } from 'node:crypto';
-import { type DecodedBlock, decodePem, requireDer } from '../../util/pem-der.ts';
+import { type DecodedBlock, decodePem } from '../../util/pem-der.ts';
 import { deepEqual, type JsonObject } from '../api/object.ts';
 import { parseTime } from '../api/time.ts';
+import { type Certificate, parseCertificate } from '../certificates/x509/certificate.ts';
+import { orError, X509Error } from '../certificates/x509/der.ts';
 import { has, integer, oneOf, parts, text, withoutValue } from '../meta/checks.ts';
 import { hasFormat } from '../meta/formats.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { conditionFaults } from './conditions.ts';
-import { attempt, requestsKey } from './pod-certificate-keys.ts';
+import { requestsKey } from './pod-certificate-keys.ts';
 
 const OUTCOMES: readonly string[] = ['Issued', 'Denied', 'Failed'];
 const CHAIN = 'status.certificateChain';
@@ -32,26 +33,17 @@ function outcomeFaults(status: JsonObject): StatusCause[] {
   });
 }
 
-const parse = ({ rawData }: DecodedBlock) => attempt(() => new X509Certificate(Buffer.from(requireDer(rawData))));
+const parse = ({ rawData }: DecodedBlock): Certificate | X509Error => orError(() => parseCertificate(rawData));
 
-/** The runtime joins the names with commas, and writes one with special characters as a JSON string. */
-function alternativeNames(leaf: X509Certificate, kind: string): string[] {
-  return (leaf.subjectAltName ?? '')
-    .split(', ')
-    .filter((entry) => entry.startsWith(`${kind}:`))
-    .map((entry) => entry.slice(kind.length + 1))
-    .map((name) => (name.startsWith('"') ? (attempt(() => JSON.parse(name) as string) ?? name) : name));
-}
-
-function nameFaults(leaf: X509Certificate): StatusCause[] {
+function nameFaults(leaf: Certificate): StatusCause[] {
   const out: StatusCause[] = [];
   const reject = (name: string, why: string) => out.push(causes.invalid(CHAIN, name, `leaf certificate${why}`));
-  for (const name of alternativeNames(leaf, 'DNS')) {
+  for (const name of leaf.names?.DNS ?? []) {
     if (name === '') reject(name, ' should not contain empty DNSName');
     if (name.includes('..')) reject(name, "'s DNSName should not contain '..'");
     if (name.startsWith('.') || name.endsWith('.')) reject(name, "'s DNSName should not start or end with '.'");
   }
-  for (const address of alternativeNames(leaf, 'email'))
+  for (const address of leaf.names?.Email ?? [])
     if (!hasFormat(address, 'email')) reject(address, ' should not contain invalid EmailAddress');
   return out;
 }
@@ -66,10 +58,10 @@ function missingTimes(status: JsonObject): StatusCause[] {
   );
 }
 
-function timeFault(status: JsonObject, leaf: X509Certificate, maxSeconds: number): StatusCause | undefined {
+function timeFault(status: JsonObject, leaf: Certificate, maxSeconds: number): StatusCause | undefined {
   const timeOf = (key: string) => parseTime(text(status[key]));
   const wrong = (key: string, why: string) => causes.invalid(`status.${key}`, status[key], why);
-  const [from, to] = [Date.parse(leaf.validFrom), Date.parse(leaf.validTo)];
+  const { notBefore: from, notAfter: to } = leaf;
   if (timeOf('notBefore') !== from)
     return wrong('notBefore', 'must be set to the NotBefore time encoded in the leaf certificate');
   if (Math.abs(from - Date.now()) >= 5 * MINUTE)
@@ -96,9 +88,9 @@ function issuedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
   if (first.type !== 'CERTIFICATE')
     return wrongChain('issued certificate chain must consist entirely of CERTIFICATE PEM blocks');
   const leaf = parse(first);
-  if (leaf === undefined) return wrongChain('leaf certificate does not parse as valid X.509');
+  if (leaf instanceof X509Error) return wrongChain('leaf certificate does not parse as valid X.509');
   const out = nameFaults(leaf);
-  if (!attempt(() => requestsKey(spec, leaf.publicKey)))
+  if (leaf.publicKey === undefined || !requestsKey(spec, leaf.publicKey))
     return [...out, ...wrongChain('leaf certificate was not issued to the requested public key')];
   out.push(...missingTimes(status));
   if (out.length > 0) return out;
@@ -108,7 +100,7 @@ function issuedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
     // The misspelling is kube-apiserver's.
     if (block.type !== 'CERTIFICATE')
       return wrongChain('issued certificate chain must consist entirely of CERTFICATE PEM blocks');
-    if (parse(block) === undefined) return wrongChain('intermediate certificate does not parse as valid X.509');
+    if (parse(block) instanceof X509Error) return wrongChain('intermediate certificate does not parse as valid X.509');
   }
   return [];
 }

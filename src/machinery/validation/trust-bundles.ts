@@ -1,8 +1,6 @@
-// The X.509 library needs the metadata API, and needs it first.
-import 'reflect-metadata';
-import { BasicConstraintsExtension, X509Certificate } from '@peculiar/x509';
-import { type DecodedBlock, decodePem, requireDer } from '../../util/pem-der.ts';
+import { type DecodedBlock, decodePem } from '../../util/pem-der.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import { parseCertificate } from '../certificates/x509/certificate.ts';
 import { has, missing, part, text, unchanged } from '../meta/checks.ts';
 import { trustBundleName } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
@@ -19,8 +17,7 @@ function anchorError({ type, headers, rawData }: DecodedBlock): string | undefin
   if (type !== 'CERTIFICATE') return `has bad block type: ${type}`;
   if (headers > 0) return 'has PEM block headers';
   try {
-    const isCA = new X509Certificate(requireDer(rawData)).getExtension(BasicConstraintsExtension)?.ca;
-    return isCA ? undefined : 'does not have the CA bit set';
+    return parseCertificate(rawData).isCA ? undefined : 'does not have the CA bit set';
   } catch {
     return 'does not parse as X.509';
   }

@@ -115,7 +115,7 @@ describe('signing', () => {
       const certificate = await signed(on, 'ann');
       const authority = new X509Certificate(authorities[kind].certificate);
       expect(await certificate?.verify({ publicKey: authority.publicKey, signatureOnly: true })).toBe(true);
-      expect([certificate?.subject, certificate?.issuer]).toEqual(['CN=ann, O=gardeners', 'CN=authority']);
+      expect([certificate?.subject, certificate?.issuer]).toEqual(['O=gardeners, CN=ann', 'CN=authority']);
       expect(certificate?.getExtension(ExtendedKeyUsageExtension)?.usages).toEqual(['1.3.6.1.5.5.7.3.2']);
       expect(certificate?.getExtension(KeyUsagesExtension)).toMatchObject({ usages: 1, critical: true });
     },
@@ -262,7 +262,7 @@ test('a request of a kubelet is approved and signed once its user may make it', 
   expect(conditionsOf(await on.api.get(`${PATH}/n`))).toEqual([
     ['Approved', 'AutoApproved', 'Auto approving kubelet client certificate after SubjectAccessReview.'],
   ]);
-  expect((await signed(on, 'n'))?.subject).toBe('CN=system:node:n, O=system:nodes');
+  expect((await signed(on, 'n'))?.subject).toBe('O=system:nodes, CN=system:node:n');
 });
 
 describe('cleaning', () => {

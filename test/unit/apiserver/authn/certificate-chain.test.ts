@@ -2,11 +2,12 @@ import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { chainTo } from '../../../../src/apiserver/authn/certificate-chain.ts';
+import { type Certificate, parseCertificate } from '../../../../src/machinery/certificates/x509/certificate.ts';
 import { algorithms, day } from './certificates.ts';
 import { now } from './support.ts';
 
 interface Made {
-  certificate: x509.X509Certificate;
+  certificate: Certificate;
   keys: CryptoKeyPair;
 }
 type Extensions = readonly x509.Extension[];
@@ -24,13 +25,13 @@ async function make(name: string, extensions: Extensions, issuer?: Made, until =
   const times = { notBefore: at(-10), notAfter: at(until), signingAlgorithm: algorithms.ECDSA };
   const certificate = await x509.X509CertificateGenerator.create({
     subject: `CN=${name}`,
-    issuer: issuer?.certificate.subject ?? `CN=${name}`,
+    issuer: `CN=${issuer?.certificate.subject.commonName ?? name}`,
     publicKey: keys.publicKey,
     signingKey: (issuer?.keys ?? keys).privateKey,
     ...times,
     extensions: [...extensions],
   });
-  return { certificate, keys };
+  return { certificate: parseCertificate(certificate.rawData), keys };
 }
 
 /** How many certificates lead from the last of a line, each the issuer of the next, to the root; 0: none do. */
@@ -40,10 +41,11 @@ async function length(root: Made, line: readonly { extensions: Extensions; until
     made.push(await make(`${i}`, extensions, made.at(-1), until));
   const [leaf, ...between] = made.slice(1).reverse();
   const intermediates = between.map(({ certificate }) => certificate);
-  const found = await chainTo(leaf!.certificate, [root.certificate], intermediates, now.getTime());
+  const found = chainTo(leaf!.certificate, [root.certificate], intermediates, now.getTime());
   return found?.length ?? 0;
 }
 
+const onlyDomainB = new x509.Extension('2.5.29.30', true, new Uint8Array(Buffer.from('3007a0053003820162', 'hex')));
 const middle = { extensions: [ca()] };
 const client = { extensions: [extended(clientAuth)] };
 
@@ -66,11 +68,11 @@ describe('the chain of a client certificate', () => {
     ['one for servers', [{ extensions: [ca(), extended(serverAuth)] }, client], 0],
     ['one with what nobody knows, critical', [{ extensions: [ca(), other('1.2.3.4', true)] }, client], 0],
     ['one with what nobody knows', [{ extensions: [ca(), other('1.2.3.4', false)] }, client], 3],
-    ['one that may name only some', [{ extensions: [ca(), other('2.5.29.30', true)] }, client], 3],
+    ['one that may name only some', [{ extensions: [ca(), onlyDomainB] }, client], 3],
     [
-      'the same, where there are names',
+      'the same, with a name outside them',
       [
-        { extensions: [ca(), other('2.5.29.30', true)] },
+        { extensions: [ca(), onlyDomainB] },
         { extensions: [new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: 'a' }])] },
       ],
       0,
@@ -86,13 +88,13 @@ describe('the chain of a client certificate', () => {
   test('does not begin with another root of the same name', async () => {
     const twin = await make('root', [ca()]);
     const leaf = await make('x', client.extensions, twin);
-    expect(await chainTo(leaf.certificate, [root.certificate], [twin.certificate], now.getTime())).toBeUndefined();
-    expect(await chainTo(leaf.certificate, [root.certificate, twin.certificate], [], now.getTime())).toHaveLength(2);
+    expect(chainTo(leaf.certificate, [root.certificate], [twin.certificate], now.getTime())).toBeUndefined();
+    expect(chainTo(leaf.certificate, [root.certificate, twin.certificate], [], now.getTime())).toHaveLength(2);
   });
 
-  test('needs a root that may sign, for clients, unless it is of old', async () => {
+  test('needs a root that may sign, for clients', async () => {
     const line = [client];
-    expect(await length(await make('root', []), line)).toBe(2);
+    expect(await length(await make('root', []), line)).toBe(0);
     expect(await length(await make('root', [extended(clientAuth)]), line)).toBe(0);
     expect(await length(await make('root', [ca(), extended(serverAuth)]), line)).toBe(0);
     expect(await length(await make('root', [ca(0)]), [middle, client])).toBe(0);
