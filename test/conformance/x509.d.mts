@@ -5,3 +5,4 @@ export function signatureOf(key: KeyObject, data: Buffer, saltLength?: number): 
 export function fixedKey(seed: number): KeyObject;
 export function stubRequest(key: KeyObject): Buffer;
 export function certificate(key: KeyObject, from: number, to: number): string;
+export function pem(type: string, bytes: Buffer): string;

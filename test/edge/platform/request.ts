@@ -45,7 +45,7 @@ export function responseHeaders({ headers }: IncomingMessage): OutgoingHttpHeade
 }
 
 export function cfOf(request: Http2ServerRequest, worker: Party): object {
-  const certificate = (request.socket as TLSSocket).getPeerCertificate()?.raw;
+  const certificate = (request.socket as TLSSocket).getPeerX509Certificate()?.raw;
   return {
     ...GEOGRAPHY[worker.region],
     httpProtocol: request.httpVersionMajor === 2 ? 'HTTP/2' : 'HTTP/1.1',

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decodePem, firstDer } from '../../../src/util/pem-der.ts';
+import { decodeBundle, decodePem, firstDer } from '../../../src/util/pem-der.ts';
 import { testApp } from '../../support/app.ts';
 
 const block = (body: string, label = 'CERTIFICATE REQUEST'): string =>
@@ -13,6 +13,15 @@ it('decodes blocks, with and without headers', () => {
     ['A', 0, [0x30, 1, 0]],
     ['B', 2, [0x30, 1, 0]],
   ]);
+});
+
+it('accepts blocks without a newline between them only in settings', () => {
+  const joined = block('MAEA\n').trim().repeat(2);
+  expect([decodePem(joined).length, decodeBundle(joined).length]).toEqual([0, 2]);
+});
+
+it.each(['\n-----END ', '-----BEGIN A-----\n', ' ', '='])('skips megabytes of %j', (piece) => {
+  expect(decodePem(`${block(`${piece.repeat(2_000_000 / piece.length)}!\n`)}${block('MAEA\n')}`)).toHaveLength(1);
 });
 
 it('does not pass on PEM within PEM', () => {

@@ -29,6 +29,8 @@ interface Extension {
 
 const NAME_CONSTRAINTS = '2.5.29.30';
 const KEY_CERT_SIGN = 0x04;
+/** Parsed extensions can take a hundred times their size in memory. */
+const MAX_BYTES = 128 << 10;
 
 function optionalFlag(fields: DerReader): boolean {
   const flag = fields.optional(TAG.boolean);
@@ -149,6 +151,7 @@ function interpret({ oid, critical, value }: Extension): Extensions {
 
 /** `field` is the certificate's field [3]. */
 export function parseExtensions(field: Element): Extensions {
+  if (field.content.length > MAX_BYTES) fail(`x509: the extensions are larger than ${MAX_BYTES} bytes`);
   const list = withMessage('x509: malformed extensions', () => inside(field).sequence());
   const byOid = new Map<string, Extension>();
   while (!list.done) {

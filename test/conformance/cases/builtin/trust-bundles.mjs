@@ -23,6 +23,7 @@ export default {
     { name: 'empty', path: B, body: { metadata: { name: 'a:b' } } },
     { name: 'name without the signer', path: B, body: bundle('a', { signerName: 'example.com/s' }) },
     { name: 'bad anchors', path: B, body: bundle('a', { trustBundle: anchor(1, false) + pem('KEY', 'abc') + pem('CERTIFICATE', 'abc') }) },
+    { name: 'anchor with headers', path: B, body: bundle('a', { trustBundle: anchor(1).replace('\n', '\na: b\n\n') }) },
     { name: 'repeated anchor', path: B, body: bundle('a', { trustBundle: anchor(1) + anchor(2) + anchor(1) }) },
     ...grant('write', { resources: ['clustertrustbundles'], verbs: ['create', 'patch'] }),
     { name: 'no signer', path: B, body: bundle('plain-{u}'), as, retryUntil: allowed },

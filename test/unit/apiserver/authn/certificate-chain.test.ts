@@ -85,6 +85,17 @@ describe('the chain of a client certificate', () => {
     expect(await length(root, line)).toBe(expected);
   });
 
+  test.each([768, 8200])('has no RSA key of %i bits', async (bits) => {
+    const { certificate } = await make('x', client.extensions, root);
+    const leaf: Certificate = { ...certificate, publicKey: { ...certificate.publicKey!, type: 'RSA', bits } };
+    expect(chainTo(leaf, [root.certificate], [], now.getTime())).toBeUndefined();
+  });
+
+  test('has no certificate with huge extensions', async () => {
+    const huge = new x509.Extension('1.2.3.4', false, new Uint8Array(128 << 10));
+    await expect(make('x', [huge], root)).rejects.toThrow('the extensions are larger than 131072 bytes');
+  });
+
   test('does not begin with another root of the same name', async () => {
     const twin = await make('root', [ca()]);
     const leaf = await make('x', client.extensions, twin);
