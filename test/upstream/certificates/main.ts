@@ -6,6 +6,7 @@
  *   --only local|edge     one form of Gunwale
  *   --record              only records the reference's results for the sample that a unit test replays
  */
+import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,6 +32,18 @@ async function run(start: Start, cases: Cases): Promise<Results> {
   return await observe(await start(folder, resources), cases);
 }
 
+/** The local TLS proxy uses OpenSSL, which ends the handshake for a few malformed certificates that Go accepts. */
+function behindOpenSsl(results: Results, { certificates }: Cases): Results {
+  const expected = { ...results };
+  for (const { name, chain } of certificates)
+    try {
+      for (const der of chain) new X509Certificate(der);
+    } catch {
+      expected[name] = results[name]!.replace(/^accepted \| \[.*/s, 'accepted | rejected');
+    }
+  return expected;
+}
+
 async function compare(): Promise<void> {
   const targets = Object.entries({ local, edge }).filter(([name]) => name === (values.only ?? name));
   if (targets.length === 0) throw new Error('--only must be local or edge');
@@ -41,7 +54,7 @@ async function compare(): Promise<void> {
   const tally = new Tally();
   for (const [target, start] of targets) {
     const actual = await run(start, cases);
-    for (const [name, result] of Object.entries(expected))
+    for (const [name, result] of Object.entries(target === 'local' ? behindOpenSsl(expected, cases) : expected))
       tally.verify(
         `${target}: ${name}`,
         actual[name] === result ? [] : [`reference: ${result}`, `Gunwale:   ${actual[name]}`],

@@ -94,7 +94,7 @@ export const local: Start = async (folder, resources) => {
 
 /** The deploy bundle, which gets the chain in `request.cf`. */
 export const edge: Start = async (_, resources) => {
-  const rig = await startRig({ settings: SETTINGS, placement: { replicas: 1, locations: [] } });
+  const rig = await startRig({ settings: SETTINGS, placement: { replicas: 1, locations: ['weur'] } });
   resources.defer(() => rig.stop());
   return targetOf(rig.kubeconfig, async (chain) => {
     const response = await rig.fetch(REVIEWS, {

@@ -19,7 +19,7 @@ export const NAME_KINDS: ReadonlyMap<number, NameKind> = new Map([
 export type AlternativeNames = Record<NameKind, string[]>;
 
 const FIELD_NAMES = { DNS: 'dNSName', Email: 'rfc822Name', URI: 'uniformResourceIdentifier' };
-const IPV4_MAPPED = `${'\0'.repeat(10)}\xff\xff`;
+export const IPV4_MAPPED = `${'\0'.repeat(10)}\xff\xff`;
 
 export const noNames = (): AlternativeNames => ({ DNS: [], Email: [], IP: [], URI: [] });
 

@@ -23,9 +23,11 @@ const field = <T>(name: string, read: () => T): T => withMessage(`x509: malforme
 function readVersion(fields: DerReader): number {
   const version = field('version', () => {
     const element = fields.optional(TAG.constructed);
-    return element === undefined ? 1 : integerOf(inside(element).read(TAG.integer)) + 1;
+    if (element === undefined) return 1;
+    const content = inside(element);
+    const number = integerOf(content.read(TAG.integer));
+    return number >= 0 && content.done ? number + 1 : fail('not a version');
   });
-  if (version < 1) fail('x509: malformed version');
   return version > 3 ? fail('x509: invalid version') : version;
 }
 

@@ -5,6 +5,7 @@ import { quote } from '../../status/status.ts';
 import {
   type AlternativeNames,
   countNames,
+  IPV4_MAPPED,
   isDomain,
   NAME_KINDS,
   type NameKind,
@@ -90,6 +91,7 @@ function comparable(kind: NameKind, name: string): string | undefined {
 
 const inRange = (address: string, range: string): boolean =>
   range.length === 2 * address.length &&
+  range.startsWith(IPV4_MAPPED) === address.startsWith(IPV4_MAPPED) &&
   [...address].every(
     (byte, i) => ((byte.charCodeAt(0) ^ range.charCodeAt(i)) & range.charCodeAt(address.length + i)) === 0,
   );

@@ -14,6 +14,7 @@ const merged = (name, subresource, body) => ({ name, method: 'PATCH', path: `${p
 const swapped = { spec: { request: pem('CERTIFICATE REQUEST', [48, 0]), signerName: 'example.com/y' } };
 export default {
   namespace: false,
+  drop: ['extra'],
   steps: [
     { name: 'no request', path, body: csr('bad-{u}') },
     bad('a number', [2, 1, 0]),
