@@ -38,7 +38,8 @@ export const isUpgrade = (request: ClientRequest): boolean => upgradeOf(request)
  */
 export async function passOn(ctx: RequestContext, location: Location): Promise<Response> {
   const { request, url } = ctx;
-  if (isUpgrade(request)) return passUpgradeOn(ctx, `${location.origin}${location.path}${url.search}`, location.peer);
+  // As upstream, an upgrade loses its query. With it, `get` on nodes/proxy could pass a command to the kubelet's /exec.
+  if (isUpgrade(request)) return passUpgradeOn(ctx, `${location.origin}${location.path}`, location.peer);
   if (location.path === '' && ['GET', 'HEAD'].includes(request.method)) {
     return new Response(null, { status: 301, headers: { Location: `${location.prefix}/${url.search}` } });
   }

@@ -258,8 +258,19 @@ describe('bridges of the egress service', () => {
     expect(denied.body.message).toContain('cannot create resource "pods/proxy"');
     const answer = await call('GET', path, undefined, wrapped('POST'));
     expect([answer.status, answer.body, answer.headers.has(BRIDGED_HEADER)]).toEqual([400, 'no', false]);
-    expect(sent).toMatchObject([{ bridge: { type: 'upgrade', method: 'POST', protocol: 'SPDY/3.1', path: '/a?b' } }]);
+    expect(sent).toMatchObject([{ bridge: { type: 'upgrade', method: 'POST', protocol: 'SPDY/3.1', path: '/a' } }]);
     expect(Object.keys(sent[0]!.headers!).join()).not.toContain('gunwale');
+  });
+
+  test('a WebSocket through nodes/proxy passes no command to the kubelet', async () => {
+    const { call, sent } = await cluster(refused);
+    await call('GET', '/api/v1/nodes/n/proxy/exec/default/p/c?command=date', undefined, webSocket('v4.channel.k8s.io'));
+    expect(sent).toMatchObject([{ url: 'https://10.1.0.1:10250/exec/default/p/c' }]);
+  });
+
+  test.each(['pods/p/exec', 'pods/p/proxy/', 'services/s/proxy/'])('%s needs its namespace to exist', async (path) => {
+    const { call } = await cluster(ok);
+    expect((await call('GET', `/api/v1/namespaces/gone/${path}`)).body.message).toBe('namespaces "gone" not found');
   });
 
   test('wrapping turns no GET into a DELETE', async () => {
