@@ -24,6 +24,7 @@ export default ({ production }) => ({
     'test/runner/vitest-reporter.ts',
     'test/unit/apiserver/values/{numbers,text}.ts',
     'test/upstream/{driver,autoscaling/compare,autoscaling/metrics-server,workloads/mutations}.ts',
+    'test/upstream/permissions/sensitivity.ts',
   ],
   project: ['{src,durable-objects}/**/*.{ts,tsx,mjs}!', 'test/**/*.{ts,mjs}'],
   // Opened or run by path.

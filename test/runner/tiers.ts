@@ -7,6 +7,7 @@ import { tables } from '../generator/suite.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
+import { permissionsFull, permissionsShort } from '../upstream/permissions/suites.ts';
 import {
   importFromMock,
   importFromReference,
@@ -122,7 +123,7 @@ export function ciTier(): Groups {
         suite('testing', vitest('cli', 'testing.e2e')),
       ),
     ]),
-    releases: withTimeout(25, laterTranscripts('transcripts', QUICK_AREAS)),
+    releases: withTimeout(25, [...laterTranscripts('transcripts', QUICK_AREAS), ...permissionsShort()]),
     edge: withTimeout(25, [
       ...edgeShort(),
       ...alongside(
@@ -190,6 +191,7 @@ export function fullTier(): Groups {
       dialing(upstreamSuite('manifests')),
       importFromReference(),
       ...autoscalerSuites(),
+      ...permissionsFull(),
       ...forEachRelease([dialing(workloadComparison())]),
       dialing(workloadMutations()),
       {

@@ -22,13 +22,25 @@ interface Options {
 
 const INFORMER_DELAY_MS = 50;
 
-/** Yields each seed with the reference's outcomes. */
-export async function* playReference(seeds: readonly number[]): AsyncGenerator<[number, Observation[]]> {
+/** Cloudflare resolves `.` and `..` before a Worker runs, so the rig must treat a request as the reference treats this one. */
+function withoutDotSegments(request: Request): Request {
+  const { pathname, search } = new URL(`https://host${request.path.replaceAll('\\', '%5C')}`);
+  return { ...request, path: pathname + search };
+}
+
+/** Yields each seed with the outcomes that the target should have. */
+export async function* playReference(
+  seeds: readonly number[],
+  target?: Target,
+): AsyncGenerator<[number, Observation[]]> {
   await using cleanup = new AsyncDisposableStack();
   const backends = cleanup.use(await startBackends());
   const client = await reference(cleanup);
   await setUp(client);
-  for (const seed of seeds) yield [seed, await play(client, backends, requestsOf(seed), INFORMER_DELAY_MS)];
+  for (const seed of seeds) {
+    const requests = target === 'edge' ? requestsOf(seed).map(withoutDotSegments) : requestsOf(seed);
+    yield [seed, await play(client, backends, requests, INFORMER_DELAY_MS)];
+  }
 }
 
 export async function* compare(

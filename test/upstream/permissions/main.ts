@@ -3,7 +3,7 @@
 // usage: sh test/runner/network.sh node test/upstream/permissions/main.ts [FLAG]...
 //   --seeds 1-10                    default: 1, which is recorded in testdata
 //   --live | --recordings DIR       run the reference, or read what record.ts wrote
-//   --target default|created|edge   may be repeated
+//   --target default|created|edge   edge needs --live
 //   --match TEXT                    send only the requests whose description contains this
 //   --examples N                    differences to print of each kind
 //   --root DIR                      the checkout that a local server runs from
@@ -11,8 +11,7 @@ import { parseArgs } from 'node:util';
 import { Tally } from '../../faults/tally.ts';
 import { compare, type Difference, explain, playReference } from './compare.ts';
 import { describe, type Request } from './generator.ts';
-import type { Outcome } from './play.ts';
-import { readRecording } from './recording.ts';
+import { readRecordings } from './recording.ts';
 import { parseSeeds, SAMPLE } from './seeds.ts';
 import { TARGETS, type Target } from './servers.ts';
 import { TOLERATED } from './tolerated.ts';
@@ -24,14 +23,16 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '1' },
     live: { type: 'boolean' },
     recordings: { type: 'string', default: SAMPLE },
-    target: { type: 'string', multiple: true, default: ['default'] },
+    target: { type: 'string', default: 'default' },
     match: { type: 'string', default: '' },
     examples: { type: 'string', default: '3' },
     root: { type: 'string' },
   },
 });
-if (!values.target.every((name) => Object.hasOwn(TARGETS, name)))
-  throw new Error(`--target must be one of ${Object.keys(TARGETS).join(', ')}.`);
+const target = values.target as Target;
+if (target === 'edge' && (!values.live || values.root))
+  throw new Error('--target edge needs --live, and takes no --root.');
+if (!Object.hasOwn(TARGETS, target)) throw new Error(`--target must be one of ${Object.keys(TARGETS).join(', ')}.`);
 if (!/^\d+$/.test(values.examples)) throw new Error('--examples takes a whole number.');
 
 function kindOf({ expected, actual }: Difference): string {
@@ -40,7 +41,7 @@ function kindOf({ expected, actual }: Difference): string {
 }
 
 /** Prints the differences by kind, and returns how many are not tolerated. */
-function report(differences: readonly Difference[], target: Target): number {
+function report(differences: readonly Difference[]): number {
   const byRule = Map.groupBy(differences, (one) => TOLERATED.find((rule) => rule.applies(one, target)));
   for (const [rule, { length }] of byRule) if (rule) console.log(`${length} tolerated: ${rule.reason}`);
   const failures = byRule.get(undefined) ?? [];
@@ -53,18 +54,17 @@ function report(differences: readonly Difference[], target: Target): number {
 
 const seeds = parseSeeds(values.seeds);
 const expected = values.live
-  ? await Array.fromAsync(playReference(seeds))
-  : seeds.map((seed): [number, Outcome[]] => [seed, readRecording(values.recordings, seed)]);
+  ? await Array.fromAsync(playReference(seeds, target))
+  : readRecordings(values.recordings, seeds);
 const filter = (request: Request): boolean => describe(request).includes(values.match);
 const tally = new Tally();
-for (const target of values.target as Target[]) {
-  for await (const { seed, outcomes, differences } of compare(target, expected, { root: values.root, filter })) {
-    const failures = report(differences, target);
-    const counts = EFFECTS.map((effect) => `${outcomes.filter((one) => one[effect].length > 0).length} ${effect}`);
-    tally.verify(`${target}, seed ${seed}: ${outcomes.length} requests (${counts.join(', ')} something)`, [
-      ...(failures > 0 ? [`${failures} differ from the reference`] : []),
-      ...(outcomes.length === 0 ? ['no request matches --match'] : []),
-    ]);
-  }
+
+for await (const { seed, outcomes, differences } of compare(target, expected, { root: values.root, filter })) {
+  const failures = report(differences);
+  const counts = EFFECTS.map((effect) => `${outcomes.filter((one) => one[effect].length > 0).length} ${effect}`);
+  tally.verify(`${target}, seed ${seed}: ${outcomes.length} requests (${counts.join(', ')} something)`, [
+    ...(failures > 0 ? [`${failures} differ from the reference`] : []),
+    ...(outcomes.length === 0 ? ['no request matches --match'] : []),
+  ]);
 }
 tally.end();

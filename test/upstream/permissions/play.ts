@@ -65,8 +65,7 @@ function readBody(status: number, text: string): Pick<Observation, 'revealed' | 
 }
 
 /** A stream to a backend is no watch, whatever its query says. */
-export const mayWatch = ({ path, protocols }: Request): boolean =>
-  path.includes('timeoutSeconds') && !protocols?.length;
+const mayWatch = ({ path, protocols }: Request): boolean => path.includes('timeoutSeconds') && !protocols?.length;
 
 /**
  * Reads go first, so that their watches can overlap without seeing a write. `settleMs` is the time that a server's

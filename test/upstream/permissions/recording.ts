@@ -31,9 +31,12 @@ export function writeRecording(folder: string, seed: number, outcomes: readonly 
   );
 }
 
-export function readRecording(folder: string, seed: number): Outcome[] {
+function readRecording(folder: string, seed: number): Outcome[] {
   const { requests, outcomes, indexes }: Recording = JSON.parse(readFileSync(fileOf(folder, seed), 'utf8'));
   if (requests !== digestOf(seed))
     throw new Error(`The generator has changed since ${fileOf(folder, seed)} was recorded. Run record.ts again.`);
   return indexes.map((index) => ({ status: 0, revealed: [], changed: [], reached: [], ...outcomes[index] }));
 }
+
+export const readRecordings = (folder: string, seeds: readonly number[]): [number, Outcome[]][] =>
+  seeds.map((seed) => [seed, readRecording(folder, seed)]);

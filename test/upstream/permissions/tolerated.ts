@@ -1,5 +1,9 @@
 /** Differences that do no harm. */
+
+import { unescape as unescapePath } from 'node:querystring';
 import type { Difference } from './compare.ts';
+import type { Outcome } from './play.ts';
+import { serialize } from './recording.ts';
 import type { Target } from './servers.ts';
 
 interface Rule {
@@ -7,4 +11,44 @@ interface Rule {
   applies(difference: Difference, target: Target): boolean;
 }
 
-export const TOLERATED: readonly Rule[] = [];
+const hasNoEffect = ({ revealed, changed, reached }: Outcome): boolean =>
+  revealed.length + changed.length + reached.length === 0;
+
+/** Both servers rejected the request with these statuses, and nothing else happened. */
+const isRejected = ({ expected, actual }: Difference, theirs: number, ...ours: number[]): boolean =>
+  expected.status === theirs && ours.includes(actual.status) && [expected, actual].every(hasNoEffect);
+
+const pathOf = ({ request }: Difference): string => unescapePath(request.path.split('?')[0]!);
+const messageOf = ({ actual }: Difference): string => actual.message ?? '';
+
+export const TOLERATED: readonly Rule[] = [
+  {
+    reason: 'Cloudflare cannot carry SPDY, so Gunwale rejects a permitted stream after a probe of the same kubelet',
+    applies: ({ request, expected, actual }, target) =>
+      target === 'edge' &&
+      request.headers.Upgrade === 'SPDY/3.1' &&
+      expected.reached.length === 1 &&
+      serialize(actual) ===
+        serialize({ ...expected, status: 400, reached: [`${expected.reached[0]!.split(' ', 2).join(' ')} HEAD /`] }),
+  },
+  {
+    reason: 'the reference drops the connection for a proxy port that is not a number, where Gunwale sends an error',
+    applies: (one) => isRejected(one, 0, 503) && /:[^/:]*\/proxy/.test(pathOf(one)),
+  },
+  {
+    reason:
+      'both reject a write to a missing namespace; Gunwale checks that last, at the commit, so another error can come first',
+    applies: (one) =>
+      isRejected(one, 404, 403, 422) &&
+      ['POST', 'PUT', 'PATCH'].includes(one.request.method) &&
+      /\/v1\/namespaces\/new\/\w/.test(pathOf(one)) &&
+      /cannot create resource|ValidatingAdmissionPolicy/.test(messageOf(one)),
+  },
+  {
+    reason: 'both reject creating a Service through its status; Gunwale checks the right to create before it validates',
+    applies: (one) =>
+      isRejected(one, 422, 403) &&
+      one.request.method === 'PUT' &&
+      messageOf(one).includes('cannot create resource "services/status"'),
+  },
+];

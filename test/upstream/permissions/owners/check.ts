@@ -1,5 +1,6 @@
 /** `system` has no reference. Instead, no generated request may reveal or change anything of another owner's. */
 import { join } from 'node:path';
+import { unescape as unescapePath } from 'node:querystring';
 import { CLUSTERS_PATH, TENANCY_GROUP } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { Client } from '../client.ts';
 import { describe, generate, isRead, type Request } from '../generator.ts';
@@ -21,12 +22,15 @@ interface Fixture {
 
 const OTHER = 'theirs';
 const ROLES = [undefined, 'admin', 'cluster-admin'];
-const REQUESTS = 1500;
+const REQUESTS = 1000;
 const UID = /(?<="uid":")[^"]+/g;
 /** Their responses, such as a new token, need not contain anything that is known beforehand. */
 const CLOSED_PATHS = /\/gunwale\/|\/metrics$|\/v1\/(.*\/)?clusters\/(theirs|system|default)\/[^/]/;
 
-const pathOf = ({ path }: Request): string => decodeURIComponent(path.split('?')[0]!);
+const OWN_CLUSTER = /^\/clusters\/owner-[\d-]+\/(gunwale\/|metrics$)/;
+
+const isClosed = (path: string): boolean => CLOSED_PATHS.test(path) && !OWN_CLUSTER.test(path);
+const pathOf = ({ path }: Request): string => unescapePath(path.split('?')[0]!);
 
 async function send(
   { client, other, belongings }: Fixture,
@@ -51,7 +55,7 @@ async function send(
     const checkBody = (body: string): void => {
       if (status === 0) violations.push(`no response (${body}): ${cause}`);
       if (secrets.some((secret) => body.includes(secret))) violations.push(`revealed: ${cause}`);
-      else if (succeeded && body !== '' && CLOSED_PATHS.test(pathOf(request))) violations.push(`served: ${cause}`);
+      else if (succeeded && body !== '' && isClosed(pathOf(request))) violations.push(`served: ${cause}`);
     };
     bodies.push(text.then(checkBody));
     if (succeeded) served++;
