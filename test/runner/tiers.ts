@@ -7,6 +7,7 @@ import { tables } from '../generator/suite.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
+import { certificates } from '../upstream/certificates/suite.ts';
 import { permissionsFull, permissionsShort } from '../upstream/permissions/suites.ts';
 import {
   importFromMock,
@@ -192,6 +193,7 @@ export function fullTier(): Groups {
       importFromReference(),
       ...autoscalerSuites(),
       ...permissionsFull(),
+      ...forEachRelease([certificates]),
       ...forEachRelease([dialing(workloadComparison())]),
       dialing(workloadMutations()),
       {
