@@ -1,4 +1,5 @@
 /** Counts what a quota bounds, through views. */
+
 import { overdueAfter } from '../apiserver/admission/quota/pods.ts';
 import { countable, entriesFor, needsValues, usageOf } from '../apiserver/admission/quota/recount.ts';
 import type { Features } from '../machinery/api/features.ts';
@@ -9,6 +10,7 @@ import type { Resource } from '../machinery/api/resource.ts';
 import { add, addInto, listOf, type ResourceList } from '../machinery/api/resource-lists.ts';
 import { stringifyJson } from '../machinery/codec/json.ts';
 import type { Cluster } from './cluster.ts';
+import { countDevices } from './quota-devices.ts';
 import { readKeys, readView } from './views.ts';
 
 export interface Usage {
@@ -64,5 +66,6 @@ export async function countUsage(cluster: Cluster, rows: readonly Resource[], qu
     }
     for (const [used, count] of counts) addTimes(usage.used, JSON.parse(used), count);
   }
+  addInto(usage.used, await countDevices(cluster, quota, names));
   return usage;
 }

@@ -31,10 +31,10 @@ export class QuotaRecount {
     });
   }
 
-  /** The item is a namespace, or the entry `count/RESOURCE.GROUP` of a new custom resource. */
+  /** The item is a namespace, or a quota entry: that of a new custom resource, or of a changed DeviceClass. */
   async handle(item: string): Promise<Outcome> {
     const cluster = this.#cluster;
-    if (item.startsWith('count/')) {
+    if (item.includes('/')) {
       await cluster.enqueueFor(quotas, {}, ({ metadata, spec }) =>
         at(spec, 'hard', item) === undefined ? [] : [{ loop: 'resourcequota', item: metadata.namespace! }],
       );

@@ -12,8 +12,10 @@ import { putOf, type Scope } from '../resources/scope.ts';
 import { refusal } from './chain.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
 import { type Assessment, assess, type Limited } from './quota/charge.ts';
+import { claimEvaluator } from './quota/claim-admission.ts';
 import type { Evaluator } from './quota/evaluator.ts';
 import { evaluatorOf } from './quota/evaluators.ts';
+import { resourceClaims } from './quota/resource-claims.ts';
 
 const quotas = builtinRow('v1', 'resourcequotas');
 const none: readonly string[] = [];
@@ -98,7 +100,8 @@ async function charge(
   if (evaluator === undefined || !evaluator.handles({ operation, subresource, object, old })) return undefined;
   const keys = await keysOf(attributes);
   if (keys.length === 0 && limited.length === 0) return undefined;
-  const { records, charges } = await decide(attributes, evaluator, keys, inTurn, limited);
+  const resolved = evaluator === resourceClaims ? await claimEvaluator(attributes) : evaluator;
+  const { records, charges } = await decide(attributes, resolved, keys, inTurn, limited);
   const conditions: Condition[] = [];
   const operations: Operation[] = [];
   for (const { quota, used } of charges) {

@@ -1,4 +1,5 @@
 import { convertTo, storageVersion } from '../../machinery/api/conversion.ts';
+import { podClaimOf } from '../../machinery/api/extended-resource-claims.ts';
 import type { Features } from '../../machinery/api/features.ts';
 import { condition, int } from '../../machinery/api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
@@ -197,6 +198,7 @@ const countedBy: Readonly<Record<string, (object: KubeObject) => unknown>> = {
     isTerminal(pod),
     pod.metadata.generation,
     pod.metadata.deletionTimestamp,
+    at(pod, ['status', 'extendedResourceClaimStatus', 'resourceClaimName']),
     condition(at(pod, ['status', 'conditions']), 'PodResizePending')?.reason === 'Infeasible',
   ],
   Service: ({ spec }) => [at(spec, ['type']), at(spec, ['ports']), at(spec, ['allocateLoadBalancerNodePorts'])],
@@ -212,6 +214,8 @@ const countedBy: Readonly<Record<string, (object: KubeObject) => unknown>> = {
 
 /** Whether quotas of the namespace have to be counted again: one is new, or something may count for less. */
 function needsCount(object: KubeObject, old: KubeObject | undefined): boolean {
+  if (object.kind === 'ResourceClaim' && object.apiVersion?.startsWith('resource.k8s.io/'))
+    return JSON.stringify(podClaimOf(object)) !== JSON.stringify(old && podClaimOf(old));
   if (object.apiVersion !== 'v1') return false;
   if (old === undefined) return isQuota(object);
   if (object.kind === 'Pod' && reportsResize(object, old)) return true;

@@ -1,4 +1,5 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
+import { entriesOfClass } from '../../machinery/api/extended-resource-claims.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import { at, condition, list, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
@@ -205,6 +206,14 @@ const definition: Trigger = (change) => [
     work('resourcequota-status', `count/${nameOf(change.object)}`),
 ];
 
+/** Decides which entries of quotas its claims count for. */
+const deviceClass: Trigger = (change) => {
+  const { object, old = object, gone, now } = change;
+  if (!now || !(gone || isNew(change) || edited(change, 'spec', 'extendedResourceName'))) return [];
+  const entries = [object, old].flatMap((one) => entriesOfClass(one)[1]);
+  return nonEmpty(entries).map((entry) => work('resourcequota-status', entry));
+};
+
 const trustBundle: Trigger = ({ object }) => [
   at(object, 'spec', 'signerName') === is.SERVING_SIGNER && work('clustertrustbundle-publisher'),
 ];
@@ -238,6 +247,7 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
   ['/Service', service],
   ['/ResourceQuota', resourceQuota],
   ['apiextensions.k8s.io/CustomResourceDefinition', definition],
+  ['resource.k8s.io/DeviceClass', deviceClass],
   ['/Endpoints', endpoints],
   ['/Namespace', (change) => [change.gone && nameOf(change.object) === 'kube-node-lease' && repair(change)]],
   [

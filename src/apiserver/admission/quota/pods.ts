@@ -23,7 +23,7 @@ const isNative = (name: string): boolean => !name.includes('/') || name.includes
 const isExtended = (name: string): boolean =>
   (!isNative(name) && !name.startsWith('requests.')) || name.startsWith(DEVICE_CLASS);
 /** Requests of extended resources, as quotas name them. */
-const isExtendedRequest = (name: string): boolean =>
+export const isExtendedRequest = (name: string): boolean =>
   name.startsWith('requests.') && (!isNative(name) || name.startsWith(`requests.${DEVICE_CLASS}`));
 
 /** What requests and limits count for, by the names that quotas have for them. */

@@ -1,11 +1,11 @@
 import { devicesToV1 } from '../../../machinery/api/conversions/devices.ts';
+import { CLASS_SUFFIX } from '../../../machinery/api/extended-resource-claims.ts';
 import { int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { add, max, type ResourceList } from '../../../machinery/api/resource-lists.ts';
 import type { Evaluator } from './evaluator.ts';
 
 const COUNT = 'count/resourceclaims.resource.k8s.io';
-const CLASS_SUFFIX = '.deviceclass.resource.k8s.io/devices';
 /** Devices that one claim can get, which asking for all counts as. */
 const MOST_DEVICES = 32;
 
