@@ -1,5 +1,5 @@
 import { membersClient, type ShardedTenant, seatClaimer } from '../keyspace/client.ts';
-import type { TenantUid, UserInfo } from '../machinery/api/identity.ts';
+import { SERVER_USER, type TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import { type TelemetryClient, telemetryClient } from '../protocol/telemetry.ts';
@@ -18,9 +18,6 @@ import type { Outbound } from './outbound/index.ts';
 import type { ClientRequest } from './request/client-request.ts';
 import type { AppDeps } from './routes/deps.ts';
 import { TENANCY_GROUP } from './tenants/cluster-resource.ts';
-
-/** Who the server is to itself. */
-const SERVER: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
 
 const clock = {
   now: () => Date.now(),
@@ -77,7 +74,7 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
     sources: metricSources(env, config.tenant.uid, shards().placement),
     auditor: auditorOf(env, options, outbound),
   };
-  const loopback = lazyApp(() => createLoopbackApp(deps, SERVER));
+  const loopback = lazyApp(() => createLoopbackApp(deps, SERVER_USER));
   return { config, stored, fetch: lazyApp(() => createApp({ ...deps, fanOut, loopbackFetch: loopback })), loopback };
 }
 

@@ -199,7 +199,10 @@ export class ShardedKeyspace implements Keyspace {
       parts.set(shard, made);
       return made;
     };
+    const updatesSide = conditions.some(({ type, key }) => type === 'revision' && this.#placement.of(key) !== HOME);
     for (const [i, condition] of conditions.entries()) {
+      // Other shards are emptied before a namespace is removed, so a record there proves that its namespace exists.
+      if (updatesSide && condition.type === 'exists' && condition.key.startsWith(NAMESPACES)) continue;
       const part = partOf(this.#placement.of(condition.key));
       part.batch.conditions.push(condition);
       part.conditionsAt.push(i);

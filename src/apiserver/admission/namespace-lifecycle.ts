@@ -29,10 +29,7 @@ export function namespaceRefusal(
   ]);
 }
 
-/**
- * Keeps the namespaces that the cluster needs. That creates only go into a live namespace is not checked here but a
- * condition of their batch, decided where they commit.
- */
+/** Keeps the namespaces that the cluster needs. `registry/live-namespace.ts` has the checks of creates and updates. */
 export const namespaceLifecycle: Plugin = {
   name: 'NamespaceLifecycle',
   resources: ['/namespaces'],

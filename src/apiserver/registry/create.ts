@@ -33,7 +33,7 @@ import {
 import { defaultName, prepareForCreate } from '../resources/strategy.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
-import { namespaceConditions, requireLiveNamespace } from './live-namespace.ts';
+import { conditionsOf, namespaceCheck, requireLiveNamespace } from './live-namespace.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
 import { warningsAbout } from './warnings/index.ts';
@@ -174,7 +174,7 @@ export async function commitNew(
   const { ctx, options, resource } = scope;
   // a status that no one may write here begins as its schema says
   if (resource.custom !== undefined && resource.subresources.has('status')) defaultCustom(resource, object);
-  const own: Condition[] = [...namespaceConditions(scope), { type: 'absent', key }];
+  const own: Condition[] = [...conditionsOf(namespaceCheck(scope, 'CREATE')), { type: 'absent', key }];
   const attributes = attributesOf(scope, 'CREATE', object, undefined);
   if (options.dryRun) {
     await assessCharge(attributes);

@@ -8,7 +8,7 @@ import { gatesForUpdate } from '../../machinery/validation/features-in-use.ts';
 import { validateUpdate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';
 import { privilegeErrors } from '../../machinery/validation/privileged.ts';
-import type { Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Condition, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
 import { pluginsOf } from '../admission/plugins.ts';
@@ -39,6 +39,7 @@ import { checkPodCertificateSigner } from './auth/pod-certificate-signer.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 import { AllocationLost, commitNew, prepareNew, wipeSystemMetadata } from './create.ts';
 import { deleteEndpointsOf } from './delete.ts';
+import { conditionsOf, type NamespaceCheck, namespaceCheck } from './live-namespace.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
 import { storageConflict } from './storage-conflict.ts';
@@ -74,6 +75,8 @@ export interface Update {
   shows?: (object: KubeObject) => KubeObject;
   /** Stores what `transform` gives as it is: no strategy, no validation, no admission. */
   raw?: boolean;
+  /** The create that this update carries out, such as that of a Binding. It needs a live namespace. */
+  admittedAs?: Scope;
   /** Allocates what the object needs beside itself. */
   allocate?: Allocate | undefined;
 }
@@ -100,7 +103,7 @@ export async function updateObject(scope: Scope, update: Update): Promise<Writte
     const outcome: Outcome = await decideWrite(ctx, () => attempt(scope, update, key, record, confirmed)).catch(
       async (error: unknown): Promise<Outcome> => {
         if (confirmed || !(error instanceof StatusError)) throw error;
-        const current = await readConfirmed(ctx, key);
+        const current = await confirm(scope, update, key);
         if (current?.modRevision === record?.modRevision) throw error;
         return { retry: current };
       },
@@ -111,6 +114,21 @@ export async function updateObject(scope: Scope, update: Update): Promise<Writte
     confirmed = 'retry' in outcome;
     record = 'retry' in outcome ? outcome.retry : await read();
   }
+}
+
+function namespaceCheckOf(scope: Scope, { admittedAs, internal, raw }: Update): NamespaceCheck | undefined {
+  if (admittedAs !== undefined) return namespaceCheck(admittedAs, 'CREATE');
+  return internal || raw ? undefined : namespaceCheck(scope, 'UPDATE');
+}
+
+/** The current record, for a response that proposes nothing. The same read checks the namespace of an existing one. */
+async function confirm(scope: Scope, update: Update, key: string): Promise<StoredRecord | undefined> {
+  const check = namespaceCheckOf(scope, update);
+  const keys = check === undefined ? [key] : [key, check.condition.key];
+  const [current, namespace] = (await scope.ctx.keyspace.get(keys, { type: 'linearizable' })).records;
+  const rejection = current && check?.rejection(namespace);
+  if (rejection !== undefined) throw rejection;
+  return current;
 }
 
 /** A version that the client names shows whether the isolate's cached record is current. */
@@ -132,16 +150,19 @@ async function attempt(
   record: StoredRecord | undefined,
   confirmed: boolean,
 ): Promise<Outcome> {
-  const { ctx, resource, options } = scope;
+  const { resource, options } = scope;
   const decision = await decide(scope, update, record);
   const { object, companions } = decision;
   if (decision.type === 'create') return createMissing(scope, key, object, companions);
   const { old } = decision;
   if (decision.type === 'delete') {
-    if (options.dryRun) return { object, created: false };
+    if (options.dryRun) {
+      await confirm(scope, update, key);
+      return { object, created: false };
+    }
     const outcome = await commit(
       scope,
-      key,
+      update,
       record!,
       [deleteOf(scope, key, old), ...releasesOf(scope, old)],
       undefined,
@@ -157,13 +178,13 @@ async function attempt(
   if (same || options.dryRun) {
     if (!same && attributes !== undefined) await assessCharge(attributes);
     if (!confirmed) {
-      const current = await readConfirmed(ctx, key);
+      const current = await confirm(scope, update, key);
       if (current?.modRevision !== record!.modRevision) return { retry: current };
     }
     object.metadata.resourceVersion = String(record!.modRevision);
     return same ? { object: toObject(resource, record!), record: record!, created: false } : { object, created: false };
   }
-  const outcome = await commit(scope, key, record!, [put], companions, attributes);
+  const outcome = await commit(scope, update, record!, [put], companions, attributes);
   if (!outcome.ok) return again(update, outcome.current);
   const stored = recordOf(put, record!.createRevision, outcome.revision);
   object.metadata.resourceVersion = String(outcome.revision);
@@ -190,20 +211,23 @@ async function createMissing(
 
 async function commit(
   scope: Scope,
-  key: string,
-  record: StoredRecord,
+  update: Update,
+  { key, modRevision: revision }: StoredRecord,
   operations: Operation[],
   companions: Companions | undefined,
   attributes?: Attributes,
 ): Promise<{ ok: true; revision: number } | { ok: false; current: StoredRecord | undefined }> {
+  const check = namespaceCheckOf(scope, update);
+  const own: Condition[] = [{ type: 'revision', key, revision }, ...conditionsOf(check)];
   const result = await proposeCharged(attributes, scope.ctx.keyspace, {
-    conditions: [{ type: 'revision', key, revision: record.modRevision }, ...(companions?.conditions ?? [])],
+    conditions: [...own, ...(companions?.conditions ?? [])],
     operations: [...operations, ...(companions?.operations ?? [])],
   });
   if (result.ok) return { ok: true, revision: result.revisions[0]! };
   if ('policyMoved' in result) throw new TypeError('a guarded proposal was refused for its policy');
   if (result.failed === 0) return { ok: false, current: result.current };
-  const refusal = companions?.refused(result.failed - 1);
+  const refusal =
+    result.failed < own.length ? check?.rejection(result.current) : companions?.refused(result.failed - own.length);
   if (refusal !== undefined) throw refusal;
   return { ok: false, current: await readConfirmed(scope.ctx, key) };
 }

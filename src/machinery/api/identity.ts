@@ -42,3 +42,10 @@ export interface RequestInfo {
 export const ANONYMOUS = 'system:anonymous';
 export const AUTHENTICATED = 'system:authenticated';
 export const UNAUTHENTICATED = 'system:unauthenticated';
+
+/** The user of the API server's own requests. */
+export const SERVER_USER: UserInfo = {
+  name: 'system:apiserver',
+  groups: ['system:masters', 'system:authenticated'],
+  extra: {},
+};

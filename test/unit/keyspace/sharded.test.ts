@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { RequestPolicy } from '../../../src/apiserver/policy/guard.ts';
 import { ShardedKeyspace } from '../../../src/keyspace/sharded.ts';
 import { SHARDABLE, shardsFault } from '../../../src/keyspace/shards.ts';
@@ -258,4 +258,19 @@ describe('policy floor', () => {
       await keyspace.policyRevision(),
     );
   });
+});
+
+it('an update in another shard does not read its namespace', async () => {
+  const { main, isolate } = tenant();
+  const [keyspace, key] = [isolate(), '/registry/leases/a/l'];
+  await keyspace.propose(plain(namespace('a', 'u')));
+  await keyspace.propose(inNamespace('a', put(key)));
+  const revision = (await keyspace.get([key], fresh)).records[0]!.modRevision;
+  const get = vi.spyOn(main, 'get');
+  const conditions: Batch['conditions'] = [
+    { type: 'revision', key, revision },
+    { type: 'exists', key: '/registry/namespaces/a' },
+  ];
+  expect(await keyspace.propose({ conditions, operations: [put(key)] })).toMatchObject({ ok: true });
+  expect(get).not.toHaveBeenCalled();
 });

@@ -80,11 +80,13 @@ export async function serveBinding(ctx: RequestContext, resource: Resource): Pro
   }
   const pods = knownApis(releaseOf(ctx.config)).get('v1')!.get('pods')!;
   const scope: Scope = { ctx, resource: pods, subresource: '', namespace, name, options };
-  await admitAndFill({ ...scope, resource, subresource: ctx.info.subresource }, binding, async (validated) => {
+  const admittedAs: Scope = { ...scope, resource, subresource: ctx.info.subresource };
+  const act = async (validated: (whole: KubeObject) => Promise<void>): Promise<void> => {
     validateBinding(binding, ctx.config);
     await validated(binding);
-    await bind(scope, binding);
-  });
+    await bind(scope, binding, admittedAs);
+  };
+  await admitAndFill(admittedAs, binding, act, { checksNamespace: true });
   return respondObject(ctx, resource, success(201), 201);
 }
 
@@ -115,11 +117,12 @@ function validateMergedAnnotations(pod: KubeObject, old: KubeObject): void {
   if (faults.length > 0) throw invalid({ group: '', name: 'Binding' }, '', faults);
 }
 
-async function bind(scope: Scope, binding: KubeObject): Promise<void> {
+async function bind(scope: Scope, binding: KubeObject, admittedAs: Scope): Promise<void> {
   const { uid, resourceVersion } = binding.metadata;
   const target = objectAt(binding, 'target');
   await updateObject(scope, {
     raw: true,
+    admittedAs,
     ...(uid === undefined ? {} : { uid }),
     transform: (pod) => {
       if (resourceVersion !== undefined && resourceVersion !== pod!.metadata.resourceVersion) {

@@ -1,6 +1,7 @@
 import { recordsOf } from '../../../keyspace/pages.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { objectAt, objectsAt, text } from '../../../machinery/api/fields.ts';
+import { SERVER_USER } from '../../../machinery/api/identity.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import { deepCopy, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../../machinery/api/resource.ts';
@@ -16,7 +17,6 @@ import {
   StatusError,
   tooManyRequests,
 } from '../../../machinery/status/status.ts';
-import type { StoredRecord } from '../../../protocol/keyspace.ts';
 import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { type DeleteOptions, type RawDeleteOptions, validDeleteOptions, writeOptions } from '../../request/options.ts';
@@ -61,7 +61,6 @@ const isReady = (pod: KubeObject) =>
 /** At most two of the budgets that select a pod: a second one is already an error. */
 async function budgetsOf(ctx: RequestContext, pdbs: Resource, pod: KubeObject): Promise<KubeObject[]> {
   const labels = pod.metadata.labels ?? {};
-  if (Object.keys(labels).length === 0) return [];
   const prefix = `${pdbs.storage!.prefix}/${ctx.info.namespace}/`;
   const request = { prefix, limit: 0, consistency: { type: 'linearizable' } } as const;
   const budgets: KubeObject[] = [];
@@ -154,10 +153,18 @@ async function spend(scope: Scope, pdbs: Resource, pod: KubeObject): Promise<str
     const always = objectAt(budget, 'spec').unhealthyPodEvictionPolicy === 'AlwaysAllow';
     if (always || (desired > 0 && Number(status.currentHealthy ?? 0) >= desired)) return pod.metadata.resourceVersion;
   }
-  const own: Scope = { ...scope, resource: pdbs, subresource: 'status', name: budget.metadata.name ?? '' };
+  // Upstream updates the budget by a request of its own, which admission can reject. A dry run sends none.
+  const asServer: RequestContext = { ...ctx, user: SERVER_USER, warnings: [] };
+  const own: Scope = {
+    ...scope,
+    ctx: asServer,
+    resource: pdbs,
+    subresource: 'status',
+    name: budget.metadata.name ?? '',
+  };
   const transform = (pdb: KubeObject | undefined) =>
     managed(own, { fieldManager: 'kube-apiserver' }, pdb, decremented(pdb!, scope.name, ctx));
-  await updateObject(own, { internal: true, transform });
+  await updateObject(own, { internal: scope.options.dryRun, transform });
   return undefined;
 }
 
@@ -196,8 +203,7 @@ async function markDisrupted(scope: Scope, { preconditions }: DeleteOptions): Pr
 }
 
 /** Marks and deletes the pod on the conditions of the options, which count for the mark first. */
-async function evict(scope: Scope, options: DeleteOptions, record: StoredRecord | undefined): Promise<void> {
-  if (record === undefined) throw notFound(subject(scope), scope.name);
+async function evict(scope: Scope, options: DeleteOptions): Promise<void> {
   if (options.dryRun) {
     await deleteObject(scope, options);
     return;
@@ -207,18 +213,24 @@ async function evict(scope: Scope, options: DeleteOptions, record: StoredRecord 
   await deleteObject(scope, { ...options, preconditions });
 }
 
-async function attempt(scope: Scope, options: DeleteOptions, pdbs: Resource): Promise<void> {
+async function attempt(scope: Scope, options: DeleteOptions, pdbs: Resource, tries = 1): Promise<void> {
   const record = await readConfirmed(scope.ctx, keyOf(scope.resource, scope.namespace, scope.name));
   if (record === undefined) throw notFound(subject(scope), scope.name);
   const pod = toObject(scope.resource, record);
-  if (isUncounted(pod)) {
-    await evict(scope, options, record);
-    return;
-  }
-  const pinned = await spend(scope, pdbs, pod);
-  const preconditions =
-    pinned === undefined ? options.preconditions : { ...options.preconditions, resourceVersion: pinned };
-  await evict(scope, preconditions === undefined ? options : { ...options, preconditions }, record);
+  // A pending pod counts in its budget as soon as it runs, so it may only go as it was read.
+  const isPending = objectAt(pod, 'status').phase === 'Pending' && pod.metadata.deletionTimestamp === undefined;
+  const ifPending = isPending ? pod.metadata.resourceVersion : undefined;
+  const pinned = isUncounted(pod) ? ifPending : await spend(scope, pdbs, pod);
+  const { uid = pod.metadata.uid, resourceVersion = pinned } = options.preconditions ?? {};
+  if (resourceVersion === undefined) return evict(scope, options);
+  await evict(scope, { ...options, preconditions: { ...options.preconditions, resourceVersion } }).catch(
+    (error: unknown) => {
+      const isConflict = error instanceof StatusError && error.status.reason === 'Conflict';
+      const isOwnPrecondition = uid === pod.metadata.uid && options.preconditions?.resourceVersion === undefined;
+      if (!isConflict || !isOwnPrecondition || tries === ATTEMPTS) throw error;
+      return attempt(scope, options, pdbs, tries + 1);
+    },
+  );
 }
 
 /** The options of an eviction, checked. Throws 404 before 422: upstream looks at them once it has the pod. */
@@ -256,16 +268,8 @@ export async function serveEviction(ctx: RequestContext, resource: Resource): Pr
   const deleteOptions: DeleteOptions = { ...asked, dryRun: asked.dryRun || options.dryRun };
   // the eviction is admitted, not the deletion that it is
   const scope: Scope = { ctx, resource, subresource: '', namespace, name, options: deleteOptions, deletion: 'own' };
-  await admitCall({ ...scope, subresource: 'eviction', options }, eviction, async () => ctx.policy?.confirm());
+  await admitCall({ ...scope, subresource: 'eviction', options }, eviction, async () => ctx.policy?.confirmOnce());
   const pdbs = builtins.get('policy/v1')!.get('poddisruptionbudgets')!;
-  for (let tries = 1; ; tries++) {
-    try {
-      await attempt(scope, deleteOptions, pdbs);
-      break;
-    } catch (error) {
-      const lost = error instanceof StatusError && error.status.reason === 'Conflict';
-      if (!lost || deleteOptions.preconditions !== undefined || tries === ATTEMPTS) throw error;
-    }
-  }
+  await attempt(scope, deleteOptions, pdbs);
   return respondObject(ctx, resource, success(201), 201);
 }

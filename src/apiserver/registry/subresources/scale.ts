@@ -1,3 +1,4 @@
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
 import {
   deepCopy,
@@ -11,7 +12,16 @@ import {
 import type { ReplicasPaths, Resource } from '../../../machinery/api/resource.ts';
 import { withManagedFields } from '../../../machinery/apply/managed-fields.ts';
 import { managedFieldsFromScale, managedFieldsOfScale } from '../../../machinery/apply/scale.ts';
-import { causes, internalError, invalid, notFound, plainError } from '../../../machinery/status/status.ts';
+import { validateMetadata } from '../../../machinery/meta/metadata.ts';
+import {
+  badRequest,
+  causes,
+  conflict,
+  internalError,
+  invalid,
+  notFound,
+  plainError,
+} from '../../../machinery/status/status.ts';
 import { ownValue } from '../../../util/own.ts';
 import { admit } from '../../admission/chain.ts';
 import { pluginsOf } from '../../admission/plugins.ts';
@@ -77,9 +87,12 @@ function selectorOf(resource: Resource, parent: KubeObject): string {
   return selectorText(resource.resource === 'replicationcontrollers' ? { matchLabels: selector } : selector);
 }
 
+const lacksReplicas = (resource: Resource, parent: KubeObject): boolean =>
+  resource.custom !== undefined && at(parent, split(specPathOf(resource))) === undefined;
+
 /** Throws 500 where a custom resource has no replicas to show. */
 function requireReplicas(resource: Resource, parent: KubeObject): void {
-  if (resource.custom === undefined || at(parent, split(specPathOf(resource))) !== undefined) return;
+  if (!lacksReplicas(resource, parent)) return;
   throw internalError(`the spec replicas field ${JSON.stringify(specPathOf(resource))} does not exist`);
 }
 
@@ -128,11 +141,25 @@ function withReplicas(resource: Resource, parent: KubeObject, scale: KubeObject)
   return out;
 }
 
-function validateScale(scale: KubeObject): void {
+/** What upstream shows an update in place of replicas that a custom resource lacks. */
+const UNSET_REPLICAS = -(2 ** 31);
+
+function validateScale({ ctx, resource, name }: Scope, scale: KubeObject, parent: KubeObject): void {
   const replicas = objectAt(scale, 'spec').replicas ?? 0;
-  if (typeof replicas !== 'number' || replicas >= 0) return;
-  const fault = causes.invalid('spec.replicas', replicas, 'must be greater than or equal to 0');
-  throw invalid({ group: 'autoscaling', name: 'Scale' }, scale.metadata.name ?? '', [fault]);
+  if (resource.custom !== undefined) {
+    if (replicas !== UNSET_REPLICAS) return;
+    throw badRequest(`the spec replicas field ${JSON.stringify(specPathOf(resource))} cannot be empty`);
+  }
+  const faults = isEnabled(ctx.config, 'ScaleMetadataIgnored')
+    ? []
+    : validateMetadata({ ...resource, group: '', resource: 'scales' }, scale);
+  if (Number(replicas) < 0)
+    faults.push(causes.invalid('spec.replicas', replicas, 'must be greater than or equal to 0'));
+  if (faults.length > 0) throw invalid({ group: 'autoscaling', name: 'Scale' }, name, faults);
+  const { uid } = scale.metadata;
+  if (!uid || uid === parent.metadata.uid) return;
+  const why = `Precondition failed: UID in precondition: ${uid}, UID in object meta: ${parent.metadata.uid}`;
+  throw conflict({ group: resource.group, name: `${resource.resource}/scale` }, name, why);
 }
 
 /** How a change of the Scale changes its parent. */
@@ -140,11 +167,12 @@ function parentTransform(scope: Scope, change: (scale: KubeObject) => KubeObject
   const { resource } = scope;
   return async (parent) => {
     const shown = scaleOf(resource, parent!);
+    if (lacksReplicas(resource, parent!)) shown.spec = { replicas: UNSET_REPLICAS };
     const owners = managedFieldsOfScale(parent!.metadata.managedFields ?? [], replicasPaths(resource));
     if (owners.length > 0) shown.metadata.managedFields = owners;
     const scale = change(shown);
     await admit(pluginsOf(scope.ctx), attributesOf(scope, 'UPDATE', scale, shown));
-    if (resource.custom === undefined) validateScale(scale);
+    validateScale(scope, scale, parent!);
     return withReplicas(resource, parent!, scale);
   };
 }
@@ -193,7 +221,7 @@ function appliedToCustom(apply: (scale: KubeObject) => KubeObject, shown: KubeOb
 }
 
 async function patchOf(ctx: RequestContext, resource: Resource, row: Resource): Promise<[Scope, Update]> {
-  const kind = patchKind(ctx.request, row);
+  const kind = patchKind(ctx.request, resource);
   const bytes = await readBody(ctx.request);
   const options = writeOptions(ctx.url.searchParams, 'PatchOptions', kind === 'apply');
   const scope = scopeOf(ctx, resource, 'scale', options);

@@ -8,6 +8,8 @@ export const ACCESS_CHANGES = {
   WebhookBoundTokenClaims: '1.37',
   /** The admission plugins PodGroupWorkloadExists and JobValidation no longer exist. */
   WorkloadAdmissionPluginsRemoved: '1.37',
+  /** NamespaceLifecycle allows updates of objects whose namespace no longer exists. */
+  UpdatesOutliveNamespace: '1.37',
   /** The Service proxy finds its backends in EndpointSlices instead of Endpoints. */
   ServiceProxyUsesEndpointSlices: '1.37',
   /** `apiserver_storage_objects` is no longer served; `apiserver_resource_objects` has its values. */

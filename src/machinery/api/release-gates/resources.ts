@@ -4,6 +4,8 @@ import type { Release } from '../releases.ts';
 export const RESOURCES_CHANGES = {
   /** An error that validation finds several times is reported once. */
   DistinctValidationErrors: '1.37',
+  /** The metadata of a Scale is not validated, since it is not stored. */
+  ScaleMetadataIgnored: '1.37',
   /** Errors in owner references name the index, and missing metadata is reported as required. */
   RevisedMetadataErrors: '1.37',
   /** A condition's missing type or status is reported as required, and a duplicate at the condition itself. */
