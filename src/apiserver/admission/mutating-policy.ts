@@ -162,7 +162,7 @@ class Round {
       });
     };
     const verdict = await this.#evaluate(await bindings(), (given) =>
-      conditionsHold(compiled, given, this.#attributes),
+      conditionsHold(compiled, given, this.#attributes, row),
     );
     if ('error' in verdict) this.#fail(invocation, verdict.error, 'Invalid');
     if ('error' in verdict || !verdict.matches) return false;

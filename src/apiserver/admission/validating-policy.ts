@@ -91,7 +91,7 @@ class Inquiry {
       const evaluate = (): Findings => {
         spend(INVOCATION_STEPS);
         if (typeof compiled === 'string') return failed(compiled, ignores);
-        return askPolicy(compiled, bindingsOf(input), ignores, attributes);
+        return askPolicy(compiled, bindingsOf(input), ignores, attributes, row);
       };
       const findings = await withDecisions(this.#decisions, deciderOf(attributes.ctx), () =>
         admissionWork(attributes, evaluate, (why) => failed(why, ignores)),

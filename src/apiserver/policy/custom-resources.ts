@@ -39,7 +39,14 @@ export async function customResources(crd: JsonObject): Promise<Resource[]> {
     storageVersion: text(storage?.name),
     newest: current.sort(compareVersions)[0],
     aliases: { shortNames: texts(names.shortNames), categories: texts(names.categories) },
-    custom: { schemas: schemas(spec), replicasPaths: replicasPaths(spec), ...conversion(mapOf(spec.conversion)) },
+    custom: {
+      schemas: schemas(spec),
+      versions: new Map(
+        versions.map((v) => [text(v.name), subresources(text(spec.group), text(v.name), text(names.kind), v)]),
+      ),
+      replicasPaths: replicasPaths(spec),
+      ...conversion(mapOf(spec.conversion)),
+    },
   };
   return Promise.all(served.map((v) => row(crd, spec, v, common)));
 }
@@ -51,7 +58,7 @@ interface Common {
   /** Of the served versions that are not deprecated. */
   newest: string | undefined;
   aliases: Pick<Resource, 'shortNames' | 'categories'>;
-  custom: Pick<CustomResource, 'schemas' | 'replicasPaths' | 'conversion'>;
+  custom: Pick<CustomResource, 'schemas' | 'versions' | 'replicasPaths' | 'conversion'>;
 }
 
 /** A row with its strategies, and its entries in discovery. */
@@ -96,7 +103,7 @@ async function row(crd: JsonObject, spec: JsonObject, version: JsonObject, commo
     namespaced: spec.scope === 'Namespaced',
     verbs,
     ...common.aliases,
-    subresources: subresources(group, name, kind, version),
+    subresources: common.custom.versions.get(name)!,
     storage: { apiVersion: `${group}/${storageVersion}`, prefix: `/registry/${group}/${plural}` },
     storageVersionHash: await storageVersionHash(`${group}/${storageVersion}/${kind}`),
     strategy,

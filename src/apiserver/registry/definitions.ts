@@ -126,6 +126,7 @@ function rowOf(definition: KubeObject): Resource {
     custom: {
       schema: undefined,
       schemas: new Map(),
+      versions: new Map(),
       generation: Number(definition.metadata.generation ?? 1),
       preserveUnknownFields: true,
       printerColumns: [],

@@ -1,9 +1,7 @@
 import { gzipSync } from 'node:zlib';
-import { convert } from '../../machinery/api/conversion.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
-import { deepCopy, type JsonObject, type KubeObject, omitEmpty } from '../../machinery/api/object.ts';
+import { type JsonObject, type KubeObject, omitEmpty } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { builtinKind } from '../../machinery/apply/kind-type.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { encodeProtobuf, encodeWatchFrame } from '../../machinery/codec/protobuf.ts';
@@ -23,8 +21,7 @@ import { encoder, encodeTree } from '../request/encode.ts';
 import { GzipSource } from '../request/gzip-source.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
 import { type BodySource, StreamedResponse } from '../request/streamed-response.ts';
-import { readCustom } from '../resources/custom.ts';
-import { applyGatedDefaults } from '../resources/gated-fields.ts';
+import { servedObject } from '../resources/stored-object.ts';
 
 /** Whether the stored bytes are what a client of this version gets, so that they may be copied without parsing. */
 export function canSplice(resource: Resource, record: StoredRecord): boolean {
@@ -33,19 +30,9 @@ export function canSplice(resource: Resource, record: StoredRecord): boolean {
   return tag.storageVersion === resource.groupVersion && tag.schema === (resource.custom?.generation ?? 0);
 }
 
-/** Hides the fields that the row's release lacks, and adds its defaults. */
-function inOwnRelease(resource: Resource, stored: KubeObject): KubeObject {
-  if (resource.onRead === undefined) return stored;
-  const object = { ...deepCopy(builtinKind(stored.apiVersion!, resource.kind, resource.release)!.empty), ...stored };
-  applyGatedDefaults(resource, object, resource.onRead);
-  return arrange(object, resource.release);
-}
-
 /** The object of a record in the version of a row. */
 export function toObject(resource: Resource, record: StoredRecord): KubeObject {
-  const object = decodeStored(record);
-  if (resource.custom === undefined) return convert(inOwnRelease(resource, object), resource);
-  return readCustom(resource, object, record.meta.tag.schema === resource.custom.generation);
+  return servedObject(resource, decodeStored(record), record.meta.tag.schema === resource.custom?.generation);
 }
 
 const calls = new Set(['binding', 'eviction', 'token']);

@@ -81,6 +81,8 @@ export interface CustomResource {
   schema: unknown;
   /** Those of all versions of the definition, served or not, by apiVersion. */
   schemas: ReadonlyMap<string, unknown>;
+  /** The subresources of all versions of the definition, served or not, by version. */
+  versions: ReadonlyMap<string, Resource['subresources']>;
   /** Text of the warning that every use of this version gets. */
   deprecation?: string;
   generation: number;

@@ -2,7 +2,8 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { perRelease, releaseOf } from '../../../machinery/api/releases.ts';
-import { knownApis, type Resource } from '../../../machinery/api/resource.ts';
+import { type CustomResource, knownApis, type Resource } from '../../../machinery/api/resource.ts';
+import { notFound, StatusError } from '../../../machinery/status/status.ts';
 import { isServed } from '../../config/served-apis.ts';
 import type { Attributes } from '../../context/context.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
@@ -40,36 +41,47 @@ const byPrefix = perRelease(
     ),
 );
 
-/** Rows of all versions and groups in which the objects of a resource are served. */
-function equivalentRows({ ctx, resource }: Attributes): readonly Resource[] {
-  if (resource.custom === undefined) {
-    const known = byPrefix(releaseOf(ctx.config)).get(resource.storage?.prefix ?? '') ?? [];
-    return known.filter((row) => isServed(ctx.config, row.groupVersion, row.resource));
-  }
-  const rows: Resource[] = [];
-  for (const [groupVersion, served] of ctx.policy?.bundle.resources ?? []) {
-    const row = groupVersion.startsWith(`${resource.group}/`) ? served.get(resource.resource) : undefined;
-    if (row !== undefined) rows.push(row);
-  }
-  return rows;
+/** Includes versions that are not served, so that a rule for a retired version keeps applying. */
+function customVersions(resource: Resource, custom: CustomResource): readonly Resource[] {
+  return [...custom.versions].map(([version, subresources]): Resource => {
+    const groupVersion = `${resource.group}/${version}`;
+    const schema = custom.schemas.get(groupVersion);
+    return { ...resource, version, groupVersion, subresources, custom: { ...custom, schema } };
+  });
 }
+
+/** The versions and groups that have the same objects and the request's subresource. */
+function equivalentRows({ ctx, resource, subresource }: Attributes): readonly Resource[] {
+  const all = resource.custom
+    ? customVersions(resource, resource.custom)
+    : (byPrefix(releaseOf(ctx.config)).get(resource.storage?.prefix ?? '') ?? []).filter((row) =>
+        isServed(ctx.config, row.groupVersion, row.resource),
+      );
+  return subresource === '' ? all : all.filter(({ subresources }) => subresources.has(subresource));
+}
+
+/** The namespace of an existing object is gone. A selector must not take that for a namespace without labels. */
+export class MissingNamespaceError extends StatusError {}
 
 const namespaceRow = builtinRow('v1', 'namespaces');
 const isNamespace = ({ resource }: Attributes) => resource.group === '' && resource.resource === 'namespaces';
 const labelsOf = (object: KubeObject | undefined): Labels => mapOf(object?.metadata.labels as JsonValue | undefined);
 
-/** The namespace of a request, read once for all that ask during it. Empty where the request has none. */
+/** The namespace of a request, read once for all that ask during it. Throws {@link MissingNamespaceError}. */
 export class NamespaceReader {
   readonly #attributes: Attributes;
-  #found: Promise<KubeObject | undefined> | undefined;
+  #found: Promise<KubeObject> | undefined;
 
   constructor(attributes: Attributes) {
     this.#attributes = attributes;
   }
 
-  read(): Promise<KubeObject | undefined> {
+  read(): Promise<KubeObject> {
     const { ctx, namespace } = this.#attributes;
-    this.#found ??= lookUp(ctx, namespaceRow, '', namespace);
+    this.#found ??= lookUp(ctx, namespaceRow, '', namespace).then((found) => {
+      if (found !== undefined) return found;
+      throw new MissingNamespaceError(notFound({ group: '', name: 'namespaces' }, namespace).status);
+    });
     return this.#found;
   }
 
@@ -97,6 +109,8 @@ export async function matchRequest(
   if (match.exclude.length > 0 && matchedRow(match.exclude, attributes, equivalents) !== undefined) return undefined;
   const { objects, namespaces } = match;
   const isSelected = (one: KubeObject | undefined) => one !== undefined && (objects?.(labelsOf(one)) ?? true);
+  // The options of a connection have no metadata, so no selector matches them.
+  if (objects !== undefined && attributes.operation === 'CONNECT') return undefined;
   if (objects !== undefined && !isSelected(object) && !isSelected(old)) return undefined;
   const hasNamespace = attributes.namespace !== '' || isNamespace(attributes);
   if (namespaces === undefined || !hasNamespace) return row;

@@ -23,8 +23,8 @@ export function readRules(rules: JsonValue | undefined): Rule[] {
     groups: new Set(texts(rule.apiGroups)),
     versions: new Set(texts(rule.apiVersions)),
     resources: texts(rule.resources).map((resource) => {
-      const [name = '', subresource = ''] = resource.split('/', 2);
-      return [name, subresource] as const;
+      const [name = '', ...rest] = resource.split('/');
+      return [name, rest.join('/')] as const;
     }),
     scope: text(rule.scope) || '*',
     names: new Set(texts(rule.resourceNames)),

@@ -1,5 +1,6 @@
 import { mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import {
   type Bindings,
   CONDITIONS_BUDGET,
@@ -10,6 +11,7 @@ import {
 import { type MatchCondition, readConditions, type Verdict } from '../../../machinery/cel/match-conditions.ts';
 import type { Attributes } from '../../context/context.ts';
 import { askConditions } from '../conditions.ts';
+import { conditionBindings } from './inputs.ts';
 
 /** What validating and mutating policies have in common once compiled. */
 export interface Compiled {
@@ -36,8 +38,9 @@ export function conditionsHold(
   { name, conditions, variables }: Compiled,
   bindings: Bindings,
   attributes: Attributes,
+  row: Resource,
 ): Verdict {
   if (conditions.length === 0) return { matches: true };
-  const evaluator = new Evaluator({ ...bindings, namespaceObject: null }, variables, CONDITIONS_BUDGET);
+  const evaluator = new Evaluator(conditionBindings(bindings, attributes, row), variables, CONDITIONS_BUDGET);
   return askConditions(conditions, evaluator, attributes, { name, kind: 'policy', type: 'validate' });
 }

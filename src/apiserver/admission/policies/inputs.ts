@@ -13,6 +13,7 @@ import { fieldRequirements } from '../../authz/attributes.ts';
 import { authorize } from '../../authz/index.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
 import type { Attributes as AccessAttributes } from '../../policy/authorizer.ts';
+import { parseLabelSelector, unlessMalformed } from '../../request/selectors.ts';
 import { operationOptions } from '../operation-options.ts';
 import type { Versioned } from '../versions.ts';
 
@@ -91,6 +92,24 @@ function objectValue({ ctx }: Attributes, json: JsonValue | undefined, groupVers
   return typedValue(json, groupVersion, kind, releaseOf(ctx.config));
 }
 
+function requestValue(attributes: Attributes, row: Resource, resource: Resource): Value {
+  const request = {
+    uid: '',
+    ...requestOf(attributes, row),
+    resource: resourceOf(resource),
+    object: null,
+    oldObject: null,
+  };
+  return objectValue(attributes, request, 'admission.k8s.io/v1', 'AdmissionRequest');
+}
+
+/** Match conditions see no namespace, and the resource that was requested instead of the one that matched. */
+export const conditionBindings = (bindings: Bindings, attributes: Attributes, row: Resource): Bindings => ({
+  ...bindings,
+  namespaceObject: null,
+  ...(row !== attributes.resource && { request: requestValue(attributes, row, attributes.resource) }),
+});
+
 /** What the variables of one invocation are. */
 export interface Input {
   attributes: Attributes;
@@ -116,12 +135,11 @@ export function bindingsOf({ attributes, row, objects, params, namespace, decisi
   };
   const shown = (object: KubeObject | undefined) =>
     objectValue(attributes, object, untyped ? undefined : object?.apiVersion, object?.kind);
-  const request = { uid: '', ...requestOf(attributes, row), object: null, oldObject: null };
   return {
     object: shown(objects.object),
     oldObject: shown(objects.old),
     params: params === undefined ? null : dynValue(params),
-    request: objectValue(attributes, request, 'admission.k8s.io/v1', 'AdmissionRequest'),
+    request: requestValue(attributes, row, row),
     namespaceObject: objectValue(attributes, namespaceOf(namespace), 'v1', 'Namespace'),
     authorizer: authorizerValue(decisions),
     'authorizer.requestResource': requestResourceValue(decisions, own),
@@ -137,7 +155,7 @@ const serviceAccount = (namespace: string, name: string): UserInfo => ({
 /** Answers the checks of expressions from the authorizers. */
 export const deciderOf =
   (ctx: RequestContext): Decide =>
-  async ({ serviceAccount: account, path, fieldSelector, labelSelector: _, ...query }) => {
+  async ({ serviceAccount: account, path, fieldSelector, labelSelector, ...query }) => {
     const user = account === undefined ? ctx.user : serviceAccount(account.namespace, account.name);
     const attributes: AccessAttributes = {
       ...query,
@@ -146,6 +164,7 @@ export const deciderOf =
       isResourceRequest: path === undefined,
       version: path === undefined ? '*' : '',
       ...(fieldSelector === '' ? {} : { fieldSelector: fieldRequirements(fieldSelector) }),
+      ...(labelSelector === '' ? {} : { labelSelector: unlessMalformed(parseLabelSelector, labelSelector) ?? [] }),
     };
     const { policy } = ctx;
     if (policy === undefined) return { allowed: false, reason: '', error: '' };

@@ -4,7 +4,14 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Attributes } from '../../context/context.ts';
 import type { BoundPolicy } from '../../policy/admission-policies.ts';
 import { samePolicies } from '../../policy/admission-policies.ts';
-import { isExemptFromPolicies, type Match, matchRequest, type NamespaceReader, readMatch } from '../matching/match.ts';
+import {
+  isExemptFromPolicies,
+  type Match,
+  MissingNamespaceError,
+  matchRequest,
+  type NamespaceReader,
+  readMatch,
+} from '../matching/match.ts';
 import { ConfigurationError, paramRow, paramsOf } from './params.ts';
 
 /** A binding by which a policy is asked about a request. */
@@ -44,31 +51,36 @@ export function policiesFor(attributes: Attributes, kind: 'validating' | 'mutati
   return policy.follow(`${kind} admission policies`, (bundle) => bundle.admission[kind], samePolicies);
 }
 
+/** Rethrows an error to which the failure policy does not apply. */
+function misconfigured(policy: KubeObject, binding: KubeObject | undefined, error: unknown): Misconfigured {
+  if (!(error instanceof ConfigurationError || error instanceof MissingNamespaceError)) throw error;
+  return { policy, binding, message: `failed to configure ${binding ? 'binding' : 'policy'}: ${error.message}` };
+}
+
 async function invocationsOf(
   { policy, bindings }: BoundPolicy,
   attributes: Attributes,
   namespace: NamespaceReader,
 ): Promise<(Invocation | Misconfigured)[]> {
   const match = matchOf(policy, 'matchConstraints');
-  const row = match === undefined ? undefined : await matchRequest(match, attributes, namespace);
-  if (row === undefined) return [];
   const { paramKind } = mapOf(policy.spec);
+  let row: Resource | undefined;
   let params: Resource | undefined;
   try {
+    row = match && (await matchRequest(match, attributes, namespace));
+    if (row === undefined) return [];
     params = isObject(paramKind) ? paramRow(attributes.ctx, paramKind) : undefined;
   } catch (error) {
-    if (!(error instanceof ConfigurationError)) throw error;
-    return [{ policy, binding: undefined, message: `failed to configure policy: ${error.message}` }];
+    return [misconfigured(policy, undefined, error)];
   }
   const out: (Invocation | Misconfigured)[] = [];
   for (const binding of bindings) {
     const own = matchOf(binding, 'matchResources');
-    if (own !== undefined && (await matchRequest(own, attributes, namespace)) === undefined) continue;
     try {
+      if (own !== undefined && (await matchRequest(own, attributes, namespace)) === undefined) continue;
       out.push({ policy, binding, row, params: await paramsOf(attributes, params, mapOf(binding.spec).paramRef) });
     } catch (error) {
-      if (!(error instanceof ConfigurationError)) throw error;
-      out.push({ policy, binding, message: `failed to configure binding: ${error.message}` });
+      out.push(misconfigured(policy, binding, error));
     }
   }
   return out;

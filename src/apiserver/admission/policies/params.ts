@@ -1,12 +1,15 @@
-import { convert } from '../../../machinery/api/conversion.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import { requirementsOf } from '../../../machinery/api/label-selector.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { spendOnTree } from '../../../machinery/meta/tree-size.ts';
+import { StatusError } from '../../../machinery/status/status.ts';
 import { spend } from '../../../util/work-meter.ts';
 import { servedApis } from '../../config/served-apis.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
+import { convertCustom } from '../../resources/conversion-webhook.ts';
+import { pruneToVersion, settleStored } from '../../resources/custom.ts';
+import { servedObject } from '../../resources/stored-object.ts';
 import { lookUp, lookUpEach } from '../lookup.ts';
 import { admissionWork, INVOCATION_STEPS } from './work.ts';
 
@@ -47,6 +50,26 @@ function namespaceFor(row: Resource, ref: JsonObject, { namespace }: Attributes)
   throw new ConfigurationError(why);
 }
 
+/** A stored param as a client reads it, except for the conversion by a webhook. */
+function withDefaults(row: Resource, stored: KubeObject): KubeObject {
+  if (row.custom?.conversion === undefined) return servedObject(row, stored, false);
+  settleStored(row, stored);
+  return stored;
+}
+
+/** Converts all params of a binding with at most one call of their definition's webhook. */
+async function converted(ctx: RequestContext, row: Resource, params: KubeObject[]): Promise<KubeObject[]> {
+  if (row.custom?.conversion === undefined) return params;
+  try {
+    return (await convertCustom(ctx, row, params, row.groupVersion)).map((param) => pruneToVersion(row, param));
+  } catch (error) {
+    if (!(error instanceof StatusError)) throw error;
+    // Upstream's informer cannot list them. The webhook's error may show params, which the user need not have access to.
+    const kind = `&ParamKind{APIVersion:${row.groupVersion},Kind:${row.kind},}`;
+    throw new ConfigurationError(`paramKind kind \`${kind}\` not yet synced to use for admission`);
+  }
+}
+
 /**
  * The params of a binding; one that is `undefined` where the policy takes none, or the binding gives none. None at all
  * where there are none and that is allowed. Throws a {@link ConfigurationError}.
@@ -62,7 +85,8 @@ export async function paramsOf(
   const name = text(paramRef.name);
   const found: KubeObject[] = [];
   // Every param stays in memory until all policies have run, and every binding reads its own.
-  const take = (object: KubeObject | undefined): void => {
+  const take = (stored: KubeObject | undefined): void => {
+    const object = stored && withDefaults(row, stored);
     const count = (): void => {
       spend(INVOCATION_STEPS);
       spendOnTree(object, 200, 3);
@@ -81,5 +105,9 @@ export async function paramsOf(
   if (found.length === 0 && paramRef.parameterNotFoundAction === 'Deny') {
     throw new ConfigurationError('no params found for policy binding with `Deny` parameterNotFoundAction');
   }
-  return found.map((object) => ({ ...convert(object, row), apiVersion: row.groupVersion, kind: row.kind }));
+  return (await converted(ctx, row, found)).map((object) => ({
+    ...object,
+    apiVersion: row.groupVersion,
+    kind: row.kind,
+  }));
 }

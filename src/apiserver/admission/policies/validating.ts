@@ -1,5 +1,6 @@
 import { mapOf, objects, text, textOr } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import { compiledPerRelease } from '../../../machinery/cel/compiled.ts';
 import type { Bindings } from '../../../machinery/cel/expressions.ts';
 import {
@@ -88,8 +89,9 @@ export function askPolicy(
   bindings: Bindings,
   ignores: boolean,
   attributes: Attributes,
+  row: Resource,
 ): Findings {
-  const verdict = conditionsHold(policy, bindings, attributes);
+  const verdict = conditionsHold(policy, bindings, attributes, row);
   if ('error' in verdict) return ignores ? nothing() : failed(verdict.error, false);
   if (!verdict.matches) return nothing();
   try {
@@ -123,7 +125,9 @@ function messageOf({ expression, message, text: own }: Validation, evaluator: Ev
 
 function annotate(policy: CompiledPolicy, bindings: Bindings, ignores: boolean): Findings {
   const out = nothing();
-  const evaluator = new Evaluator(bindings, policy.variables, POLICY_BUDGET);
+  // Upstream compiles annotations with the authorizer, but evaluates them without it.
+  const { authorizer: _, 'authorizer.requestResource': _resource, ...rest } = bindings;
+  const evaluator = new Evaluator(rest, policy.variables, POLICY_BUDGET);
   for (const { key, expression } of policy.annotations) {
     const result = evaluator.evaluate(expression);
     if ('error' in result) {

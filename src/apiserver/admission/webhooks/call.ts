@@ -15,7 +15,7 @@ import { HookError } from '../../outbound/hook.ts';
 import { refusal } from '../chain.ts';
 import { askConditions } from '../conditions.ts';
 import { matchRequest, type NamespaceReader } from '../matching/match.ts';
-import { bindingsOf, deciderOf } from '../policies/inputs.ts';
+import { bindingsOf, conditionBindings, deciderOf } from '../policies/inputs.ts';
 import { admissionWork, INVOCATION_STEPS } from '../policies/work.ts';
 import { settingsOf } from '../settings.ts';
 import { type Versioned, versioned } from '../versions.ts';
@@ -56,7 +56,7 @@ export async function invocationOf(
   const evaluate = (): Verdict => {
     spend(INVOCATION_STEPS);
     spendOnTree([objects.object ?? null, objects.old ?? null], 40);
-    const evaluator = new Evaluator(bindings, NO_VARIABLES, CONDITIONS_BUDGET);
+    const evaluator = new Evaluator(conditionBindings(bindings, attributes, row), NO_VARIABLES, CONDITIONS_BUDGET);
     return askConditions(compiledConditions(webhook.conditions), evaluator, attributes, owner);
   };
   const verdict = await withDecisions(decisions, deciderOf(attributes.ctx), () =>

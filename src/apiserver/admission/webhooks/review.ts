@@ -1,6 +1,9 @@
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { plainValue } from '../../../machinery/codec/json.ts';
+import { DecodeError, decodeTyped } from '../../../machinery/codec/typed.ts';
 import type { Attributes } from '../../context/context.ts';
+import { HookError, UNREACHABLE_CODE } from '../../outbound/hook.ts';
 import { requestOf } from '../policies/inputs.ts';
 import type { Versioned } from '../versions.ts';
 
@@ -49,9 +52,19 @@ function kindText({ apiVersion, kind }: JsonObject): string {
   return `${group}/${rest}, Kind=${asText(kind)}`;
 }
 
+/** A field of the wrong type fails the call. Skipping it could admit an object without the patch that was meant for it. */
+function checkTypes(response: JsonValue): void {
+  try {
+    decodeTyped(plainValue({ response }), `${GROUP}/v1`, 'AdmissionReview');
+  } catch (error) {
+    throw error instanceof DecodeError ? new HookError(error.message, UNREACHABLE_CODE) : error;
+  }
+}
+
 /** Reads an answer. Throws {@link InvalidReview} where it is none to this request. */
 export function readAnswer(review: JsonObject, version: string, uid: string, mutating: boolean): Answer {
-  const { response } = review;
+  const { response = null } = review;
+  checkTypes(response);
   if (!isObject(response)) throw new InvalidReview('webhook response was absent');
   const patch = asText(response.patch);
   const patchType = typeof response.patchType === 'string' ? response.patchType : undefined;
