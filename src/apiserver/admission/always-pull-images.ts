@@ -1,6 +1,7 @@
 import { mapOf, objects } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
-import { causes } from '../../machinery/status/status.ts';
+import { causes, plainError } from '../../machinery/status/status.ts';
+import { aggregate } from '../authz/rbac.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { containersOf } from './pods.ts';
@@ -16,6 +17,19 @@ function concerns({ object, old }: Attributes): boolean {
   return imagesOf(mapOf(object?.spec)).some((image) => !known.has(image));
 }
 
+type PullPolicy = [field: string, policy: unknown];
+
+const pullPolicies = (spec: JsonObject): PullPolicy[] => [
+  ...['initContainers', 'containers', 'ephemeralContainers'].flatMap((list) =>
+    objects(spec[list]).map(
+      ({ imagePullPolicy }, i): PullPolicy => [`spec.${list}[${i}].imagePullPolicy`, imagePullPolicy],
+    ),
+  ),
+  ...objects(spec.volumes).flatMap(({ image }, i): PullPolicy[] =>
+    isObject(image) ? [[`spec.volumes[${i}].image.pullPolicy`, image.pullPolicy]] : [],
+  ),
+];
+
 /** Makes every image be pulled, so that a pull secret is asked for even where a node has the image already. */
 export const alwaysPullImages: Plugin = {
   name: 'AlwaysPullImages',
@@ -30,13 +44,10 @@ export const alwaysPullImages: Plugin = {
   validate: (attributes) => {
     if (!concerns(attributes)) return;
     const spec = mapOf(attributes.object!.spec);
-    for (const list of ['initContainers', 'containers', 'ephemeralContainers']) {
-      for (const [i, { imagePullPolicy }] of objects(spec[list]).entries()) {
-        if (imagePullPolicy === ALWAYS) continue;
-        const field = `spec.${list}[${i}].imagePullPolicy`;
-        const { message } = causes.notSupported(field, imagePullPolicy, [ALWAYS]);
-        throw refusal(attributes, `${field}: ${message}`);
-      }
-    }
+    const errors = pullPolicies(spec)
+      .filter(([, policy]) => policy !== ALWAYS)
+      .map(([field, policy]) => `${field}: ${causes.notSupported(field, policy, [ALWAYS]).message}`);
+    // Upstream joins its 403s into an error without a status.
+    if (errors.length > 0) throw plainError(aggregate(errors.map((why) => refusal(attributes, why).message)));
   },
 };

@@ -7,7 +7,7 @@ export const alwaysAdmit: Plugin = { name: 'AlwaysAdmit', operations: [] };
 /** Says no to everything. */
 export const alwaysDeny: Plugin = {
   name: 'AlwaysDeny',
-  operations: ['CREATE', 'UPDATE', 'DELETE'],
+  operations: ['CREATE', 'UPDATE', 'DELETE', 'CONNECT'],
   admit: (attributes) => {
     throw refusal(attributes, 'admission control is denying all modifications');
   },

@@ -58,7 +58,7 @@ export function eventRateLimit({ EventRateLimit }: Settings): Plugin {
   const buckets = EventRateLimit.limits.map((limit) => new Buckets(limit));
   return {
     name: 'EventRateLimit',
-    resources: ['/events', 'events.k8s.io/events'],
+    resources: ['/events'],
     operations: ['CREATE', 'UPDATE'],
     validate: (attributes) => {
       if (attributes.dryRun) return;

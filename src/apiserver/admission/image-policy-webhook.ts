@@ -1,10 +1,12 @@
+import * as v from 'valibot';
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { Settings } from '../config/admission/configuration.ts';
+import { dictionary } from '../config/fields/dictionary.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { callHook } from '../context/hook.ts';
-import { HookError } from '../outbound/hook.ts';
+import { HookError, UNREACHABLE_CODE } from '../outbound/hook.ts';
 import { isTransient, withRetries } from '../outbound/review-client.ts';
 import { refusal } from './chain.ts';
 
@@ -13,6 +15,14 @@ const TIMEOUT_SECONDS = 30;
 /** Part of the annotations of a pod that the backend is told. */
 const TOLD = '.image-policy.k8s.io/';
 const AUDIT = 'imagepolicywebhook.image-policy.k8s.io/';
+
+const statusSchema = v.nullish(
+  v.object({
+    allowed: v.nullish(v.boolean()),
+    reason: v.nullish(v.string()),
+    auditAnnotations: v.nullish(dictionary(v.string(), v.nullable(v.string()))),
+  }),
+);
 
 /** The spec of the ImageReview (imagepolicy.k8s.io/v1alpha1) that asks about the images of a pod. */
 function reviewOf({ subresource, namespace, object }: Attributes): JsonObject {
@@ -50,6 +60,8 @@ export function imagePolicyWebhook({ ImagePolicyWebhook: settings }: Settings): 
       ctx.sleep ?? (async () => {}),
       retryMilliseconds,
     );
+    if (!v.is(statusSchema, answer.status))
+      throw new HookError('the status of the ImageReview has a field of the wrong type', UNREACHABLE_CODE);
     const status = mapOf(answer.status);
     const seconds = status.allowed === true ? allowSeconds : denySeconds;
     if (seconds > 0) answers.set(key, status, ctx.now().getTime(), seconds * 1000);

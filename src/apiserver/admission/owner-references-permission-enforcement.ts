@@ -6,6 +6,8 @@ import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { requireAny, type Wanted } from './permission.ts';
 
+const FINALIZE_ANYTHING: Wanted = { verb: 'update', group: '*', resource: '*', subresource: 'finalizers', name: '*' };
+
 const ownersOf = (object: KubeObject | undefined): OwnerReference[] => object?.metadata.ownerReferences ?? [];
 
 const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
@@ -41,9 +43,10 @@ async function requireFinalizers(attributes: Attributes, owner: OwnerReference):
   if (rows.length === 0) {
     const missing = `no matches for kind ${JSON.stringify(kind)} in version ${JSON.stringify(apiVersion)}`;
     const why = `cannot find RESTMapping for APIVersion ${apiVersion} Kind ${kind}: ${missing}`;
-    throw refuse(attributes, `cannot set blockOwnerDeletion in this case because ${why}`);
+    await requireAny(ctx, [FINALIZE_ANYTHING], () =>
+      refuse(attributes, `cannot set blockOwnerDeletion in this case because ${why}`),
+    );
   }
-  const anything: Wanted = { verb: 'update', group: '*', resource: '*', subresource: 'finalizers', name: '*' };
   for (const { version, resource, namespaced } of rows) {
     const own: Wanted = {
       verb: 'update',
@@ -54,7 +57,7 @@ async function requireFinalizers(attributes: Attributes, owner: OwnerReference):
       name,
       namespace: namespaced ? namespace : '',
     };
-    await requireAny(ctx, [anything, own], (reason) => {
+    await requireAny(ctx, [FINALIZE_ANYTHING, own], (reason) => {
       const why = "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
       return refuse(attributes, `${why}: ${reason}, <nil>`);
     });

@@ -1,6 +1,7 @@
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { forbidden, notFound, plainError } from '../../machinery/status/status.ts';
+import { labelValueErrors, qualifiedNameErrors } from '../../machinery/meta/labels.ts';
+import { causes, forbidden, notFound, plainError } from '../../machinery/status/status.ts';
 import { ownValue } from '../../util/own.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { subjectOf } from './chain.ts';
@@ -13,13 +14,20 @@ const DEFAULT = 'clusterDefaultNodeSelector';
 
 type Labels = Record<string, string>;
 
+function requireValid(field: string, value: string, errors: readonly string[]): void {
+  if (errors.length > 0) throw plainError(`${field}: ${causes.invalid(field, value, errors.join('; ')).message}`);
+}
+
 /** Reads `key=value,key=value`. Throws 500 for anything else, as upstream does. */
 function readLabels(selector: string): Labels {
   const labels: Labels = {};
-  for (const part of selector.split(',').filter((piece) => piece !== '')) {
-    const [key = '', value, ...more] = part.split('=');
-    if (value === undefined || more.length > 0) throw plainError(`invalid selector: [${part}]`);
-    labels[key.trim()] = value.trim();
+  for (const part of selector === '' ? [] : selector.split(',')) {
+    const sides = part.split('=');
+    if (sides.length !== 2) throw plainError(`invalid selector: [${sides.join(' ')}]`);
+    const [key = '', value = ''] = sides.map((side) => side.trim());
+    requireValid('<nil>', key, qualifiedNameErrors(key));
+    requireValid(`[${key}]`, value, labelValueErrors(value));
+    labels[key] = value;
   }
   return labels;
 }

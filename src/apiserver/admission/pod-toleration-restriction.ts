@@ -1,11 +1,11 @@
 import { mapOf, objects } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { qosClass } from '../../machinery/api/qos.ts';
-import { parseTree } from '../../machinery/codec/json.ts';
 import { notFound, plainError } from '../../machinery/status/status.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { settingsOf } from './settings.ts';
+import { readTolerations } from './toleration-list.ts';
 import { mergeTolerations, TolerationIndex } from './tolerations.ts';
 
 const namespaces = builtinRow('v1', 'namespaces');
@@ -22,12 +22,7 @@ async function namespaceOf({ ctx, namespace }: Attributes): Promise<KubeObject> 
 /** Tolerations that an annotation lists; undefined where it is not there. */
 function listed({ metadata }: KubeObject, annotation: string): JsonObject[] | undefined {
   const value = metadata.annotations?.[annotation];
-  if (value === undefined || value === '') return value === '' ? [] : undefined;
-  try {
-    return objects(parseTree(value));
-  } catch (error) {
-    throw plainError(error instanceof Error ? error.message : String(error));
-  }
+  return value === undefined ? undefined : readTolerations(value);
 }
 
 /** Throws 500 where a pod tolerates more than its namespace, or else the cluster, allows. */
@@ -58,7 +53,7 @@ export const podTolerationRestriction: Plugin = {
       const own = listed(await namespaceOf(attributes), DEFAULTS);
       extra.push(...(own ?? settingsOf(attributes.ctx.config).PodTolerationRestriction.default));
     }
-    if (qosClass(pod, attributes.ctx.config) !== 'BestEffort') extra.push(MEMORY);
+    if ((mapOf(pod.status).qosClass || qosClass(pod, attributes.ctx.config)) !== 'BestEffort') extra.push(MEMORY);
     if (extra.length > 0) spec.tolerations = mergeTolerations([...objects(spec.tolerations), ...extra]);
     await requireAllowed(attributes);
   },

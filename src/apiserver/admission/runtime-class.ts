@@ -1,8 +1,9 @@
 import { objectAt, objectsAt } from '../../machinery/api/fields.ts';
-import { deepCopy, deepEqual, isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { listOf, sameList } from '../../machinery/api/resource-lists.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { plainError } from '../../machinery/status/status.ts';
-import type { Attributes, Plugin } from '../context/context.ts';
+import type { Attributes, Plugin, RequestContext } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 import { mergeTolerations } from './tolerations.ts';
@@ -11,9 +12,13 @@ const classes = builtinRow('node.k8s.io/v1', 'runtimeclasses');
 
 const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
 
-async function classOf(attributes: Attributes): Promise<KubeObject | undefined> {
+/** The class that mutation found, so that validation need not read it again. */
+const admitted = new WeakMap<RequestContext, KubeObject | undefined>();
+
+async function classOf(attributes: Attributes, known?: KubeObject): Promise<KubeObject | undefined> {
   const name = objectAt(attributes.object!, 'spec').runtimeClassName;
   if (typeof name !== 'string') return undefined;
+  if (known?.metadata.name === name) return known;
   const faults = pathSegment(name, false);
   if (faults.length > 0) throw plainError(`invalid resource name ${JSON.stringify(name)}: [${faults.join(' ')}]`);
   const found = await lookUp(attributes.ctx, classes, '', name);
@@ -23,6 +28,11 @@ async function classOf(attributes: Attributes): Promise<KubeObject | undefined> 
 
 const overheadOf = (found: KubeObject | undefined): JsonObject | undefined =>
   found !== undefined && isObject(found.overhead) ? objectAt(found.overhead, 'podFixed') : undefined;
+
+function requireOverhead(attributes: Attributes, overhead: JsonObject): void {
+  if (sameList(listOf(objectAt(attributes.object!, 'spec').overhead), listOf(overhead))) return;
+  throw refuse(attributes, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
+}
 
 function schedule(attributes: Attributes, spec: JsonObject, scheduling: JsonObject): void {
   const selector = { ...objectAt(spec, 'nodeSelector') };
@@ -45,20 +55,19 @@ export const runtimeClass: Plugin = {
   operations: ['CREATE'],
   admit: async (attributes) => {
     const found = await classOf(attributes);
+    admitted.set(attributes.ctx, found);
     const spec = objectAt(attributes.object!, 'spec');
     const overhead = overheadOf(found);
     if (overhead !== undefined) {
-      if (Object.keys(objectAt(spec, 'overhead')).length > 0 && !deepEqual(spec.overhead, overhead)) {
-        throw refuse(attributes, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
-      }
+      if (Object.keys(objectAt(spec, 'overhead')).length > 0) requireOverhead(attributes, overhead);
       spec.overhead = deepCopy(overhead);
     }
     if (found !== undefined && isObject(found.scheduling)) schedule(attributes, spec, found.scheduling);
   },
   validate: async (attributes) => {
-    const { overhead } = objectAt(attributes.object!, 'spec');
-    if (overhead === undefined) return;
-    if (overheadOf(await classOf(attributes)) === undefined) {
+    const overhead = overheadOf(await classOf(attributes, admitted.get(attributes.ctx)));
+    if (overhead !== undefined) requireOverhead(attributes, overhead);
+    else if (objectAt(attributes.object!, 'spec').overhead !== undefined) {
       throw refuse(attributes, 'pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead');
     }
   },

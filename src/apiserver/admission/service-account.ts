@@ -140,6 +140,8 @@ async function restrictSecrets(attributes: Attributes): Promise<void> {
   if (operation === 'UPDATE' && subresource === '') return;
   if (operation === 'CREATE' && object!.metadata.annotations?.[MIRROR] !== undefined)
     return refuseMirror(attributes, spec);
+  if (!spec.serviceAccountName)
+    throw refuse(attributes, `no service account specified for pod ${attributes.namespace}/${object!.metadata.name}`);
   const account = await accountOf(attributes, text(spec.serviceAccountName));
   if (!isEnforced(account)) return;
   if (operation === 'CREATE') {
@@ -170,6 +172,8 @@ export const serviceAccount: Plugin = {
       typeof spec.serviceAccountName === 'string' && spec.serviceAccountName !== '' ? spec.serviceAccountName : DEFAULT;
     spec.serviceAccountName = name;
     spec.serviceAccount = name;
+    // A create is retried after a stale read, which may have been that of the account.
+    if (!attributes.reinvocation?.isSecond) found.delete(attributes.ctx);
     const account = await accountOf(attributes, name);
     if ((spec.automountServiceAccountToken ?? account.automountServiceAccountToken ?? true) === true) mountToken(spec);
     const secrets = objectsAt(account, 'imagePullSecrets');

@@ -11,7 +11,7 @@ export function covers(wide: JsonObject, narrow: JsonObject): boolean {
     if (seconds === undefined || Number(seconds) > Number(wide.tolerationSeconds)) return false;
   }
   if (wide.operator === 'Exists') return true;
-  return narrow.operator === 'Equal' && narrow.value === wide.value;
+  return (wide.operator || 'Equal') === 'Equal' && narrow.operator === 'Equal' && narrow.value === wide.value;
 }
 
 /** Tolerations of two lists without those that another one covers. */
@@ -24,7 +24,7 @@ export function mergeTolerations(all: JsonObject[]): JsonObject[] {
 const secondsOf = ({ tolerationSeconds }: JsonObject): number => Number(tolerationSeconds ?? Infinity);
 
 const groupOf = (key: unknown, effect: unknown, operator: unknown, value: unknown): string =>
-  JSON.stringify([key || '', effect || '', operator === 'Exists' ? [] : [operator === 'Equal', value]]);
+  JSON.stringify([key || '', effect || '', operator === 'Exists' ? [] : [operator || '', value]]);
 
 /** Finds the tolerations that cover another without comparing it with each. */
 export class TolerationIndex {

@@ -1,10 +1,11 @@
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { forbidden } from '../../machinery/status/status.ts';
 import { readDeleteOptions } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import { type DeleteOptions, UNSAFE_DELETE } from '../request/options.ts';
 import { isDefinition } from '../resources/deletion.ts';
-import type { Scope } from '../resources/scope.ts';
+import { type Scope, subject } from '../resources/scope.ts';
 import { emptyDefinition, finishDefinition } from './definitions.ts';
 import { type Deleted, deletedStatus, deleteObject } from './delete.ts';
 import { deleteCursorOf, respondWithCursor } from './delete-cursor.ts';
@@ -25,6 +26,14 @@ function answerOf(scope: Scope, { object, marked }: Deleted): KubeObject {
   return deletedStatus(scope, object) as KubeObject;
 }
 
+const SYSTEM_PRIORITY_CLASSES: ReadonlySet<string> = new Set(['system-node-critical', 'system-cluster-critical']);
+
+function protectSystemPriorityClass(scope: Scope): void {
+  const { group, resource } = scope.resource;
+  if (group === 'scheduling.k8s.io' && resource === 'priorityclasses' && SYSTEM_PRIORITY_CLASSES.has(scope.name))
+    throw forbidden(subject(scope), scope.name, 'this is a system priority class and cannot be deleted');
+}
+
 /** DELETE of an object: answers with the object, or with a Status that names it. */
 export async function serveDelete(ctx: RequestContext, resource: Resource): Promise<Response> {
   const form = formOf(ctx, resource, false);
@@ -32,6 +41,7 @@ export async function serveDelete(ctx: RequestContext, resource: Resource): Prom
   const { namespace, name } = ctx.info;
   const scope: Scope = { ctx, resource, subresource: '', namespace, name, options };
   if (options[UNSAFE_DELETE]) return rejectUnsafeDelete(scope);
+  protectSystemPriorityClass(scope);
   warnOfOrphans(ctx, resource, options);
   const deleted = await deleteObject(scope, options);
   if (isDefinition(resource) && !options.dryRun) {

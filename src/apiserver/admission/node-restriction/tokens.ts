@@ -1,7 +1,9 @@
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
 import { notFound } from '../../../machinery/status/status.ts';
+import { aggregate } from '../../authz/rbac.ts';
 import type { Attributes } from '../../context/context.ts';
 import { refusal } from '../chain.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
@@ -28,10 +30,19 @@ const migrated: Readonly<Record<string, string>> = {
 const driverOf = (source: JsonObject): string =>
   text(mapOf(source.csi).driver) || (Object.entries(migrated).find(([type]) => source[type] !== undefined)?.[1] ?? '');
 
-async function driverOfClaim({ ctx, namespace }: Attributes, name: string): Promise<string> {
-  const claim = await lookUp(ctx, claims, namespace, name);
-  const volume = await lookUp(ctx, volumes, '', text(mapOf(claim?.spec).volumeName));
-  return driverOf(mapOf(volume?.spec));
+/** An object that a pod's volume leads to does not exist. */
+class MissingObjectError extends Error {}
+
+async function requireObject({ ctx, namespace }: Attributes, resource: Resource, name: string): Promise<KubeObject> {
+  const found = await lookUp(ctx, resource, resource.namespaced ? namespace : '', name);
+  if (found !== undefined) return found;
+  throw new MissingObjectError(notFound({ group: resource.group, name: resource.singular }, name).message);
+}
+
+async function driverOfClaim(attributes: Attributes, name: string): Promise<string> {
+  const claim = await requireObject(attributes, claims, name);
+  const volume = await requireObject(attributes, volumes, text(mapOf(claim.spec).volumeName));
+  return driverOf(mapOf(volume.spec));
 }
 
 /** The driver that serves a volume of the pod, empty: none. */
@@ -43,16 +54,24 @@ async function driverOfVolume(attributes: Attributes, pod: KubeObject, volume: J
   return claim === '' ? driverOf(volume) : driverOfClaim(attributes, claim);
 }
 
-/** Whether a pod has a volume that tokens for an audience are made for. */
+/** Whether a pod has a volume that tokens for an audience are made for. Throws 403 if a missing object may be one. */
 async function refersTo(attributes: Attributes, pod: KubeObject, audience: string): Promise<boolean> {
+  const missing: string[] = [];
   for (const volume of objects(mapOf(pod.spec).volumes)) {
     const sources = objects(mapOf(volume.projected).sources).map(({ serviceAccountToken }) => serviceAccountToken);
     if (sources.some((token) => token !== undefined && text(mapOf(token).audience) === audience)) return true;
-    const driver = await lookUp(attributes.ctx, drivers, '', await driverOfVolume(attributes, pod, volume));
-    const tokens = objects(mapOf(driver?.spec).tokenRequests);
-    if (tokens.some((token) => text(token.audience) === audience)) return true;
+    try {
+      const name = await driverOfVolume(attributes, pod, volume);
+      if (name === '') continue;
+      const { spec } = await requireObject(attributes, drivers, name);
+      if (objects(mapOf(spec).tokenRequests).some((token) => text(token.audience) === audience)) return true;
+    } catch (error) {
+      if (!(error instanceof MissingObjectError)) throw error;
+      missing.push(error.message);
+    }
   }
-  return false;
+  if (missing.length === 0) return false;
+  throw refuse(attributes, `error validating audience ${JSON.stringify(audience)}: ${aggregate(missing)}`);
 }
 
 async function restrictAudience(attributes: Attributes, pod: KubeObject, audiences: readonly string[]): Promise<void> {

@@ -117,3 +117,12 @@ it('policies may forbid connections, and patch their options', async () => {
   await bind('validating', { validationActions: ['Deny'] });
   expect((await exec()).body.message).toContain("ValidatingAdmissionPolicy 'a' with binding 'a' denied request: no ls");
 });
+
+it.each([
+  ['/api/v1/nodes', { metadata: { name: 'n' } }],
+  [`${HERE}/pods/p/exec?command=ls`, undefined],
+])('AlwaysDeny rejects a POST to %s', async (path, sent) => {
+  const denying = await testApp([], undefined, { admissionPlugins: { enable: ['AlwaysDeny'] } });
+  const { body } = await denying.call('POST', path, sent);
+  expect(body).toMatchObject({ code: 403, message: expect.stringContaining('denying all modifications') });
+});

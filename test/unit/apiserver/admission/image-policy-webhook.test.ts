@@ -59,6 +59,11 @@ describe('ImagePolicyWebhook', () => {
     expect((await silent.make('bad')).body.message).toMatch(/one or more images rejected by webhook backend$/);
   });
 
+  it('takes a status with a field of the wrong type for a failed call', async () => {
+    const { make } = await cluster(review({ allowed: true, auditAnnotations: { a: 1 } }));
+    expect((await make('a')).body).toMatchObject({ code: 403, message: expect.stringContaining('wrong type') });
+  });
+
   it('refuses without an answer, unless it is told otherwise', async () => {
     const down = () => new Response('', { status: 404 });
     expect((await (await cluster(down)).make('a')).status).toBe(403);
