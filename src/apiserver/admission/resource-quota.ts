@@ -1,4 +1,5 @@
 import { mapOf } from '../../machinery/api/fields.ts';
+import { SERVER_USER } from '../../machinery/api/identity.ts';
 import { deepCopy, type KubeObject } from '../../machinery/api/object.ts';
 import type { ResourceList } from '../../machinery/api/resource-lists.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
@@ -8,8 +9,8 @@ import type { Settings } from '../config/admission/configuration.ts';
 import type { Attributes, Charge, Plugin } from '../context/context.ts';
 import { keyOf } from '../resources/keys.ts';
 import { managed } from '../resources/managers.ts';
-import { putOf, type Scope } from '../resources/scope.ts';
-import { refusal } from './chain.ts';
+import { attributesOf, putOf, type Scope } from '../resources/scope.ts';
+import { admit, refusal, validate } from './chain.ts';
 import { builtinRow, lookUpAll } from './lookup.ts';
 import { type Assessment, assess, type Limited } from './quota/charge.ts';
 import { claimEvaluator } from './quota/claim-admission.ts';
@@ -78,12 +79,23 @@ async function decide(
   throw refusal(attributes, second.refusal);
 }
 
-/** The quota's record with that usage. */
-function putUsage({ ctx, namespace }: Attributes, quota: KubeObject, key: string, used: ResourceList): Operation {
+/** The quota's record with that usage. Upstream writes it by a request of its own, which admission can reject. */
+async function putUsage(
+  { ctx, namespace, dryRun }: Attributes,
+  quota: KubeObject,
+  key: string,
+  used: ResourceList,
+): Promise<Operation> {
   const name = quota.metadata.name ?? '';
   const scope: Scope = { ctx, resource: quotas, subresource: 'status', namespace, name, options: { dryRun: false } };
   const next = deepCopy(quota);
   next.status = { ...mapOf(quota.status), used };
+  if (!dryRun) {
+    const asServer: Scope = { ...scope, ctx: { ...ctx, user: SERVER_USER, warnings: [] } };
+    const update = attributesOf(asServer, 'UPDATE', deepCopy(next), quota);
+    await admit(ctx.plugins ?? [], update);
+    await validate(ctx.plugins ?? [], update);
+  }
   return putOf(scope, key, managed(scope, { fieldManager: 'kube-apiserver' }, quota, next), quota);
 }
 
@@ -108,7 +120,7 @@ async function charge(
     const key = keyOf(quotas, namespace, quota.metadata.name ?? '');
     const record = records.find((candidate) => candidate?.key === key)!;
     conditions.push({ type: 'revision', key, revision: record.modRevision });
-    operations.push(putUsage(attributes, decodeStored(record), key, used));
+    operations.push(await putUsage(attributes, decodeStored(record), key, used));
   }
   return { conditions, operations };
 }

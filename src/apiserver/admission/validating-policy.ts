@@ -81,8 +81,10 @@ class Inquiry {
       () => compiledPolicy(policy),
       (why) => why,
     );
-    const wantsNamespace = typeof compiled !== 'string' && compiled.usesNamespace && hasNamespaceObject(attributes);
-    const namespace = wantsNamespace ? await this.#namespace.read() : undefined;
+    // Upstream always needs the namespace. A write saves that read unless an expression uses it.
+    const wantsNamespace =
+      attributes.operation === 'CONNECT' || (typeof compiled !== 'string' && compiled.usesNamespace);
+    const namespace = wantsNamespace && hasNamespaceObject(attributes) ? await this.#namespace.read() : undefined;
     const objects = this.#versions.get(row.groupVersion) ?? (await versioned(attributes, row));
     this.#versions.set(row.groupVersion, objects);
     for (const params of invocation.params) {

@@ -1,19 +1,11 @@
 import { deepCopy, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { badRequest, notFound } from '../../machinery/status/status.ts';
+import { badRequest } from '../../machinery/status/status.ts';
 import { admit, validate } from '../admission/chain.ts';
-import { namespaceKey } from '../admission/namespace-lifecycle.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import type { RequestContext } from '../context/context.ts';
 import { byPolicy } from '../policy/guard.ts';
-import { attributesOf, readConfirmed } from '../resources/scope.ts';
-
-/** NamespaceLifecycle's check. Its read also confirms the policy, which would otherwise take a call of its own. */
-async function requireNamespace(ctx: RequestContext, namespace: string): Promise<void> {
-  if (namespace === '' || ctx.config?.admissionPlugins.disable.includes('NamespaceLifecycle')) return;
-  if ((await readConfirmed(ctx, namespaceKey(namespace))) === undefined)
-    throw notFound({ group: '', name: 'namespaces' }, namespace);
-}
+import { attributesOf } from '../resources/scope.ts';
 
 /** Admits a connection to an object; `options` of that kind is what the client asks of it. Gives what plugins made of it. */
 export async function admitConnect(
@@ -26,7 +18,6 @@ export async function admitConnect(
   const { namespace, name, subresource } = ctx.info;
   const scope = { ctx, resource, subresource, namespace, name, options: { dryRun: false } };
   return byPolicy(ctx, async () => {
-    await requireNamespace(ctx, namespace);
     const asked = { kind, apiVersion: 'v1', metadata: {}, ...deepCopy(options) } as KubeObject;
     const attributes = attributesOf(scope, 'CONNECT', asked, undefined);
     await admit(pluginsOf(ctx), attributes);

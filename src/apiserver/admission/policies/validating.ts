@@ -97,15 +97,17 @@ export function askPolicy(
   try {
     const evaluator = new Evaluator(bindings, policy.variables, POLICY_BUDGET);
     const results = policy.validations.map(({ expression }) => evaluator.evaluate(expression));
+    const messages = evaluateMessages(policy, evaluator);
     const denials: Denial[] = [];
     const ignored: string[] = [];
     for (const [index, validation] of policy.validations.entries()) {
-      const result = results[index]!;
+      const own = results[index]!;
+      const result = 'error' in own || Array.isArray(messages) ? own : messages;
       if ('error' in result) {
         if (ignores) ignored.push(result.error);
         else denials.push({ message: result.error, reason: 'Invalid', index });
-      } else if (result.value !== true) {
-        denials.push({ message: messageOf(validation, evaluator), reason: validation.reason, index });
+      } else if (result.value !== true && Array.isArray(messages)) {
+        denials.push({ message: messageOf(validation, messages[index]), reason: validation.reason, index });
       }
     }
     return { ...annotate(policy, bindings, ignores), denials, ignored };
@@ -115,8 +117,19 @@ export function askPolicy(
   }
 }
 
-function messageOf({ expression, message, text: own }: Validation, evaluator: Evaluator): string {
-  const result = message === undefined ? undefined : evaluator.evaluate(message);
+type Result = ReturnType<Evaluator['evaluate']>;
+
+/** As upstream, the messages of validations that pass also count towards the budget. */
+function evaluateMessages(policy: CompiledPolicy, evaluator: Evaluator): (Result | undefined)[] | { error: string } {
+  try {
+    return policy.validations.map(({ message }) => message && evaluator.evaluate(message));
+  } catch (error) {
+    if (!(error instanceof OutOfBudget)) throw error;
+    return { error: `failed messageExpression: ${error.message}` };
+  }
+}
+
+function messageOf({ expression, text: own }: Validation, result: Result | undefined): string {
   const made = result !== undefined && 'value' in result && typeof result.value === 'string' ? result.value : '';
   const shown = shownMessage(made) ?? (own || `failed expression: ${expression.source.trim()}`);
   spendOnMessage(shown);

@@ -268,11 +268,6 @@ describe('bridges of the egress service', () => {
     expect(sent).toMatchObject([{ url: 'https://10.1.0.1:10250/exec/default/p/c' }]);
   });
 
-  test.each(['pods/p/exec', 'pods/p/proxy/', 'services/s/proxy/'])('%s needs its namespace to exist', async (path) => {
-    const { call } = await cluster(ok);
-    expect((await call('GET', `/api/v1/namespaces/gone/${path}`)).body.message).toBe('namespaces "gone" not found');
-  });
-
   test('wrapping turns no GET into a DELETE', async () => {
     const { call } = await cluster(ok);
     const answer = await call('GET', `${ns}/pods/p`, undefined, wrapped('DELETE'));

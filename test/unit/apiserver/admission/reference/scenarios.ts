@@ -1,6 +1,7 @@
 import { authorizer } from './authorizer.ts';
 import { defaults } from './default-plugins.ts';
 import { devices } from './devices.ts';
+import { indirect } from './indirect.ts';
 import { matching } from './matching.ts';
 import { namespaces } from './namespaces.ts';
 import { nodes } from './nodes.ts';
@@ -20,4 +21,5 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   nodes,
   defaults,
   optional,
+  indirect,
 };
