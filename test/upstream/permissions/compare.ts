@@ -22,10 +22,10 @@ interface Options {
 
 const INFORMER_DELAY_MS = 50;
 
-/** Cloudflare resolves `.` and `..` before a Worker runs, so the rig must treat a request as the reference treats this one. */
+/** The rig resolves unescaped `.` and `..` before the Worker runs, so the reference gets the resolved path. */
 function withoutDotSegments(request: Request): Request {
-  const { pathname, search } = new URL(`https://host${request.path.replaceAll('\\', '%5C')}`);
-  return { ...request, path: pathname + search };
+  const { pathname, search } = new URL(`https://host${encodeURI(request.path)}`);
+  return { ...request, path: decodeURI(pathname + search) };
 }
 
 /** Yields each seed with the outcomes that the target should have. */

@@ -3,6 +3,9 @@ import { join } from 'node:path';
 /** The recordings that CI replays. */
 export const SAMPLE: string = join(import.meta.dirname, 'testdata');
 
+/** The seeds of the full tier. The rarest fault of sensitivity.ts shows in about one seed of eight. */
+export const FULL_SEEDS = '1-8';
+
 /** Parses `7` or `1-10`. */
 export function parseSeeds(text: string): number[] {
   const [, first, last = first] = /^(\d{1,9})(?:-(\d{1,9}))?$/.exec(text) ?? [];

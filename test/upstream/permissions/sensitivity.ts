@@ -1,15 +1,14 @@
 // Shows that the generator finds the routing faults of release 0.2.0. Nothing here adds or steers a request: the rules
 // below only sort the differences that a normal run reports.
-// usage: sensitivity.ts [--recordings DIR]
+// usage: sensitivity.ts [--seeds 1-10] [--recordings DIR]
 import { parseArgs } from 'node:util';
 import { Tally } from '../../faults/tally.ts';
 import { RELEASE_0_2_0, releaseFolder } from '../../support/release.ts';
 import { compare, type Difference, explain, playReference } from './compare.ts';
 import { checkOwners } from './owners/check.ts';
 import { readRecordings } from './recording.ts';
+import { FULL_SEEDS, parseSeeds } from './seeds.ts';
 import { BOUND_USERS } from './users.ts';
-
-const SEEDS = [1, 2, 3];
 
 const userOf = ({ request }: Difference): (typeof BOUND_USERS)[number] | undefined =>
   BOUND_USERS.find(({ name }) => name === request.user);
@@ -28,8 +27,13 @@ const FAULTS: Readonly<Record<string, (one: Difference) => boolean>> = {
 };
 
 const [root, tally] = [releaseFolder(RELEASE_0_2_0), new Tally()];
-const { recordings } = parseArgs({ options: { recordings: { type: 'string' } } }).values;
-const expected = recordings ? readRecordings(recordings, SEEDS) : await Array.fromAsync(playReference(SEEDS));
+const { values } = parseArgs({
+  options: { seeds: { type: 'string', default: FULL_SEEDS }, recordings: { type: 'string' } },
+});
+const seeds = parseSeeds(values.seeds);
+const expected = values.recordings
+  ? readRecordings(values.recordings, seeds)
+  : await Array.fromAsync(playReference(seeds));
 const permitted = (await Array.fromAsync(compare('default', expected, { root })))
   .flatMap(({ differences }) => differences)
   .filter((one) => one.expected.status === 404);

@@ -2,6 +2,7 @@ import { forEachRelease } from '../../reference/release.ts';
 import { networkNamespace, program } from '../../runner/requirements.ts';
 import { node, type Suite } from '../../runner/suite.ts';
 import { buildPrograms } from '../programs.ts';
+import { FULL_SEEDS } from './seeds.ts';
 
 const suite = (name: string, file: string, ...args: string[]): Suite => ({
   name,
@@ -26,7 +27,7 @@ export const permissionsShort = (): Suite[] => [
 ];
 
 export const permissionsFull = (): Suite[] => [
-  ...forEachRelease([live('default', '1-3'), live('created', '2'), live('edge', '3')]),
+  ...forEachRelease([live('default', FULL_SEEDS), live('created', '2'), live('edge', '3')]),
   suite('permissions-owners-isolated', 'owners/main.ts', '--seeds=2', '--', '--isolate-clusters'),
   withReference(suite('permissions-sensitivity', 'sensitivity.ts')),
 ];

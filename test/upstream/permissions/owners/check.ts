@@ -22,7 +22,7 @@ interface Fixture {
 
 const OTHER = 'theirs';
 const ROLES = [undefined, 'admin', 'cluster-admin'];
-const REQUESTS = 1000;
+const REQUESTS = 1500;
 const UID = /(?<="uid":")[^"]+/g;
 /** Their responses, such as a new token, need not contain anything that is known beforehand. */
 const CLOSED_PATHS = /\/gunwale\/|\/metrics$|\/v1\/(.*\/)?clusters\/(theirs|system|default)\/[^/]/;
@@ -51,7 +51,7 @@ async function send(
     const succeeded = status > 0 && status < 300;
     const cause = `${status} for ${describe(request)}`;
     // Requests name the other owner, so errors and the owner's own Secrets may repeat that name.
-    const secrets = succeeded && request.path.includes(TENANCY_GROUP) ? [...uids, other.user, other.id] : uids;
+    const secrets = succeeded && pathOf(request).includes(TENANCY_GROUP) ? [...uids, other.user, other.id] : uids;
     const checkBody = (body: string): void => {
       if (status === 0) violations.push(`no response (${body}): ${cause}`);
       if (secrets.some((secret) => body.includes(secret))) violations.push(`revealed: ${cause}`);
