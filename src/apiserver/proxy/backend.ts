@@ -4,9 +4,10 @@ import type { RequestContext } from '../context/context.ts';
 import { BRIDGED_HEADER, type BridgedRequest } from '../outbound/egress-protocol.ts';
 import { type Outbound, OutboundError, type OutboundRequest } from '../outbound/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { sandboxedUpgradeLines } from '../request/sandbox.ts';
 import { WRAPPED_RESPONSE_HEADER } from '../request/wrapped-upgrade.ts';
 import { openBridge, switchingProtocols } from './bridge.ts';
-import { answeredHeaders, answeredUpgradeLines, forwardedHeaders } from './headers.ts';
+import { answeredHeaders, forwardedHeaders } from './headers.ts';
 import { rewriteLinks } from './links.ts';
 import { revocableOutbound } from './revocable.ts';
 
@@ -124,7 +125,7 @@ async function otherUpgradeAt(
     const bridge = { type: 'upgrade', method, protocol: request.headers.get('upgrade') ?? '' } as const;
     const answer = await openBridge(outbound, { ...backend, headers, signal }, bridge);
     if (answer?.webSocket) {
-      const lines = answeredUpgradeLines(answer.headers.get(BRIDGED_HEADER) ?? '');
+      const lines = sandboxedUpgradeLines(answer.headers.get(BRIDGED_HEADER) ?? '');
       return switchingProtocols(answer, { [WRAPPED_RESPONSE_HEADER]: lines });
     }
     if (answer !== undefined) return answer;

@@ -1,6 +1,7 @@
 import { ANONYMOUS, type UserInfo } from '../../machinery/api/identity.ts';
 import { BRIDGED_HEADER } from '../outbound/egress-protocol.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { applySandbox, isForwardedFromLoopback } from '../request/sandbox.ts';
 
 /** Headers of one hop, and cookies. Authentication has removed the identity headers. */
 const WITHHELD: ReadonlySet<string> = new Set([
@@ -52,39 +53,15 @@ const CORS = ['credentials', 'headers', 'methods', 'origin'].map((part) => `acce
 /** What the runtime decodes when a body is read. */
 export const COMPRESSED = /^(gzip|br)$/i;
 
-/** A browser applies these to the whole host, which the console and other clusters share. */
-const HOST_WIDE = [
-  'alt-svc',
-  'clear-site-data',
-  'nel',
-  'report-to',
-  'service-worker-allowed',
-  'set-cookie',
-  'set-cookie2',
-  'strict-transport-security',
-];
-/** Without `allow-same-origin`, the page runs in an origin of its own. */
-const SANDBOX = 'sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads';
-const FROM_LOOPBACK = /^(127\.0\.0\.1|::1)\s*(,|$)/;
-
 /** Such a page has the origin of `kubectl proxy`, where the console takes no credential, and may need its storage and cookies. */
-const isThroughKubectlProxy = ({ headers }: ClientRequest, user: UserInfo | undefined): boolean =>
-  user !== undefined && user.name !== ANONYMOUS && FROM_LOOPBACK.test(headers.get('x-forwarded-for') ?? '');
+const isThroughKubectlProxy = (request: ClientRequest, user: UserInfo | undefined): boolean =>
+  user !== undefined && user.name !== ANONYMOUS && isForwardedFromLoopback(request);
 
 /** The headers of a backend's answer that the client of a request gets. */
 export function answeredHeaders(headers: Headers, request: ClientRequest, user?: UserInfo): Headers {
   const out = new Headers(headers);
   const isDecoded = request.decodesAnswer === true && COMPRESSED.test(headers.get('content-encoding') ?? '');
   for (const name of [...DROPPED, ...CORS, ...(isDecoded ? ENCODING : [])]) out.delete(name);
-  if (isThroughKubectlProxy(request, user)) return out;
-  for (const name of HOST_WIDE) out.delete(name);
-  // First, so that no policy of the backend can swallow it. Whatever the content type: a 304 replaces cached headers.
-  out.set('content-security-policy', [SANDBOX, headers.get('content-security-policy')].filter(Boolean).join(', '));
+  if (!isThroughKubectlProxy(request, user)) applySandbox(out);
   return out;
-}
-
-/** The header lines of a backend's 101, in base64, without those that apply to the whole host. */
-export function answeredUpgradeLines(encoded: string): string {
-  const lines = atob(encoded).split('\r\n');
-  return btoa(lines.filter((line) => !HOST_WIDE.includes(line.split(':', 1)[0]!.toLowerCase())).join('\r\n'));
 }

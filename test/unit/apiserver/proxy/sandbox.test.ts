@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { answeredHeaders, answeredUpgradeLines } from '../../../../src/apiserver/proxy/headers.ts';
+import { answeredHeaders } from '../../../../src/apiserver/proxy/headers.ts';
+import { sandboxedUpgradeLines } from '../../../../src/apiserver/request/sandbox.ts';
 import { ANONYMOUS } from '../../../../src/machinery/api/identity.ts';
 
 const BACKEND = {
@@ -36,5 +37,5 @@ test.each(['127.0.0.1', '::1', '127.0.0.1, 203.0.113.7'])(
 
 test("a backend's 101 sets no cookie", () => {
   const lines = btoa('Upgrade: SPDY/3.1\r\nSet-Cookie: a=b\r\nX-Stream-Protocol-Version: v4\r\n');
-  expect(atob(answeredUpgradeLines(lines))).toBe('Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: v4\r\n');
+  expect(atob(sandboxedUpgradeLines(lines))).toBe('Upgrade: SPDY/3.1\r\nX-Stream-Protocol-Version: v4\r\n');
 });
