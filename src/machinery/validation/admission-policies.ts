@@ -1,6 +1,8 @@
 import { repeatedIndexes } from '../../util/lists.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { ExpressionCompiler } from '../cel/expressions.ts';
+import { JsonSyntaxError } from '../codec/json.ts';
+import { compilePath, PathError } from '../codec/jsonpath.ts';
 import { each, has, part, parts, requiredText, text, texts } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
@@ -268,13 +270,24 @@ function bindingFaults(object: KubeObject, isMutating: boolean): StatusCause[] {
   ];
 }
 
+function fieldRefErrors(fieldRef: string, at: string): StatusCause[] {
+  if (fieldRef === '') return [causes.required(at)];
+  try {
+    compilePath(/^[\p{L}_]/u.test(fieldRef) ? `.${fieldRef}` : fieldRef);
+    return [];
+  } catch (error) {
+    if (!(error instanceof PathError || error instanceof JsonSyntaxError)) throw error;
+    return [causes.invalid(at, fieldRef, `invalid JSONPath: ${error.message}`)];
+  }
+}
+
 function statusFaults(object: KubeObject): StatusCause[] {
   const status = part(object, 'status');
   const at = 'status.typeChecking.expressionWarnings';
   return [
     ...parts(part(status, 'typeChecking'), 'expressionWarnings').flatMap(({ warning, fieldRef }, i) => [
       ...(text(warning) === '' ? [causes.required(`${at}[${i}].warning`)] : []),
-      ...(text(fieldRef).trim() === '' ? [causes.required(`${at}[${i}].fieldRef`)] : []),
+      ...fieldRefErrors(text(fieldRef).trim(), `${at}[${i}].fieldRef`),
     ]),
     ...conditionFaults(status, 'status'),
   ];

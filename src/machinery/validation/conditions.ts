@@ -1,5 +1,6 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import { each, has, integer, oneOf, parts, text } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -36,7 +37,7 @@ export function conditionFaults(status: JsonObject, path: string): StatusCause[]
     }
     if (!has(condition, 'lastTransitionTime')) out.push(causes.required(`${at}.lastTransitionTime`));
     out.push(...validateReason(condition, `${at}.reason`));
-    if (text(condition.message).length > MAX_MESSAGE) out.push(causes.tooLong(`${at}.message`, MAX_MESSAGE));
+    if (utf8Length(text(condition.message)) > MAX_MESSAGE) out.push(causes.tooLong(`${at}.message`, MAX_MESSAGE));
     return out;
   });
 }

@@ -1,6 +1,7 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import { byName, has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { idFaults } from './security.ts';
@@ -135,7 +136,7 @@ function healthFaults(devices: readonly JsonObject[], path: string): StatusCause
     const out = oneOf(device.health, `${at}.health`, HEALTH);
     if (has(device, 'message')) {
       if (message === '') out.push(causes.required(`${at}.message`, 'must be non-empty if specified'));
-      else if (message.length > MAX_MESSAGE) out.push(causes.tooLong(`${at}.message`, MAX_MESSAGE));
+      else if (utf8Length(message) > MAX_MESSAGE) out.push(causes.tooLong(`${at}.message`, MAX_MESSAGE));
     }
     if (seen.has(id)) out.push(causes.duplicate(`${at}.resourceID`, id));
     seen.add(id);

@@ -6,6 +6,7 @@ import { CompileError } from '../cel/environment.ts';
 import { shownType } from '../cel/expressions.ts';
 import { ANY, BOOL } from '../cel/types.ts';
 import { jsonText } from '../codec/json.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import { duplicates, each, has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
@@ -128,7 +129,7 @@ export function uuidFaults(id: string, at: string): StatusCause[] {
 /** Causes in data of a driver's own, which are an object; their length counts when they are new. */
 export function rawObjectFaults(data: JsonValue | undefined, at: string, max: number, stored: boolean): StatusCause[] {
   if (data === undefined || data === null) return [causes.required(at)];
-  if (!stored && jsonText(data).length > max) return [causes.tooLong(at, max)];
+  if (!stored && utf8Length(jsonText(data)) > max) return [causes.tooLong(at, max)];
   return isObject(data) ? [] : [causes.invalid(at, '<value omitted>', 'must be a valid JSON object')];
 }
 

@@ -1,5 +1,6 @@
 import { isOn } from '../api/features.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import { each, has, integer, part, parts, text, unchanged } from '../meta/checks.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
@@ -47,7 +48,7 @@ const KINDS = [
 function attributeFaults(value: JsonValue, at: string): StatusCause[] {
   const attribute = part({ value }, 'value');
   const out: StatusCause[] = [];
-  if (text(attribute.string).length > MAX_VALUE) out.push(causes.tooLong(`${at}.string`, MAX_VALUE));
+  if (utf8Length(text(attribute.string)) > MAX_VALUE) out.push(causes.tooLong(`${at}.string`, MAX_VALUE));
   if (has(attribute, 'version')) {
     const version = text(attribute.version);
     const why = 'must be a string compatible with semver.org spec 2.0.0';

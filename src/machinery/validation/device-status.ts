@@ -1,5 +1,6 @@
 import { isOn } from '../api/features.ts';
 import { deepEqual, flatKey, type JsonObject, type KubeObject } from '../api/object.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import { has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { addressText, parseCidr } from '../meta/cidr.ts';
 import { structure } from '../meta/structures.ts';
@@ -80,7 +81,7 @@ function networkFaults(data: JsonObject, at: string): StatusCause[] {
     ['hardwareAddress', MAX_HARDWARE],
   ] as const;
   return [
-    ...limits.flatMap(([key, max]) => (text(data[key]).length > max ? [causes.tooLong(`${at}.${key}`, max)] : [])),
+    ...limits.flatMap(([key, max]) => (utf8Length(text(data[key])) > max ? [causes.tooLong(`${at}.${key}`, max)] : [])),
     ...listFaults(texts(data, 'ips'), `${at}.ips`, addressFaults, { max: MAX_ADDRESSES, key: (ip) => ip }),
   ];
 }

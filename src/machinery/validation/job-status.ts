@@ -119,7 +119,14 @@ const rulesBeforeIndexes: readonly Rule[] = [
   },
   {
     broken: (t) => (t.finishedChanged || t.changed('uncountedTerminatedPods')) && t.now.finished && uncounted(t),
-    cause: value('uncountedTerminatedPods', 'must be empty for finished job'),
+    cause: (status) => {
+      const { succeeded = null, failed = null } = part(status, 'uncountedTerminatedPods');
+      return causes.invalid(
+        'status.uncountedTerminatedPods',
+        { Succeeded: succeeded, Failed: failed },
+        'must be empty for finished job',
+      );
+    },
   },
 ];
 

@@ -1,10 +1,11 @@
 import { isOn } from '../api/features.ts';
-import type { KubeObject, ObjectMeta } from '../api/object.ts';
+import type { JsonObject, KubeObject, ObjectMeta } from '../api/object.ts';
 import { each, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { cidrErrors, parseCidr } from '../meta/cidr.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { nodeAnnotationErrors } from './node-annotations.ts';
 import { amountFaults } from './resource-names.ts';
 import type { Validator } from './validator.ts';
 
@@ -12,10 +13,13 @@ const EFFECTS = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
 const FEATURE = /^[A-Z][a-zA-Z0-9]*(\/[a-zA-Z][a-zA-Z0-9]*)*$/;
 const FINALIZERS = ['kubernetes', 'orphan', 'foregroundDeletion'];
 
-function taintFaults(node: KubeObject): StatusCause[] {
+const taintFaults = (node: KubeObject): StatusCause[] =>
+  taintErrors(parts(part(node, 'spec'), 'taints'), 'metadata.taints');
+
+function taintErrors(taints: readonly JsonObject[], path: string): StatusCause[] {
   const seen = new Set<string>();
-  return parts(part(node, 'spec'), 'taints').flatMap((taint, i) => {
-    const at = `metadata.taints[${i}]`;
+  return taints.flatMap((taint, i) => {
+    const at = `${path}[${i}]`;
     const [key, value, effect] = [text(taint.key), text(taint.value), text(taint.effect)];
     const out = each(`${at}.key`, key, qualifiedNameErrors(key));
     const wrong = labelValueErrors(value);
@@ -93,7 +97,8 @@ function featureNameErrors(name: string): string[] {
   ];
 }
 
-const validateNode = (node: KubeObject) => [
+const validateNode = (node: KubeObject, old?: KubeObject) => [
+  ...nodeAnnotationErrors(node, old, taintErrors),
   ...taintFaults(node),
   ...amountsFaults(node),
   ...swapFaults(node),
@@ -127,6 +132,7 @@ function fixedFaults(node: KubeObject, old: KubeObject): StatusCause[] {
 
 /** What upstream checks in the change of a node, of its status as well. */
 const validateNodeChange = (node: KubeObject, old: KubeObject) => [
+  ...nodeAnnotationErrors(node, old, taintErrors),
   ...amountsFaults(node),
   ...featureFaults(node),
   ...addressFaults(node),
@@ -158,7 +164,7 @@ function phaseFaults(object: KubeObject): StatusCause[] {
 export const nodeValidators: readonly [string, Validator][] = [
   [
     '/nodes',
-    { create: validateNode, update: (node, old) => [...validateNode(node), ...validateNodeChange(node, old)] },
+    { create: validateNode, update: (node, old) => [...validateNode(node, old), ...validateNodeChange(node, old)] },
   ],
   ['/nodes/status', { update: validateNodeChange }],
   [

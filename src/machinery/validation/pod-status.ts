@@ -1,6 +1,7 @@
 import { repeatedIndexes } from '../../util/lists.ts';
 import { isOn } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import {
   byName,
   each,
@@ -48,7 +49,7 @@ function imageVolumeErrors(status: JsonObject): StatusCause[] {
         const at = `status.${list}[${i}].volumeMounts[${j}].volumeStatus.imageVolumeStatus.imageRef`;
         const reference = text(part(volume, 'image').imageRef);
         if (reference === '') return [causes.required(at, 'imageRef must not be empty')];
-        return reference.length > MAX_IMAGE_REF ? [causes.tooLong(at, MAX_IMAGE_REF)] : [];
+        return utf8Length(reference) > MAX_IMAGE_REF ? [causes.tooLong(at, MAX_IMAGE_REF)] : [];
       }),
     ),
   );

@@ -3,6 +3,7 @@ import { repeatedIndexes } from '../../util/lists.ts';
 import { isOn } from '../api/features.ts';
 import { deepEqual, inKeyOrder, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
+import { utf8Length } from '../codec/utf8.ts';
 import {
   duplicates,
   each,
@@ -120,7 +121,7 @@ function errorFaults(status: JsonObject, key: string): StatusCause[] {
   const code = error.errorCode;
   const out: StatusCause[] = [];
   const shownLimit = isOn('VolumeErrorLimitInError') ? MAX_MESSAGE : MAX_PARAMETER_BYTES;
-  if (text(error.message).length > MAX_MESSAGE) out.push(causes.tooLong(`status.${key}.message`, shownLimit));
+  if (utf8Length(text(error.message)) > MAX_MESSAGE) out.push(causes.tooLong(`status.${key}.message`, shownLimit));
   if (typeof code !== 'number' || code >= 0) return out;
   return [...out, causes.invalid(`status.${key}.errorCode`, code, `must be between 0 and ${MAX_INT32}, inclusive`)];
 }

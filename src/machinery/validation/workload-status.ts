@@ -77,7 +77,11 @@ function validateStatus(object: KubeObject, old: KubeObject, { counts, bounded, 
   if (ready !== undefined && available > count('readyReplicas')) {
     out.push(causes.invalid('status.availableReplicas', available, `cannot be greater than ${ready}`));
   }
-  if (counts.includes(COLLISIONS) && has(before, COLLISIONS) && count(COLLISIONS) < integer(before[COLLISIONS])) {
+  if (
+    counts.includes(COLLISIONS) &&
+    has(before, COLLISIONS) &&
+    (!has(status, COLLISIONS) || count(COLLISIONS) < integer(before[COLLISIONS]))
+  ) {
     out.push(causes.invalid(`status.${COLLISIONS}`, count(COLLISIONS), 'cannot be decremented'));
   }
   return out;

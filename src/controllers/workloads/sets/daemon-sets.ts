@@ -120,7 +120,7 @@ export const syncDaemonSet: Handler = async (cluster, item) => {
   await carryOut(cluster, observed, plan, troubles);
   const status = {
     ...daemonSetStatus(observed),
-    collisionCount: history.collisionCount || undefined,
+    collisionCount: history.collisionCount || at(set, 'status', 'collisionCount'),
     conditions: at(set, 'status', 'conditions'),
   };
   await together(

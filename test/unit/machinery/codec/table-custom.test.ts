@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonValue, KubeObject } from '../../../../src/machinery/api/object.ts';
+import { compilePath, PathError } from '../../../../src/machinery/codec/jsonpath.ts';
 import { customScaleTable, customTable } from '../../../../src/machinery/printers/custom.ts';
 import { humanDuration, since } from '../../../../src/machinery/printers/format.ts';
-import { compilePath, PathError } from '../../../../src/machinery/printers/jsonpath.ts';
 
 const now = Date.parse('2026-11-29T20:00:00Z');
 const object: KubeObject = {

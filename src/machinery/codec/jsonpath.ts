@@ -1,6 +1,6 @@
 import { isNumeric } from '../../util/go-numbers.ts';
 import { isObject, type JsonValue } from '../api/object.ts';
-import { parseTree } from '../codec/json.ts';
+import { parseTree } from './json.ts';
 
 /** One step: from the values reached so far to the next ones. Throws where the path does not fit the data. */
 type Step = (values: JsonValue[]) => JsonValue[];
@@ -61,7 +61,7 @@ function parse(source: string): Step[] {
 function parseStep(rest: string): [Step | undefined, number] {
   if (rest.startsWith('[?(')) return parseFilter(rest);
   if (rest.startsWith('..')) {
-    if (rest.startsWith('....')) throw new PathError('repeated recursive descent');
+    if (rest.startsWith('....')) throw new PathError('invalid multiple recursive descent');
     const [name, length] = /^[\p{L}\p{Nd}_]/u.test(rest.slice(2)) ? scanName(rest.slice(2)) : ['', 0];
     return [length === 0 ? descend : (values) => field(name)(descend(values)), 2 + length];
   }
@@ -87,14 +87,14 @@ function scanName(text: string): [string, number] {
 function parseQuoted(rest: string, quote: string): [Step, number] {
   let end = 1;
   while (end < rest.length && rest[end] !== quote) end += rest[end] === '\\' ? 2 : 1;
-  if (end >= rest.length) throw new PathError('unterminated string');
+  if (end >= rest.length) throw new PathError('unterminated quoted string');
   const value = rest.slice(1, end).replace(/\\(.)/g, '$1');
   return [constant(value), end + 1];
 }
 
 function parseBrackets(rest: string): [Step, number] {
   const end = rest.indexOf(']');
-  if (end < 0) throw new PathError('unterminated brackets');
+  if (end < 0) throw new PathError('unterminated array');
   const parts = rest.slice(1, end).split(',');
   const steps = parts.map((part) => parseSubscript(parts.length > 1 ? part.trim() : part));
   return [steps.length === 1 ? steps[0]! : (values) => steps.flatMap((step) => step(visited(values))), end + 1];
@@ -111,7 +111,7 @@ function parseSubscript(text: string): Step {
     };
   }
   const match = /^(-?\d*)(:-?\d*)?(:\d*)?$/.exec(text);
-  if (match === null || text === '') throw new PathError(`invalid subscript ${text}`);
+  if (match === null || text === '') throw new PathError(`invalid array index ${text}`);
   const [, first = '', second, third = ''] = match;
   const start = first === '' ? 0 : Number(first);
   const step = third.length > 1 ? Number(third.slice(1)) : 1;
