@@ -14,7 +14,7 @@ import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
 import type { Attributes, FieldRequirement } from '../../policy/authorizer.ts';
 import type { RequestPolicy } from '../../policy/guard.ts';
-import { parseLabelSelector } from '../../request/selectors.ts';
+import { parseFieldTerms, parseLabelSelector, unlessMalformed } from '../../request/selectors.ts';
 import { withSender } from './sender.ts';
 import { selfSubjectReview, tokenReview } from './token-reviews.ts';
 
@@ -104,9 +104,10 @@ function readFieldSelector(selector: JsonObject): Selectors {
   const raw = text(selector.rawSelector);
   const wanted = objects(selector.requirements);
   if (raw !== '') {
-    const terms = raw.split(',').filter((t) => t !== '');
     const fields = fieldRequirements(raw);
-    return fields.length === terms.length ? { fields, notes: [] } : { fields: [], notes: [note('fieldSelector', 0)] };
+    return unlessMalformed(parseFieldTerms, raw) !== undefined
+      ? { fields, notes: [] }
+      : { fields: [], notes: [note('fieldSelector', 0)] };
   }
   const fields: FieldRequirement[] = [];
   for (const { key, operator, values } of wanted) {
