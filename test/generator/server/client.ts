@@ -20,13 +20,16 @@ export class Client {
     this.#token = token;
   }
 
-  /** A GET, or a POST if there is a body. */
-  async send(path: string, { accept = 'application/json', body }: { accept?: string; body?: unknown } = {}) {
+  /** By default a GET, or a POST if there is a body. */
+  async send(
+    path: string,
+    { accept = 'application/json', body, method }: { accept?: string; body?: unknown; method?: string } = {},
+  ) {
     const outgoing = request({
       agent: this.#agent,
       host: '127.0.0.1',
       path,
-      method: body === undefined ? 'GET' : 'POST',
+      method: method ?? (body === undefined ? 'GET' : 'POST'),
       headers: { accept, authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' },
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
