@@ -1,7 +1,7 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { isIP } from 'node:net';
-import { checkServerIdentity, type PeerCertificate } from 'node:tls';
+import { checkServerIdentity, type PeerCertificate, type TLSSocket } from 'node:tls';
 import { LRUCache } from 'lru-cache';
 import type { EgressTarget } from '../apiserver/outbound/egress-protocol.ts';
 
@@ -29,7 +29,7 @@ export class EgressAgents {
     return this.#pool(
       [policy, name, authority, identity, insecure],
       () =>
-        new HttpsAgent({
+        new SecureAgent({
           ...OPTIONS,
           servername: isIP(name) === 0 ? name : '',
           rejectUnauthorized: insecure !== true,
@@ -49,6 +49,22 @@ export class EgressAgents {
     const agent = this.#pools.get(key) ?? create();
     this.#pools.set(key, agent);
     return agent;
+  }
+}
+
+/**
+ * Node.js describes the peer's whole chain for `checkServerIdentity`, and version 24 crashes on a curve without a NIST
+ * name, such as secp256k1. Any tenant can choose a peer and its CA, so only the leaf's alternative names are read.
+ * As in Go, its common name does not count.
+ */
+class SecureAgent extends HttpsAgent {
+  override createConnection(...args: Parameters<HttpsAgent['createConnection']>): TLSSocket {
+    const socket = super.createConnection(...args) as TLSSocket;
+    const getPeerCertificate = (): object => ({
+      subject: {},
+      subjectaltname: socket.getPeerX509Certificate()?.subjectAltName,
+    });
+    return Object.assign(socket, { getPeerCertificate });
   }
 }
 
