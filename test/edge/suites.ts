@@ -27,6 +27,7 @@ const SLOW = [
   'outbound',
   'replica-memory',
   'replication',
+  'rolling-previous',
   'rolling-regions',
   'rolling-replace',
   'started-by-id',

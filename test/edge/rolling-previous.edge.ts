@@ -1,0 +1,45 @@
+/** A deployment that mixes release 0.2.0 with the current code. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
+import { buildBundle } from './bundle.ts';
+import { type Rig, startRig } from './rig.ts';
+import { expectNothingLost, lead, watchLoad } from './rolling-support.ts';
+import { createCluster } from './tenant-support.ts';
+import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
+
+let rig: Rig;
+
+beforeAll(async () => {
+  const versions = { released: await buildBundle(releaseFolder(RELEASE_0_2_0)), current: await buildBundle() };
+  // In one region, so that leadership stays where the test puts it.
+  rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
+  await rig.switchVersion('worker-1', 'current');
+});
+afterAll(() => rig?.stop());
+
+it('serves creates, updates and watches through an upgrade and a rollback', async () => {
+  const watches = await watchLoad(rig);
+  const metadata = { name: 'updated' };
+  await rig.json(CONFIG_MAPS, { body: { metadata } });
+  await using load = new WriteLoad(rig, 'rolling');
+  for (const version of ['current', 'released'])
+    for (const id of [1, 2, 3]) {
+      await rig.switchVersion(`default/main/${id}`, version);
+      await load.progress(5);
+      await lead(rig, id);
+      for (const isolate of [0, 1]) {
+        const data = { step: `${version} ${id} ${isolate}` };
+        await rig.json(`${CONFIG_MAPS}/updated`, { method: 'PUT', body: { metadata, data }, isolate });
+        expect(await rig.json(`${CONFIG_MAPS}/updated`, { isolate: 1 - isolate })).toMatchObject({ data });
+      }
+    }
+  await expectNothingLost(rig, load, watches, [1, 2, 3]);
+});
+
+it('creates a cluster that both versions of the Worker serve', async () => {
+  const cluster = await createCluster(rig, 'mixed');
+  for (const isolate of [0, 1]) {
+    const created = await cluster.json(CONFIG_MAPS, { body: { metadata: { name: `c${isolate}` } }, isolate });
+    expect(await cluster.json(`${CONFIG_MAPS}/c${isolate}`, { isolate: 1 - isolate })).toEqual(created);
+  }
+});
