@@ -1,7 +1,7 @@
 import { forbiddenPath, unauthorized } from '../../machinery/status/status.ts';
 import { frontProxyError } from '../config/authn/front-proxy.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
-import { repeatedValues } from '../request/repeated.ts';
+import { asSent, repeatedValues } from '../request/repeated.ts';
 import { AGENT_PROXY_GROUP } from '../tenants/nodes.ts';
 import { withAuthenticated } from './anonymous.ts';
 import type { Authenticated, AuthenticationDeps } from './types.ts';
@@ -48,12 +48,12 @@ export async function requestHeader(
   if (subject.groups.includes(AGENT_PROXY_GROUP)) throw unauthorized();
   if (proxy.allowedNames.length > 0 && !proxy.allowedNames.includes(subject.name)) throw unauthorized();
   const { headers } = request;
-  const name = proxy.usernameHeaders.map((h) => headers.get(h) ?? '').find((value) => value !== '');
+  const name = proxy.usernameHeaders.map((h) => asSent(headers.get(h) ?? '')).find((value) => value !== '');
   if (name === undefined) return undefined;
   const unsafe = frontProxyError(deps.config);
   // After a 401, the next authenticator would serve the proxy's users with the proxy's own rights.
   if (unsafe !== undefined) throw forbiddenPath(unsafe);
-  const uid = proxy.uidHeaders.map((h) => headers.get(h) ?? '').find((value) => value !== '');
+  const uid = proxy.uidHeaders.map((h) => asSent(headers.get(h) ?? '')).find((value) => value !== '');
   const groups = proxy.groupHeaders.flatMap((h) => values(headers, h));
   const extra = extraOf(headers, proxy.extraHeaderPrefixes);
   return { user: withAuthenticated({ name, ...(uid === undefined ? {} : { uid }), groups, extra }) };

@@ -1,6 +1,7 @@
 import { ANONYMOUS, type UserInfo } from '../../machinery/api/identity.ts';
 import { BRIDGED_HEADER } from '../outbound/egress-protocol.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { asSent } from '../request/repeated.ts';
 import { applySandbox, isForwardedFromLoopback } from '../request/sandbox.ts';
 
 /** Headers of one hop, and cookies. Authentication has removed the identity headers. */
@@ -37,7 +38,9 @@ export function forwardedHeaders(request: ClientRequest, user?: UserInfo): Recor
     WITHHELD.has(name) ||
     named.has(name) ||
     ['impersonate-', WEBSOCKET, GATEWAY_HEADER].some((start) => name.startsWith(start));
-  const out = Object.fromEntries([...headers].filter(([name]) => !isWithheld(name)));
+  const out = Object.fromEntries(
+    [...headers].filter(([name]) => !isWithheld(name)).map(([name, value]) => [name, asSent(value)]),
+  );
   const cookies = isThroughKubectlProxy(request, user) ? (headers.get('cookie') ?? '').split(';') : [];
   const cookie = cookies
     .filter((one) => !GATEWAY_COOKIE.test(one))

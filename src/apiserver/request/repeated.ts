@@ -10,3 +10,6 @@ export const joinable = (value: string): string => value.replace(OWN_COMMA, ',\t
 /** The values of a header that may be repeated. */
 export const repeatedValues = (header: string): string[] =>
   header.split(', ').map((value) => value.replace(/,\t(?=[ \t])/g, ','));
+
+/** A header as its client sent it, with its values joined. */
+export const asSent = (header: string): string => repeatedValues(header).join(', ');

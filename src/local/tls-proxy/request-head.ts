@@ -43,8 +43,8 @@ const MALFORMED_ESCAPE = /^[^?]*%(?![0-9a-f]{2})/i;
 const HOST = /^[A-Za-z0-9\-._~%:[\]]*$/;
 /** Headers of which the first counts, as for Go's server. */
 const FIRST = new Set(['authorization', 'impersonate-user', 'impersonate-uid', 'x-remote-user', 'x-remote-uid']);
-/** Headers that list things: the Worker must be able to tell their values apart. */
-const LISTS = /^(impersonate|x-remote)-(group$|extra-)/;
+/** Any other header may be one in which a cluster's front proxy lists groups, whose values the Worker must tell apart. */
+const STANDARD = /^((accept|content|if|sec)(-|$)|(audit-id|cache-control|user-agent|x-forwarded-for)$)/;
 /** Whether a value may name a server. */
 export const isHost = (value: string): boolean => HOST.test(value);
 
@@ -99,7 +99,7 @@ export function passedHead({ method, path, host, fields }: IncomingHead, client:
     if (CONNECTION_HEADERS.has(name) || DROPPED.test(name) || seen.has(name)) continue;
     if (FIRST.has(name)) seen.add(name);
     if (name === 'cookie') cookies.push(value);
-    else passed.push({ name, value: LISTS.test(name) ? joinable(value) : value });
+    else passed.push({ name, value: STANDARD.test(name) || FIRST.has(name) ? value : joinable(value) });
   }
   if (cookies.length > 0) passed.push({ name: 'cookie', value: cookies.join('; ') });
   return { method: passedMethod(method), path, fields: [...passed, ...client] };

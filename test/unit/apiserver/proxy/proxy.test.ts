@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { BRIDGED_HEADER, type BridgedRequest } from '../../../../src/apiserver/outbound/egress-protocol.ts';
 import { type Outbound, OutboundError, type OutboundRequest } from '../../../../src/apiserver/outbound/index.ts';
+import { joinable } from '../../../../src/apiserver/request/repeated.ts';
 import { WRAPPED_METHOD_HEADER, WRAPPED_UPGRADE_HEADER } from '../../../../src/apiserver/request/wrapped-upgrade.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';
@@ -102,9 +103,9 @@ describe('requests passed on', () => {
 
   test('no backend sees whom the client is', async () => {
     const { call, sent } = await cluster(ok);
-    await call('POST', `${ns}/pods/p/proxy/`, { a: 1 }, { authorization: 'Bearer x', 'x-mine': 'y' });
+    await call('POST', `${ns}/pods/p/proxy/`, { a: 1 }, { authorization: 'Bearer x', 'x-mine': joinable('y, z') });
     expect(sent[0]?.method).toBe('POST');
-    expect(sent[0]?.headers).toMatchObject({ 'x-mine': 'y' });
+    expect(sent[0]?.headers).toMatchObject({ 'x-mine': 'y, z' });
     expect(Object.keys(sent[0]?.headers ?? {})).not.toContain('authorization');
   });
 

@@ -228,18 +228,18 @@ describe('the client certificate', () => {
   });
 });
 
-test('groups with commas of their own arrive as they were sent, and the first user counts', async () => {
+test.each(['x-remote-group', 'x-forwarded-groups'])('%s keeps commas, and the first user counts', async (name) => {
   const groups = ['a, b', 'c,', 'd'];
-  const stream = session.request({ ':path': '/', 'impersonate-user': ['ann', 'bob'], 'x-remote-group': groups });
+  const stream = session.request({ ':path': '/', 'impersonate-user': ['ann', 'bob'], [name]: groups });
   stream.end();
   await collect(stream);
-  const lines = groups.map((group) => `X-Remote-Group: ${group}\r\n`).join('');
+  const lines = groups.map((group) => `${name}: ${group}\r\n`).join('');
   await raw(
     `GET / HTTP/1.1\r\nhost: x\r\n${lines}Impersonate-User: ann\r\nImpersonate-User: bob\r\nconnection: close\r\n\r\n`,
   );
   expect(seen).toHaveLength(2);
   for (const { headers } of seen) {
-    expect(repeatedValues(String(headers['x-remote-group']))).toEqual(groups);
+    expect(repeatedValues(String(headers[name]))).toEqual(groups);
     expect(headers['impersonate-user']).toBe('ann');
   }
 });
