@@ -4,7 +4,13 @@ import * as v from 'valibot';
 import type { Connection } from '../apiserver/outbound/connection.ts';
 import { readGiven } from '../local/files.ts';
 import { UsageError } from '../local/usage.ts';
-import { impersonationField, type KubeconfigContext, parseContext, parseFields } from '../local/webhook-kubeconfig.ts';
+import {
+  impersonationField,
+  type KubeconfigContext,
+  parseContext,
+  parseFields,
+  warnIgnored,
+} from '../local/webhook-kubeconfig.ts';
 import type { Target } from './client.ts';
 import { ExecPlugin, execSchema } from './exec-plugin.ts';
 
@@ -22,25 +28,25 @@ const schema = v.object({
 export function readKubeconfig(file: string, context?: string): KubeconfigTarget {
   const source = readGiven('kubeconfig', file);
   try {
-    return targetOf(parseContext(file, source, context), dirname(file));
+    return targetOf(parseContext(file, source, context), file);
   } catch (error) {
     throw new UsageError(`The kubeconfig ${file} is wrong: ${(error as Error).message}`);
   }
 }
 
-function targetOf({ connection, cluster, user }: KubeconfigContext, folder: string): KubeconfigTarget {
+function targetOf({ connection, cluster, user }: KubeconfigContext, file: string): KubeconfigTarget {
   const hasCredentials = connection.authorization !== '' || connection.identity !== undefined;
   const fields = { ...cluster, exec: hasCredentials ? undefined : user?.exec };
   const { 'proxy-url': proxyUrl, extensions, exec } = parseFields(schema, fields);
   if (connection.insecure && (cluster['certificate-authority'] || cluster['certificate-authority-data']))
-    throw new Error('insecure-skip-tls-verify: it would switch the certificate authority off; remove one of them');
-  if (user?.token && user.username) throw new Error('username: the user also has a token; remove one of them');
+    warnIgnored(file, 'certificate-authority', 'insecure-skip-tls-verify is set');
+  if (user?.token && user.username) warnIgnored(file, 'username', 'the user also has a token');
   const impersonation = impersonationOf(user);
   const target = { ...connection, ...(proxyUrl && { proxyUrl }), ...(impersonation && { impersonation }) };
   if (!exec && !hasCredentials && user?.['auth-provider'])
     throw new Error('auth-provider: it is not supported; use an exec plugin or a token');
   if (!exec) return target;
-  const command = exec.command.includes(sep) ? resolve(folder, exec.command) : exec.command;
+  const command = exec.command.includes(sep) ? resolve(dirname(file), exec.command) : exec.command;
   const config = extensions.find(({ name }) => name === EXEC_EXTENSION)?.extension;
   return { ...target, plugin: new ExecPlugin({ ...exec, command }, config) };
 }

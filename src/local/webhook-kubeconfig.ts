@@ -98,18 +98,19 @@ export function parseContext(path: string, source: string, named?: string): Kube
     authority: insecure ? '' : authority,
     insecure,
     serverName: found['tls-server-name'] ?? '',
-    ...(who === undefined ? { authorization: '' } : shownBy(who, dirname(path))),
+    ...(who === undefined ? { authorization: '' } : shownBy(who, path)),
   };
   return { connection, cluster: found, user: who };
 }
 
 /** What a user of a kubeconfig file shows. */
-function shownBy(who: User, folder: string): Credentials {
+function shownBy(who: User, path: string): Credentials {
+  const folder = dirname(path);
   const certificate = dataOf(who['client-certificate-data'], who['client-certificate'], folder);
   const key = dataOf(who['client-key-data'], who['client-key'], folder);
-  if (certificate !== '' && key === '') throw new Error('client-key: the client certificate needs its key');
+  if (certificate !== '' && key === '') warnIgnored(path, 'client-certificate', 'it has no key');
   return {
-    ...(certificate !== '' ? { identity: { certificate, key } } : {}),
+    ...(certificate !== '' && key !== '' ? { identity: { certificate, key } } : {}),
     authorization: authorizationOf(who, folder),
   };
 }
@@ -118,13 +119,24 @@ function shownBy(who: User, folder: string): Credentials {
 export const impersonationField = (who: User): string | undefined =>
   (['as', 'as-uid', 'as-groups', 'as-user-extra'] as const).find((field) => Object.keys(who[field] ?? '').length > 0);
 
-/** Throws if the webhook would be called as someone other than the file says. */
-function webhookCredentials(who: User, folder: string): Credentials {
-  const shown = shownBy(who, folder);
-  const plugins = shown.authorization || shown.identity ? [] : (['exec', 'auth-provider'] as const);
-  const field = impersonationField(who) ?? plugins.find((name) => who[name]);
+const warned = new Set<string>();
+
+/** Warns once, although a file can be read several times. */
+export function warnIgnored(path: string, field: string, reason: string): void {
+  const warning = `Warning: kubeconfig ${path}, ${field} is ignored: ${reason}.`;
+  if (!warned.has(warning)) console.error(warning);
+  warned.add(warning);
+}
+
+/** Throws if the webhook would be called with more rights than the file says. */
+function webhookCredentials(who: User, path: string): Credentials {
+  const field = impersonationField(who);
   if (field !== undefined)
-    throw new Error(`${field}: it is not supported for webhooks; use only a token or a client certificate`);
+    throw new Error(`${field}: it is not supported for webhooks; use that user's own credentials`);
+  const shown = shownBy(who, path);
+  const plugin = (['exec', 'auth-provider'] as const).find((name) => who[name]);
+  if (plugin && !shown.authorization && !shown.identity)
+    warnIgnored(path, plugin, 'the webhook is called without credentials');
   return shown;
 }
 
@@ -143,9 +155,7 @@ export function credentialsOf(what: string, path: string): Record<string, Creden
   const source = readGiven(what, path);
   try {
     const { users, contexts, 'current-context': current } = parseFields(credentialsFile, parseQuietly(source));
-    const shown = (users ?? []).map(
-      ({ name, user: who }) => [name, who && webhookCredentials(who, dirname(path))] as const,
-    );
+    const shown = (users ?? []).map(({ name, user: who }) => [name, who && webhookCredentials(who, path)] as const);
     const all = Object.fromEntries(shown.filter((entry): entry is [string, Credentials] => entry[1] !== null));
     const usual = all[contexts?.find(({ name }) => name === current)?.context.user ?? ''];
     return usual === undefined ? all : { '*': usual, ...all };
@@ -171,8 +181,8 @@ export function connectionOf(what: string, path: string): Connection {
   const source = readGiven(what, path);
   try {
     const { connection, cluster: found, user: who } = parseContext(path, source);
-    if (found['proxy-url']) throw new Error('proxy-url: it is not supported for webhooks');
-    return { ...connection, ...(who && webhookCredentials(who, dirname(path))) };
+    if (found['proxy-url']) warnIgnored(path, 'proxy-url', 'webhooks do not support it');
+    return { ...connection, ...(who && webhookCredentials(who, path)) };
   } catch (error) {
     throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
   }

@@ -1,6 +1,6 @@
 import { createServer } from 'node:https';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../../../src/cli/client.ts';
 import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
 import { findCluster, findTarget } from '../../../src/cli/target.ts';
@@ -49,21 +49,26 @@ test('empty impersonation fields are accepted', () => {
 });
 
 test.each([
-  ['client-certificate-data: YQ==', '', 'needs its key'],
-  ['token: t, username: ann', '', 'also has a token'],
-  ['token: t}}, {name: a, user: {token: u', '', 'users: two entries have the same name'],
-  ['as: "a\\nb"', '', 'control characters'],
-  ['', 'insecure-skip-tls-verify: true, certificate-authority-data: YQ==', 'switch the certificate authority off'],
-])('commands refuse the user {%s} with the cluster {%s}', (user, cluster, message) => {
-  expect(() => readKubeconfig(fileOf(user, cluster))).toThrow(message);
+  ['token: t}}, {name: a, user: {token: u', 'users: two entries have the same name'],
+  ['as: "a\\nb"', 'control characters'],
+])('commands refuse the user {%s}', (user, message) => {
+  expect(() => readKubeconfig(fileOf(user))).toThrow(message);
 });
 
-test.each([
-  ['exec', 'exec: {command: a}', ''],
-  ['auth-provider', 'auth-provider: {name: oidc}', ''],
-  ['proxy-url', 'token: t', 'proxy-url: "http://proxy.test"'],
-])('webhooks refuse %s', (field, user, cluster) => {
-  expect(() => connectionOf('file', fileOf(user, cluster))).toThrow(`${field}: it is not supported`);
+const readWebhook = (file: string): unknown => connectionOf('file', file);
+
+test.each<[string, string, string, (file: string) => unknown]>([
+  ['client-certificate', 'client-certificate-data: YQ==', '', readWebhook],
+  ['exec', 'exec: {command: a}', '', readWebhook],
+  ['auth-provider', 'auth-provider: {name: oidc}', '', readWebhook],
+  ['proxy-url', 'token: t', 'proxy-url: "http://proxy.test"', readWebhook],
+  ['username', 'token: t, username: ann', '', readKubeconfig],
+  ['certificate-authority', '', 'insecure-skip-tls-verify: true, certificate-authority-data: YQ==', readKubeconfig],
+])('an ignored %s gets one warning', (field, user, cluster, read) => {
+  const warn = vi.spyOn(console, 'error').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  read(fileOf(user, cluster));
+  expect(warn.mock.calls).toEqual([[expect.stringContaining(`, ${field} is ignored`)]]);
 });
 
 test("a user's kubeconfig in a data folder is not exchanged for the administrator's", () => {
