@@ -9,7 +9,8 @@ export type IsStopped = () => Promise<boolean>;
 
 /**
  * The response's body, which ends by aborting `call`. The runtime stops a request's timers once it only forwards a body, so
- * the body passes through a pipe. That would compress a large list a second time, so finite bodies are left alone.
+ * the body passes through a pipe. A compressed body is left alone: the runtime would compress it again, and its encoder
+ * holds small events back.
  */
 export function stoppableBody(
   { body, headers }: Response,
@@ -17,8 +18,8 @@ export function stoppableBody(
   call: AbortController,
   isStopped: IsStopped,
 ): ReadableStream | null {
-  const looksFinite = headers.has('content-length') || headers.has('content-encoding');
-  if (body === null || (looksFinite && !ENDLESS.test(url))) return body;
+  const looksFinite = headers.has('content-length') && !ENDLESS.test(url);
+  if (body === null || looksFinite || headers.has('content-encoding')) return body;
   let timer: ReturnType<typeof setTimeout>;
   let isOpen = true;
   const checkAfter = (ms: number): void => {
