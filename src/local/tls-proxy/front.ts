@@ -1,12 +1,6 @@
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import {
-  createServer,
-  type DetailedPeerCertificate,
-  type SecureContextOptions,
-  type TLSSocket,
-  type TlsOptions,
-} from 'node:tls';
+import { createServer, type SecureContextOptions, type TLSSocket, type TlsOptions } from 'node:tls';
 import { normalizeAddress } from '../../apiserver/config/fields/network.ts';
 import { type Connection, Connections } from './connections.ts';
 import { Limits } from './deadline.ts';
@@ -123,15 +117,13 @@ function refusePlainHttp(session: TLSSocket & { _parent?: Socket }): void {
   else session.destroy();
 }
 
-/** The client's certificate and the authorities that it sent with it, each the issuer of the one before, no root (DER). */
+/**
+ * The client's certificate and the others that it sent, but no root (DER). `getPeerCertificate` crashes Node.js 24 on
+ * a curve without a NIST name, such as secp256k1.
+ */
 function certificatesOf(socket: TLSSocket): Buffer[] {
   const found: Buffer[] = [];
-  let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
-  while (next?.raw !== undefined) {
-    const issuer: DetailedPeerCertificate | undefined = next.issuerCertificate;
-    const isRoot: boolean = issuer?.raw?.equals(next.raw) === true;
-    if (!isRoot || found.length === 0) found.push(next.raw);
-    next = isRoot ? undefined : issuer;
-  }
+  for (let next = socket.getPeerX509Certificate(); next !== undefined; next = next.issuerCertificate)
+    if (found.length === 0 || !next.checkIssued(next)) found.push(next.raw);
   return found;
 }
