@@ -44,6 +44,21 @@ test('serves clusters with replicas in another process, through a root key rotat
   }
 });
 
+test('delivers each event of a compressed watch', async () => {
+  await gunwale(deployment, 'cluster', 'create', 'newer', '--kubernetes-version=1.37');
+  writeFileSync(join(folder, 'newer'), (await gunwale(deployment, 'cluster', 'kubeconfig', 'newer')).stdout);
+  const client = new Client(connectionOf('kubeconfig', join(folder, 'newer')));
+  const query = 'watch=1&sendInitialEvents=true&allowWatchBookmarks=true&resourceVersionMatch=NotOlderThan';
+  const { headers, body } = await client.transfer('GET', `${SECRETS}?${query}`);
+  let events = '';
+  body.on('data', (chunk) => (events += chunk));
+  expect(headers['content-encoding']).toBe('gzip');
+  await expect.poll(() => events, POLL).toContain('initial-events-end');
+  await write(client, 'small');
+  await expect.poll(() => events, POLL).toContain('"small"');
+  body.destroy();
+});
+
 test('ends the watches of an isolate when it stops', async () => {
   const watch = (await clients())[1]!.text('GET', `${SECRETS}?watch=1`);
   const open = /^apiserver_longrunning_requests.*"secrets".* 1$/m;
