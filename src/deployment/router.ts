@@ -4,7 +4,7 @@ import { isSameSecret } from '../apiserver/authn/static-token.ts';
 import { bootstrap, isBootstrapped } from '../apiserver/bootstrap/index.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { answerError } from '../apiserver/request/error-response.ts';
-import { type RequestInfo, requestInfo } from '../apiserver/request/info.ts';
+import { requestInfo } from '../apiserver/request/info.ts';
 import { releaseMemory } from '../apiserver/request/memory.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import { decodedPath, pathPrefixOf, requestUrl, writtenPath } from '../apiserver/request/url.ts';
@@ -18,6 +18,7 @@ import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
 import { passiveOf } from '../keyspace/view.ts';
+import type { RequestInfo } from '../machinery/api/identity.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../machinery/api/releases.ts';
 import {
   badRequest,

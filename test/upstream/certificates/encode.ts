@@ -24,7 +24,7 @@ export const sequence = (...parts: Bytes[]): Buffer => der(0x30, ...parts);
 export const set = (...parts: Bytes[]): Buffer => der(0x31, ...parts);
 export const oid = (bytes: string): Buffer => der(6, hex(bytes));
 export const NULL = hex('0500');
-export const TRUE = hex('0101ff');
+const TRUE = hex('0101ff');
 export const [CN, O, UID] = ['550403', '55040a', '2b0601040183c25302'];
 
 /** A string becomes a UTF8String. */
@@ -102,7 +102,7 @@ export const KEYS: Readonly<Record<string, Key>> = {
   'another key signs': { ...ed25519(9), privateKey: fixedKey(8) },
 };
 
-export function signed(content: Buffer, { privateKey: key, algorithm, hash, saltLength }: Key): Buffer {
+function signed(content: Buffer, { privateKey: key, algorithm, hash, saltLength }: Key): Buffer {
   const signer = saltLength === undefined ? key : { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength };
   return sequence(content, algorithm, der(3, '\0', sign(hash, content, signer)));
 }

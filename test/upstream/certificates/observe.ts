@@ -7,7 +7,7 @@ import type { Tree } from '../../e2e/api.ts';
 import { type Cases, type CertificateCase, ordinaryRequest, type RequestCase } from './cases.ts';
 import { KEYS, type Key } from './encode.ts';
 
-export interface Reply {
+interface Reply {
   code: number;
   json: Tree;
 }

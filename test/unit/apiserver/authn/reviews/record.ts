@@ -3,6 +3,7 @@
  *
  *     sh test/runner/network.sh node test/unit/apiserver/authn/reviews/record.ts 1.36
  */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
@@ -13,6 +14,7 @@ import { setTimeout } from 'node:timers/promises';
 import { isRelease, PATCH_VERSIONS, RELEASES } from '../../../../../src/machinery/api/releases.ts';
 import { unexpected } from '../../../../generator/server/client.ts';
 import { withControlPlane } from '../../../../generator/server/control-plane.ts';
+import { CHECKOUT } from '../../../../runner/execute.ts';
 import { authority } from '../../../../support/authority.ts';
 import { authentication, keys, makeTokens, PEER, respond, reviewAll, type Send } from './cases.ts';
 
@@ -20,7 +22,7 @@ const release = process.argv[2];
 if (!isRelease(release)) throw new Error(`name a release: ${RELEASES.join(', ')}`);
 const version = PATCH_VERSIONS[release];
 const env = { ...process.env, KUBERNETES_VERSION: version };
-const [programs = '', module = ''] = execFileSync('test/reference/build.sh', ['--paths'], {
+const [programs = '', module = ''] = execFileSync(join(CHECKOUT, 'test/reference/build.sh'), ['--paths'], {
   env,
   encoding: 'utf8',
 }).split('\n');
