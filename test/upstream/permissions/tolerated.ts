@@ -23,6 +23,19 @@ const messageOf = ({ actual }: Difference): string => actual.message ?? '';
 
 export const TOLERATED: readonly Rule[] = [
   {
+    reason:
+      'both reject a namespace with a percent sign, which cannot exist; Gunwale does so before it looks for the object',
+    applies: (one) =>
+      isRejected(one, 404, 400) &&
+      pathOf(one).includes('/namespaces/%') &&
+      messageOf(one).includes("may not contain '%'"),
+  },
+  {
+    reason: "both reject an empty namespace segment; Gunwale does so before a stream's second authorization",
+    applies: (one) =>
+      isRejected(one, 403, 400) && /^\/api\/v1\/namespaces\/\/pods\/\w+\/(exec|attach|portforward)$/.test(pathOf(one)),
+  },
+  {
     reason: 'Cloudflare cannot carry SPDY, so Gunwale rejects a permitted stream after a probe of the same kubelet',
     applies: ({ request, expected, actual }, target) =>
       target === 'edge' &&
