@@ -91,10 +91,10 @@ export class Router {
     );
   }
 
-  #serveCodeVersion({ method }: ClientRequest): Promise<Response> {
+  #serveCodeVersion(): Promise<Response> {
     const { env, environment, defaultRuntime, systemRuntime } = this.deployment;
     const system = environment.rootKey === undefined ? [] : [systemRuntime.shards()];
-    return serveCodeVersion(method, env, [defaultRuntime.shards(), ...system]);
+    return serveCodeVersion(env, [defaultRuntime.shards(), ...system]);
   }
 
   #isDefault(name: string): boolean {
@@ -118,9 +118,9 @@ export class Router {
 
   async #manageDefault(request: ClientRequest): Promise<Response> {
     const { ref } = this.deployment.defaultRuntime;
-    return serveCluster(request, this.deployment.open(ref), async (hasNewVersion) => {
+    return serveCluster(request, this.deployment.open(ref), async (changesStatus) => {
       await this.#recordExisting(this.deployment.defaultRuntime);
-      if (hasNewVersion) reportVersion(this.deployment);
+      if (changesStatus) reportVersion(this.deployment);
     });
   }
 
@@ -167,7 +167,7 @@ export class Router {
     if (handler === 'cluster' && changeError !== undefined) throw conflict(CLUSTERS, 'default', changeError);
     if (handler !== 'codeVersion') await this.#requireOperator(request);
     if (!methods.includes(request.method)) throw methodNotAllowed();
-    if (handler === 'codeVersion') return this.#serveCodeVersion(request);
+    if (handler === 'codeVersion') return this.#serveCodeVersion();
     if (handler === 'cluster') return this.#manageDefault(request);
     if (handler === 'version') return this.#manageVersion(request);
     const [serve, runtime] = await Promise.all([handler(), this.#runtimeNamed(name, this.#findInSurvivor)]);

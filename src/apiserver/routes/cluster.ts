@@ -5,7 +5,7 @@
 
 import * as v from 'valibot';
 import { releaseOf } from '../../machinery/api/releases.ts';
-import { badRequest, conflict, methodNotAllowed, notFound } from '../../machinery/status/status.ts';
+import { badRequest, conflict, notFound } from '../../machinery/status/status.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { bootstrap } from '../bootstrap/index.ts';
 import { expressionLimitError } from '../config/expression-limits.ts';
@@ -62,7 +62,6 @@ export function serveVersion(request: ClientRequest, tenant: Tenant, changed: ()
 
 /** A refusal carries the warnings too. */
 async function respond(request: ClientRequest, handle: (warnings: string[]) => Promise<object>): Promise<Response> {
-  if (request.method !== 'GET' && request.method !== 'PUT') throw methodNotAllowed();
   const warnings: string[] = [];
   const response = await handle(warnings).then(
     (body) => Response.json(body, { headers: { 'Cache-Control': 'no-store' } }),

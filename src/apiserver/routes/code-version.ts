@@ -5,7 +5,7 @@
 import { membersClient, type ShardedTenant } from '../../keyspace/client.ts';
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
 import { MAIN } from '../../keyspace/shards.ts';
-import { methodNotAllowed, tooManyRequests } from '../../machinery/status/status.ts';
+import { tooManyRequests } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { type CodeVersionReport, codeVersionOf } from '../../protocol/code-version.ts';
 import { SYSTEM_TENANT } from '../tenants/settings.ts';
@@ -15,8 +15,7 @@ const INTERVAL_MS = 1_000;
 
 const latest = new WeakMap<Bindings, { at: number; report?: CodeVersionReport }>();
 
-export async function serveCodeVersion(method: string, env: Bindings, tenants: ShardedTenant[]): Promise<Response> {
-  if (method !== 'GET') throw methodNotAllowed();
+export async function serveCodeVersion(env: Bindings, tenants: ShardedTenant[]): Promise<Response> {
   let entry = latest.get(env);
   if (entry === undefined || Date.now() - entry.at >= INTERVAL_MS) {
     entry = { ...entry, at: Date.now() };

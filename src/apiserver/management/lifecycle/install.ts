@@ -6,7 +6,7 @@ import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { hex } from '../../../util/cache.ts';
 import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, CLUSTERS_PREFIX, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
 import type { TenantSource } from '../../tenants/settings-source.ts';
-import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import type { Deployment, Tenant, TenantRef } from '../../tenants/tenant.ts';
 import { quotaDefinition } from '../quotas/definition.ts';
 import { settingsStatus } from '../settings/status.ts';
 import { clusterDefinition, DEFINITION_VERSION } from './definition.ts';
@@ -27,23 +27,20 @@ const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
 /** Gives `system` the current definitions and the objects of the built-in clusters. Safe to run concurrently. */
 export async function installManagement(deployment: Deployment): Promise<void> {
   if (!installed.has(deployment)) await install(deployment);
-  const { source } = deployment.system;
-  if (deployment.env.GUNWALE_CONFIG === undefined || reported.has(source)) return;
-  reported.add(source);
+  const tenant = await deployment.find('default');
+  if (tenant === undefined || tenant.source.needsRecord || reported.has(tenant.source)) return;
+  reported.add(tenant.source);
   deployment.keep(
-    reportDefaultSettings(deployment).catch((error: unknown) =>
+    reportDefaultSettings(deployment, tenant).catch((error: unknown) =>
       logPlatformError('reporting the settings of "default"', error),
     ),
   );
 }
 
-/** `GUNWALE_CONFIG` changes with a restart or a reload, neither of which runs the controller. */
-async function reportDefaultSettings(deployment: Deployment): Promise<void> {
-  const [tenant, cluster] = await Promise.all([
-    deployment.find('default'),
-    readCluster(deployment.system.keyspace(), 'default'),
-  ]);
-  if (tenant && cluster)
+/** Settings that are not stored change with a restart or a reload, neither of which runs the controller. */
+async function reportDefaultSettings(deployment: Deployment, tenant: Tenant): Promise<void> {
+  const cluster = await readCluster(deployment.system.keyspace(), 'default');
+  if (cluster !== undefined)
     await updateStatus(deployment, cluster, settingsStatus(tenant, await tenant.settings('passive')));
 }
 

@@ -5,7 +5,6 @@ import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../.
 import { distinctCauses } from '../../../machinery/meta/distinct-causes.ts';
 import { badRequest, causes, invalid, type StatusCause } from '../../../machinery/status/status.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
-import { fieldRequirements } from '../../authz/attributes.ts';
 import { authorize } from '../../authz/index.ts';
 import { kubeletClientVerdict } from '../../authz/kubelet-client.ts';
 import { selectorFaults } from '../../authz/review-selectors.ts';
@@ -104,10 +103,8 @@ function readFieldSelector(selector: JsonObject): Selectors {
   const raw = text(selector.rawSelector);
   const wanted = objects(selector.requirements);
   if (raw !== '') {
-    const fields = fieldRequirements(raw);
-    return unlessMalformed(parseFieldTerms, raw) !== undefined
-      ? { fields, notes: [] }
-      : { fields: [], notes: [note('fieldSelector', 0)] };
+    const fields = unlessMalformed(parseFieldTerms, raw);
+    return fields !== undefined ? { fields, notes: [] } : { fields: [], notes: [note('fieldSelector', 0)] };
   }
   const fields: FieldRequirement[] = [];
   for (const { key, operator, values } of wanted) {
