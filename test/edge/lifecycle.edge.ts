@@ -106,7 +106,7 @@ test('a deletion reports an unreachable replica, blocks nobody, and ends when th
 });
 
 /** Applies the documented example with a loopback issuer in place of GitHub. Returns a function that signs in. */
-async function applyRecipe(): Promise<(repository: string) => Promise<ClusterClient>> {
+async function applyRecipe(): Promise<(repository: string, id: string) => Promise<ClusterClient>> {
   const [ca, { privateKey, publicKey }] = await Promise.all([authority('issuer'), generateKeyPair('ES256')]);
   const keys = [await exportJWK(publicKey)];
   const issuer = await serve(ca, ({ url }, response) => {
@@ -125,9 +125,9 @@ async function applyRecipe(): Promise<(repository: string) => Promise<ClusterCli
     await system.json(path, { method: 'PATCH', headers: { 'content-type': 'application/apply-patch+yaml' }, body });
   }
   await awaitCluster(rig, 'system');
-  return async (repository) => {
+  return async (repository, id) => {
     const claims = { iss: issuer.url, aud: 'gunwale', repository, repository_owner: repository.split('/')[0] };
-    const token = await new SignJWT(claims)
+    const token = await new SignJWT({ ...claims, repository_id: id })
       .setProtectedHeader({ alg: 'ES256' })
       .setExpirationTime('1h')
       .sign(privateKey);
@@ -137,20 +137,21 @@ async function applyRecipe(): Promise<(repository: string) => Promise<ClusterCli
 
 test('a CI identity creates, uses and deletes only its own clusters', async () => {
   const signIn = await applyRecipe();
-  const [web, api] = [await signIn('my-org/web'), await signIn('my-org/api')];
-  const path = `${CLUSTERS_PATH}/pr-1`;
-  expect(await statusOf(await signIn('elsewhere/web'), CLUSTERS_PATH)).toBe(401);
-  await web.json(CLUSTERS_PATH, { body: manifest('pr-1', { settings: { staticTokens: 'secret,user,' } }) });
-  await awaitCluster(rig, 'pr-1');
+  const [web, api] = [await signIn('my-org/web', '7'), await signIn('my-org/api', '8')];
+  const path = `${CLUSTERS_PATH}/pr-7-1`;
+  expect(await statusOf(await signIn('elsewhere/web', '9'), CLUSTERS_PATH)).toBe(401);
+  expect(await statusOf(api, CLUSTERS_PATH, { body: manifest('pr-7-1', {}) })).toBe(403);
+  await web.json(CLUSTERS_PATH, { body: manifest('pr-7-1', { settings: { staticTokens: 'secret,user,' } }) });
+  await awaitCluster(rig, 'pr-7-1');
   const { token } = await web.json<{ token: string }>(`${path}/kubeconfig`, { body: {} });
-  expect(await statusOf(clusterClient(rig, 'pr-1', token), NAMESPACE)).toBe(200);
+  expect(await statusOf(clusterClient(rig, 'pr-7-1', token), NAMESPACE)).toBe(200);
 
-  expect(await web.json(CLUSTERS_PATH)).toMatchObject({ items: [{ metadata: { name: 'pr-1' } }] });
+  expect(await web.json(CLUSTERS_PATH)).toMatchObject({ items: [{ metadata: { name: 'pr-7-1' } }] });
   expect(await api.json(CLUSTERS_PATH)).toMatchObject({ items: [] });
   for (const method of ['GET', 'DELETE']) expect(await statusOf(api, path, { method })).toBe(403);
   expect(await statusOf(api, `${path}/kubeconfig`, { body: {} })).toBe(403);
 
   await web.json(path, { method: 'DELETE' });
-  await untilGone('pr-1');
+  await untilGone('pr-7-1');
   expect(await statusOf(web, path)).toBe(404);
 });
