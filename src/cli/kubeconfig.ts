@@ -2,6 +2,7 @@
 import { dirname, resolve, sep } from 'node:path';
 import * as v from 'valibot';
 import type { Connection } from '../apiserver/outbound/connection.ts';
+import { utf8Bytes } from '../egress/requests.ts';
 import { readGiven } from '../local/files.ts';
 import { UsageError } from '../local/usage.ts';
 import {
@@ -66,8 +67,5 @@ function impersonationOf(user: KubeconfigContext['user']): Target['impersonation
   ];
   if (headers.some(([, values]) => /\p{Cc}/u.test(values.join())))
     throw new Error('as: the impersonation fields may not have control characters');
-  // Node.js writes headers as Latin-1, and servers read them as UTF-8.
-  return Object.fromEntries(
-    headers.map(([name, values]) => [name, values.map((value) => Buffer.from(value).toString('latin1'))]),
-  );
+  return Object.fromEntries(headers.map(([name, values]) => [name, values.map(utf8Bytes)]));
 }

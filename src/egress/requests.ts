@@ -32,7 +32,7 @@ export interface PeerRequest {
 }
 
 /** Node.js writes each character of a header as one byte. */
-const utf8Bytes = (value: string): string => Buffer.from(value).toString('latin1');
+export const utf8Bytes = (value: string): string => Buffer.from(value).toString('latin1');
 
 /** Throws for a destination that the target's policy denies. */
 export function openPeer(request: PeerRequest, target: EgressTarget, agents: EgressAgents): ClientRequest {
