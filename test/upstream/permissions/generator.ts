@@ -77,7 +77,7 @@ const VERBS: Readonly<Record<string, [collection: string, named: string]>> = {
 const KEYWORDS = ['status', 'finalize', 'scale', 'proxy', 'watch', 'namespaces', 'exec', 'log'];
 const TABLE = 'application/json;as=Table;g=meta.k8s.io;v=v1';
 /** A watch reveals its initial events. Watches overlap, so a run waits this long only once. */
-const WATCH_TIMEOUT = 'timeoutSeconds=4';
+export const WATCH_TIMEOUT = 'timeoutSeconds=4';
 
 export const groupPath = ({ apiVersion }: Resource): string =>
   apiVersion === 'v1' ? '/api/v1' : `/apis/${apiVersion}`;

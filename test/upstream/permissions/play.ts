@@ -5,6 +5,7 @@ import type { Client } from './client.ts';
 import { describe, generate, isRead, type Request, type Vocabulary } from './generator.ts';
 import { NAMES, RESOURCES } from './resources.ts';
 import { keyOf, State } from './state.ts';
+import { sweep } from './sweep.ts';
 import { USERS } from './users.ts';
 
 /** What is compared. */
@@ -34,7 +35,8 @@ const VOCABULARY: Vocabulary = {
   ],
 };
 
-export const requestsOf = (seed: number): Request[] => generate(VOCABULARY, seed, 3000);
+/** Seed 0 is exhaustive instead of random. */
+export const requestsOf = (seed: number): Request[] => (seed === 0 ? sweep() : generate(VOCABULARY, seed, 3000));
 
 function documentsOf(text: string): Tree[] {
   try {

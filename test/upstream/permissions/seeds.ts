@@ -3,8 +3,8 @@ import { join } from 'node:path';
 /** The recordings that CI replays. */
 export const SAMPLE: string = join(import.meta.dirname, 'testdata');
 
-/** The seeds of the full tier. The rarest fault of sensitivity.ts shows in about one seed of eight. */
-export const FULL_SEEDS = '1-8';
+/** The seeds of the full tier. */
+export const FULL_SEEDS = '0-8';
 
 /** Parses `7` or `1-10`. */
 export function parseSeeds(text: string): number[] {

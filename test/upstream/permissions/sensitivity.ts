@@ -7,7 +7,7 @@ import { RELEASE_0_2_0, releaseFolder } from '../../support/release.ts';
 import { compare, type Difference, explain, playReference } from './compare.ts';
 import { checkOwners } from './owners/check.ts';
 import { readRecordings } from './recording.ts';
-import { FULL_SEEDS, parseSeeds } from './seeds.ts';
+import { parseSeeds } from './seeds.ts';
 import { BOUND_USERS } from './users.ts';
 
 const userOf = ({ request }: Difference): (typeof BOUND_USERS)[number] | undefined =>
@@ -28,7 +28,7 @@ const FAULTS: Readonly<Record<string, (one: Difference) => boolean>> = {
 
 const [root, tally] = [releaseFolder(RELEASE_0_2_0), new Tally()];
 const { values } = parseArgs({
-  options: { seeds: { type: 'string', default: FULL_SEEDS }, recordings: { type: 'string' } },
+  options: { seeds: { type: 'string', default: '0-1' }, recordings: { type: 'string' } },
 });
 const seeds = parseSeeds(values.seeds);
 const expected = values.recordings
