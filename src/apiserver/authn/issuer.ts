@@ -5,7 +5,7 @@ import { externalAddress } from '../config/fields/keys.ts';
 import { hostPort } from '../config/fields/network.ts';
 import type { Config } from '../config/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { pathPrefixOf, requestUrl } from '../request/url.ts';
+import { requestUrl } from '../request/url.ts';
 import { verificationKeys } from './service-account-keys.ts';
 
 const JWK_SET = 'application/jwk-set+json';
@@ -25,24 +25,23 @@ export async function serveKeys(config: Config, request: ClientRequest): Promise
 }
 
 /** The advertised address leads to `default`, so other clusters use the URL that the client used. */
-function clusterUrl(config: Config, request: ClientRequest): string {
+function clusterUrl(config: Config, request: ClientRequest, prefix: string): string {
   const { tenant, advertiseAddress, securePort } = config;
   const { address, port } = config.agents?.serveEndpoint
     ? agentEndpoint(config)
     : { address: advertiseAddress, port: securePort };
   const external = externalAddress(config);
   if (traitsOf(tenant.uid).servedAtRoot) return `https://${external ?? hostPort(address, port)}`;
-  const { host, pathname } = requestUrl(request.url);
-  return `https://${external ?? host}${pathPrefixOf(pathname)}`;
+  return `https://${external ?? requestUrl(request.url).host}${prefix}`;
 }
 
 /** `/.well-known/openid-configuration`: the issuer's discovery document (OpenID Connect Discovery 1.0, section 3). */
-export async function serveConfiguration(config: Config, request: ClientRequest): Promise<Response> {
+export async function serveConfiguration(config: Config, request: ClientRequest, prefix: string): Promise<Response> {
   if (!accepts(request.headers.get('accept'), 'application/json')) throw notAcceptable(['application/json']);
   const algorithms = [...new Set((await verificationKeys(config)).map((k) => k.alg))].sort();
   const document = {
     issuer: config.serviceAccountIssuer,
-    jwks_uri: config.serviceAccountJwksUri || `${clusterUrl(config, request)}/openid/v1/jwks`,
+    jwks_uri: config.serviceAccountJwksUri || `${clusterUrl(config, request, prefix)}/openid/v1/jwks`,
     response_types_supported: ['id_token'],
     subject_types_supported: ['public'],
     id_token_signing_alg_values_supported: algorithms,

@@ -3,7 +3,6 @@ import { decodeJwt } from 'jose';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { Config } from '../config/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { pathPrefixOf, requestUrl } from '../request/url.ts';
 import { hasValidMac, tokenId } from './issued-token-format.ts';
 
 export const OTHER_CLUSTER: string =
@@ -22,8 +21,8 @@ function issuerOf(token: string): string {
 }
 
 /** Judges by the token's form alone, so it reads no storage and reveals no cluster. */
-export async function isForOtherCluster({ url, headers }: ClientRequest, config: Config): Promise<boolean> {
-  if (!traitsOf(config.tenant.uid).servedAtRoot || pathPrefixOf(requestUrl(url).pathname) !== '') return false;
+export async function isForOtherCluster({ headers }: ClientRequest, prefix: string, config: Config): Promise<boolean> {
+  if (!traitsOf(config.tenant.uid).servedAtRoot || prefix !== '') return false;
   const token = /^bearer (\S+)$/i.exec(headers.get('authorization') ?? '')?.[1] ?? '';
   if (tokenId(token) !== undefined) return !(await hasValidMac(token, config));
   const issuer = issuerOf(token);

@@ -42,7 +42,7 @@ export const authentication: Filter<{ metrics: Metrics }> = (deps) => {
     const known = await authenticate(c.req.raw, asked).catch(async (error: unknown) => {
       deps.metrics.authenticationFailed(invalid || !(error instanceof StatusError) ? 'error' : 'failure');
       deps.auditor?.refused({ ...c.var, request: c.req.raw }, now());
-      if (!invalid || !(await isForOtherCluster(c.req.raw, config))) throw error;
+      if (!invalid || !(await isForOtherCluster(c.req.raw, c.get('info').prefix, config))) throw error;
       // kubectl drops the message of a failed discovery request.
       c.get('warnings').push(OTHER_CLUSTER);
       throw unauthorized(OTHER_CLUSTER);

@@ -1,7 +1,7 @@
 import type { RequestInfo, UserInfo } from '../../machinery/api/identity.ts';
 import { forbidden, type StatusError } from '../../machinery/status/status.ts';
-import type { Attributes, FieldRequirement } from '../policy/authorizer.ts';
-import { parseFieldTerms, parseLabelSelector, unlessMalformed } from '../request/selectors.ts';
+import type { Attributes } from '../policy/authorizer.ts';
+import { type FieldRequirement, parseFieldTerms, parseLabelSelector, unlessMalformed } from '../request/selectors.ts';
 
 /** The attributes of a request. */
 export function attributesOf(user: UserInfo, info: RequestInfo): Attributes {

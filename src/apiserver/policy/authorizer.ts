@@ -1,6 +1,7 @@
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import type { Keyspace, Requirement } from '../../protocol/keyspace.ts';
 import type { parseAbacPolicy } from '../config/authz/abac.ts';
+import type { FieldRequirement } from '../request/selectors.ts';
 import type { PolicyBundle } from './bundle.ts';
 
 /** What an authorizer decides about: a RequestInfo with its user, or the spec of an access review. */
@@ -20,12 +21,6 @@ export interface Attributes {
   fieldSelector?: readonly FieldRequirement[];
   /** Requirements of the label selector, for webhooks. */
   labelSelector?: readonly Requirement[];
-}
-
-export interface FieldRequirement {
-  key: string;
-  operator: '=' | '!=';
-  value: string;
 }
 
 export type Decision = 'allow' | 'deny' | 'noOpinion';

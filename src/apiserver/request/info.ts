@@ -4,7 +4,7 @@ import { trim } from '../../util/go-strings.ts';
 import { matchNonResource } from './non-resource-routes.ts';
 import { integerFault, queryFlag } from './numbers.ts';
 import { parseFieldTerms, parseLabelSelector, unlessMalformed } from './selectors.ts';
-import { canonicalPath, decodedPath, pathPrefixOf } from './url.ts';
+import { canonicalPath, decodedPath, pathPrefixOf, requestUrl, writtenPath } from './url.ts';
 
 /** A path that names a special verb and nothing else; upstream answers 500 in plain text. */
 export class UnreadablePathError extends Error {
@@ -68,6 +68,16 @@ export function requestInfo(method: string, written: string, query: URLSearchPar
     info.route = legacyVerb === undefined ? template : `${legacyVerb}/${template}`;
   if (info.name === '' && (info.verb === 'get' || info.verb === 'delete')) readCollectionQuery(info, query);
   return info;
+}
+
+/** For the layers in front of the pipeline. Undefined for a path that the pipeline rejects at once. */
+export function peekRequestInfo({ method, url }: { method: string; url: string }): RequestInfo | undefined {
+  try {
+    return requestInfo(method, writtenPath(url), requestUrl(url).searchParams);
+  } catch (error) {
+    if (error instanceof UnreadablePathError) return undefined;
+    throw error;
+  }
 }
 
 /** Sets the names in `info`, and returns a template that accounts for every segment. */

@@ -174,14 +174,14 @@ export function parseFieldSelector(text: string, resource: Resource): Requiremen
   });
 }
 
-interface FieldTerm {
+export interface FieldRequirement {
   key: string;
   operator: '=' | '!=';
   value: string;
 }
 
 /** The terms of a field selector, whatever their fields. Throws 400. */
-export const parseFieldTerms = (text: string): FieldTerm[] =>
+export const parseFieldTerms = (text: string): FieldRequirement[] =>
   splitTerms(text)
     .sort()
     .map((term) => fieldTerm(term, text));
@@ -200,7 +200,7 @@ export function unlessMalformed<T>(parse: (selector: string) => T, selector: str
 const isSelectable = ({ fields, custom, namespaced }: Resource, key: string): boolean =>
   fields.includes(key) && (key !== 'metadata.namespace' || namespaced || custom === undefined);
 
-function fieldTerm(term: string, whole: string): FieldTerm {
+function fieldTerm(term: string, whole: string): FieldRequirement {
   const [, key, operator, raw] = /^((?:[^\\]|\\.)*?)(!=|==|=)(.*)$/s.exec(term) ?? [];
   if (key === undefined || operator === undefined || raw === undefined)
     throw badRequest(`invalid selector: '${whole}'; can't understand '${term}'`);

@@ -40,12 +40,12 @@ const serveDump: PathHandler = async ({ info, url, tenant }, policy, { config, f
     : undefined;
 
 /** The route exists only while the issuer is discoverable. */
-const issuer = (serve: typeof serveKeys): Route => ({
+const issuer = (serve: typeof serveConfiguration): Route => ({
   confirm: passively,
-  serve: async ({ request }, _policy, { config }) => {
+  serve: async ({ request, info }, _policy, { config }) => {
     if (!isDiscoverable(config.serviceAccountIssuer)) return undefined;
     if (request.method !== 'GET') throw methodNotAllowed();
-    return serve(config, request);
+    return serve(config, request, info.prefix);
   },
 });
 

@@ -1,6 +1,7 @@
 /** In the shared Worker: runs each cluster's API server as a Dynamic Worker. */
 
 import { digest } from '../../apiserver/authn/static-token.ts';
+import { peekRequestInfo } from '../../apiserver/request/info.ts';
 import { LARGE_BYTES } from '../../apiserver/request/memory.ts';
 import { isolateError } from '../../apiserver/tenants/isolate-errors.ts';
 import { type Status, StatusError } from '../../machinery/status/status.ts';
@@ -60,7 +61,8 @@ export class ClusterIsolates implements Isolates {
     // With the local proxy's offer, a response could claim the events of another cluster's watch.
     const cf = request.cf && { ...request.cf, fanOut: undefined };
     const props: CallProps = { ref, grant, access, url: request.url, cf };
-    const cpuMs = cpuLimitOf(request);
+    const info = peekRequestInfo(request);
+    const cpuMs = cpuLimitOf(request.method, info);
     const stop = new AbortController();
     const signal = AbortSignal.any([request.signal, stop.signal]);
     const init = { method: request.method, headers, body: await bodyOf(call), signal };
@@ -76,7 +78,7 @@ export class ClusterIsolates implements Isolates {
     const body =
       access === 'controller'
         ? response.body && (await response.arrayBuffer())
-        : stoppableBody(response, request.url, stop, isStopped);
+        : stoppableBody(response, info, stop, isStopped);
     const passed = new Response(body, response);
     passed.headers.delete(SIGNALS_HEADER);
     if (access === 'management') restrictManagementHeaders(passed.headers);

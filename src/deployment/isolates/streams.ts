@@ -1,9 +1,10 @@
 /** Ends what an isolate has open when its cluster is stopped. An intact isolate does so itself, and sooner. */
+import { isLasting } from '../../apiserver/request/info.ts';
+import type { RequestInfo } from '../../machinery/api/identity.ts';
 
 /** The interval doubles, because each check can be a billed read. */
 const FIRST_CHECK_MS = 5_000;
 const MAX_INTERVAL_MS = 60_000;
-const ENDLESS = /[?&](watch|follow)=|\/watch\//;
 
 export type IsStopped = () => Promise<boolean>;
 
@@ -14,11 +15,11 @@ export type IsStopped = () => Promise<boolean>;
  */
 export function stoppableBody(
   { body, headers }: Response,
-  url: string,
+  info: RequestInfo | undefined,
   call: AbortController,
   isStopped: IsStopped,
 ): ReadableStream | null {
-  const looksFinite = headers.has('content-length') && !ENDLESS.test(url);
+  const looksFinite = headers.has('content-length') && !(info !== undefined && isLasting(info));
   if (body === null || looksFinite || headers.has('content-encoding')) return body;
   let timer: ReturnType<typeof setTimeout>;
   let isOpen = true;

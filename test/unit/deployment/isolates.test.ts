@@ -2,6 +2,7 @@ import { base64url } from 'jose';
 import { describe, expect, it } from 'vitest';
 import { parseConfig } from '../../../src/apiserver/config/index.ts';
 import { decodeTarget, encodeTarget, TARGET_HEADER } from '../../../src/apiserver/outbound/egress-protocol.ts';
+import { peekRequestInfo } from '../../../src/apiserver/request/info.ts';
 import { generateRootKey, operatorToken } from '../../../src/apiserver/tenants/root-key.ts';
 import { settingsSourceOf } from '../../../src/deployment/environment.ts';
 import { cpuLimitOf } from '../../../src/deployment/isolates/cpu-limit.ts';
@@ -21,7 +22,7 @@ it.each([
   ['GET', '/api/v1/namespaces/b/pods/c/log', undefined],
   ['DELETE', '/api/v1/namespaces/b/pods', undefined],
 ])('limits the CPU time of %s %s to %s', (method, path, limit) => {
-  expect(cpuLimitOf({ method, url: `https://host${path}` })).toBe(limit);
+  expect(cpuLimitOf(method, peekRequestInfo({ method, url: `https://host${path}` }))).toBe(limit);
 });
 
 describe('a grant', () => {

@@ -11,9 +11,14 @@ import { selectorFaults } from '../../authz/review-selectors.ts';
 import { rulesOf } from '../../authz/rules.ts';
 import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
-import type { Attributes, FieldRequirement } from '../../policy/authorizer.ts';
+import type { Attributes } from '../../policy/authorizer.ts';
 import type { RequestPolicy } from '../../policy/guard.ts';
-import { parseFieldTerms, parseLabelSelector, unlessMalformed } from '../../request/selectors.ts';
+import {
+  type FieldRequirement,
+  parseFieldTerms,
+  parseLabelSelector,
+  unlessMalformed,
+} from '../../request/selectors.ts';
 import { withSender } from './sender.ts';
 import { selfSubjectReview, tokenReview } from './token-reviews.ts';
 
@@ -120,11 +125,8 @@ const labelOperators = { In: 'in', NotIn: 'notIn', Exists: 'exists', DoesNotExis
 function readLabelSelector(selector: JsonObject): { labels: Requirement[]; notes: string[] } {
   const raw = text(selector.rawSelector);
   if (raw !== '') {
-    try {
-      return { labels: parseLabelSelector(raw), notes: [] };
-    } catch {
-      return { labels: [], notes: [note('labelSelector', 0)] };
-    }
+    const labels = unlessMalformed(parseLabelSelector, raw);
+    return labels !== undefined ? { labels, notes: [] } : { labels: [], notes: [note('labelSelector', 0)] };
   }
   const wanted = objects(selector.requirements);
   const labels = wanted.flatMap(({ key, operator, values }): Requirement[] => {

@@ -243,7 +243,7 @@ describe('the issuer', () => {
     const [key] = ((await keys.json()) as { keys: Record<string, string>[] }).keys;
     expect(Object.keys(key!).sort()).toEqual(['alg', 'e', 'kid', 'kty', 'n', 'use']);
     expect((await statusOf(serveKeys(config, ask('application/json')))).code).toBe(406);
-    expect(await (await serveConfiguration(config, ask())).json()).toEqual({
+    expect(await (await serveConfiguration(config, ask(), '')).json()).toEqual({
       issuer: 'https://kubernetes.default.svc',
       jwks_uri: 'https://127.0.0.1:6443/openid/v1/jwks',
       response_types_supported: ['id_token'],
