@@ -81,9 +81,11 @@ function withConditions(object: KubeObject, now: Date, message: string): KubeObj
   return { ...object, status: { ...status, conditions: filled } };
 }
 
-/** What extension API servers are told of authentication; without a front proxy, of one that nobody is. */
+/** What aggregated API servers should trust. A `proxyClient` without a CA of its own is taken to be the client CA's. */
 export function authenticationData({ config }: Pick<BootstrapInput, 'config'>): JsonObject {
   const proxy = config.authentication.requestHeader;
+  if (proxy === undefined && config.frontProxyCA === '' && config.proxyClient === undefined)
+    return { 'client-ca-file': config.clientCA };
   const list = (given: readonly string[] | undefined, usual: string) => JSON.stringify(given ?? [usual]);
   return {
     'client-ca-file': config.clientCA,

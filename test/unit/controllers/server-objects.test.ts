@@ -19,7 +19,7 @@ const pem = (body: string) => `-----BEGIN CERTIFICATE-----\n${body}\n-----END CE
 
 let cluster: Cluster;
 beforeEach(async () => {
-  cluster = await Cluster.make('all', undefined, { clientCA: pem('AAAA') });
+  cluster = await Cluster.make('all', undefined, { clientCA: pem('AAAA'), frontProxyCA: pem('DDDD') });
 });
 
 async function content(path: string) {
@@ -88,6 +88,11 @@ describe('while the server runs', () => {
     await cluster.idle(10_000);
     await cluster.restart();
     expect((await cluster.find(AUTHENTICATION)).data['client-ca-file']).toBe(pem('BBBB') + pem('AAAA'));
+  });
+
+  test('without a front proxy, aggregated servers are told to trust none', async () => {
+    await cluster.restart({ clientCA: pem('AAAA'), frontProxyCA: '' });
+    expect((await cluster.find(AUTHENTICATION)).data).toEqual({ 'client-ca-file': pem('AAAA') });
   });
 
   test('a suggested FlowSchema that opts out keeps its edit, and a mandatory one cannot opt out', async () => {
