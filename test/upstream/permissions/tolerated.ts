@@ -64,4 +64,13 @@ export const TOLERATED: readonly Rule[] = [
       one.request.method === 'PUT' &&
       messageOf(one).includes('cannot create resource "services/status"'),
   },
+  {
+    reason:
+      "both reject a custom object posted below another name; Gunwale's policies see the name that would be stored, not the path's",
+    applies: (one) =>
+      isRejected(one, 409, 422) &&
+      one.request.method === 'POST' &&
+      /\/(widgets|gadgets)\/(?!locked)[^/]+$/.test(pathOf(one)) &&
+      messageOf(one).includes("request.name == 'locked'"),
+  },
 ];
