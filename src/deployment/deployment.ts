@@ -137,12 +137,22 @@ export class IsolateDeployment implements Deployment {
   }
 
   async #serveIsolated(isolates: Isolates, runtime: TenantRuntime, call: Call): Promise<Response> {
-    const { ref } = runtime;
-    const stopped = await this.#gate?.stopped(ref);
+    await this.#requireServing(runtime);
+    const response = await isolates.serve(runtime, this.environment, call, () => this.isIsolateStopped(runtime.ref));
+    // An isolate that is stopped during a request sees only that its storage fails.
+    if (response.status >= 500)
+      await this.#requireServing(runtime).catch(async (error: unknown) => {
+        await response.body?.cancel();
+        throw error;
+      });
+    return response;
+  }
+
+  async #requireServing(runtime: TenantRuntime): Promise<void> {
+    const stopped = await this.#gate?.stopped(runtime.ref);
     // The name may belong to another cluster by now.
     if (stopped === 'deleted') runtime.doubts++;
-    if (stopped !== undefined) throw notServing(ref.name, stopped);
-    return isolates.serve(runtime, this.environment, call, () => this.isIsolateStopped(ref));
+    if (stopped !== undefined) throw notServing(runtime.ref.name, stopped);
   }
 
   /** Whether a cluster with an isolate of its own is suspended or deleted, whatever its own storage says. */

@@ -3,6 +3,7 @@ import { forgetPolicy } from '../../src/apiserver/policy/bundle.ts';
 import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { IsolateDeployment } from '../../src/deployment/deployment.ts';
+import type { Isolates } from '../../src/deployment/environment.ts';
 import { errorResponse, Router } from '../../src/deployment/router.ts';
 import { PurgeError } from '../../src/keyspace/purge.ts';
 import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
@@ -47,9 +48,10 @@ export class MemoryDeployment extends IsolateDeployment {
   operatorToken = '';
   readonly #router = new Router(this);
 
-  constructor(env: Bindings, storage: MemoryStorage = new MemoryStorage()) {
+  constructor(env: Bindings, storage: MemoryStorage = new MemoryStorage(), isolates?: Isolates) {
     super({
       env,
+      isolates,
       keep: () => undefined,
       creations: {
         has: async (uid, shard) => storage.created.has(`${uid}/${shard}`),
@@ -91,10 +93,14 @@ export class MemoryDeployment extends IsolateDeployment {
 }
 
 /** A deployment in which `system` exists. No control loops run. */
-export async function memoryDeployment(bindings: Bindings = {}, storage?: MemoryStorage): Promise<MemoryDeployment> {
+export async function memoryDeployment(
+  bindings: Bindings = {},
+  storage?: MemoryStorage,
+  isolates?: Isolates,
+): Promise<MemoryDeployment> {
   const placement = JSON.stringify({ replicas: 3, locations: ['wnam'] });
   const env = { GUNWALE_ROOT_KEY: generateRootKey(), GUNWALE_PLACEMENT: placement, ...bindings };
-  const deployment = new MemoryDeployment(env, storage);
+  const deployment = new MemoryDeployment(env, storage, isolates);
   deployment.operatorToken = await operatorToken(env.GUNWALE_ROOT_KEY);
   const headers = { authorization: `Bearer ${deployment.operatorToken}` };
   const response = await deployment.fetch(new Request('https://test/clusters/system/version', { headers }));

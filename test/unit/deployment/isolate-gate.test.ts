@@ -78,3 +78,16 @@ test('the isolate of a deleted cluster does not serve the next one of its name',
   advance(10_000);
   expect([await gate.stopped(team), await gate.stopped(next)]).toEqual(['deleted', undefined]);
 });
+
+test.each([
+  [true, 503],
+  [false, 500],
+])('a request that fails in its isolate, with a suspension meanwhile (%s), gets %i', async (suspended, status) => {
+  const serve = async (): Promise<Response> => {
+    await suspend(suspended, 'default');
+    advance(10_000);
+    return new Response('the storage is unreachable', { status: 500 });
+  };
+  deployment = await memoryDeployment({}, undefined, { serve, reportMetrics: vi.fn(), shutDown: vi.fn() });
+  expect((await deployment.fetch(new Request('https://test/api/v1/pods'))).status).toBe(status);
+});
