@@ -134,9 +134,9 @@ test('a copy has the same objects, runs its workloads and can be upgraded', asyn
   expect(await kubectl('rehearsal', 'get secrets -A -o json')).not.toContain(btoa(PASSWORD));
 
   const token = (await kubectl('prod', 'create token default')).trim();
-  await expect(kubectl('rehearsal', `--token ${token} get --raw /api`)).rejects.toThrow('logged in');
+  await expect(kubectl('rehearsal', `--token ${token} get namespaces`)).rejects.toThrow('logged in');
   await shell(UPGRADE!);
-  expect(await kubectl('rehearsal', 'get --raw /version')).toContain('v1.37');
+  expect(await kubectl('rehearsal', 'version')).toContain('Server Version: v1.37');
 });
 
 test('a Helm upgrade runs on the copy and not on the source', async () => {
