@@ -90,26 +90,30 @@ function formsOf(secret: string): string[] {
   return [secret, ...encoded];
 }
 
-async function leakedWith(logs?: typeof EARLIER_SETTINGS): Promise<string[]> {
+async function expectLeaks(expected: string[], logs?: typeof EARLIER_SETTINGS): Promise<void> {
   const bundle = await buildBundle();
   const rig = await startRig({ tail: true, versions: { current: { ...bundle, logs: logs ?? bundle.logs } } });
   try {
     const secrets = await useSecrets(rig);
     // The last request has logged this line.
     await expect.poll(() => JSON.stringify(rig.workersLogs), { timeout: 40_000 }).toContain('webhook authenticator');
-    const stored = JSON.stringify(rig.workersLogs);
-    return Object.keys(secrets).filter((kind) => formsOf(secrets[kind]!).some((form) => stored.includes(form)));
+    const leaked = (): string[] => {
+      const stored = JSON.stringify(rig.workersLogs);
+      return Object.keys(secrets).filter((kind) => formsOf(secrets[kind]!).some((form) => stored.includes(form)));
+    };
+    // An invocation is logged when it ends, and a WebSocket's can outlast later requests.
+    await expect.poll(leaked).toEqual(expected);
   } finally {
     await rig.stop();
   }
 }
 
 it('Workers Logs holds no credential', async () => {
-  expect(await leakedWith()).toEqual([]);
+  await expectLeaks([]);
 });
 
 it('with invocation logs, it would hold queries and the tokens of WebSockets', async () => {
-  expect(await leakedWith(EARLIER_SETTINGS)).toEqual([
+  const kinds = [
     'administrator',
     'operator',
     'serviceAccount',
@@ -119,5 +123,6 @@ it('with invocation logs, it would hold queries and the tokens of WebSockets', a
     'node',
     'invalid',
     'execArgument',
-  ]);
+  ];
+  await expectLeaks(kinds, EARLIER_SETTINGS);
 });
