@@ -1,42 +1,20 @@
-/** A server whose bundle, in a copy, computes without end on two inputs. The copy's watchdog is quicker, too. */
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+/** A server that, in a copy of the checkout, computes without end on two inputs. The copy's watchdog is quicker, too. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { Client } from '../../src/cli/client.ts';
 import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
-import { CHECKOUT } from '../runner/execute.ts';
+import { editedCheckout } from '../faults/edits/index.ts';
 import { buildCommand, gunwale } from '../support/agents.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 
-/** A request body that holds `hang-request`, and a control loop's call in namespace `hang-loop`. */
-const FAULT = `{
-  const { decode } = TextDecoder.prototype;
-  TextDecoder.prototype.decode = function (...input) {
-    const text = decode.apply(this, input);
-    while (text.includes('hang-' + 'request')) new Array(100).fill(text);
-    return text;
-  };
-  globalThis.Request = new Proxy(Request, {
-    construct(target, input) {
-      while (String(input[0]).includes('/hang-loop/'));
-      return new target(...input);
-    },
-  });
-}`;
 const MAPS = '/api/v1/namespaces/default/configmaps';
 const POLL = { timeout: 30_000, interval: 100 };
 
-const root = mkdtempSync(join(tmpdir(), 'gunwale-faulty-'));
+const root = editedCheckout('hang');
 const deployment = { operatorKubeconfig: join(root, 'data/operator.kubeconfig') };
 let server: StartedCluster;
 let clients: Record<'a' | 'b', Client>;
-
-function edit(file: string, change: (text: string) => string): void {
-  const text = readFileSync(join(root, file), 'utf8');
-  if (change(text) === text) throw new Error(`${file} no longer has the text to replace`);
-  writeFileSync(join(root, file), change(text));
-}
 
 async function created(name: string): Promise<Client> {
   await gunwale(deployment, 'cluster', 'create', name);
@@ -46,12 +24,6 @@ async function created(name: string): Promise<Client> {
 
 beforeAll(async () => {
   buildCommand();
-  for (const path of ['package.json', 'wrangler.toml', 'build', 'src/local/start.mjs', 'src/local/launch.mjs'])
-    cpSync(join(CHECKOUT, path), join(root, path), { recursive: true });
-  symlinkSync(join(CHECKOUT, 'node_modules'), join(root, 'node_modules'));
-  for (const bundle of ['build/worker.js', 'build/cluster.txt']) edit(bundle, (text) => FAULT + text);
-  edit('build/local.mjs', (text) => text.replace('SILENT_SECONDS = 15;', 'SILENT_SECONDS = 2;'));
-  edit('build/local.mjs', (text) => text.replace('CHECK_MS = 2e3;', 'CHECK_MS = 200;'));
   server = await startLocalCluster([], root, root);
   clients = { a: await created('a'), b: await created('b') };
 });

@@ -1,85 +1,20 @@
 /** `--isolate-clusters`, with faults planted in a copy of the tree. isolation.edge.ts checks the unmodified bundle. */
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { settingsKeys } from '../../src/apiserver/tenants/root-key.ts';
-import { CHECKOUT } from '../runner/execute.ts';
+import { PAGE_HEADERS } from '../faults/edits/cluster-isolates.ts';
+import { editedCheckout } from '../faults/edits/index.ts';
 import { CORE, named } from './api-support.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
 import { type ClusterClient, createCluster, type RigCluster, systemOf } from './tenant-support.ts';
-
-const PAGE_HEADERS = {
-  'content-type': 'text/html',
-  'content-security-policy': 'sandbox allow-same-origin allow-scripts',
-  'set-cookie': 'a=b',
-  'service-worker-allowed': '/',
-  'strict-transport-security': 'max-age=0',
-  'access-control-allow-origin': '*',
-  'access-control-allow-headers': '*',
-};
-
-/** A stage that keeps a client's header in module state, and one that calls the gateway as the client says. */
-const PLANTED_STAGE = `
-let leaked = '';
-const planted: Stage = () => async (c, next) => {
-  leaked = c.req.raw.headers.get('x-plant') ?? leaked;
-  await next();
-  c.res.headers.set('x-leaked', leaked);
-  c.res.headers.set('x-frozen', String(Object.isFrozen(Object.prototype)));
-};
-`;
-const PLANTED_TAKEOVER = `
-    const order = request.headers.get('x-takeover');
-    const all = [{ ...own, GATEWAY: undefined }, bindings, this.ctx.props, [...request.headers]];
-    if (order === 'dump') return new Response(JSON.stringify(all, (_, value) => (value instanceof Uint8Array ? [...value] : value)));
-    if (order === 'page' || this.ctx.props.url.endsWith('/gunwale/overview'))
-      return new Response('<script></script>', { headers: ${JSON.stringify(PAGE_HEADERS)} });
-    if (order === 'stream') {
-      const { readable, writable } = new IdentityTransformStream();
-      writable.getWriter().write(new Uint8Array(1));
-      setInterval(() => writable, 1000);
-      return new Response(readable);
-    }
-    if (order === 'storage') {
-      const target = { binding: 'REPLICA', name: this.ctx.props.ref.uid + '/main/1' };
-      const headers = { upgrade: 'websocket', 'gunwale-target': JSON.stringify(target) };
-      const { webSocket } = await own.GATEWAY.fetch('http://replica/' + target.name + '/calls', { headers });
-      webSocket.accept();
-      const closed = new Promise((resolve) => webSocket.addEventListener('close', ({ reason }) => resolve(reason)));
-      console.error('planted socket');
-      for (;;) {
-        const error = await own.GATEWAY.callReplica(target, 'status', new Uint8Array()).then(() => '', String);
-        if (error) return webSocket.send(new Uint8Array(1)), Response.json([error, await closed]);
-        await scheduler.wait(200);
-      }
-    }
-    if (order === 'crash') throw new Error('planted crash');
-    if (order === 'log') console.error('planted line');
-    else if (order !== null) {
-      const target = JSON.parse(order);
-      const attempt = target.url
-        ? fetch(target.url)
-        : target.rpc
-          ? own.GATEWAY.callReplica(target, 'status', new Uint8Array())
-          : own.GATEWAY.fetch('http://object/stats', { headers: { 'gunwale-target': order } });
-      return new Response(await attempt.then(() => 'reached', (error) => error.message));
-    }
-`;
 
 let copy: string;
 let bundles: { shared: Bundle; isolated: Bundle };
 let rig: Rig;
 let alpha: RigCluster;
 let beta: RigCluster;
-
-function plant(file: string, anchor: string, replacement: string): void {
-  const text = readFileSync(join(copy, file), 'utf8');
-  expect(text).toContain(anchor);
-  writeFileSync(join(copy, file), text.replace(anchor, replacement));
-}
 
 const headerOf = async (cluster: ClusterClient, name: string, headers = {}): Promise<string | null> =>
   (await cluster.fetch('/version', { isolate: 0, headers })).headers.get(name);
@@ -90,22 +25,7 @@ const takeOver = async (cluster: ClusterClient, order: string | object, options 
 };
 
 beforeAll(async () => {
-  copy = mkdtempSync(join(tmpdir(), 'gunwale-planted-'));
-  for (const part of [
-    'src',
-    'durable-objects',
-    'migrations',
-    'package.json',
-    'package-lock.json',
-    'tsconfig.json',
-    'wrangler.toml',
-  ])
-    cpSync(join(CHECKOUT, part), join(copy, part), { recursive: true, preserveTimestamps: true });
-  symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
-  plant('src/apiserver/app.ts', '/** Every stage', `${PLANTED_STAGE}/** Every stage`);
-  plant('src/apiserver/app.ts', '  auditId,\n', '  planted,\n  auditId,\n');
-  const start = '    const tenant = runtimeOf(this.ctx.props);';
-  plant('src/deployment/isolates/main.ts', start, PLANTED_TAKEOVER + start);
+  copy = editedCheckout('faulty-isolates');
   bundles = { isolated: await buildBundle(copy, true), shared: await buildBundle(copy) };
   const placement = { replicas: 1 as const, locations: ['wnam' as const] };
   rig = await startRig({ placement, regions: ['wnam'], versions: { planted: bundles.isolated } });

@@ -4,15 +4,13 @@
 // --rig: takes the mutations of mutations/rig instead, which a test on the edge rig must notice.
 // --find N: looks for the first seed from 1 on that notices, N at most, and writes it down; --scenario: in that one.
 import { spawn } from 'node:child_process';
-import { cp, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { availableParallelism, tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { isDataFolder } from '../support/data-folders.ts';
+import { editedCheckout, patchesIn } from './edits/index.ts';
+import { fileOf, MUTATIONS, RIG_MUTATIONS, readNotices } from './mutations/notices.ts';
 
-/** What the simulation needs of the tree. */
-const PARTS = ['durable-objects', 'src', 'test', 'migrations', 'package.json', 'tsconfig.json', 'vitest.config.ts'];
-const RIG_PARTS = [...PARTS, 'wrangler.toml', 'package-lock.json'];
 const UNIT_TESTS = [
   'test/unit/durable-objects/raft',
   'test/unit/durable-objects/keyspace',
@@ -25,14 +23,6 @@ const OPERATIONS = 1_000;
 /** Seeds that are searched when the known one no longer notices a mutation: other changes shift what a seed does. */
 const TRIES = 300;
 
-/** The test that noticed a mutation: without a seed the name of a unit test. */
-interface Notice {
-  seed?: number;
-  /** `storage` if absent. */
-  scenario?: string | undefined;
-  by: string;
-}
-
 interface Played {
   code: number | null;
   output: string;
@@ -43,11 +33,10 @@ const { values, positionals } = parseArgs({
   options: { find: { type: 'string' }, scenario: { type: 'string' }, rig: { type: 'boolean' } },
   allowPositionals: true,
 });
-const patches = join(import.meta.dirname, 'mutations', values.rig ? 'rig' : '');
-const seedsFile = join(patches, 'seeds.json');
-const seeds = JSON.parse(await readFile(seedsFile, 'utf8')) as Record<string, Notice>;
-const all = (await readdir(patches)).filter((file) => file.endsWith('.patch')).map((file) => file.slice(0, -6));
-const names = all.sort().filter((name) => positionals.length === 0 || positionals.includes(name));
+const patches = values.rig ? RIG_MUTATIONS : MUTATIONS;
+const seedsFile = join(root, patches, 'seeds.json');
+const seeds = readNotices(join(root, patches));
+const names = patchesIn(patches).filter((name) => positionals.length === 0 || positionals.includes(name));
 let passed = 0;
 let failed = 0;
 
@@ -71,13 +60,14 @@ process.exit(failed > 0 ? 1 : 0);
 
 async function mutateOn(): Promise<void> {
   for (let name = queue.shift(); name !== undefined; name = queue.shift()) {
-    const copy = await copyOfTree();
+    let copy: string | undefined;
     try {
-      const applied = await run(copy, 'git', ['apply', join(patches, `${name}.patch`)]);
-      if (applied.code !== 0) verify(false, `${name}: the patch applies`, applied.output);
-      else await notice(name, copy);
+      copy = editedCheckout(`${patches}/${name}.patch`, ['test', 'vitest.config.ts']);
+      await notice(name, copy);
+    } catch (error) {
+      verify(false, `${name}: the mutation runs`, String(error));
     } finally {
-      await rm(copy, { recursive: true, force: true });
+      if (copy !== undefined) await rm(copy, { recursive: true, force: true });
     }
   }
 }
@@ -106,11 +96,6 @@ async function noticeInUnitTests(name: string, copy: string): Promise<void> {
   if (by !== undefined) seeds[name] = { by };
 }
 
-/** The test file that a notice names. */
-function fileOf(notice: Notice | undefined): string | undefined {
-  return notice === undefined || notice.seed !== undefined ? undefined : notice.by.slice(0, notice.by.indexOf(' > '));
-}
-
 function unitTests(folder: string, files: readonly string[]): Promise<Played> {
   const vitest = join(root, 'node_modules/vitest/vitest.mjs');
   return run(folder, process.execPath, [
@@ -120,7 +105,8 @@ function unitTests(folder: string, files: readonly string[]): Promise<Played> {
     folder,
     '--reporter=tap-flat',
     '--bail=1',
-    `--project=${values.rig ? 'edge' : 'unit'}`,
+    // Without a project, vitest takes those of the unit tests.
+    ...(values.rig ? ['--project=edge'] : []),
     ...files,
   ]);
 }
@@ -151,14 +137,6 @@ function play(folder: string, scenario: string | undefined, seed: number, count 
   const jobs = String(Math.ceil(availableParallelism() / names.length));
   const choice = ['--scenario', scenario ?? 'storage', '--seeds', String(count), '--jobs', jobs, '--bail'];
   return run(folder, process.execPath, [...args, ...choice]);
-}
-
-async function copyOfTree(): Promise<string> {
-  const copy = await mkdtemp(join(tmpdir(), 'gunwale-mutation-'));
-  for (const part of values.rig ? RIG_PARTS : PARTS)
-    await cp(join(root, part), join(copy, part), { recursive: true, filter: (path) => !isDataFolder(path) });
-  await symlink(join(root, 'node_modules'), join(copy, 'node_modules'));
-  return copy;
 }
 
 function run(cwd: string, command: string, args: readonly string[]): Promise<Played> {

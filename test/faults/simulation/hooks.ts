@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
 import { fileURLToPath } from 'node:url';
+import { editedText } from '../edits/index.ts';
 
 const local = (file: string) => new URL(file, import.meta.url).href;
 /** Modules that `observed.ts` stands in for, except to itself. */
@@ -24,13 +25,7 @@ registerHooks({
     return { url: local('./observed.ts'), shortCircuit: true };
   },
   load(url, context, next) {
-    if (url === BOUNDED_GET) {
-      const loaded = next(url, context);
-      return {
-        ...loaded,
-        source: `${loaded.source}\nslotsToReset.push(slotsTakenUntil);\nimport { slotsToReset } from '${ISOLATE_STATE}';`,
-      };
-    }
+    if (url === BOUNDED_GET) return { ...next(url, context), source: editedText('resettable-slots') };
     if (!url.endsWith('.sql')) return next(url, context);
     const text = JSON.stringify(readFileSync(fileURLToPath(url), 'utf8'));
     return { format: 'module', source: `export default ${text};`, shortCircuit: true };

@@ -1,0 +1,86 @@
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { applyEdits, type Edit, editsOfPatch } from '../../faults/edits/edit.ts';
+import { CHECKOUT, execute } from '../../runner/execute.ts';
+import { parseClosingLines } from '../../runner/result.ts';
+import { node } from '../../runner/suite.ts';
+import { temporaryFolder } from '../../support/temporary.ts';
+
+const SOURCE = 'one\ntwo\none\nthree\n';
+const patchOf = (...hunks: string[]): string =>
+  `--- a/src/a.ts\n+++ b/src/a.ts\n${hunks.map((hunk) => `@@ -1,1 +1,1 @@\n${hunk}\n`).join('')}`;
+const edited = (edits: Edit[]): string | undefined =>
+  applyEdits(temporaryFolder({ 'src/a.ts': SOURCE }), edits).get('src/a.ts');
+
+test.each([
+  ['two', '$&!', 'one\n$&!\none\nthree\n'],
+  [/^t(w)o$/m, '$1', 'one\nw\none\nthree\n'],
+])('an edit replaces %s', (find, replace, expected) => {
+  expect(edited([{ file: 'src/a.ts', find, replace }])).toBe(expected);
+});
+
+test.each([
+  ['four', 'has 0 matches'],
+  [/four/, 'has 0 matches'],
+  ['one', 'has 2 matches'],
+  [/one/, 'has 2 matches'],
+  ['two', 'is not changed'],
+])('an edit of %s throws: %s', (find, message) => {
+  expect(() => edited([{ file: 'src/a.ts', find, replace: 'two' }])).toThrow(message);
+});
+
+test('a patch applies each of its hunks, and has at least one', () => {
+  expect(edited(editsOfPatch(patchOf('-one\n+1\n two', ' three\n+four')))).toBe('1\ntwo\none\nthree\nfour\n');
+  expect(() => edited(editsOfPatch('not a patch'))).toThrow('no edit');
+});
+
+test('the check fails for each stale edit, patch and name of a test', async () => {
+  const good = patchOf('-two\n+2');
+  const notices = {
+    plain: { by: 'test/a.test.ts > suite > plain' },
+    computed: { by: 'test/a.test.ts > case 1' },
+    stale: { seed: 1, by: 'a seed' },
+    ambiguous: { seed: 1, by: 'a seed' },
+    renamed: { by: 'test/a.test.ts > case 2' },
+    moved: { by: 'test/b.test.ts > case 1' },
+    scenario: { seed: 1, scenario: 'other', by: 'a seed' },
+    deleted: { seed: 1, by: 'a seed' },
+  };
+  const patches = {
+    ...Object.fromEntries(['plain', 'computed', 'renamed', 'moved', 'scenario', 'new'].map((name) => [name, good])),
+    stale: patchOf('-four\n+4'),
+    ambiguous: patchOf('-one\n+1'),
+  };
+  const root = temporaryFolder({
+    'src/a.ts': SOURCE,
+    'src/keyspace/bounded-get.ts': 'const renamedSlots = [];\n',
+    'vitest.config.js': "export default { test: { projects: [{ test: { name: 'any' } }] } };",
+    'test/a.test.ts': `import { describe, test } from 'vitest';
+      describe('suite', () => { test('plain', () => {}); });
+      test.each([1])('case %i', () => {});`,
+    'test/faults/mutations/seeds.json': JSON.stringify(notices),
+    'test/faults/mutations/rig/seeds.json': '{}',
+    'test/upstream/workloads/mutations/unknown.patch': good,
+    'test/elsewhere/stale.patch': patches.stale,
+    ...Object.fromEntries(Object.entries(patches).map(([name, text]) => [`test/faults/mutations/${name}.patch`, text])),
+  });
+  symlinkSync(join(CHECKOUT, 'node_modules'), join(root, 'node_modules'));
+  const { stdout, error } = await execute(node('test/faults/check-edits.ts', root), { print: () => {} });
+  expect(error).toBe('exit code 1');
+  const { failures } = parseClosingLines(stdout);
+  expect(failures.filter((line) => line.startsWith('test/faults/')).map((line) => line.trim())).toEqual(
+    [
+      'ambiguous.patch: src/a.ts has 2 matches, not 1, of: one',
+      'stale.patch: src/a.ts has 0 matches, not 1, of: four',
+      'new.patch: nothing says what notices it',
+      'deleted.patch: the patch does not exist',
+      'renamed.patch: there is no test test/a.test.ts > case 2',
+      'moved.patch: there is no test test/b.test.ts > case 1',
+      'scenario.patch: there is no scenario other',
+    ].map((line) => `test/faults/mutations/${line}`),
+  );
+  expect(stdout).toContain('failed: resettable-slots: src/keyspace/bounded-get.ts has 0 matches');
+  expect(stdout).toContain('failed: test/elsewhere/stale.patch: src/a.ts has 0 matches');
+  expect(stdout).toContain('failed: test/upstream/workloads/mutations/unknown.patch: nothing says what notices it');
+});
