@@ -1,6 +1,7 @@
 // `npm run test:edge [-- FILTER...]`: runs the `*.edge.ts` files. Arguments go to vitest.
+import { program } from '../runner/requirements.ts';
 import { finish } from '../runner/result.ts';
-import { runSuites } from '../runner/suite.ts';
+import { runSuites } from '../runner/run-suites.ts';
 import { edgeTests } from './suites.ts';
 
-finish(await runSuites([edgeTests(process.argv.slice(2))]));
+finish(await runSuites([{ ...edgeTests(process.argv.slice(2)), requires: [program('script')] }]));

@@ -76,15 +76,14 @@ export const edgeRollout = (): Suite => clients('edge-rollout', [...SHORT_RTT, '
 export function edgeShort(): Suite[] {
   return [
     edgeTests([SMOKE, DEPLOY, DELETION, AGENT, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`)),
-    { ...edgeTests([DEPLOY]), name: 'edge-deploy', alongside: 'edge' },
+    { ...edgeTests([DEPLOY]), name: 'edge-deploy' },
     {
       name: 'egress',
       command: vitest('egress'),
       isolate: true,
       requires: [networkNamespace],
-      alongside: 'edge',
     },
-    { ...clients('edge-clients', SHORT_RTT), alongside: 'edge-transcripts' },
+    clients('edge-clients', SHORT_RTT),
     transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS),
   ];
 }

@@ -17,8 +17,9 @@ function hasWritableCgroups(): boolean {
 
 const containers: Requirement = {
   name: 'a machine that can run containers (root on Linux x64, namespaces, overlayfs, cgroup v1)',
+  programs: ['ldd', 'nsenter'],
   met: () =>
     process.arch === 'x64' && process.getuid?.() === 0 && hasWritableCgroups() && succeeds(['sh', '-c', MOUNT_OVERLAY]),
 };
 
-export const nodeRequirements: readonly Requirement[] = [containers, program('apt-get'), program('micromamba')];
+export const nodeRequirements: readonly Requirement[] = [containers, ...['apt-get', 'dpkg', 'micromamba'].map(program)];

@@ -1,4 +1,5 @@
 /** The suites with real nodes. */
+import { availableParallelism } from 'node:os';
 import { networkNamespace, program } from '../runner/requirements.ts';
 import { measurement, node, type Suite, vitest } from '../runner/suite.ts';
 import { buildPrograms, downloadSource } from '../upstream/programs.ts';
@@ -24,7 +25,7 @@ export function copyBenchmark(args: readonly string[] = []): Suite {
     command,
     requires: [...base.requires, program('go')],
     prepare: [buildPrograms(CONTROL_PLANE), ...base.prepare],
-    parse: measurement,
+    ...measurement,
   };
 }
 
@@ -34,6 +35,8 @@ const PROGRAMS = ['e2e.test', 'ginkgo', 'kubectl', ...CONTROL_PLANE];
 export function nodeConformance(): Suite[] {
   const common: Omit<Suite, 'name' | 'command'> = {
     isolate: true,
+    // Two at a time on any machine.
+    cores: availableParallelism() / 2,
     requires: [...base.requires, program('go')],
     prepare: [downloadSource, buildPrograms(PROGRAMS), node('test/node/prepare.ts', 'conformance')],
   };
@@ -41,12 +44,7 @@ export function nodeConformance(): Suite[] {
     const name = `node-${server}`;
     return [
       { ...common, name, command: node('test/node/conformance.ts', server) },
-      {
-        ...common,
-        name: `${name}-serial`,
-        command: node('test/node/conformance.ts', server, '--serial'),
-        alongside: name,
-      },
+      { ...common, name: `${name}-serial`, command: node('test/node/conformance.ts', server, '--serial') },
     ];
   });
 }

@@ -30,12 +30,10 @@ export const REFERENCE_MODULE: string = isPinned(RELEASE) ? import.meta.dirname 
 
 /** The suites for each release. Those of the default one keep their names. */
 export const forEachRelease = (suites: readonly Suite[]): Suite[] =>
-  RELEASES.flatMap((release) => {
-    const named = (name: string): string => (isPinned(release) ? name : `${name}-${release}`);
-    return suites.map(({ name, alongside, env, ...suite }) => ({
+  RELEASES.flatMap((release) =>
+    suites.map(({ name, env, ...suite }) => ({
       ...suite,
-      name: named(name),
-      ...(alongside !== undefined && { alongside: named(alongside) }),
+      name: isPinned(release) ? name : `${name}-${release}`,
       env: { ...env, KUBERNETES_VERSION: PATCH_VERSIONS[release] },
-    }));
-  });
+    })),
+  );

@@ -1,5 +1,5 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { findProgram } from './find-program.ts';
 import type { Requirement } from './requirements.ts';
 
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
@@ -8,12 +8,11 @@ const NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
 export function chromiumPath(): string | undefined {
   const { CHROMIUM } = process.env;
   if (CHROMIUM) return existsSync(CHROMIUM) ? CHROMIUM : undefined;
-  const find = (name: string) =>
-    spawnSync('sh', ['-c', 'command -v "$1"', 'sh', name], { encoding: 'utf8' }).stdout.trim();
-  return NAMES.map(find).find(Boolean);
+  return NAMES.map((name) => findProgram(name)).find(Boolean);
 }
 
 export const chromium: Requirement = {
   name: 'chromium on PATH, or $CHROMIUM',
+  programs: NAMES,
   met: () => chromiumPath() !== undefined,
 };

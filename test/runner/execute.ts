@@ -28,6 +28,23 @@ export interface Execution {
 const GRACE_MS = 10_000;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
+const running = new Set<ChildProcess>();
+
+function interrupt(): never {
+  for (const child of running) signalGroup(child, 'SIGTERM');
+  process.exit(130);
+}
+
+/** Passes signals on to the child's group until the returned function is called. */
+function forwardSignals(child: ChildProcess): () => void {
+  if (running.size === 0) for (const signal of SIGNALS) process.on(signal, interrupt);
+  running.add(child);
+  return () => {
+    running.delete(child);
+    if (running.size === 0) for (const signal of SIGNALS) process.off(signal, interrupt);
+  };
+}
+
 /** Whether a command exits with 0. Prints nothing. */
 export function succeeds([program, ...args]: Command): boolean {
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0;
@@ -47,16 +64,12 @@ export async function execute([program, ...args]: Command, options: ExecuteOptio
   child.stdout.on('data', print ?? ((text: string) => process.stdout.write(text)));
   child.stderr.setEncoding('utf8').on('data', print ?? ((text: string) => process.stderr.write(text)));
   const closed = new Promise((resolve) => child.on('close', resolve));
-  const interrupt = (): never => {
-    signalGroup(child, 'SIGTERM');
-    process.exit(130);
-  };
-  for (const signal of SIGNALS) process.on(signal, interrupt);
+  const stopForwarding = forwardSignals(child);
   const error = await exitError(child, timeoutSeconds);
   signalGroup(child, 'SIGTERM');
   await Promise.race([closed, sleep(GRACE_MS, undefined, { ref: false })]);
   signalGroup(child, 'SIGKILL');
-  for (const signal of SIGNALS) process.off(signal, interrupt);
+  stopForwarding();
   child.stdout.destroy();
   child.stderr.destroy();
   return { stdout, error };

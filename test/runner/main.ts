@@ -1,43 +1,79 @@
-// usage: main.ts check|test|ci|full [--list] [SUITE...]
-//        main.ts ci|full [--list] --group NAME
+// usage: main.ts check|test|ci|full [--list] [--resume] [--verbose] [--group NAME] [SUITE...]
 //        main.ts conformance|e2e|console|node|bench-cp|format [ARGUMENT...]
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { copyBenchmark, nodeShort } from '../node/suites.ts';
+import { PROGRAM_CACHE } from '../reference/release.ts';
 import { checks, formatter } from './check.ts';
+import { CHECKOUT } from './execute.ts';
+import { codeVersion, History } from './history.ts';
 import { finish } from './result.ts';
-import { runSuites, type Suite, select } from './suite.ts';
-import { ciTier, endToEnd, fullTier, type Groups, quickTier, transcripts, webConsole } from './tiers.ts';
+import { runSuites } from './run-suites.ts';
+import { type Suite, select } from './suite.ts';
+import { listSuites } from './summary.ts';
+import { ciTier, endToEnd, fullTier, type Groups, npmTest, quickTier, transcripts, webConsole } from './tiers.ts';
 
-const NPM_TEST: Suite = { name: 'npm-test', command: ['npm', 'test'] };
+const tiers = new Map<string, () => Groups>([
+  ['check', () => ({ checks: checks() })],
+  ['test', () => ({ unit: quickTier() })],
+  ['ci', () => ({ unit: [npmTest()], ...ciTier() })],
+  ['full', () => ({ unit: quickTier(), ...ciTier(), ...fullTier() })],
+]);
 
-/** The suites of `tier` that the arguments name, or a group of any tier. */
-function choose(tier: Groups, args: readonly string[]): Suite[] {
-  if (args[0] !== '--group') return select(Object.values(tier).flat(), args);
-  const groups = new Map(Object.entries({ ...fullTier(), ...tier }));
-  const group = groups.get(args[1] ?? '');
-  if (group === undefined) throw new Error(`--group takes one of: ${[...groups.keys()].join(', ')}.`);
-  return select(group, args.slice(2));
+/** Commands that pass their arguments to one suite. */
+const commands = new Map<string, (args: string[]) => Suite>([
+  ['conformance', (args) => transcripts('transcripts', args)],
+  ['e2e', (args) => endToEnd('e2e', args)],
+  ['console', webConsole],
+  ['node', nodeShort],
+  ['bench-cp', copyBenchmark],
+  ['format', (args) => formatter(undefined, args)],
+]);
+
+/** The whole tier, or a group or the named suites of any tier. */
+function choose(tier: Groups, group: string | undefined, names: readonly string[]): Suite[] {
+  const own = Object.values(tier).flat();
+  if (group === undefined && names.length === 0) return own;
+  const groups: Groups = { unit: quickTier(), ...ciTier(), ...fullTier() };
+  if (group === undefined) {
+    const others = Object.values(groups).flat();
+    return select([...own, ...others.filter((other) => !own.some(({ name }) => name === other.name))], names);
+  }
+  const chosen = new Map(Object.entries({ ...groups, ...tier })).get(group);
+  if (chosen === undefined) throw new Error(`--group takes one of: ${Object.keys(groups).join(', ')}.`);
+  return select(chosen, names);
 }
 
-const commands: Record<string, (args: string[]) => Suite[]> = {
-  check: (names) => select(checks(), names),
-  test: (names) => select(quickTier(), names),
-  ci: (args) => choose({ unit: [NPM_TEST], ...ciTier() }, args),
-  full: (args) => choose({ unit: quickTier(), ...ciTier(), ...fullTier() }, args),
-  conformance: (args) => [transcripts('transcripts', args)],
-  e2e: (args) => [endToEnd('e2e', args)],
-  console: (args) => [webConsole(args)],
-  node: (args) => [nodeShort(args)],
-  'bench-cp': (args) => [copyBenchmark(args)],
-  format: (args) => [formatter(undefined, args)],
-};
+async function runTier(tier: Groups, args: string[], strict: boolean): Promise<void> {
+  const flag = { type: 'boolean' } as const;
+  const options = { list: flag, resume: flag, verbose: flag, group: { type: 'string' } } as const;
+  const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
+  const suites = choose(tier, values.group, positionals);
+  // Suites that pin no release test the one that this variable names, so its results are kept apart.
+  const release = process.env.KUBERNETES_VERSION ? `-${process.env.KUBERNETES_VERSION}` : '';
+  const history = new History(join(PROGRAM_CACHE, `results${release}.jsonl`), () => codeVersion(CHECKOUT));
+  if (values.list) {
+    const names = suites.map(({ name }) => name);
+    const { rows, total } = listSuites(names, history);
+    console.log(rows.join('\n'));
+    console.error(total);
+    return;
+  }
+  if (values.resume && codeVersion(CHECKOUT) === undefined)
+    throw new Error('--resume needs git, to tell which results are of this code.');
+  const quiet = !values.verbose && positionals.length !== 1;
+  finish(await runSuites(suites, { strict, quiet, history, resume: values.resume }));
+}
 
 const [name = '', ...args] = process.argv.slice(2);
 try {
-  const suites = commands[name]?.(args.filter((arg) => arg !== '--list'));
-  if (suites === undefined)
-    throw new Error(`Unknown command ${name}. Choose from: ${Object.keys(commands).join(', ')}.`);
-  if (args.includes('--list')) console.log(suites.map((suite) => suite.name).join('\n'));
-  else finish(await runSuites(suites, { strict: name === 'ci' || name === 'console' }));
+  const tier = tiers.get(name)?.();
+  const suite = commands.get(name)?.(args);
+  if (tier !== undefined) await runTier(tier, args, name === 'ci');
+  else if (suite === undefined)
+    throw new Error(`Unknown command ${name}. Choose from: ${[...tiers.keys(), ...commands.keys()].join(', ')}.`);
+  else if (args.includes('--list')) console.log(suite.name);
+  else finish(await runSuites([suite], { strict: name === 'console' }));
 } catch (error) {
   console.error((error as Error).message);
   process.exitCode = 2;

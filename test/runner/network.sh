@@ -7,7 +7,7 @@ user=
 [ "$(id -u)" -eq 0 ] || user=--map-root-user
 # Pod proxies and EndpointSlices reject loopback addresses, so test backends also get one from RFC 2544's range.
 exec unshare $user --net sh -ec '
-  PATH=$PATH:/usr/sbin:/sbin
+  ip() { env PATH="$PATH:/usr/sbin:/sbin" ip "$@"; }
   ip link set lo up
   ip link add test0 type veth peer name test1
   ip address add 198.18.0.1/32 dev test0

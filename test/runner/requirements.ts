@@ -1,9 +1,12 @@
 import { join } from 'node:path';
 import { type Command, succeeds } from './execute.ts';
+import { findProgram } from './find-program.ts';
 
 /** Something that a suite cannot run without. */
 export interface Requirement {
   name: string;
+  /** What it puts on the suite's PATH. */
+  programs?: readonly string[];
   met(): boolean;
 }
 
@@ -14,14 +17,16 @@ export function isolated(command: Command): Command {
 
 export const networkNamespace: Requirement = {
   name: 'a network namespace (see test/runner/network.sh)',
+  programs: ['unshare', 'ip'],
   met: () => succeeds(isolated(['true'])),
 };
 
 export function program(name: string): Requirement {
-  return { name: `${name} on PATH`, met: () => succeeds(['sh', '-c', 'command -v "$1"', 'sh', name]) };
+  return { name: `${name} on PATH`, programs: [name], met: () => findProgram(name) !== undefined };
 }
 
 export const python: Requirement = {
   name: 'python3 with venv',
+  programs: ['python3'],
   met: () => succeeds(['python3', '-c', 'import ensurepip, venv']),
 };

@@ -22,7 +22,8 @@ import { CHECKOUT, type Command } from './execute.ts';
 import { networkNamespace, program } from './requirements.ts';
 import { measurement, node, type Suite, select, vitest, withCluster } from './suite.ts';
 
-/** What `npm test` runs of the transcripts and the end-to-end files. The CI tier runs all the others. */
+/** What `npm test` runs of the checks, transcripts and end-to-end files. The CI tier runs all the others. */
+const QUICK_CHECKS = ['lint', 'types', 'types-console'];
 const QUICK_AREAS = ['authn', 'bootstrap', 'builtin', 'discovery', 'negotiation', 'patch', 'rest'];
 const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
@@ -55,6 +56,10 @@ function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
   return suites.map((base) => ({ timeoutSeconds: minutes * 60, ...base }));
 }
 
+function sideBySide(minutes: number, suites: readonly Suite[]): Suite[] {
+  return withTimeout(minutes, suites).map((base) => ({ ...base, cores: 1 }));
+}
+
 /** `--kubernetes-version=RELEASE` among the arguments is for the server. */
 export function transcripts(name: string, args: readonly string[]): Suite {
   const { server = [], replay = [] } = Object.groupBy(args, (arg) =>
@@ -77,19 +82,25 @@ export function webConsole(filters: readonly string[] = []): Suite {
 
 /** `npm test`: needs only Node.js and the checkout. */
 export function quickTier(): Suite[] {
-  return withTimeout(30, [
-    ...checks(),
-    suite('unit', vitest('unit')),
+  return sideBySide(30, [
+    suite('unit', vitest(['unit', 'unit-isolated'])),
     transcripts('transcripts', QUICK_AREAS),
     endToEnd('kubectl', QUICK_E2E),
-    { ...edgeSmoke(), alongside: 'kubectl' },
+    edgeSmoke(),
+    ...select(checks(), QUICK_CHECKS),
   ]);
 }
 
+/** The quick tier, as a user starts it. */
+export const npmTest = (): Suite => ({
+  name: 'npm-test',
+  command: ['npm', 'test'],
+  requires: [networkNamespace],
+  verbose: true,
+});
+
 /** Suites by group. A group needs no other, so the workflow in `.github` gives each a machine of its own. */
 export type Groups = Record<string, Suite[]>;
-
-const alongside = (name: string, ...suites: Suite[]): Suite[] => suites.map((base) => ({ ...base, alongside: name }));
 
 function slowAreas(): string[] {
   return readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !QUICK_AREAS.includes(area));
@@ -104,48 +115,42 @@ function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
 /** What `.ci/run` adds to `npm test`. */
 export function ciTier(): Groups {
   return {
-    api: withTimeout(25, [
+    scenarios: sideBySide(25, [
+      suite('scenarios', vitest(['scenarios', 'scenarios-isolated'])),
+      ...checks().filter(({ name }) => !QUICK_CHECKS.includes(name)),
+    ]),
+    api: sideBySide(25, [
       dialing(transcripts('transcripts-slow', slowAreas())),
-      ...alongside(
-        'transcripts-slow',
-        suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150')),
-        suite(
-          'simulation-sqlite',
-          node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
-        ),
-        suite('auth', node('test/e2e/auth/run.ts')),
-        ...select(clientSuites, ['client-node', 'python']),
-      ),
       dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
-      ...alongside(
-        'e2e',
-        suite('sleep', node('test/faults/sleep.ts')),
-        suite('replace', node('test/faults/replace.ts')),
-        suite('testing', vitest('cli', 'testing.e2e')),
+      suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150')),
+      suite(
+        'simulation-sqlite',
+        node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
       ),
+      suite('auth', node('test/e2e/auth/run.ts')),
+      ...select(clientSuites, ['client-node', 'python']),
+      suite('sleep', node('test/faults/sleep.ts')),
+      suite('replace', node('test/faults/replace.ts')),
+      suite('testing', vitest('cli', 'testing.e2e')),
     ]),
-    releases: withTimeout(25, [...laterTranscripts('transcripts', QUICK_AREAS), ...permissionsShort()]),
-    edge: withTimeout(25, [
+    releases: sideBySide(25, [...laterTranscripts('transcripts', QUICK_AREAS), ...permissionsShort()]),
+    edge: sideBySide(25, [
       ...edgeShort(),
-      ...alongside(
-        'edge',
-        suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
-        // Not isolated: it installs from the npm registry.
-        { name: 'package', command: vitest('cli', 'package.e2e') },
-      ),
+      suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
+      // Not isolated: it installs from the npm registry.
+      { name: 'package', command: vitest('cli', 'package.e2e') },
     ]),
-    tools: withTimeout(25, [
+    tools: sideBySide(25, [
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
-      ...alongside('upgrade', edgeIsolated(), suite('sign-in', vitest('cli', 'sign-in.e2e'))),
+      edgeIsolated(),
+      suite('sign-in', vitest('cli', 'sign-in.e2e')),
       ...previewSuites,
-      ...alongside('previews', edgeRollout(), importFromMock()),
+      edgeRollout(),
+      importFromMock(),
       webConsole(excluding(SLOW_CONSOLE)),
-      ...alongside('console', {
-        ...suite('prometheus', vitest('monitoring')),
-        requires: [program('prometheus'), program('promtool')],
-      }),
+      { ...suite('prometheus', vitest('monitoring')), requires: [program('prometheus'), program('promtool')] },
       suite('kill-storage', node('test/faults/kill-storage.ts')),
-      ...alongside('kill-storage', suite('growth', node('test/faults/growth/main.ts', '--short'))),
+      suite('growth', node('test/faults/growth/main.ts', '--short')),
       nodeShort(),
     ]),
   };
@@ -173,7 +178,7 @@ export function fullTier(): Groups {
       { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
       suite('node-outage', node('test/faults/node-outage.ts')),
       {
-        ...suite('operations', vitest('unit', 'test/unit/apiserver/management/lifecycle/operations')),
+        ...suite('operations', vitest([], 'test/unit/apiserver/management/lifecycle/operations')),
         env: { OPERATION_POINTS: '5' },
       },
       mixed('mixed'),
@@ -200,7 +205,7 @@ export function fullTier(): Groups {
         name: 'bench',
         command: node('test/bench/compare.ts', '--seconds', '3'),
         requires: [program('go')],
-        parse: measurement,
+        ...measurement,
       },
     ]),
     upstream: withTimeout(120, [

@@ -2,7 +2,7 @@
 // usage: run.ts [manifests] [kubectl|kubectl=all|kubectl=FUNCTION,…] [e2e[=REGEXP]] [e2e-builtin[=REGEXP]]
 //   [e2e-beyond[=REGEXP]]   (default: manifests kubectl)
 import { finish } from '../runner/result.ts';
-import { runSuites } from '../runner/suite.ts';
+import { runSuites } from '../runner/run-suites.ts';
 import { upstreamSuite } from './suites.ts';
 
 const args = process.argv.slice(2);

@@ -30,6 +30,5 @@ export const previewSuites: readonly Suite[] = [
     command: files('actionlint.e2e'),
     requires: [program('micromamba')],
     prepare: [['micromamba', 'create', '-qy', '-p', ACTIONLINT_PREFIX, '-c', 'conda-forge', 'actionlint=1.7']],
-    alongside: 'rollout',
   },
 ];

@@ -17,5 +17,6 @@ export function findHelm(): string | undefined {
 
 export const helmSource: Requirement = {
   name: 'helm, or micromamba or go to install it',
+  programs: ['helm', 'micromamba', 'go'],
   met: () => findHelm() !== undefined || program('micromamba').met() || program('go').met(),
 };

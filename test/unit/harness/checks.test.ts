@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { checks, formatter } from '../../runner/check.ts';
 import { CHECKOUT } from '../../runner/execute.ts';
-import { node, oneTest, runSuites, type Suite, select } from '../../runner/suite.ts';
+import { runSuites } from '../../runner/run-suites.ts';
+import { node, oneTest, type Suite, select } from '../../runner/suite.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
 const CONFIGURATION = [

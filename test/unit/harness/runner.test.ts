@@ -1,11 +1,12 @@
-import { existsSync, symlinkSync } from 'node:fs';
+import { existsSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parseGoTests } from '../../clients/suites.ts';
 import { CHECKOUT, type Command, execute } from '../../runner/execute.ts';
 import { networkNamespace, program } from '../../runner/requirements.ts';
 import { closingLines, parseClosingLines, type Result, result } from '../../runner/result.ts';
-import { measurement, node, runSuites, type Suite, vitest } from '../../runner/suite.ts';
+import { runSuites } from '../../runner/run-suites.ts';
+import { measurement, node, type Suite, vitest } from '../../runner/suite.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
 const print = (): void => {};
@@ -26,7 +27,7 @@ describe('a suite', () => {
     ['runs no test', { command: ['echo', '0 passed, 0 failed'] }, 'ran no test'],
     ['reports a failure but exits with 0', { command: ['echo', 'failed: x\n5 passed, 1 failed'] }, 's: x'],
     ['does not name its skips', { command: ['echo', '5 passed, 0 failed, 1 skipped'] }, 'without naming'],
-    ['is a benchmark that crashes', { command: ['false'], parse: measurement }, 'exit code 1'],
+    ['is a benchmark that crashes', { command: ['false'], ...measurement }, 'exit code 1'],
   ])('fails when it %s', async (_, suite, reason) => {
     const { failed, failures } = await run(suite);
     expect(failed).toBe(1);
@@ -41,28 +42,53 @@ describe('a suite', () => {
     expect(closingLines(await runSuites(suites, { print }))).toBe('failed: first\n3 passed, 3 failed');
   });
 
-  test('runs alongside another, or alone without it', async () => {
+  test('runs beside another where the cores allow, or alone without it', async () => {
     const cwd = temporaryFolder();
     const waiting = (name: string, other: string): Suite => ({
       name,
       cwd,
+      cores: 1,
       command: ['sh', '-c', `touch ${name}; until [ -e ${other} ]; do sleep 0.05; done; echo 1 passed, 0 failed`],
     });
-    const second = { ...waiting('b', 'a'), alongside: 'a' };
-    expect((await runSuites([waiting('a', 'b'), second], { print })).passed).toBe(2);
-    expect((await runSuites([second], { print })).passed).toBe(1);
+    expect((await runSuites([waiting('a', 'b'), waiting('b', 'a')], { print, cores: 2 })).passed).toBe(2);
+    expect((await runSuites([waiting('b', 'a')], { print, cores: 2 })).passed).toBe(1);
   });
 
-  test('takes turns with the others that run alongside the same one', async () => {
+  test('takes turns with others when the cores are taken, and to prepare', async () => {
     const cwd = temporaryFolder();
     const command: Command = ['sh', '-c', 'mkdir lock && sleep 0.2 && rmdir lock && echo 1 passed, 0 failed'];
-    const others = ['b', 'c'].map((name): Suite => ({ name, cwd, command, alongside: 'a' }));
-    const outcome = await runSuites([{ name: 'a', command: script(PASS) }, ...others], { print });
-    expect(outcome).toEqual(result({ passed: 4 }));
+    const two = (fields: Omit<Suite, 'name'>) => ['b', 'c'].map((name): Suite => ({ name, cwd, cores: 1, ...fields }));
+    const first: Suite = { name: 'a', cores: 0.5, command: script(PASS) };
+    expect(await runSuites([first, ...two({ command })], { print, cores: 1.5 })).toEqual(result({ passed: 4 }));
+    const preparing = two({ prepare: [command], command: script(PASS) });
+    expect(await runSuites(preparing, { print, cores: 2 })).toEqual(result({ passed: 4 }));
+  });
+
+  test('shows its output in a quiet run only if it fails or is verbose', async () => {
+    const says = (name: string, failed: number): Suite => ({
+      name,
+      command: ['sh', '-c', `echo log of ${name} >&2; echo 1 passed, ${failed} failed`],
+    });
+    let output = '';
+    const suites = [says('good', 0), says('bad', 1), { ...says('verbose', 0), verbose: true }];
+    await runSuites(suites, { quiet: true, print: (text) => (output += text) });
+    expect(output.match(/log of \w+/g)).toEqual(['log of bad', 'log of verbose']);
+    expect(output).toMatch(/^good +\d+ s +passed 1, failed 0, skipped 0$/m);
+  });
+
+  test.each(['own-tool', 'go'])('finds %s only if it declares it, and always has kubectl and npm', async (tool) => {
+    const folder = temporaryFolder();
+    writeFileSync(join(folder, tool), '#!/bin/sh\necho "$1" passed, 0 failed', { mode: 0o755 });
+    vi.stubEnv('PATH', `${folder}:${process.env.PATH}`);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const command: Command = ['sh', '-ec', `test -x "$KUBECTL"; command -v kubectl; command -v npm; ${tool} 7`];
+    expect(await run({ command, requires: [program(tool)] })).toEqual(result({ passed: 7 }));
+    expect((await run({ command })).failures).toContain('s: exit code 127');
+    expect((await run({ prepare: [[tool]] })).failures.join()).toContain('ENOENT');
   });
 
   test('does not count as a pass when it is a benchmark', async () => {
-    expect(await run({ parse: measurement })).toMatchObject({ passed: 0, failed: 0 });
+    expect(await run(measurement)).toMatchObject({ passed: 0, failed: 0 });
   });
 
   test('is skipped by name without its tool, and fails in a strict run', async () => {
@@ -95,6 +121,13 @@ describe('a suite', () => {
     const command = script('console.log(Object.keys(os.networkInterfaces()).filter((n) => !/^test/.test(n)).join())');
     const parse = (stdout: string): Result => result({ notes: [stdout.trim()] });
     expect(await run({ isolate: true, command, parse })).toEqual(result({ notes: ['s: lo'] }));
+  });
+
+  test.skipIf(!networkNamespace.met())('finds no more programs in a network namespace', async () => {
+    const parse = (stdout: string): Result => result({ notes: [String(stdout.split(':').length)] });
+    expect(await run({ isolate: true, command: ['sh', '-c', 'echo "$PATH"'], parse })).toEqual(
+      result({ notes: ['s: 1'] }),
+    );
   });
 
   test('says so when it cannot have a network namespace', async () => {
@@ -162,7 +195,10 @@ test('the runner rejects an unknown suite', async () => {
 });
 
 test('the runner exits with 1 after a failure, and ends with the counts', async () => {
-  const { error, stdout } = await execute(node('test/runner/main.ts', 'ci', 'python'), { print, env: { PATH: '' } });
+  const { error, stdout } = await execute(node('test/runner/main.ts', 'ci', 'python'), {
+    print,
+    env: { PATH: '', SUITES_BIN: temporaryFolder() },
+  });
   expect(error).toBe('exit code 1');
   expect(stdout).toMatch(/\nfailed: python: needs python3 with venv \(.*\)\n0 passed, 1 failed\n$/);
 });

@@ -23,7 +23,7 @@ const live = (target: string, seeds: string): Suite =>
 /** These need no reference. */
 export const permissionsShort = (): Suite[] => [
   suite('permissions', 'main.ts'),
-  { ...suite('permissions-owners', 'owners/main.ts'), alongside: 'permissions' },
+  suite('permissions-owners', 'owners/main.ts'),
 ];
 
 export const permissionsFull = (): Suite[] => [
