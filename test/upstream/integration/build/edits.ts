@@ -1,0 +1,83 @@
+/** Changes to the text of upstream's tests. None may remove what a test asserts about the server, or add a line. */
+import { RELEASE } from '../../../reference/release.ts';
+
+export interface Edit {
+  folder: string;
+  pattern: RegExp;
+  /** `shim` is the package shims/remote. */
+  replacement: string;
+}
+
+const edit = (folders: readonly string[], pattern: RegExp, replacement: string): Edit[] =>
+  folders.map((folder) => ({ folder, pattern, replacement }));
+
+export const EDITS: readonly Edit[] = [
+  // Where a test starts a controller or the scheduler, the runner decides whether the server's own takes its place.
+  ...edit(
+    [
+      ...['cronjob', 'daemonset', 'deployment', 'disruption', 'endpoints', 'endpointslice', 'garbagecollector', 'job'],
+      ...['namespace', 'node', 'podcertificaterequests', 'podgc', 'quota', 'replicaset', 'replicationcontroller'],
+      ...['scheduler/taint', 'serviceaccount', 'statefulset', 'ttlcontroller', 'util', 'volume', 'volumescheduling'],
+    ],
+    /\bgo ((?![\w.]*[sS]ched)[\w.]+\.(?:Run|Sync)\(([\w.]*[cC]tx)[,)].*)$/gm,
+    'shim.Controller($2, "kube-controller-manager", func() { $1 })',
+  ),
+  ...edit(
+    ['servicecidr'],
+    /\bgo (servicecidrs\.NewController\([\s\S]{0,400}?\)\.Run\((\w+), 5\))/g,
+    'shim.Controller($2, "kube-controller-manager", func() { $1 })',
+  ),
+  ...edit(
+    [
+      ...['daemonset', 'scheduler', 'scheduler/preemption', 'scheduler/preemption/misc', 'scheduler/scoring'],
+      ...['scheduler/preemption/nominatednodename', 'scheduler/taint', 'util', 'volumescheduling'],
+    ],
+    /\bgo ((?:sched|testCtx\.Scheduler)\.Run\(([\w.]+)\))$/gm,
+    'shim.Controller($2, "kube-scheduler", func() { $1 })',
+  ),
+
+  // A controller that was never started has no graph and no metrics.
+  ...edit(['garbagecollector'], /if (![\w.]+\.GraphHasUID)/g, 'if !shim.HasBuiltIn() && $1'),
+  ...edit(['garbagecollector'], /return (!gc\.GraphHasUID)/g, 'time.Sleep(3 * time.Second); return $1'),
+  ...edit(['garbagecollector'], /return (gc\.IsSynced)/g, 'return shim.HasBuiltIn() || $1'),
+  ...edit(['job'], /^func validateCounterMetric\(.*\{$/m, '$& if shim.HasBuiltIn() { return }'),
+
+  // These emulate an older release only to unlock a gate, which a case that leaves it on does not need.
+  ...edit(
+    ['pods', 'scheduler/filters', 'scheduler/scoring', 'node'].filter(
+      (folder) => RELEASE === '1.36' || folder === 'pods',
+    ),
+    /(featuregatetesting\.SetFeatureGateEmulationVersionDuringTest\(.*)(\n.*SetFeatureGateDuringTest\(.*, (\w+\.enable\w+|true)\))$/gm,
+    'if !$3 { $1 }$2',
+  ),
+
+  // The test carries a resource version between two servers on one etcd. One server takes both parts.
+  ...edit(['apiserver'], /^func TestTransform\([\s\S]{0,400}?kubeConfig, tearDownFn := setup\(t\)/m, '$&; config = kubeConfig'),
+  // The server's RBAC authorizer replaces one that the test builds on etcd.
+  ...edit(['auth'], /= newRBACAuthorizer\(/g, '= framework.ServerRBAC('),
+  // The v1beta1 configurations that the test puts into etcd are created as v1.
+  ...edit(
+    ['apiserver/admissionwebhook'],
+    /etcdClient\.Put\(ctx, key, string\(val\)\)/g,
+    'client.AdmissionregistrationV1().RESTClient().Post().Resource(path.Base(path.Dir(key))).' +
+      'SetHeader("Content-Type", "application/json").' +
+      'Body([]byte(strings.NewReplacer("k8s.io/v1beta1", "k8s.io/v1", `"Unknown"`, `"None"`).Replace(string(val)))).' +
+      'DoRaw(ctx)',
+  ),
+  // Conversion cases that only wait for a storage version run without etcd. Those that read it are skipped.
+  ...edit(
+    ['apiextensions/storage'],
+    /^func GetEtcdClients\(.*\{$/m,
+    '$& return clientv3.NewCtxClient(context.Background()), nil, nil',
+  ),
+  ...edit(
+    ['apiextensions/storage'],
+    /^func \(.*\) WaitForStorageVersion\(.*\{$/m,
+    '$& time.Sleep(300 * time.Millisecond); updateObjFn(); return nil',
+  ),
+  ...edit(
+    ['apiextensions', 'apiextensions/conversion'],
+    /^(?=.*etcdObjectReader\.[GS]etStored)/gm,
+    't.Skip("the test uses etcd"); ',
+  ),
+];

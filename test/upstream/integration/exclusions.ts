@@ -1,0 +1,196 @@
+/** What is not run, and why. */
+
+export interface ExclusionGroup {
+  /** Where the manual states the difference. Without it, the control fails too. */
+  manual?: { page: string; says: string };
+  /** Excludes only the cases that are skipped with this message. */
+  skip?: RegExp;
+  /** `PACKAGE TEST[/CASE…] [RELEASE]`, where CASE is a pattern of `go test`. */
+  tests: readonly string[];
+}
+
+const OLDER_RELEASE = {
+  page: 'docs/features.md',
+  says: 'The cluster is then that release, not a newer one that emulates it',
+};
+
+/** The tests need the gate at the value that Gunwale refuses. */
+const refusedGate = (gate: string, tests: readonly string[]): ExclusionGroup => ({
+  manual: { page: 'docs/features.md', says: ` ${gate}` },
+  tests,
+});
+
+/** These cannot judge a server in another process. `main.ts --excluded --reference` verifies that. */
+const CONTROL_FAILS: readonly ExclusionGroup[] = [
+  {
+    // They read or write etcd, or start their own.
+    tests: [
+      'apiextensions TestCustomResourceDefaultingOfMetaFields',
+      'apiextensions TestEtcdStorage',
+      'apiextensions TestInvalidObjectMetaInStorage',
+      'apiextensions TestNonStructuralSchemaConditionForCRDV1Beta1MigratedData',
+      'apiextensions TestNonStructuralSchemaConditionUpdate',
+      'apiextensions TestPruningFromStorage',
+      'apiextensions/conversion TestWebhookConversion_WhitespaceCABundleEtcdBypass',
+      'apimachinery TestReflectorWatchListFallback',
+      'apiserver TestCustomResourceValidators/non-structural',
+      'apiserver TestDefaultStorageEncoding',
+      'apiserver TestHealthHandler',
+      'apiserver TestListOptions',
+      'apiserver TestWatchCacheUpdatedByEtcd',
+      'apiserver/apply TestApplyCRDNoSchema',
+      'apiserver/apply TestApplyCRDUnhandledSchema',
+      'apiserver/apply TestUpdateStatusWithOldVersion',
+      'controlplane TestCRDOpenAPI',
+      'disruption TestEmptySelector/v1beta1',
+      'disruption TestSelectorsForPodsWithoutLabels/v1beta1',
+      'pvc Test_UpgradePVC',
+      'service Test_UpgradeService',
+      'servicecidr TestMigrateService',
+      'servicecidr TestServiceIPRepairRaceCondition',
+    ],
+  },
+  {
+    skip: /the test uses etcd/,
+    tests: [
+      'apiextensions/conversion TestWebhookConverterWithWatchCache',
+      'apiextensions/conversion TestWebhookConverterWithoutWatchCache',
+    ],
+  },
+  {
+    // They need several servers on one etcd.
+    tests: [
+      'apiserver/discovery TestPeerAggregatedDiscovery',
+      'apiserver/discovery TestPeerAggregatedDiscoveryWithCRD',
+      'controlplane TestReconcilerAPIServerLeaseCombined',
+      'controlplane TestReconcilerAPIServerLeaseMultiCombined',
+      'controlplane TestReconcilerAPIServerLeaseMultiMoreAPIServers',
+    ],
+  },
+  {
+    // They put code into the server, call it as a function, or set its variables.
+    tests: [
+      'apiserver/admissionwebhook TestWebhookLoadBalance',
+      'apiserver/openapi TestEnablingOpenAPIEnumTypes',
+      'auth TestConstrainedImpersonation',
+      'auth TestGetsSelfAttributes',
+      'auth TestMultiWebhookAuthzConfig',
+      'auth TestRBACContextContamination',
+      'controlplane TestLeaseGarbageCollection',
+    ],
+  },
+  {
+    // They expect the error of an authorizer in the test, which a webhook cannot pass on.
+    tests: ['auth TestLocalSubjectAccessReview', 'auth TestSelfSubjectAccessReview', 'auth TestSubjectAccessReview'],
+  },
+  {
+    // They switch a gate while the server runs.
+    tests: [
+      'auth TestServiceAccountTokenCreate/feature_gate_(is_)?disabled',
+      'deployment TestTerminatingReplicasDeploymentStatus',
+      'job TestManagedBy/feature_disabled',
+      'replicaset TestTerminatingReplicas',
+    ],
+  },
+  {
+    // It expects the server's build information to equal its own.
+    tests: ['client TestClient'],
+  },
+  {
+    // They start no kube-apiserver.
+    tests: ['apiserver/apply TestAllKnownVersionsAreInMappings', 'controlplane TestGenericControlplaneStartUp'],
+  },
+  {
+    // Upstream skips them.
+    tests: [
+      'apiserver/openapi TestOpenAPIV3ProtoRoundtrip',
+      'client TestMultiWatch',
+      'controlplane TestUpdateNodeObjects',
+    ],
+  },
+  {
+    // They shorten a controller's delay through a variable.
+    tests: [
+      'disruption TestStalePodDisruption/^stale-condition',
+      'job TestJobPodFailurePolicy/Ignore_rule_on_pod_conditions',
+    ],
+  },
+];
+
+const DOCUMENTED: readonly ExclusionGroup[] = [
+  {
+    manual: OLDER_RELEASE,
+    tests: [
+      'apiextensions/external TestFieldSelectorDisablement',
+      'apiextensions/external TestFieldSelectorDropFields',
+      'apiextensions/external TestRatchetingDropFields',
+      'apiserver TestAllowedEmulationVersions',
+      'apiserver TestDisableEmulationVersion',
+      'apiserver TestEmulatedStorageVersion',
+      'apiserver TestEnableEmulationVersion',
+      'apiserver TestEnableEmulationVersionForwardCompatible',
+      'apiserver TestEnableRuntimeConfigEmulationVersionForwardCompatible',
+      'apiserver TestMinCompatibilityStorageVersion',
+      'apiserver/cel TestPolicyAdmissionV1beta1',
+      'job TestBackoffLimitPerIndex_Reenabling 1.36',
+      'job TestJobPodReplacementPolicyFeatureToggling 1.36',
+      'job TestManagedBy_Reenabling',
+      'job TestSuccessPolicy_ReEnabling 1.36',
+      'pods TestPodTopologyLabels_FeatureDisabled',
+      'pods TestRelaxedDNSSearchValidation 1.36',
+      'scheduler/filters TestPodAffinityMatchLabelKeyEnablement',
+      'service Test_ServiceValidation_FeatureGateEnableDisable',
+    ],
+  },
+  refusedGate('CBORServingAndStorage', [
+    'apiextensions TestCBORStorageEnablement',
+    'apiserver TestNondeterministicResponseEncoding',
+    'apiserver/admissionwebhook TestWebhookAdmissionWithCBOR',
+    'apiserver/apply TestApplyStatusWithCBOR',
+    'apiserver/apply TestPatchVeryLargeObjectCBORApply',
+    'client TestCBORWithTypedClient',
+    'client TestDynamicClientWatchWithCBOR',
+    'controlplane TestFlagz/cbor',
+    'controlplane TestStatusz/cbor',
+  ]),
+  refusedGate('GenericWorkload', [
+    'job TestJobAdmissionParallelismUpdate 1.36',
+    'job TestJobGangScheduling',
+    'scheduler/preemption TestPodGroupPreemption 1.36',
+  ]),
+  refusedGate('ManifestBasedAdmissionControlConfig', [
+    'apiserver/admissionwebhook TestStaticWebhookBlocksAPICreation',
+    'apiserver/admissionwebhook TestStaticWebhookComprehensive',
+    'apiserver/cel TestStaticPolicyBlocksAPICreation',
+    'apiserver/cel TestStaticPolicyComprehensive',
+  ]),
+  refusedGate('PodCertificateRequest', [
+    'kubelet TestPodCertificateManager 1.36',
+    'podcertificaterequests TestCleanerController 1.36',
+    'podcertificaterequests TestNodeAuthorization 1.36',
+    'podcertificaterequests TestNodeAuthorizerNamespaceNameConfusion 1.36',
+    'podcertificaterequests TestNodeRestriction 1.36',
+  ]),
+  refusedGate('ShardedListAndWatch', [
+    'apiserver TestShardedList',
+    'apiserver TestShardedListAllResources',
+    'apiserver TestShardedListByNamespace',
+    'apiserver TestShardedListComplete',
+    'apiserver TestShardedWatch',
+  ]),
+  refusedGate('StrictIPCIDRValidation', ['apiserver TestCanaryCVE_2021_29923']),
+  {
+    manual: { page: 'docs/compatibility.md', says: '**An external signer** of service account tokens' },
+    tests: ['serviceaccount TestDelayedStartForSigner', 'serviceaccount TestExternalJWTSigningAndAuth'],
+  },
+  {
+    manual: { page: 'docs/compatibility.md', says: 'A CRD cannot take the name of the APIService or CRD resource.' },
+    tests: ['controlplane TestOpenAPIApiextensionsOverlapProtection'],
+  },
+  {
+    manual: { page: 'docs/flags.md', says: 'label sets are capped already' },
+    tests: ['metrics TestAPIServerMetricsLabelsWithAllowList'],
+  },
+];
+
+export const EXCLUSIONS: readonly ExclusionGroup[] = [...CONTROL_FAILS, ...DOCUMENTED];

@@ -1,0 +1,15 @@
+import { forEachRelease } from '../../reference/release.ts';
+import { networkNamespace, program } from '../../runner/requirements.ts';
+import { node, type Suite } from '../../runner/suite.ts';
+
+/** Kubernetes' own integration tests, on each release. */
+export const integrationSuites = (): Suite[] =>
+  forEachRelease([
+    {
+      name: 'integration',
+      command: node('test/upstream/integration/main.ts'),
+      isolate: true,
+      prepare: [node('test/upstream/integration/prepare.ts')],
+      requires: [networkNamespace, ...['go', 'bash', 'git'].map(program)],
+    },
+  ]);

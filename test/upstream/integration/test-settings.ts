@@ -1,0 +1,75 @@
+/** Tests that are run in another way than the rest of their package. */
+import type { Settings } from './packages.ts';
+
+/** Each test is `PACKAGE TEST [RELEASE]`. */
+export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[] = [
+  {
+    dropsGates: true,
+    tests: [
+      'apiserver TestGetScaleSubresourceAsTableForAllBuiltins',
+      'auth TestPodSecurityGAOnly',
+      'controlplane TestFlagz',
+      'controlplane TestStatusz',
+    ],
+  },
+  {
+    // They restart the server, use client certificates, or need the server at the root of its host.
+    ownProcess: true,
+    tests: [
+      'apiserver/podlogs TestPodLogsKubeletClientCertReload',
+      'auth TestDiscoveryUpgradeBootstrapping',
+      'client TestExecPluginRotationViaInformer',
+      'client TestExecPluginViaClient',
+      'client TestExecPluginViaInformer',
+      'clustertrustbundles TestClusterTrustBundlesPublisherController',
+      'controlplane TestFlagz',
+      'controlplane TestGracefulShutdown',
+      'controlplane TestStatusz',
+    ],
+  },
+  {
+    // They read, drive or configure upstream's controller or scheduler.
+    builtIn: [],
+    tests: [
+      'job TestBackoffLimitPerIndex_JobPodsCreatedWithExponentialBackoff',
+      'job TestJobPodsCreatedWithExponentialBackoff',
+      'job TestJobRecreationClearsPodExpectations',
+      'scheduler TestMultipleSchedulers',
+      'scheduler TestMultipleSchedulingProfiles',
+      'scheduler TestReScheduling',
+      'scheduler/filters TestNodeDeclaredFeaturesFilter',
+      'scheduler/filters TestUnschedulablePodBecomesSchedulable',
+      'scheduler/preemption TestAsyncPreemption',
+      'scheduler/preemption TestPreemption',
+      'scheduler/preemption TestPreemptionRespectsBindingPod',
+      'scheduler/preemption TestPreemptionRespectsWaitingPod',
+      'scheduler/preemption/misc TestDisablePreemption',
+      'scheduler/preemption/nominatednodename TestNominatedNode',
+      'scheduler/preemption/nominatednodename TestPreferNominatedNode',
+    ],
+  },
+  {
+    // They need an in-tree volume plugin of their own.
+    builtIn: [],
+    tests: [
+      'volume TestPersistentVolumeDeleter',
+      'volume TestPersistentVolumeProvisionMultiPVCs',
+      'volume TestPersistentVolumeRecycler',
+      'volume TestPodAddedByDswp',
+      'volume TestPodDeletionWithDswp',
+      'volume TestPodTerminationWithNodeOOSDetach',
+      'volume TestPodUpdateWithADC',
+      'volume TestPVCBoundWithADC',
+    ],
+  },
+  {
+    // They need the DaemonSet controller without the node lifecycle controller.
+    builtIn: [],
+    tests: ['daemonset TestNotReadyNodeDaemonDoesLaunchPod', 'daemonset TestUnschedulableNodeDaemonDoesLaunchPod'],
+  },
+  {
+    // They compute upstream's revision hash, and docs/compatibility.md says that Gunwale's differs.
+    builtIn: [],
+    tests: ['daemonset TestDSCUpdatesPodLabelAfterDedupCurHistories', 'daemonset TestLaunchWithHashCollision'],
+  },
+];
