@@ -77,7 +77,8 @@ function compareKeys(a: readonly number[], b: readonly number[]): number {
 export function inDeletionOrder(
   all: readonly KubeObject[],
   now: number,
-  related: readonly KubeObject[] = [],
+  related: readonly KubeObject[],
+  usesCost: boolean,
 ): KubeObject[] {
   const perNode = Map.groupBy(related, nodeNameOf);
   // Ages of the same order of magnitude count as equal.
@@ -86,7 +87,7 @@ export function inDeletionOrder(
     Number(nodeNameOf(pod) !== ''),
     ownValue(PHASE_ORDER, phaseOf(pod)) ?? 0,
     Number(isReady(pod)),
-    Number(pod.metadata.annotations?.[DELETION_COST]) || 0,
+    (usesCost && Number(pod.metadata.annotations?.[DELETION_COST])) || 0,
     -(perNode.get(nodeNameOf(pod))?.length ?? 0),
     isReady(pod) ? magnitude(readySince(pod)) : 0,
     -int(objects(at(pod, 'status', 'containerStatuses'))[0]?.restartCount),

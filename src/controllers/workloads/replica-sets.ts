@@ -97,7 +97,13 @@ async function scale(
   if (missing === 0) return undefined;
   if (missing < 0) {
     const related = replicas > 0 ? await relatedPods(cluster, resource, set, active) : [];
-    return deletePods(cluster, set, component, inDeletionOrder(active, cluster.now, related).slice(0, -missing));
+    const ordered = inDeletionOrder(
+      active,
+      cluster.now,
+      related,
+      isEnabled(cluster.connection.config, 'PodDeletionCost'),
+    );
+    return deletePods(cluster, set, component, ordered.slice(0, -missing));
   }
   const wanted = Array(Math.min(missing, burstOf(set))).fill(podFromTemplate(set));
   return tooManyPods(cluster, component, owned.length) ?? createPods(cluster, set, component, wanted);

@@ -37,7 +37,7 @@ const EFFECTS: Readonly<Record<string, string>> = {
   MutablePodResourcesForSuspendedJobs: "A suspended Job's resources are immutable",
   MutableSchedulingDirectivesForSuspendedJobs: "A suspended Job's scheduling fields are immutable once it has started",
   MutatingAdmissionPolicy: 'Stores mutating policies without applying them',
-  PodDeletionCost: 'The deletion cost annotation is not validated',
+  PodDeletionCost: 'The deletion cost annotation is neither validated nor used',
   PodLevelResources: "Drops a pod's `spec.resources`",
   PodTopologyLabelsAdmission: 'Pods get no labels from their node or Binding',
   RelaxedServiceNameValidation: 'New Service names must start with a letter',
