@@ -73,8 +73,7 @@ const queue = excluded ? selectExcluded(index, positionals, reference) : selectT
 const [program, ...args] = node('src/cli/gunwale.mjs', '--help');
 if (!reference) execFileSync(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
 
-// Each running test listens for signals. Exiting ends the servers.
-process.setMaxListeners(jobs + 10);
+// Exiting ends the servers.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
 
 const results: Result[] = [];

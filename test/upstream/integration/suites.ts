@@ -10,6 +10,6 @@ export const integrationSuites = (): Suite[] =>
       command: node('test/upstream/integration/main.ts'),
       isolate: true,
       prepare: [node('test/upstream/integration/prepare.ts')],
-      requires: [networkNamespace, ...['go', 'bash', 'git'].map(program)],
+      requires: [networkNamespace, program('go')],
     },
   ]);

@@ -52,7 +52,11 @@ export const EDITS: readonly Edit[] = [
   ),
 
   // The test carries a resource version between two servers on one etcd. One server takes both parts.
-  ...edit(['apiserver'], /^func TestTransform\([\s\S]{0,400}?kubeConfig, tearDownFn := setup\(t\)/m, '$&; config = kubeConfig'),
+  ...edit(
+    ['apiserver'],
+    /^func TestTransform\([\s\S]{0,400}?kubeConfig, tearDownFn := setup\(t\)/m,
+    '$&; config = kubeConfig',
+  ),
   // The server's RBAC authorizer replaces one that the test builds on etcd.
   ...edit(['auth'], /= newRBACAuthorizer\(/g, '= framework.ServerRBAC('),
   // The v1beta1 configurations that the test puts into etcd are created as v1.
