@@ -1,5 +1,4 @@
 /** Changes to the text of upstream's tests. None may remove what a test asserts about the server, or add a line. */
-import { RELEASE } from '../../../reference/release.ts';
 
 export interface Edit {
   folder: string;
@@ -44,9 +43,7 @@ export const EDITS: readonly Edit[] = [
 
   // These emulate an older release only to unlock a gate, which a case that leaves it on does not need.
   ...edit(
-    ['pods', 'scheduler/filters', 'scheduler/scoring', 'node'].filter(
-      (folder) => RELEASE === '1.36' || folder === 'pods',
-    ),
+    ['pods', 'scheduler/filters', 'scheduler/scoring', 'node'],
     /(featuregatetesting\.SetFeatureGateEmulationVersionDuringTest\(.*)(\n.*SetFeatureGateDuringTest\(.*, (\w+\.enable\w+|true)\))$/gm,
     'if !$3 { $1 }$2',
   ),
