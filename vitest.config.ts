@@ -1,4 +1,5 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { filesOf, type UnitProject } from './test/unit/projects.ts';
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
@@ -10,22 +11,37 @@ function project(name: string, include: string[], options: Options = {}): TestPr
   return { extends: false, test: { name, include, testTimeout: 3 * MINUTE, hookTimeout: 3 * MINUTE, ...options } };
 }
 
+const UNIT_PROJECTS: UnitProject[] = ['unit', 'unit-isolated', 'scenarios', 'scenarios-isolated'];
+
+/** Most files share a process, which loads and optimizes each module once. */
+function unitProject(name: UnitProject): TestProjectInlineConfiguration {
+  // The prototypes are frozen in the Worker too.
+  const setupFiles = ['src/util/freeze-prototypes.ts', 'test/support/setup/each-file.ts'];
+  const shared: Options = {
+    isolate: false,
+    experimental: { viteModuleRunner: false, nodeLoader: false },
+    setupFiles: [...setupFiles, 'test/support/setup/shared-process.ts'],
+  };
+  const options = name.endsWith('-isolated') ? { setupFiles } : shared;
+  return project(name, filesOf(name), { ...options, maxWorkers: '100%' });
+}
+
 /** For files that start servers. */
 const serial: Options = { fileParallelism: false };
 const polling: Options = { ...serial, expect: { poll: { timeout: MINUTE, interval: 100 } } };
 
 /** The other projects need the cluster, programs and network namespace that test/runner/tiers.ts gives them. */
-const defaultFlags = { project: ['unit'] };
+const defaultFlags = { project: UNIT_PROJECTS };
+
+/** Unit tests provoke error logs, while other projects print figures. vitest has one setting for all of them. */
+const isUnitRun = !/--project[= ](?!unit|scenarios)/.test(process.argv.join(' '));
 
 export default defineConfig({
   test: {
     ...defaultFlags,
+    silent: isUnitRun && 'passed-only',
     projects: [
-      // The prototypes are frozen in the Worker too.
-      project('unit', ['test/unit/**/*.test.ts'], {
-        setupFiles: ['src/util/freeze-prototypes.ts'],
-        maxWorkers: '100%',
-      }),
+      ...UNIT_PROJECTS.map(unitProject),
       project('e2e', ['test/e2e/*.e2e.ts'], serial),
       project('cli', ['test/e2e/cli/*.e2e.ts'], { ...serial, setupFiles: [FIND_KUBECTL], testTimeout: 10 * MINUTE }),
       project('egress', ['test/e2e/egress/*.egress.ts'], {

@@ -46,13 +46,19 @@ export class MemoryStorage {
 export class MemoryDeployment extends IsolateDeployment {
   readonly storage: MemoryStorage;
   operatorToken = '';
+  /** The work that has outlived its request. */
+  readonly background: ReadonlySet<Promise<unknown>>;
   readonly #router = new Router(this);
 
   constructor(env: Bindings, storage: MemoryStorage = new MemoryStorage(), isolates?: Isolates) {
+    const background = new Set<Promise<unknown>>();
     super({
       env,
       isolates,
-      keep: () => undefined,
+      keep(work) {
+        background.add(work);
+        void work.finally(() => background.delete(work));
+      },
       creations: {
         has: async (uid, shard) => storage.created.has(`${uid}/${shard}`),
         add: async (uid, shard) => void storage.created.add(`${uid}/${shard}`),
@@ -70,6 +76,7 @@ export class MemoryDeployment extends IsolateDeployment {
       },
     });
     this.storage = storage;
+    this.background = background;
     for (const { ref } of [this.defaultRuntime, this.systemRuntime]) forgetPolicy(ref.uid);
   }
 
@@ -105,5 +112,7 @@ export async function memoryDeployment(
   const headers = { authorization: `Bearer ${deployment.operatorToken}` };
   const response = await deployment.fetch(new Request('https://test/clusters/system/version', { headers }));
   if (!response.ok) throw new Error(await response.text());
+  // It would put this storage's policy into the cache of the next deployment.
+  await Promise.all(deployment.background);
   return deployment;
 }

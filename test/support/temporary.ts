@@ -13,3 +13,16 @@ export function temporaryFolder(files: Readonly<Record<string, string>> = {}): s
   }
   return folder;
 }
+
+let ofFile: string | undefined;
+
+/** A folder that lasts until the current unit test file ends. */
+export function fileFolder(): string {
+  ofFile ??= mkdtempSync(join(tmpdir(), 'gunwale-'));
+  return ofFile;
+}
+
+export function removeFileFolder(): void {
+  if (ofFile !== undefined) rmSync(ofFile, { recursive: true, force: true });
+  ofFile = undefined;
+}

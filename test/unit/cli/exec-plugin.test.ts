@@ -57,7 +57,7 @@ test.each([
   ['exit 3', {}, 'failed with exit code 3'],
   ['', { command: 'no-such-plugin', installHint: 'Install it.' }, 'no-such-plugin was not found.\nInstall it.'],
   ['', { interactiveMode: 'Always' }, 'needs a terminal'],
-  ['exec yes', {}, 'printed more than 1 MiB'],
+  ['exec yes 2>/dev/null', {}, 'printed more than 1 MiB'],
   ['echo secret-token', {}, 'not JSON'],
   [`echo '"secret-token"'`, {}, 'printed no valid ExecCredential'],
   [printing({}), {}, 'neither a token nor a certificate'],

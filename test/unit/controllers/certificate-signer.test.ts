@@ -9,6 +9,8 @@ import { CN, der, ed25519, KEYS, O, type Party, rdn, requestOf } from '../../ups
 import { alternativeNames, armor, SPELLINGS } from '../../upstream/certificates/oddities.ts';
 import { Cluster } from './support.ts';
 
+vi.mock('../../../src/machinery/certificates/requests.ts', { spy: true });
+
 const PATH = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
 const KUBELET = 'kubernetes.io/kube-apiserver-client-kubelet';
 const RENEWAL = 'Auto approving self kubelet client certificate after SubjectAccessReview.';

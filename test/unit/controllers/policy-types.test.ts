@@ -1,4 +1,4 @@
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { Cluster } from './support.ts';
 
 const POLICIES = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies';
@@ -39,7 +39,7 @@ async function warnings(name: string, spec: object): Promise<[string, string[]][
 const one = (expression: string, more: object = {}) => ({ validations: [{ expression }], ...more });
 
 describe('type checking of policies', () => {
-  beforeAll(async () => {
+  beforeEach(async () => {
     cluster = await Cluster.make();
   });
 
@@ -200,9 +200,10 @@ describe('type checking of policies', () => {
   });
 
   it('is done again when the spec changes, and not where it is off', async () => {
-    await cluster.api.mergePatch(`${POLICIES}/fits`, { spec: one('object.none == 1') });
+    await warnings('changed', one('object.spec.replicas > 1'));
+    await cluster.api.mergePatch(`${POLICIES}/changed`, { spec: one('object.none == 1') });
     await cluster.settle();
-    const status = await statusOf('fits');
+    const status = await statusOf('changed');
     expect(status.observedGeneration).toBe(2);
     expect(status.typeChecking?.expressionWarnings).toHaveLength(1);
     cluster = await Cluster.make('none');

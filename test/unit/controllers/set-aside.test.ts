@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Attempts } from '../../../durable-objects/control-loops/attempts.ts';
 import { StoredState } from '../../../durable-objects/control-loops/stored-state.ts';
 import { TrialQueue } from '../../../durable-objects/control-loops/trial-queue.ts';
@@ -13,11 +13,11 @@ const HOUR = 3_600_000;
 const WORKLOADS = { settings: { workloadControllers: true } };
 let host: Host;
 
-beforeAll(async () => {
+beforeEach(async () => {
   vi.spyOn(console, 'error').mockImplementation(() => undefined);
   host = await Host.start();
 });
-afterAll(() => vi.useRealTimers());
+afterEach(() => vi.useRealTimers());
 
 const replicaSet = (loops: HostedLoops, name: string, replicas = 1): Promise<unknown> =>
   loops.api.create(`${APPS}/replicasets`, {

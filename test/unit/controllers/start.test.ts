@@ -5,15 +5,6 @@ import '../../../durable-objects/control-loops/index.ts';
 import { requiringName } from '../../../durable-objects/named.ts';
 import { isRetryable } from '../../../src/protocol/platform-errors.ts';
 
-vi.mock('cloudflare:workers', () => ({
-  DurableObject: class {
-    ctx: unknown;
-    constructor(ctx: unknown) {
-      this.ctx = ctx;
-    }
-  },
-}));
-
 type Handlers = Record<string, (...args: unknown[]) => Promise<unknown>>;
 
 /** The storage has nothing but the alarm. */

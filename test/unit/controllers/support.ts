@@ -1,8 +1,10 @@
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { ControlLoopsObject } from '../../../durable-objects/control-loops/index.ts';
 import { documentCache } from '../../../src/apiserver/aggregation/documents.ts';
 import { createLoopbackApp } from '../../../src/apiserver/app.ts';
 import { bootstrap } from '../../../src/apiserver/bootstrap/index.ts';
+import { bootstrapObjects } from '../../../src/apiserver/bootstrap/objects.ts';
+import { createdFrom, identityOf, putObject } from '../../../src/apiserver/bootstrap/records.ts';
 import { type Config, parseConfig } from '../../../src/apiserver/config/index.ts';
 import { FlowControl } from '../../../src/apiserver/flowcontrol/index.ts';
 import { FlowMetrics } from '../../../src/apiserver/metrics/flow-metrics.ts';
@@ -14,6 +16,7 @@ import { ApiClient, unlessMissing } from '../../../src/controllers/connection.ts
 import { STALL_MS } from '../../../src/controllers/step-pool.ts';
 import type { TenantUid, UserInfo } from '../../../src/machinery/api/identity.ts';
 import { resyncOperation } from '../../../src/protocol/controller-work.ts';
+import type { Operation } from '../../../src/protocol/keyspace.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const server: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
@@ -52,6 +55,26 @@ export interface Call {
   method: string;
   path: string;
   body: string;
+}
+
+/** What a new cluster and its loops have done when they first come to rest. */
+interface Start {
+  proposals: Parameters<MemoryKeyspace['propose']>[];
+  stored: ReadonlyMap<string, unknown>;
+  calls: readonly Call[];
+  alarm: number | undefined;
+}
+
+/** By configuration. A replay is much faster than a bootstrap. */
+const starts = new Map<string, Start>();
+
+const IDENTITY_LEASES = '/registry/leases/kube-system/apiserver-';
+
+/** The one object of a new cluster that depends on its uid. */
+async function identityLease(config: Config, now: Date): Promise<Operation> {
+  const identity = await identityOf(config.tenant.uid as TenantUid);
+  const entry = bootstrapObjects({ config, now, identity }).find(({ resource }) => resource === 'leases')!;
+  return putObject(entry, createdFrom(entry, now), undefined);
 }
 
 /** A cluster in memory with its control loops, whose time only moves when told. */
@@ -99,13 +122,39 @@ export class Cluster {
     outbound = unreachable,
     settings: object = {},
   ): Promise<Cluster> {
-    const uid = crypto.randomUUID();
-    const tenant = { uid, name: 'default', replicas: [1] };
-    const config = parseConfig(JSON.stringify({ tenant, controlLoops, serverCA: 'CA', clientCA: 'CA', ...settings }));
-    const cluster = new Cluster(config, outbound);
-    await bootstrap(config, uid as TenantUid, cluster.keyspace, new Date(cluster.#now));
-    await cluster.settle();
+    const empty = (): Cluster => {
+      const tenant = { uid: crypto.randomUUID(), name: 'default', replicas: [1] };
+      const config = parseConfig(JSON.stringify({ tenant, controlLoops, serverCA: 'CA', clientCA: 'CA', ...settings }));
+      return new Cluster(config, outbound);
+    };
+    const cluster = empty();
+    if (outbound !== unreachable) await cluster.#bootstrap();
+    else {
+      const key = JSON.stringify([controlLoops, settings]);
+      if (!starts.has(key)) starts.set(key, await empty().#bootstrap());
+      await cluster.#replay(starts.get(key)!);
+    }
     return cluster;
+  }
+
+  async #bootstrap(): Promise<Start> {
+    const { config } = this.connection;
+    using propose = vi.spyOn(this.keyspace, 'propose');
+    await bootstrap(config, config.tenant.uid as TenantUid, this.keyspace, new Date(this.#now));
+    await this.settle();
+    return { proposals: [...propose.mock.calls], stored: this.#stored, calls: this.calls, alarm: this.alarm };
+  }
+
+  async #replay({ proposals, stored, calls, alarm }: Start): Promise<void> {
+    const lease = await identityLease(this.connection.config, new Date(this.#now));
+    const isLease = (operation: Operation) => operation.type === 'put' && operation.key.startsWith(IDENTITY_LEASES);
+    for (const [batch, policyRevision] of proposals) {
+      const operations = batch.operations.map((operation) => (isLease(operation) ? lease : operation));
+      await this.keyspace.propose({ ...batch, operations }, policyRevision);
+    }
+    for (const [key, value] of stored) this.#stored.set(key, structuredClone(value));
+    this.calls.push(...calls);
+    this.alarm = alarm;
   }
 
   /** Starts a new server on the same data, with these settings changed. */

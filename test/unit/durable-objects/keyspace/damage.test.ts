@@ -10,7 +10,7 @@ import { type AskPeers, encodeRow, encodeVersion, repair } from '../../../../dur
 import type { Sql } from '../../../../durable-objects/replica/sql.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
 import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import { memorySql } from '../../../support/sqlite.ts';
+import { copyOf, memorySql } from '../../../support/sqlite.ts';
 
 const ALL = { from: '', end: '\u{10ffff}' };
 const KEYS = ['/registry/pods/a', '/registry/pods/b', '/registry/pods/large'];
@@ -129,7 +129,7 @@ describe('a flipped bit on disk', () => {
     const fates = new Map<string, string>();
     await fc.assert(
       fc.asyncProperty(fc.constantFrom(...cells), fc.nat(2_000_000), async (cell, bit) => {
-        const sql = replicaSql();
+        const sql = copyOf(whole);
         if (!corrupt(sql, cell, bit)) return;
         for (let found = reading(sql); found !== undefined; found = reading(sql)) {
           noteDamage(sql, found);

@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { STEP_ROWS } from '../../../../durable-objects/keyspace/snapshots.ts';
 import { rangeOf } from '../../../../durable-objects/keyspace/storage.ts';
 import { type Operation, PLAIN_META } from '../../../../src/protocol/keyspace.ts';
@@ -116,7 +116,10 @@ it.each([undefined, byLabels({ tier: ['web'] })])('history ends at its bound, st
 
 describe('large values', () => {
   const tag = { ...PLAIN_META.tag, sizes: [1, 300, 70_000] };
-  const store = new CountedStore().write(times(4, (i) => put(keyOf(i), { tag, labels: { i: `${i}` } }, 2e6)));
+  let store: CountedStore;
+  beforeEach(() => {
+    store = new CountedStore().write(times(4, (i) => put(keyOf(i), { tag, labels: { i: `${i}` } }, 2e6)));
+  });
 
   it('are loaded only if they fit the page', () => {
     expect(wholePage(store.wake().state, { maxBytes: 3e6 }).records).toHaveLength(1);

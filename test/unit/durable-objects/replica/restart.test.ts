@@ -1,13 +1,10 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { IdentityStore } from '../../../../durable-objects/replica/identity.ts';
 import { migrate } from '../../../../durable-objects/replica/sql.ts';
+import { Replica } from '../../../../durable-objects/replica.ts';
 import { decodeAnswer } from '../../../../src/protocol/messages.ts';
 import { CALL_HEADER } from '../../../../src/protocol/version.ts';
 import { emptySql, migrations } from '../../../support/sqlite.ts';
-
-vi.mock('cloudflare:workers', () => import('../../../faults/simulation/cloudflare-workers.ts'));
-vi.mock('../../../../durable-objects/replica/migrations.ts', () => ({ MIGRATIONS: migrations() }));
-const { Replica } = await import('../../../../durable-objects/replica.ts');
 
 afterEach(() => {
   vi.useRealTimers();

@@ -1,9 +1,6 @@
-import { mkdtempSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { afterAll } from 'vitest';
 import { reconcileEncryption } from '../../../../../src/apiserver/management/encryption/step.ts';
 import { reconcileCluster } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
 import { CLUSTER_PATH } from '../../../../../src/apiserver/tenants/management.ts';
@@ -15,14 +12,12 @@ import { ApiError } from '../../../../../src/cli/client.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import type { Answer } from '../../../../support/app.ts';
 import { MemoryDeployment, MemoryStorage } from '../../../../support/memory-deployment.ts';
+import { fileFolder } from '../../../../support/temporary.ts';
 import { CLUSTERS, manifest } from '../lifecycle/support.ts';
 
 export const CORE = '/api/v1/namespaces/default';
 
-const folder = mkdtempSync(join(tmpdir(), 'gunwale-backup-'));
-afterAll(() => rmSync(folder, { recursive: true, force: true }));
-
-export const newPath = (): string => join(folder, crypto.randomUUID());
+export const newPath = (): string => join(fileFolder(), crypto.randomUUID());
 
 /** A deployment in memory, as `gunwale deploy` leaves it. Its controller runs only in {@link settle}. */
 export class Site {

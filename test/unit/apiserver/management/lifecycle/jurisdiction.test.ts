@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { reconcileOwnCluster } from '../../../../../durable-objects/control-loops/cluster-runs.ts';
 import { cloneRefusal, scheduleRefusal } from '../../../../../src/apiserver/management/jurisdiction.ts';
 import { initialRef } from '../../../../../src/apiserver/management/lifecycle/objects.ts';
@@ -11,11 +11,17 @@ import { CLUSTERS, Management, manifest } from './support.ts';
 const HOUR = 3_600_000;
 const snapshots = { interval: '1h' };
 const files = new Map<string, Buffer>();
-const m = await Management.start();
-const { env } = m.deployment;
-env.SNAPSHOTS = bucketOver(files);
-m.steps = { snapshots: scheduledSnapshots };
-await m.create('eu', { jurisdiction: 'eu' });
+let m: Management;
+let env: Deployment['env'];
+
+beforeEach(async () => {
+  m = await Management.start();
+  ({ env } = m.deployment);
+  files.clear();
+  env.SNAPSHOTS = bucketOver(files);
+  m.steps = { snapshots: scheduledSnapshots };
+  await m.create('eu', { jurisdiction: 'eu' });
+});
 
 /** Nothing is refused locally, as in the releases. */
 async function unchecked(change: () => Promise<unknown>): Promise<void> {

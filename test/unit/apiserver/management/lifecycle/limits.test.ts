@@ -1,4 +1,4 @@
-import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 import { clusterDefinition, DEFINITION_NAME } from '../../../../../src/apiserver/management/lifecycle/definition.ts';
 import { callSystem } from '../../../../../src/apiserver/management/lifecycle/objects.ts';
 import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
@@ -171,6 +171,11 @@ test('only escalate lifts a suspension by escalate', async () => {
 });
 
 describe('limits of system', () => {
+  afterEach(async () => {
+    vi.mocked(shardSize).mockReset();
+    await m.update('system', { limits: null });
+  });
+
   test('count the watches of each user, and not those of the operator', async () => {
     await m.update('system', { limits: { watches: 1 } });
     const watches: Response[] = [];

@@ -96,5 +96,6 @@ describe("an owner's finalizer", () => {
     await m.change('PATCH', path, { metadata: { finalizers: ['a.test/owner', 'a.test/operator'] } });
     await m.change('DELETE', path);
     expect(progressOf(await m.get(name))).toMatch(/finalizer a.test\/operator$/);
+    await m.change('PATCH', path, { metadata: { finalizers: null } });
   });
 });

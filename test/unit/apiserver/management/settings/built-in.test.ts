@@ -1,9 +1,13 @@
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { CLUSTER_PATH } from '../../../../../src/apiserver/tenants/management.ts';
 import { authority } from '../../../../support/authority.ts';
 import { Management } from '../lifecycle/support.ts';
 
-const m = await Management.start();
+let m: Management;
+beforeEach(async () => {
+  m = await Management.start();
+});
+
 const deploy = (settings: object): Promise<void> => m.change('PUT', CLUSTER_PATH, { settings });
 
 test("a deploy's settings reach the status of default", async () => {

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { signLegacyToken } from '../../../../../src/apiserver/authn/legacy-token.ts';
 import { storeSuspension } from '../../../../../src/apiserver/management/lifecycle/suspension.ts';
 import { cloneInto } from '../../../../../src/apiserver/management/snapshots/clone.ts';
@@ -192,9 +192,14 @@ describe('restore', () => {
   });
 });
 
-describe('a restore that does not commit', async () => {
-  const cluster = await create();
-  const before = await cluster.records();
+describe('a restore that does not commit', () => {
+  let cluster: TestCluster;
+  let before: Awaited<ReturnType<TestCluster['records']>>;
+
+  beforeEach(async () => {
+    cluster = await create();
+    before = await cluster.records();
+  });
 
   afterEach(async () => {
     vi.restoreAllMocks();

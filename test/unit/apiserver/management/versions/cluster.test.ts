@@ -1,4 +1,4 @@
-import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { CLUSTER_PATH, VERSION_PATH } from '../../../../../src/apiserver/tenants/management.ts';
 import { generateRootKey, operatorToken } from '../../../../../src/apiserver/tenants/root-key.ts';
 import { MemoryDeployment, MemoryStorage } from '../../../../support/memory-deployment.ts';
@@ -20,7 +20,7 @@ async function versionsOf(name: string): Promise<unknown[]> {
 const all = (version: string): string[] => [version, version, version];
 
 describe('a Cluster', () => {
-  beforeAll(async () => {
+  beforeEach(async () => {
     system = await Management.start();
   });
 

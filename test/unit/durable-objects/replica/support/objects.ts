@@ -5,11 +5,6 @@ import { Replica } from '../../../../../durable-objects/replica.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { emptySql, transactionSync } from '../../../../support/sqlite.ts';
 
-vi.mock('cloudflare:workers', () => import('../../../../faults/simulation/cloudflare-workers.ts'));
-vi.mock('../../../../../durable-objects/replica/migrations.ts', async () => ({
-  MIGRATIONS: (await import('../../../../support/sqlite.ts')).migrations(),
-}));
-
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Advances the clock until `work` settles. */

@@ -1,0 +1,47 @@
+/** Sorts the unit test files into vitest's projects. */
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+/**
+ * What `npm test` leaves to CI: most files that take more than two seconds of CPU time. They hold scenarios, crash tables
+ * and long searches, or start many processes. The main files of most controllers stay.
+ */
+const SCENARIOS: Readonly<Record<string, string>> = {
+  apiserver: 'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large proxy/streams',
+  'apiserver/management': 'backup/ kubeconfig-secret/ snapshots/ versions/ credentials login sign-in',
+  'apiserver/management/lifecycle': 'operations/ controller limits quotas stored-expressions suspension',
+  'apiserver/management/settings': 'protections',
+  'apiserver/management/usage': 'api',
+  'apiserver/tenants/encryption': 'migration root-key',
+  cli: 'program',
+  controllers: 'certificate-identities certificate-signer large-collections server-objects set-aside write-limit',
+  'controllers/workloads': 'apps-trouble autoscaler cron-jobs growth jobs node-trouble',
+  'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
+  'durable-objects/raft': 'simulation',
+  'durable-objects/replica': 'cost deferral elections limits move quorum-loss recovery round-trips state-transfer',
+  harness: 'checks growth-search runner simulation-replay',
+  keyspace: 'founding',
+  local: 'pki/token-flags tls-proxy/front tls-proxy/front-clients',
+};
+
+/** The files and folders above, as the starts of paths. */
+const SCENARIO_PATHS: readonly string[] = Object.entries(SCENARIOS).flatMap(([folder, names]) =>
+  names.split(' ').map((name) => `${folder}/${name}${name.endsWith('/') ? '' : '.test.ts'}`),
+);
+
+/** A file that replaces modules needs Vite's module loader, and a process of its own. */
+const REPLACES_MODULES = /\bvi\.(?:mock|doMock|resetModules)\(/;
+
+export type UnitProject = `${'unit' | 'scenarios'}${'' | '-isolated'}`;
+
+function projectOf(file: string): UnitProject {
+  const tier = SCENARIO_PATHS.some((path) => file.startsWith(path)) ? 'scenarios' : 'unit';
+  return REPLACES_MODULES.test(readFileSync(join(import.meta.dirname, file), 'utf8')) ? `${tier}-isolated` : tier;
+}
+
+const files = globSync('**/*.test.ts', { cwd: import.meta.dirname }).map((file) => file.replaceAll('\\', '/'));
+const byProject = Map.groupBy(files, projectOf);
+
+/** Relative to the checkout. */
+export const filesOf = (project: UnitProject): string[] =>
+  (byProject.get(project) ?? []).map((file) => `test/unit/${file}`);
