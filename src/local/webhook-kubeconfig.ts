@@ -9,10 +9,10 @@ import { UsageError } from './usage.ts';
 const text = v.optional(v.nullable(v.string()), '');
 
 const cluster = v.object({
-  server: v.pipe(v.string(), v.url()),
+  server: text,
   'certificate-authority': text,
   'certificate-authority-data': text,
-  'insecure-skip-tls-verify': v.optional(v.boolean(), false),
+  'insecure-skip-tls-verify': v.nullish(v.boolean(), false),
   'tls-server-name': text,
   'proxy-url': v.optional(v.unknown()),
   extensions: v.optional(v.unknown()),
@@ -37,17 +37,23 @@ const user = v.object({
 /** As for kubectl, a repeated name is an error. */
 const namedList = <T extends { name: string }>(entry: v.GenericSchema<unknown, T>): v.GenericSchema<unknown, T[]> =>
   v.pipe(
-    v.array(entry),
+    v.nullish(v.array(entry), []),
     v.check((list) => new Set(list.map(({ name }) => name)).size === list.length, 'two entries have the same name'),
   );
 
-/** Fields that only the commands support are left for them to check. */
-const schema = v.object({
-  clusters: namedList(v.object({ name: v.string(), cluster })),
-  users: v.optional(v.nullable(namedList(v.object({ name: v.string(), user: v.nullable(user) }))), []),
-  contexts: namedList(v.object({ name: v.string(), context: v.object({ cluster: v.string(), user: text }) })),
-  'current-context': text,
-});
+const entryName = v.nullish(v.string(), '');
+const contextFields = v.object({ cluster: entryName, user: entryName });
+
+/** As for kubectl, whatever is absent or null is empty. Fields that only the commands support are left for them to check. */
+const schema = v.nullish(
+  v.object({
+    clusters: v.optional(namedList(v.object({ name: entryName, cluster: v.nullish(cluster, {}) })), []),
+    users: v.optional(namedList(v.object({ name: entryName, user: v.nullish(user, {}) })), []),
+    contexts: v.optional(namedList(v.object({ name: entryName, context: v.nullish(contextFields, {}) })), []),
+    'current-context': entryName,
+  }),
+  {},
+);
 
 type User = v.InferOutput<typeof user>;
 
@@ -83,13 +89,17 @@ function parseQuietly(source: string): unknown {
 export function parseContext(path: string, source: string, named?: string): KubeconfigContext {
   const { clusters, users, contexts, 'current-context': current } = parseFields(schema, parseQuietly(source));
   const wanted = named ?? current;
-  if (!wanted) throw new Error('current-context: it is not set');
-  const context = contexts.find(({ name }) => name === wanted)?.context;
+  // Without a context, the entries without a name apply.
+  const unnamed = wanted === '' && clusters.some(({ name }) => name === '') ? { cluster: '', user: '' } : undefined;
+  const context = contexts.find(({ name }) => name === wanted)?.context ?? unnamed;
+  if (context === undefined && wanted === '') throw new Error('current-context: it is not set');
   if (context === undefined)
     throw new Error(`${named ? 'contexts' : 'current-context'}: there is no context ${JSON.stringify(wanted)}`);
-  const found = clusters.find(({ name }) => name === context.cluster)?.cluster;
+  const index = clusters.findIndex(({ name }) => name === context.cluster);
+  const found = clusters[index]?.cluster;
   if (found === undefined) throw new Error(`contexts: there is no cluster ${JSON.stringify(context.cluster)}`);
-  const who = (users ?? []).find(({ name }) => name === context.user)?.user ?? undefined;
+  if (!found.server || !URL.canParse(found.server)) throw new Error(`clusters.${index}.cluster.server: Invalid URL`);
+  const who = users.find(({ name }) => name === context.user)?.user;
   if (who === undefined && context.user) throw new Error(`contexts: there is no user ${JSON.stringify(context.user)}`);
   const insecure = found['insecure-skip-tls-verify'];
   const authority = dataOf(found['certificate-authority-data'], found['certificate-authority'], dirname(path));
@@ -140,13 +150,6 @@ function webhookCredentials(who: User, path: string): Credentials {
   return shown;
 }
 
-/** A kubeconfig file that gives credentials by the names of those whom they are shown to. */
-const credentialsFile = v.object({
-  users: schema.entries.users,
-  contexts: v.optional(v.nullable(schema.entries.contexts), []),
-  'current-context': text,
-});
-
 /**
  * What a kubeconfig file's users show, by their names, which are those of webhooks; the current context's user is `*`
  * where there is none of that name. Throws UsageError.
@@ -154,10 +157,10 @@ const credentialsFile = v.object({
 export function credentialsOf(what: string, path: string): Record<string, Credentials> {
   const source = readGiven(what, path);
   try {
-    const { users, contexts, 'current-context': current } = parseFields(credentialsFile, parseQuietly(source));
-    const shown = (users ?? []).map(({ name, user: who }) => [name, who && webhookCredentials(who, path)] as const);
-    const all = Object.fromEntries(shown.filter((entry): entry is [string, Credentials] => entry[1] !== null));
-    const usual = all[contexts?.find(({ name }) => name === current)?.context.user ?? ''];
+    const { users, contexts, 'current-context': current } = parseFields(schema, parseQuietly(source));
+    const all = Object.fromEntries(users.map(({ name, user: who }) => [name, webhookCredentials(who, path)]));
+    const chosen = current && contexts.find(({ name }) => name === current)?.context.user;
+    const usual = chosen && Object.hasOwn(all, chosen) ? all[chosen] : undefined;
     return usual === undefined ? all : { '*': usual, ...all };
   } catch (error) {
     throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
