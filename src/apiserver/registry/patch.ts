@@ -10,7 +10,7 @@ import {
 } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { goText } from '../../machinery/apply/go-text.ts';
-import { jsonPatch, jsonPatchUnknownFields } from '../../machinery/apply/json-patch.ts';
+import { jsonPatch, jsonPatchFindings } from '../../machinery/apply/json-patch.ts';
 import { mergePatch } from '../../machinery/apply/merge-patch.ts';
 import { bodyName, kindText, nameText, serverSideApply } from '../../machinery/apply/server-side-apply.ts';
 import { strategicMergePatch } from '../../machinery/apply/strategic-merge-patch.ts';
@@ -151,9 +151,7 @@ const duplicates = (parsed: ParsedValue) => [
 function jsonMechanism(scope: Scope, bytes: Uint8Array, options: WriteOptions): Mechanism {
   const parsed = parseJsonPatch(bytes, options);
   scope.ctx.literals = jsonPatchLiterals(parsed);
-  const own = [...duplicates(parsed), ...jsonPatchUnknownFields(parsed.value)].map(
-    (finding) => `json patch ${finding}`,
-  );
+  const own = jsonPatchFindings(parsed).map((finding) => `json patch ${finding}`);
   return (existing) => finish(scope, options, jsonPatch(existing, parsed.value), own);
 }
 

@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { deepCopy, deepEqual, isObject, membersInOrder, setKey } from '../api/object.ts';
-import { jsonText, MAX_JSON_DEPTH } from '../codec/json.ts';
+import { jsonText, MAX_JSON_DEPTH, type ParsedValue } from '../codec/json.ts';
 import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES, treeSize } from '../codec/limits.ts';
 import { replaceMany } from '../codec/text-builder.ts';
 import { utf8Length } from '../codec/utf8.ts';
@@ -53,14 +53,26 @@ export function jsonPatch(document: JsonValue, patch: JsonValue): JsonValue {
   return state.root;
 }
 
-/** What strict decoding says of the patch itself: members that no JSON patch operation has. */
-export function jsonPatchUnknownFields(patch: JsonValue): string[] {
-  if (!Array.isArray(patch)) return [];
-  const found: string[] = [];
-  for (const [index, operation] of patch.entries())
-    for (const member of isObject(operation) ? Object.keys(operation) : [])
-      if (!MEMBERS.includes(member) && found.length < MAX_FINDINGS) found.push(`unknown field "[${index}].${member}"`);
-  return found;
+/** What strict decoding says of the patch itself, in document order. It does not look into an unknown member. */
+export function jsonPatchFindings({ value: patch, entries, duplicates }: ParsedValue): string[] {
+  const found = new Set<string>();
+  const add = (problem: string, path: string): void => {
+    if (found.size < MAX_FINDINGS) found.add(`${problem} field ${JSON.stringify(path)}`);
+  };
+  const visit = (value: JsonValue | undefined, path: string, isOperation: boolean): void => {
+    if (Array.isArray(value) && !isOperation)
+      for (const [i, item] of value.entries()) visit(item, `${path}[${i}]`, false);
+    if (!isObject(value)) return;
+    const seen = new Set<string>();
+    for (const [key, member] of entries.get(value) ?? Object.entries(value)) {
+      const isUnknown = isOperation && !MEMBERS.includes(key);
+      if (isUnknown || seen.has(key)) add(isUnknown ? 'unknown' : 'duplicate', `${path}.${key}`);
+      if (!isUnknown && duplicates.length > 0) visit(member, `${path}.${key}`, false);
+      seen.add(key);
+    }
+  };
+  if (Array.isArray(patch)) for (const [i, operation] of patch.entries()) visit(operation, `[${i}]`, true);
+  return [...found];
 }
 
 const doesNotApply = () => unprocessable('the server rejected our request due to an error in our request');

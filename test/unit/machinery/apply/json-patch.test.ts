@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { JsonValue } from '../../../../src/machinery/api/object.ts';
-import { jsonPatch, jsonPatchUnknownFields } from '../../../../src/machinery/apply/json-patch.ts';
+import { jsonPatch, jsonPatchFindings } from '../../../../src/machinery/apply/json-patch.ts';
+import { plainValue } from '../../../../src/machinery/codec/json.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
 
 const document = { data: { k: 'v', gone: '1' }, list: ['a', 'b', 'c'], 'x.y/z': { '~': 1 } };
@@ -129,7 +130,7 @@ test('more than 10,000 operations are 413', () => {
 
 test('members that no operation has are told', () => {
   const patch = [{ op: 'add', path: '/x', extra: 1 }, { op: 'add' }, { Op: 'add', zz: 1 }];
-  expect(jsonPatchUnknownFields(patch)).toEqual([
+  expect(jsonPatchFindings(plainValue(patch))).toEqual([
     'unknown field "[0].extra"',
     'unknown field "[2].Op"',
     'unknown field "[2].zz"',
