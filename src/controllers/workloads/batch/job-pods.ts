@@ -1,8 +1,15 @@
 /** The pods of a Job: what its controller keeps of one, and how it makes one. */
 
-import { hasFinalizer, isReady, isTerminal, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import {
+  hasFinalizer,
+  isDeleting,
+  isReady,
+  isTerminal,
+  nodeNameOf,
+  phaseOf,
+} from '../../../apiserver/resources/controlled.ts';
 import { JOB_TRACKING } from '../../../apiserver/resources/workload-triggers/batch.ts';
-import { at, condition, int, mapOf, objects, present, text } from '../../../machinery/api/fields.ts';
+import { at, condition, int, mapOf, objects, present, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isActive, isTerminating, podFromTemplate } from '../pods.ts';
 import { type FailureMatch, matchFailurePolicy } from './job-policies.ts';
@@ -123,12 +130,31 @@ export function summarizePod(job: KubeObject, pod: KubeObject): JobPod | Ending 
   };
 }
 
+const revisionOf = ({ metadata }: KubeObject): number => Number(metadata.resourceVersion);
+
+/**
+ * Whether a pod was deleted after a suspension that the controller has not acted on yet. Upstream would have removed it
+ * by then, so it must not count as a failure.
+ */
+function overtookSuspension(job: KubeObject, pods: readonly JobPod[]): (pod: JobPod) => boolean {
+  const isPending =
+    isSuspended(job) &&
+    !isDeleting(job) &&
+    condition(at(job, 'status', 'conditions'), 'Suspended')?.status !== 'True' &&
+    int(at(job, 'status', 'active')) > pods.filter((pod) => pod.active).length;
+  const recorded = new Set(isPending ? texts(at(job, 'status', 'uncountedTerminatedPods', 'failed')) : []);
+  return ({ terminating, tracked, uid, object }) =>
+    isPending && terminating && tracked && !recorded.has(uid) && revisionOf(object) > revisionOf(job);
+}
+
 /** The pods that have not ended, or are yet to be counted. */
 export function currentPods(job: KubeObject, all: readonly (JobPod | Ending)[]): JobPod[] {
   const indexes = isIndexed(job) ? int(at(job, 'spec', 'completions')) : 0;
   const failsWhenDeleted = !awaitsTermination(job);
-  return all
-    .filter((pod) => 'object' in pod)
+  const pods = all.filter((pod) => 'object' in pod);
+  const isStillSurplus = overtookSuspension(job, pods);
+  return pods
+    .map((pod) => (isStillSurplus(pod) ? { ...pod, active: true, terminating: false } : pod))
     .map((pod) => ({
       ...pod,
       failed: pod.failed || (pod.terminating && failsWhenDeleted),

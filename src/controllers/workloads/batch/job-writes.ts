@@ -6,7 +6,7 @@ import { backOff, inform } from '../../events.ts';
 import { burstOf, EVENTS_PER_RUN, pods, tooManyPods } from '../pods.ts';
 import { attemptAll, type Rejected, slowStart, specGuard } from '../writes.ts';
 import { reportFailures } from './job-events.ts';
-import { isIndexed, type JobPod } from './job-pods.ts';
+import { isIndexed, isSuspended, type JobPod } from './job-pods.ts';
 import type { Progress } from './job-progress.ts';
 import type { Scaling } from './job-scaling.ts';
 import { component, untrack, untrackFailure } from './job-tracking.ts';
@@ -60,7 +60,11 @@ async function remove(
     if (deleted.push(pod) <= EVENTS_PER_RUN)
       await inform(cluster, job, { component, reason: 'SuccessfulDelete', message });
   };
-  await reportFailures(cluster, job, component, await attemptAll(all, write, burstOf(job)), (cause, pod) =>
+  const failures = await attemptAll(all, write, burstOf(job));
+  // The pod may have been deleted meanwhile. The retry can tell that only if the status does not show the suspension.
+  const race = failures.find(({ item, error }) => error.code === 409 && untracking.has(item) && isSuspended(job));
+  if (race !== undefined) throw race.error;
+  await reportFailures(cluster, job, component, failures, (cause, pod) =>
     untracking.has(pod) ? untrackFailure(cause, pod.object) : ['FailedDelete', `Error deleting: ${cause}`],
   );
   return deleted;
