@@ -1,7 +1,9 @@
 /** Whether a pod may run on a node, as far as the node's labels and taints decide. */
+import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
+import { integerFault } from '../../util/go-numbers.ts';
 
 const INTEGER = /^[-+]?\d{1,63}$/;
 
@@ -32,15 +34,27 @@ export const selectsNode = (spec: JsonObject, node: KubeObject): boolean =>
   matchesLabelSelector({ matchLabels: spec.nodeSelector }, node.metadata.labels ?? {}) &&
   matchesNodeSelector(at(spec, 'affinity', 'nodeAffinity', 'requiredDuringSchedulingIgnoredDuringExecution'), node);
 
-export function tolerates(toleration: JsonObject, taint: JsonObject): boolean {
+/** Stricter than for labels: no sign but a minus, and no leading zeros. */
+const isComparable = (value: string): boolean => /^(0|-?[1-9]\d*)$/.test(value) && !integerFault(value, 64);
+
+export function tolerates(toleration: JsonObject, taint: JsonObject, features: Features | undefined): boolean {
   if (text(toleration.effect) !== '' && toleration.effect !== taint.effect) return false;
   if (text(toleration.key) !== '' && toleration.key !== taint.key) return false;
   const operator = text(toleration.operator) || 'Equal';
-  return operator === 'Exists' || (operator === 'Equal' && text(toleration.value) === text(taint.value));
+  const [bound, value] = [text(toleration.value), text(taint.value)];
+  if (operator !== 'Gt' && operator !== 'Lt') return operator === 'Exists' || (operator === 'Equal' && bound === value);
+  if (!isEnabled(features, 'TaintTolerationComparisonOperators') || ![bound, value].every(isComparable)) return false;
+  return operator === 'Gt' ? BigInt(value) > BigInt(bound) : BigInt(value) < BigInt(bound);
 }
 
 /** The node's taints with one of these effects that a pod spec does not tolerate. */
-export const untoleratedTaints = (spec: JsonObject, node: KubeObject, effects: readonly string[]): JsonObject[] =>
+export const untoleratedTaints = (
+  spec: JsonObject,
+  node: KubeObject,
+  effects: readonly string[],
+  features: Features | undefined,
+): JsonObject[] =>
   objects(at(node, 'spec', 'taints')).filter(
-    (taint) => effects.includes(text(taint.effect)) && !objects(spec.tolerations).some((one) => tolerates(one, taint)),
+    (taint) =>
+      effects.includes(text(taint.effect)) && !objects(spec.tolerations).some((one) => tolerates(one, taint, features)),
   );

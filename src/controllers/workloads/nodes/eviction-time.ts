@@ -1,6 +1,7 @@
 /** When NoExecute taints evict a pod. */
 
 import { isReady, noExecuteTaints } from '../../../apiserver/resources/controlled.ts';
+import type { Features } from '../../../machinery/api/features.ts';
 import { at, int, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { tolerates } from '../placement.ts';
@@ -43,9 +44,13 @@ export const evictingTaints = (node: KubeObject): JsonObject[] =>
   noExecuteTaints(node).filter((taint) => !(isHealthTaint(taint) && isReady(node)));
 
 /** In milliseconds; Infinity if the pod may stay. */
-export function toleratedFor(tolerations: readonly JsonObject[], taints: readonly JsonObject[]): number {
+export function toleratedFor(
+  tolerations: readonly JsonObject[],
+  taints: readonly JsonObject[],
+  features: Features | undefined,
+): number {
   const shortest = taints.reduce((least, taint) => {
-    const toleration = tolerations.find((one) => tolerates(one, taint));
+    const toleration = tolerations.find((one) => tolerates(one, taint, features));
     if (toleration === undefined) return 0;
     const { tolerationSeconds } = toleration;
     return tolerationSeconds === undefined ? least : Math.min(least, Math.max(0, int(tolerationSeconds) * 1000));
@@ -54,9 +59,13 @@ export function toleratedFor(tolerations: readonly JsonObject[], taints: readonl
 }
 
 /** Whether the node's health, and no other taint, limits the pod's stay. */
-export function isLimitedByHealth(tolerations: readonly JsonObject[], taints: readonly JsonObject[]): boolean {
+export function isLimitedByHealth(
+  tolerations: readonly JsonObject[],
+  taints: readonly JsonObject[],
+  features: Features | undefined,
+): boolean {
   const others = taints.filter((taint) => !isHealthTaint(taint));
-  return toleratedFor(tolerations, taints) < toleratedFor(tolerations, others);
+  return toleratedFor(tolerations, taints, features) < toleratedFor(tolerations, others, features);
 }
 
 export interface Eviction {

@@ -39,11 +39,12 @@ async function confirm(cluster: Cluster, item: string): Promise<KubeObject | und
   const pod = await cluster.get(pods, namespace, name);
   const node = pod && !isDeleting(pod) ? await cluster.get(nodes, '', nodeNameOf(pod)) : undefined;
   if (pod === undefined || node === undefined) return undefined;
+  const { config } = cluster.connection;
   const [tolerations, taints] = [tolerationsOf(pod), evictingTaints(node)];
   const note = await cluster.notes.get<TaintNote>(taintNoteKey(nameOf(node)));
   const timer = note?.timers.find(([uid]) => uid === pod.metadata.uid)?.[1];
-  if (toleratedFor(tolerations, taints) === Infinity) return undefined;
-  const hold = isLimitedByHealth(tolerations, taints) ? note?.health : undefined;
+  if (toleratedFor(tolerations, taints, config) === Infinity) return undefined;
+  const hold = isLimitedByHealth(tolerations, taints, config) ? note?.health : undefined;
   const isHeardFrom = hold?.heartbeat !== undefined && hold.heartbeat !== (await heartbeatOf(cluster, node));
   const [grace, now] = [gracePeriod(cluster), cluster.now];
   if (timer !== undefined && timer.startedAt + timer.duration > now) return undefined;

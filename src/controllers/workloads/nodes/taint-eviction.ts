@@ -72,11 +72,12 @@ async function checkTimers(cluster: Cluster, node: KubeObject, taints: readonly 
   const [known, grace, now] = [new Map(note?.timers), gracePeriod(cluster), cluster.now];
   const since = upSince(note?.uptime, now, grace);
   const health = taints.some(isHealthTaint) ? holdOf(note?.health, heartbeat, resumed, now, grace) : undefined;
+  const { config } = cluster.connection;
   const timers: TaintNote['timers'] = [];
   const work = new Map<string, WorkItem>();
   let [nextCheck, nextWatch] = [Infinity, Infinity];
   for (const { metadata: pod, tolerations } of residents) {
-    const duration = toleratedFor(tolerations, taints);
+    const duration = toleratedFor(tolerations, taints, config);
     if (duration === Infinity) continue;
     // As upstream, a running timer is only cancelled, or replaced by an immediate eviction.
     const running = known.get(pod.uid);
@@ -84,7 +85,7 @@ async function checkTimers(cluster: Cluster, node: KubeObject, taints: readonly 
     timers.push([pod.uid, timer]);
     const { watchFrom, at } = evictionOf(
       timer,
-      isLimitedByHealth(tolerations, taints) ? health : undefined,
+      isLimitedByHealth(tolerations, taints, config) ? health : undefined,
       since,
       grace,
     );
@@ -109,7 +110,7 @@ async function cancel(cluster: Cluster, name: string, lifted: readonly JsonObjec
   await dropTimers(cluster, name);
   await cluster.enqueue([controllerWork('taint-eviction', name)]);
   for (const { metadata, tolerations } of await residentsOf(cluster, name))
-    if (toleratedFor(tolerations, lifted) < Infinity)
+    if (toleratedFor(tolerations, lifted, cluster.connection.config) < Infinity)
       await announceEviction(cluster, { apiVersion: 'v1', kind: 'Pod', metadata }, 'Cancelling deletion of');
 }
 

@@ -22,10 +22,10 @@ export function namedNodes({ spec }: Shape): Set<string> | undefined {
   return new Set(perTerm.flatMap((lists) => lists[0]!.filter((name) => lists.every((list) => list.includes(name)))));
 }
 
-function checkNode({ spec }: Shape, node: Node): Rejection | undefined {
-  if (node.unschedulable && !objects(spec.tolerations).some((one) => tolerates(one, CORDON)))
+function checkNode({ features }: Snapshot, { spec }: Shape, node: Node): Rejection | undefined {
+  if (node.unschedulable && !objects(spec.tolerations).some((one) => tolerates(one, CORDON, features)))
     return unresolvable('node(s) were unschedulable');
-  if (untoleratedTaints(spec, node.object, ['NoSchedule', 'NoExecute']).length > 0)
+  if (untoleratedTaints(spec, node.object, ['NoSchedule', 'NoExecute'], features).length > 0)
     return unresolvable('node(s) had untolerated taint(s)');
   if (!selectsNode(spec, node.object)) return unresolvable("node(s) didn't match Pod's node affinity/selector");
   return undefined;
@@ -68,7 +68,7 @@ function plainFilter(snapshot: Snapshot, { shape }: PendingPod): Filter {
   return (node) => {
     if (named?.has(node.name) === false) return unresolvable("node(s) didn't satisfy plugin(s) [NodeAffinity]");
     return (
-      checkNode(shape, node) ??
+      checkNode(snapshot, shape, node) ??
       checkPorts(shape, node) ??
       checkResources(shape, node) ??
       volumes(node) ??

@@ -40,7 +40,7 @@ export function bestNode(snapshot: Snapshot, shape: Shape, nodes: readonly Node[
     preferences.reduce((sum, one) => sum + (matchesNodeTerm(mapOf(one.preference), object) ? int(one.weight) : 0), 0);
   const preferred = percentOfMost(nodes.map(preferenceFor));
   const tainted = percentOfMost(
-    nodes.map(({ object }) => untoleratedTaints(shape.spec, object, ['PreferNoSchedule']).length),
+    nodes.map(({ object }) => untoleratedTaints(shape.spec, object, ['PreferNoSchedule'], snapshot.features).length),
   );
   const spread = spreadScores(snapshot, shape, nodes);
   const affinity = podAffinityScores(snapshot, shape, nodes);

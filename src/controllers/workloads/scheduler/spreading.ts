@@ -53,7 +53,11 @@ function podsByDomain(
     if (!hasKeys(node, needed)) continue;
     if (constraint.nodeAffinityPolicy !== 'Ignore' && !selectsNode(shape.spec, node.object)) continue;
     const honorsTaints = constraint.nodeTaintsPolicy === 'Honor';
-    if (honorsTaints && untoleratedTaints(shape.spec, node.object, ['NoSchedule', 'NoExecute']).length > 0) continue;
+    if (
+      honorsTaints &&
+      untoleratedTaints(shape.spec, node.object, ['NoSchedule', 'NoExecute'], snapshot.features).length > 0
+    )
+      continue;
     const domain = domainOf(node, constraint);
     domains.set(domain, (domains.get(domain) ?? 0) + (counts.get(node) ?? 0));
   }

@@ -2,6 +2,7 @@
 
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { nodeNameOf } from '../../../apiserver/resources/controlled.ts';
+import type { Features } from '../../../machinery/api/features.ts';
 import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { selectsNode, untoleratedTaints } from '../placement.ts';
@@ -36,10 +37,11 @@ export function daemonSpec(set: KubeObject): JsonObject {
 /** `keep`: the node gets no new pod, but one that is there may stay. */
 export type Fit = 'run' | 'keep' | 'leave';
 
-export function fitOf(spec: JsonObject, node: KubeObject): Fit {
+export function fitOf(spec: JsonObject, node: KubeObject, features: Features | undefined): Fit {
+  const isRepelled = (effect: string): boolean => untoleratedTaints(spec, node, [effect], features).length > 0;
   const isNamed = text(spec.nodeName) === '' || spec.nodeName === nameOf(node);
-  if (!isNamed || !selectsNode(spec, node) || untoleratedTaints(spec, node, ['NoExecute']).length > 0) return 'leave';
-  return untoleratedTaints(spec, node, ['NoSchedule']).length > 0 ? 'keep' : 'run';
+  if (!isNamed || !selectsNode(spec, node) || isRepelled('NoExecute')) return 'leave';
+  return isRepelled('NoSchedule') ? 'keep' : 'run';
 }
 
 /** The node that a pod is bound to or meant for. */

@@ -7,6 +7,7 @@
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { ALL_DAEMON_SETS } from '../../../apiserver/resources/workload-triggers/sets.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
@@ -48,12 +49,13 @@ async function observe(cluster: Cluster, set: KubeObject, latest: Revision, trou
     resource: pods,
     summarize: (pod) => ({ node: targetOf(pod), pod: slimPod(pod) }),
   });
+  const { config } = cluster.connection;
   const fits = await readView(cluster, {
     name: `daemon fit ${set.metadata.uid}`,
-    version: String(set.metadata.generation),
+    version: `${set.metadata.generation} ${isEnabled(config, 'TaintTolerationComparisonOperators')}`,
     resource: core('nodes'),
     filter: {},
-    summarize: (node): [string, Fit] => [nameOf(node), fitOf(spec, node)],
+    summarize: (node): [string, Fit] => [nameOf(node), fitOf(spec, node, config)],
   });
   const slots = slotsOf(new Map(fits.values()), owned, troubles.rejected);
   return { set, hash: hashOf(latest), slots, retryAt: retryTimes(troubles), now: cluster.now };
