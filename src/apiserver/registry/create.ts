@@ -2,7 +2,7 @@ import { withGates } from '../../machinery/api/features.ts';
 import { deepCopy, type KubeObject } from '../../machinery/api/object.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { withFloats } from '../../machinery/codec/floats.ts';
-import { alreadyExists, forbidden, invalid, plainError, StatusError } from '../../machinery/status/status.ts';
+import { alreadyExists, forbidden, invalid, StatusError } from '../../machinery/status/status.ts';
 import { validateCreate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';
 import { privilegeErrors } from '../../machinery/validation/privileged.ts';
@@ -36,6 +36,7 @@ import { assessCharge, proposeCharged } from './charged.ts';
 import { conditionsOf, namespaceCheck, requireLiveNamespace } from './live-namespace.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
+import { dropVersion } from './resource-version.ts';
 import { warningsAbout } from './warnings/index.ts';
 
 /** Names that are tried before the client is told that none was free. */
@@ -69,7 +70,7 @@ export async function createObject(scope: Scope, object: KubeObject, steps: Crea
   const { metadata } = object;
   wipeSystemMetadata(object);
   ensureNamespace(scope, object);
-  if (metadata.resourceVersion === '0' || metadata.resourceVersion === '') delete metadata.resourceVersion;
+  if (metadata.resourceVersion === '') delete metadata.resourceVersion;
   dedupOwnerReferences(object, ctx.warnings, false);
   const warned = ctx.warnings.length;
   try {
@@ -158,9 +159,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
 async function createOnce(scope: Scope, object: KubeObject, steps: CreateSteps): Promise<Written> {
   const companions = await steps.allocate?.(object, undefined);
   await prepareNew(scope, object);
-  if (object.metadata.resourceVersion !== undefined && !scope.options.dryRun) {
-    throw plainError('resourceVersion should not be set on objects to be created');
-  }
+  if (!scope.options.dryRun) dropVersion(object);
   return commitNew(scope, keyOf(scope.resource, scope.namespace, scope.name), object, companions);
 }
 

@@ -3,7 +3,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { keepTimesOfNoop } from '../../machinery/apply/managed-fields.ts';
 import { withFloats } from '../../machinery/codec/floats.ts';
-import { causes, conflict, invalid, notFound, plainError, StatusError } from '../../machinery/status/status.ts';
+import { causes, conflict, invalid, notFound, StatusError } from '../../machinery/status/status.ts';
 import { gatesForUpdate } from '../../machinery/validation/features-in-use.ts';
 import { validateUpdate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';
@@ -42,6 +42,7 @@ import { deleteEndpointsOf } from './delete.ts';
 import { conditionsOf, type NamespaceCheck, namespaceCheck } from './live-namespace.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
+import { sentVersion } from './resource-version.ts';
 import { storageConflict } from './storage-conflict.ts';
 import { warningsAbout } from './warnings/index.ts';
 
@@ -249,6 +250,7 @@ async function decide(scope: Scope, update: Update, record: StoredRecord | undef
     if (subresource === '') await checkEscalation(ctx, resource, object, old);
   }
   if (old === undefined) {
+    sentVersion(object);
     await update.authorizeCreate?.();
     delete object.metadata.resourceVersion;
     if (isEnabled(ctx.config, 'CreateByUpdateWipesMetadata')) wipeSystemMetadata(object);
@@ -274,19 +276,14 @@ function requireUid(scope: Scope, uid: string | undefined, old: KubeObject | und
 
 /** Compares versions, or takes the present one where the client names none and may do so. */
 function pinVersion(scope: Scope, object: KubeObject, old: KubeObject, unconditional: boolean): void {
-  const { resourceVersion: version = '' } = object.metadata;
-  if (version === '' || version === '0') {
-    if (!unconditional) {
-      const fault = causes.invalid('metadata.resourceVersion', 0, 'must be specified for an update');
-      throw invalid(subject(scope), scope.name, [fault]);
-    }
-    object.metadata.resourceVersion = old.metadata.resourceVersion!;
-    return;
+  const version = sentVersion(object);
+  if (version === '' && !unconditional) {
+    const fault = causes.invalid('metadata.resourceVersion', 0, 'must be specified for an update');
+    throw invalid(subject(scope), scope.name, [fault]);
   }
-  if (!/^\d+$/.test(version)) {
-    throw plainError(`strconv.ParseUint: parsing ${JSON.stringify(version)}: invalid syntax`);
-  }
-  if (version !== old.metadata.resourceVersion) throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
+  if (version !== '' && version !== old.metadata.resourceVersion)
+    throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
+  object.metadata.resourceVersion = old.metadata.resourceVersion!;
 }
 
 async function prepareChange(scope: Scope, update: Update, object: KubeObject, old: KubeObject): Promise<KubeObject> {

@@ -53,9 +53,10 @@ function keepObservedGenerations(pod: KubeObject, old: KubeObject): void {
 
 const CLAIM_STATUSES = ['resourceClaimStatuses', 'extendedResourceClaimStatus', 'nodeAllocatableResourceClaimStatuses'];
 
-/** A pod's status: the class stays, and a generation once observed is not forgotten. */
+/** A pod's status: it cannot start a deletion, the class stays, and a generation once observed is not forgotten. */
 export const podStatusHooks: StrategyHooks = {
   prepareForUpdate: (pod, old, { gates }) => {
+    delete pod.metadata.deletionTimestamp;
     const [status, before] = [objectAt(pod, 'status'), objectAt(old, 'status')];
     if (!status.qosClass) assign(status, 'qosClass', before.qosClass);
     // An explicit empty list still clears the field.
