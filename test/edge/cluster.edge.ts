@@ -19,9 +19,10 @@ describe('a cluster on the rig', () => {
   afterAll(() => rig?.stop());
 
   test('stores a value larger than a row, and serves it after a restart', async () => {
-    const collection = '/apis/apps/v1/namespaces/default/controllerrevisions';
-    const data = { text: 'x'.repeat(2_100_000) };
-    await rig.json(collection, { region: 'weur', body: { metadata: { name: 'large' }, revision: 1, data } });
+    const collection = '/api/v1/namespaces/default/configmaps';
+    // Each character is stored as an escape of six bytes.
+    const data = { text: '\x01'.repeat(350_000) };
+    await rig.json(collection, { region: 'weur', body: { metadata: { name: 'large' }, data } });
     await rig.restart();
     const stored = await rig.json<{ data: typeof data }>(`${collection}/large`, { region: 'enam' });
     expect(stored.data.text.length).toBe(data.text.length);

@@ -94,7 +94,7 @@ export async function servePatch(ctx: RequestContext, resource: Resource, subres
   const form = formOf(ctx, resource, false);
   const bytes = await readBody(ctx.request);
   const options = writeOptions(ctx.url.searchParams, 'PatchOptions', kind === 'apply');
-  const scope = scopeOf(ctx, resource, subresource, options);
+  const scope = { ...scopeOf(ctx, resource, subresource, options), isApply: kind === 'apply' };
   const patch = applyPatch(scope, kind, bytes, options);
   const written = await updateObject(scope, {
     transform: patch,

@@ -4,13 +4,14 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { estimateValues, gainsTooManyValues, MAX_VALUES, tooManyValues } from '../../machinery/codec/limits.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';
-import { badRequest, plainError, type StatusError, type Subject } from '../../machinery/status/status.ts';
+import { badRequest, type StatusError, type Subject } from '../../machinery/status/status.ts';
 import type { Condition, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import { runsWorkloads } from '../config/fields/workloads.ts';
 import type { Attributes, RequestContext } from '../context/context.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { CLUSTERS_PREFIX } from '../tenants/cluster-resource.ts';
 import { customToStorage } from './custom.ts';
+import { etcdRequestBytes, exceedsEtcdLimit, tooLargeForEtcd } from './etcd-limit.ts';
 import { clusterWork, kubeconfigSecretWork, recordMeta, ttlOf, workOfDelete, workOfPut } from './meta.ts';
 import { workloadWork } from './workload-triggers/index.ts';
 import { withSharedOwnerCheck } from './workload-triggers/owners.ts';
@@ -30,6 +31,8 @@ export interface Scope {
   options: Pick<WriteOptions, 'dryRun'>;
   /** A deletion that admission sees without a name (of a whole collection), or not at all (the server's own). */
   deletion?: 'collective' | 'own';
+  /** A server-side apply. */
+  isApply?: boolean;
 }
 
 /** What a write left behind. `record`: as stored; absent where nothing was (dry run) or the object went. */
@@ -87,9 +90,6 @@ export function attributesOf(
   return { ctx, resource, subresource, operation, namespace, name, object, old, dryRun: options.dryRun };
 }
 
-/** What etcd takes in one request by default, less what surrounds the value there: the key three times, and framing. */
-const MAX_CUSTOM_VALUE = (1536 << 10) - 256;
-
 function encode(scope: Scope, object: KubeObject) {
   const { resource } = scope;
   const stored = resource.custom === undefined ? toStorage(object, resource) : customToStorage(resource, object);
@@ -98,20 +98,26 @@ function encode(scope: Scope, object: KubeObject) {
 }
 
 /**
- * Encodes an object within the size that upstream stores of a custom one. Where it would fit without its managed fields,
- * it loses them, as upstream's second try does; otherwise throws 500. The same goes for the limit on values, with 413,
- * so that what is stored can be sent back.
+ * Encodes an object within the limits on size (500) and on values (413), so that what is stored can be sent back. Where it
+ * would fit without its managed fields, it loses them, as upstream's second try does; an apply gets no such try for size.
+ * The size binds neither a dry run, nor a deletion, nor an object that is already larger.
  */
-function encodeWithinLimit(scope: Scope, object: KubeObject, old: KubeObject | undefined) {
+function encodeWithinLimit(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined) {
   const encoded = encode(scope, object);
-  const bytes = encoded.value.byteLength;
-  const isTooLong = scope.resource.custom !== undefined && bytes > MAX_CUSTOM_VALUE;
-  const mayBeTooDense = bytes > MAX_VALUES && estimateValues(encoded.value) >= MAX_VALUES;
+  const bytes = etcdRequestBytes(scope.resource, key, object, encoded, old !== undefined);
+  const isTooLong = exceedsEtcdLimit(bytes) && !scope.options.dryRun && !isExemptFromSize(scope, key, object, old);
+  const mayBeTooDense = encoded.value.byteLength > MAX_VALUES && estimateValues(encoded.value) >= MAX_VALUES;
   if (!isTooLong && !(mayBeTooDense && gainsTooManyValues(object, old))) return encoded;
-  if (object.metadata.managedFields === undefined)
-    throw isTooLong ? plainError('etcdserver: request is too large') : tooManyValues();
+  if (object.metadata.managedFields === undefined || (isTooLong && scope.isApply))
+    throw isTooLong ? tooLargeForEtcd(bytes) : tooManyValues();
   delete object.metadata.managedFields;
-  return encodeWithinLimit(scope, object, old);
+  return encodeWithinLimit(scope, key, object, old);
+}
+
+function isExemptFromSize(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined): boolean {
+  if (old === undefined) return false;
+  if (object.metadata.deletionTimestamp !== undefined) return true;
+  return exceedsEtcdLimit(etcdRequestBytes(scope.resource, key, old, encode(scope, old), true));
 }
 
 /** The operation that stores an object in place of `old`, with the work that this makes. */
@@ -128,7 +134,7 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
   return {
     type: 'put',
     key,
-    ...encodeWithinLimit(scope, object, old),
+    ...encodeWithinLimit(scope, key, object, old),
     ...(ttlSeconds === undefined ? {} : { ttlSeconds }),
     ...(work.length === 0 ? {} : { work }),
   } satisfies Operation;
