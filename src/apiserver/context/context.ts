@@ -42,6 +42,8 @@ export interface RequestContext {
   /** Calls the cluster's API as the server itself; absent in unit tests. */
   readonly loopbackFetch?: ((request: Request) => Promise<Response>) | undefined;
   readonly now: () => Date;
+  /** After this time of {@link now}, no admission webhook is called or waited for. */
+  readonly deadline?: number | undefined;
   /** Sends to webhooks and other peers; absent only in unit tests of the store. */
   readonly outbound?: Outbound;
   /** Counts what admission does; absent only in unit tests of the store. */

@@ -17,9 +17,13 @@ export class SimulatedHookError extends HookError {
   }
 }
 
+/** Timers can fire early, and the egress service has its own clock. */
+const TIMER_MARGIN_MS = 250;
+
 /**
  * Posts a review to a hook and gives what it answered, decoded but unverified. Throws {@link HookError} in client-go's
- * words. `timeoutSeconds` is told to the hook, too; `credentials` are shown to it.
+ * words. `timeoutSeconds` is told to the hook, too; `credentials` are shown to it. `leftMs` shortens the timeout to what
+ * the request has left, and the call then ends only after that time.
  */
 export async function callHook(
   ctx: RequestContext,
@@ -27,10 +31,12 @@ export async function callHook(
   review: JsonObject,
   timeoutSeconds: number,
   credentials?: Shown,
+  leftMs: number = Infinity,
 ): Promise<JsonObject> {
-  const plain = await requestTo(ctx, client, stringifyJson(review), timeoutSeconds);
+  const seconds = Math.min(timeoutSeconds, Math.ceil(leftMs / 1000));
+  const plain = await requestTo(ctx, client, stringifyJson(review), seconds);
   const request = credentials === undefined ? plain : withCredentials(plain, credentials);
-  const timeout = timeoutSeconds * 1000;
+  const timeout = Math.min(timeoutSeconds * 1000, leftMs + TIMER_MARGIN_MS);
   let response: Response;
   let body: string;
   const { outbound = unreachable } = ctx;

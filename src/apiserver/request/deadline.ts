@@ -3,6 +3,9 @@ import { parseDuration } from './numbers.ts';
 
 /** What kube-apiserver gives a request at most, and where the client names no time. */
 const LONGEST_MS = 60_000;
+/** What it gives a write of one object at most, from the start of its handler. */
+const LONGEST_WRITE_MS = 34_000;
+const WRITE_VERBS: ReadonlySet<string> = new Set(['create', 'update', 'patch', 'delete']);
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** The shorter of the client's `timeout` and the server's (0: none), in milliseconds. Throws 400. */
@@ -13,6 +16,10 @@ export function deadlineOf(text: string, serverMs = 0): number | undefined {
   if (typeof given === 'string') throw badRequest(`invalid timeout specified in the request URL - ${given}`);
   return given > 0 && given < (limit ?? LONGEST_MS) ? given : limit;
 }
+
+/** The deadline for a handler that starts `now`. A request without one, such as the server's own, gets none. */
+export const handlerDeadline = (deadline: number | undefined, verb: string, now: () => Date): number | undefined =>
+  deadline !== undefined && WRITE_VERBS.has(verb) ? Math.min(deadline, now().getTime() + LONGEST_WRITE_MS) : deadline;
 
 /** Whether `work` ends within so many milliseconds; it goes on in any case. Rejects as it does. */
 export function endsWithin(milliseconds: number, work: Promise<void>): Promise<boolean> {

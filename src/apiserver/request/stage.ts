@@ -26,6 +26,8 @@ export interface RequestVariables {
   auditId: string;
   /** When the request came. */
   received: Date;
+  /** When its time is over, in milliseconds since 1970. */
+  deadline?: number;
   warnings: string[];
   tenant: TenantUid;
   info: RequestInfo;
@@ -82,6 +84,7 @@ export const deadline: Stage<DeadlineDeps> =
     const milliseconds = deadlineOf(given, loopback ? 0 : config.requestTimeoutMilliseconds);
     if (milliseconds === undefined) return next();
     const end = Date.now() + milliseconds;
+    c.set('deadline', c.get('received').getTime() + milliseconds);
     const work = milliseconds < 1 ? undefined : next();
     if (work !== undefined) keep?.(work);
     if (work === undefined || !(await endsWithin(milliseconds, work))) {

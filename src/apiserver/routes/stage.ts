@@ -9,6 +9,7 @@ import type { Plugin, RequestContext } from '../context/context.ts';
 import { versionFence } from '../management/versions/fence.ts';
 import { unreachable } from '../outbound/index.ts';
 import { createNamespace } from '../registry/create-namespace.ts';
+import { handlerDeadline } from '../request/deadline.ts';
 import { answerError, plainInternalError } from '../request/error-response.ts';
 import { UnreadablePathError } from '../request/info.ts';
 import { releaseMemory, reservingReads } from '../request/memory.ts';
@@ -96,6 +97,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     loopbackFetch: deps.loopbackFetch,
     warnings: c.get('warnings'),
     now,
+    deadline: handlerDeadline(c.get('deadline'), info.verb, now),
     outbound,
     admissionMetrics: metrics.admission,
     observed: c.get('observed'),

@@ -4,11 +4,11 @@ import type { Decisions } from '../../../machinery/cel/library/authorizer.ts';
 import type { Verdict } from '../../../machinery/cel/match-conditions.ts';
 import { SIMULATED_WEBHOOK_LOG } from '../../../machinery/meta/simulation.ts';
 import { spendOnTree } from '../../../machinery/meta/tree-size.ts';
-import { badRequest, internalError, StatusError } from '../../../machinery/status/status.ts';
+import { badRequest, internalError, StatusError, timeout } from '../../../machinery/status/status.ts';
 import { traitsOf } from '../../../protocol/cluster-traits.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
 import { spend } from '../../../util/work-meter.ts';
-import type { Attributes } from '../../context/context.ts';
+import type { Attributes, RequestContext } from '../../context/context.ts';
 import { callHook, SimulatedHookError } from '../../context/hook.ts';
 import { credentialsFor } from '../../outbound/credentials.ts';
 import { HookError } from '../../outbound/hook.ts';
@@ -70,6 +70,13 @@ export async function invocationOf(
   return undefined;
 }
 
+/** Throws 504 whatever the failure policy, or a client could skip a webhook by choosing a short timeout. */
+function requireTimeLeft({ deadline = Infinity, now }: RequestContext): number {
+  const left = deadline - now().getTime();
+  if (left <= 0) throw timeout('request did not complete within requested timeout - context deadline exceeded');
+  return left;
+}
+
 /** Asks a webhook. Throws {@link CallFailure}, and what refuses a request whatever the failure policy. */
 export async function ask(
   { webhook, row }: Invocation,
@@ -91,7 +98,9 @@ export async function ask(
     const settings = settingsOf(attributes.ctx.config);
     const { credentials } = settings[mutating ? 'MutatingAdmissionWebhook' : 'ValidatingAdmissionWebhook'];
     const shown = credentialsFor(credentials, webhook.client);
-    const answered = await callHook(attributes.ctx, webhook.client, review, webhook.timeoutSeconds, shown);
+    const { ctx } = attributes;
+    const call = callHook(ctx, webhook.client, review, webhook.timeoutSeconds, shown, requireTimeLeft(ctx));
+    const answered = await call.finally(() => requireTimeLeft(ctx));
     const answer = readAnswer(answered, version, uid, mutating);
     for (const [key, value] of Object.entries(answer.annotations)) attributes.ctx.annotate?.(`${name}/${key}`, value);
     attributes.ctx.warnings.push(...answer.warnings);
