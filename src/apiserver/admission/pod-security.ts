@@ -51,6 +51,10 @@ function count(attributes: Attributes, mode: keyof Policy, { level, version }: D
   });
 }
 
+function countError({ ctx, operation, resource, subresource }: Attributes, isFatal: boolean): void {
+  ctx.admissionMetrics?.podSecurity.failed({ operation, resource: resource.resource, subresource }, isFatal);
+}
+
 /** Notes that nothing is asked, and why. */
 function exempt(attributes: Attributes, by: 'namespace' | 'user' | 'runtimeClass'): void {
   const { ctx, operation, resource, subresource } = attributes;
@@ -80,7 +84,10 @@ function evaluate(attributes: Attributes, { policy, faults }: PolicyReading, pod
   }
   const { enforce, audit, warn } = policy;
   const release = releaseOf(attributes.ctx.config);
-  if (faults.length > 0) note(attributes, 'error', `Failed to parse policy: ${aggregate(faults.map(lineOf))}`);
+  if (faults.length > 0) {
+    note(attributes, 'error', `Failed to parse policy: ${aggregate(faults.map(lineOf))}`);
+    countError(attributes, false);
+  }
   if (enforces) note(attributes, 'enforce-policy', show(enforce));
   const audited = attributes.ctx.annotate === undefined ? [] : violations(audit, pod, release);
   if (audited.length > 0) {
@@ -113,7 +120,10 @@ function isSignificant(spec: JsonObject, old: JsonObject): boolean {
 async function validatePod(attributes: Attributes): Promise<void> {
   if (isExempt(attributes)) return;
   const labels = await namespaceLabels(attributes.ctx, attributes.namespace);
-  if (labels === undefined) throw internalError(`failed to lookup namespace ${JSON.stringify(attributes.namespace)}`);
+  if (labels === undefined) {
+    countError(attributes, true);
+    throw internalError(`failed to lookup namespace ${JSON.stringify(attributes.namespace)}`);
+  }
   const reading = policyOf(attributes, labels);
   if (reading.faults.length === 0 && asksNothing(reading.policy)) {
     note(attributes, 'enforce-policy', 'privileged:latest');

@@ -6,7 +6,8 @@ import { badRequest, StatusError } from '../../machinery/status/status.ts';
 import { attributesOf, forbiddenError } from '../authz/attributes.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
 import { aggregate } from '../authz/rbac.ts';
-import type { Attributes } from '../policy/authorizer.ts';
+import type { ImpersonationMetrics } from '../metrics/impersonation-metrics.ts';
+import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
@@ -126,20 +127,20 @@ const constrainedModes: readonly Mode[] = [
   constrained('user-info', (w) => nodeOf(w.name) === undefined && serviceAccountOf(w.name) === undefined),
 ];
 
+type Check = (attributes: Attributes) => Promise<Verdict>;
+
 /** One impersonation under one mode: throws the 403 of the first thing that is not allowed. */
 class Attempt {
   readonly #mode: Mode;
   readonly #wanted: Wanted;
   readonly #requestor: UserInfo;
-  readonly #policy: RequestPolicy;
-  readonly #bundle: PolicyBundle;
+  readonly #allowed: Check;
 
-  constructor(mode: Mode, wanted: Wanted, requestor: UserInfo, policy: RequestPolicy, bundle: PolicyBundle) {
+  constructor(mode: Mode, wanted: Wanted, requestor: UserInfo, check: Check) {
     this.#mode = mode;
     this.#wanted = wanted;
     this.#requestor = mode.asked?.(requestor) ?? requestor;
-    this.#policy = policy;
-    this.#bundle = bundle;
+    this.#allowed = check;
   }
 
   async run(request: Attributes): Promise<UserInfo> {
@@ -175,10 +176,6 @@ class Attempt {
       namespace: '',
       ...of,
     };
-  }
-
-  async #allowed(attributes: Attributes) {
-    return authorize(attributes, this.#policy.data(this.#bundle));
   }
 
   async #require(attributes: Attributes): Promise<void> {
@@ -281,15 +278,41 @@ export async function impersonate(
   info: RequestInfo,
   policy: RequestPolicy,
   memory: ModeMemory | undefined,
+  metrics?: ImpersonationMetrics,
 ): Promise<Impersonation | undefined> {
   const wanted = wantedUser(headers);
   if (wanted === undefined) return undefined;
-  const request = attributesOf(requestor, info);
-  const attempt = (mode: Mode, bundle: PolicyBundle) =>
-    new Attempt(mode, wanted, requestor, policy, bundle).run(request);
+  const start = Date.now();
+  try {
+    const outcome = await tryModes(wanted, attributesOf(requestor, info), policy, memory, metrics);
+    metrics?.attempts.count(outcome.constraint || legacy.verb, true, Date.now() - start);
+    return outcome;
+  } catch (error) {
+    metrics?.attempts.count('', false, Date.now() - start);
+    throw error;
+  }
+}
+
+async function tryModes(
+  wanted: Wanted,
+  request: Attributes,
+  policy: RequestPolicy,
+  memory: ModeMemory | undefined,
+  metrics: ImpersonationMetrics | undefined,
+): Promise<Impersonation> {
+  const { user: requestor } = request;
+  const attempt = (mode: Mode, bundle: PolicyBundle, countedAs: string = mode.verb): Promise<UserInfo> => {
+    const check: Check = async (attributes) => {
+      const start = Date.now();
+      const verdict = await authorize(attributes, policy.data(bundle));
+      metrics?.checks.count(countedAs, verdict.decision === 'allow', Date.now() - start);
+      return verdict;
+    };
+    return new Attempt(mode, wanted, requestor, check).run(request);
+  };
   if (memory === undefined || isSuperuser(requestor)) {
-    const user = await policy.decide((bundle) => attempt(legacy, bundle));
-    return { user, constraint: memory === undefined ? '' : constraintOf(wanted, requestor) };
+    const constraint = memory === undefined ? '' : constraintOf(wanted, requestor);
+    return { user: await policy.decide((bundle) => attempt(legacy, bundle, constraint || legacy.verb)), constraint };
   }
   const modes = [...constrainedModes, legacy].filter(({ applies }) => applies(wanted, requestor));
   const last = await memory.recent(requestor.name);

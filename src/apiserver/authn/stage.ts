@@ -61,13 +61,14 @@ export const authentication: Filter<{ metrics: Metrics }> = (deps) => {
   };
 };
 
-export const impersonation: Filter = ({ config, now }) => {
+export const impersonation: Filter<{ metrics: Metrics }> = ({ config, now, metrics }) => {
   const modes = isEnabled(config, 'ConstrainedImpersonation') ? newModeCache() : undefined;
   return async (c, next) => {
     const record = c.get('audit');
     const memory = modes && new ModeMemory(modes, c.get('keyspace'), now());
-    const work = impersonate(c.req.raw.headers, c.get('user'), c.get('info'), c.get('policy'), memory).catch(refuse);
-    const outcome = await timed(record, 'impersonation', work);
+    const counts = modes && metrics.impersonation;
+    const work = impersonate(c.req.raw.headers, c.get('user'), c.get('info'), c.get('policy'), memory, counts);
+    const outcome = await timed(record, 'impersonation', work.catch(refuse));
     if (outcome !== undefined) {
       record?.impersonated(outcome.user, outcome.constraint);
       c.set('user', outcome.user);

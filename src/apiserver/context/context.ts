@@ -6,6 +6,7 @@ import type { AuditRecord } from '../audit/event.ts';
 import type { Config } from '../config/index.ts';
 import type { Extent } from '../flowcontrol/estimate.ts';
 import type { AdmissionMetrics } from '../metrics/admission-metrics.ts';
+import type { CertificateMetrics } from '../metrics/certificate-metrics.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { ClientRequest } from '../request/client-request.ts';
@@ -48,6 +49,7 @@ export interface RequestContext {
   readonly outbound?: Outbound;
   /** Counts what admission does; absent only in unit tests of the store. */
   readonly admissionMetrics?: AdmissionMetrics;
+  readonly certificateMetrics?: CertificateMetrics;
   readonly observed?: Observed;
   /** Waits so many milliseconds; absent only in unit tests. */
   readonly sleep?: (milliseconds: number) => Promise<void>;

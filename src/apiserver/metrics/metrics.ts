@@ -4,7 +4,9 @@ import { AUDIT_ERRORS, type Sample } from '../../protocol/telemetry.ts';
 import type { AuditLevel } from '../config/audit/policy.ts';
 import { ActivityLog } from './activity.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';
+import { CertificateMetrics } from './certificate-metrics.ts';
 import { FlowMetrics } from './flow-metrics.ts';
+import { ImpersonationMetrics } from './impersonation-metrics.ts';
 import { LoopMetrics } from './loop-metrics.ts';
 import { type Family, Histogram, type Kind, Series } from './prometheus.ts';
 import { RequestMetrics, type RequestOutcome } from './request-metrics.ts';
@@ -53,6 +55,8 @@ export class Metrics {
   /** Priority and fairness. */
   readonly flows = new FlowMetrics();
   readonly admission = new AdmissionMetrics();
+  readonly certificateRequests: CertificateMetrics = new CertificateMetrics();
+  readonly impersonation: ImpersonationMetrics = new ImpersonationMetrics();
   readonly requests: RequestMetrics = new RequestMetrics();
   readonly activity: ActivityLog = new ActivityLog();
   readonly usage: UsageLog = new UsageLog();
@@ -150,8 +154,10 @@ export class Metrics {
       this.#auditErrors,
       this.#auditLevels,
       this.#audit,
+      ...this.certificateRequests.families(),
       this.#inFlight,
       ...this.flows.families(),
+      ...this.impersonation.families(),
       ...this.requests.families(),
       this.#certificates,
       this.#watchEvents,

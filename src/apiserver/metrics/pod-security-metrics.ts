@@ -42,6 +42,23 @@ export class PodSecurityMetrics {
     'Requests that nothing was asked of.',
     requestLabels,
   );
+  readonly #errors = new Series('counter', 'pod_security_errors_total', 'Errors that disturbed an evaluation.', [
+    'fatal',
+    ...requestLabels,
+  ]);
+
+  /** The series that kube-apiserver has from its start. */
+  initialize(): void {
+    for (const operation of ['create', 'update']) {
+      this.#evaluations.add(['allow', 'enforce', 'privileged', 'latest', operation, 'pod', ''], 0);
+      for (const kind of ['controller', 'pod']) this.#exemptions.add([operation, kind, ''], 0);
+    }
+  }
+
+  /** `isFatal`: nothing was evaluated. */
+  failed(request: Examined, isFatal: boolean): void {
+    this.#errors.add([String(isFatal), ...valuesOf(request)]);
+  }
 
   evaluated(request: Examined, { mode, level, version, allowed }: Evaluation): void {
     const shown = level === 'privileged' ? 'latest' : versionLabel(version);
@@ -53,6 +70,6 @@ export class PodSecurityMetrics {
   }
 
   families(): Series[] {
-    return [this.#evaluations, this.#exemptions];
+    return [this.#errors, this.#evaluations, this.#exemptions];
   }
 }

@@ -187,6 +187,8 @@ async function attempt(
   }
   const outcome = await commit(scope, update, record!, [put], companions, attributes);
   if (!outcome.ok) return again(update, outcome.current);
+  if (resource.resource === 'certificatesigningrequests' && resource.custom === undefined)
+    scope.ctx.certificateMetrics?.updated(object, old);
   const stored = recordOf(put, record!.createRevision, outcome.revision);
   object.metadata.resourceVersion = String(outcome.revision);
   return { object, record: stored, created: false };

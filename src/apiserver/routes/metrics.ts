@@ -41,6 +41,7 @@ async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Famil
     sources?.process(),
   ]);
   metrics.requests.initialize();
+  metrics.admission.podSecurity.initialize();
   metrics.loops.initialize(queues.map(({ name }) => name));
   return [
     ...queueFamilies(queues),

@@ -100,6 +100,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     deadline: handlerDeadline(c.get('deadline'), info.verb, now),
     outbound,
     admissionMetrics: metrics.admission,
+    certificateMetrics: metrics.certificateRequests,
     observed: c.get('observed'),
     sleep,
     longRunning,

@@ -16,6 +16,16 @@ function endOf(certificate: string): number {
   }
 }
 
+/** Of the first certificate in a request's status, in milliseconds; NaN if it does not parse. */
+export function lifetimeOf(certificate: string): number {
+  try {
+    const { notBefore, notAfter } = parseCertificate(firstDer(atob(certificate)));
+    return notAfter - notBefore;
+  } catch {
+    return Number.NaN;
+  }
+}
+
 /**
  * When a certificate signing request is to be removed, in milliseconds since 1970: an hour after it was denied, has
  * failed or was approved and signed; a day after it came or was approved and nothing followed; with its certificate.
