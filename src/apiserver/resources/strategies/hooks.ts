@@ -43,3 +43,10 @@ export function resetMetadata(object: KubeObject, old: KubeObject): void {
   assign(object.metadata, 'managedFields', managedFields);
   assign(object.metadata, 'resourceVersion', resourceVersion);
 }
+
+const RESET_KEYS = ['deletionTimestamp', 'generation', 'labels', 'annotations', 'finalizers', 'ownerReferences'];
+
+/** As {@link resetMetadata}, but leaves the object's identity to validation (upstream's ResetObjectMetaForStatus). */
+export function resetMetadataForStatus({ metadata }: KubeObject, old: KubeObject): void {
+  for (const key of RESET_KEYS) assign(metadata, key, old.metadata[key]);
+}

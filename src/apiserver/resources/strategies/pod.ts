@@ -5,7 +5,7 @@ import { qosClass } from '../../../machinery/api/qos.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { defaultPodLevelResources } from '../pod-level-defaults.ts';
 import { takeAppArmorAnnotations } from './app-armor.ts';
-import { assign, resetMetadata, type StrategyHooks } from './hooks.ts';
+import { assign, resetMetadataForStatus, type StrategyHooks } from './hooks.ts';
 import { fillInFromLabels } from './match-label-keys.ts';
 
 function gatedCondition(now: Date): JsonObject {
@@ -73,7 +73,7 @@ export const ephemeralContainersHooks: StrategyHooks = {
     pod.spec = { ...objectAt(old, 'spec') };
     assign(pod.spec, 'ephemeralContainers', ephemeralContainers);
     assign(pod, 'status', old.status);
-    resetMetadata(pod, old);
+    resetMetadataForStatus(pod, old);
   },
 };
 
@@ -102,7 +102,7 @@ function dropAllButResize(pod: KubeObject, old: KubeObject, gates: Features | un
     pod.spec.initContainers = resized(initContainers, objectsAt(before, 'initContainers')) ?? initContainers;
   }
   assign(pod, 'status', old.status);
-  resetMetadata(pod, old);
+  resetMetadataForStatus(pod, old);
 }
 
 /** `pods/resize`: only resources and resize policies change; validation refuses what cannot be told apart from them. */

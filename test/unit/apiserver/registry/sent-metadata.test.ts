@@ -61,3 +61,14 @@ test.each([
   const { deletionTimestamp } = (await call('DELETE', `${NS}/pods/p`)).body.metadata;
   expect((await write()).body.metadata.deletionTimestamp).toBe(deletionTimestamp);
 });
+
+test('a status that resets metadata ignores labels and the deletion timestamp, and rejects another identity', async () => {
+  const path = '/apis/storage.k8s.io/v1/volumeattachments';
+  const spec = { attacher: 'a', nodeName: 'n', source: { persistentVolumeName: 'p' } };
+  const created = await call('POST', path, { metadata: { name: 'a' }, spec });
+  const patch = (metadata: object) =>
+    call('PATCH', `${path}/a/status`, { metadata }, { 'content-type': 'application/merge-patch+json' });
+  expect((await patch({ labels: { a: 'b' }, deletionTimestamp: '2020-01-01T00:00:00Z' })).body).toEqual(created.body);
+  for (const metadata of [{ uid: 'u' }, { deletionGracePeriodSeconds: 3 }])
+    expect((await patch(metadata)).status).toBe(422);
+});
