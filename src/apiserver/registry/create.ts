@@ -14,7 +14,6 @@ import { namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import { decideWrite } from '../policy/guard.ts';
-import { defaultCustom } from '../resources/custom.ts';
 import { keyOf } from '../resources/keys.ts';
 import { generatedName } from '../resources/names.ts';
 import {
@@ -33,6 +32,7 @@ import {
 import { defaultName, prepareForCreate } from '../resources/strategy.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
+import { dryRunResult } from './conversion/dry-run.ts';
 import { conditionsOf, namespaceCheck, requireLiveNamespace } from './live-namespace.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
@@ -170,15 +170,13 @@ export async function commitNew(
   object: KubeObject,
   companions: Companions | undefined,
 ): Promise<Written> {
-  const { ctx, options, resource } = scope;
-  // a status that no one may write here begins as its schema says
-  if (resource.custom !== undefined && resource.subresources.has('status')) defaultCustom(resource, object);
+  const { ctx, options } = scope;
   const own: Condition[] = [...conditionsOf(namespaceCheck(scope, 'CREATE')), { type: 'absent', key }];
   const attributes = attributesOf(scope, 'CREATE', object, undefined);
   if (options.dryRun) {
     await assessCharge(attributes);
     await dryRunNew(scope, key, object);
-    return { object };
+    return { object: await dryRunResult(scope, object) };
   }
   const put = putOf(scope, key, object, undefined);
   const result = await proposeCharged(attributes, ctx.keyspace, {

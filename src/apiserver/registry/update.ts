@@ -37,6 +37,8 @@ import { releasesOf } from './allocation.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { checkPodCertificateSigner } from './auth/pod-certificate-signer.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
+import { dryRunResult } from './conversion/dry-run.ts';
+import { isInStorageVersion } from './conversion/keyspace.ts';
 import { AllocationLost, commitNew, prepareNew, wipeSystemMetadata } from './create.ts';
 import { deleteEndpointsOf } from './delete.ts';
 import { conditionsOf, type NamespaceCheck, namespaceCheck } from './live-namespace.ts';
@@ -175,7 +177,7 @@ async function attempt(
   const put = putOf(scope, key, object, old);
   const own = update.internal || update.raw;
   const attributes = own ? undefined : attributesOf(scope, 'UPDATE', object, old);
-  const same = sameBytes(put.value, record!.value) && record!.meta.tag.storageVersion === put.meta.tag.storageVersion;
+  const same = sameBytes(put.value, record!.value) && isInStorageVersion(resource, record!);
   if (same || options.dryRun) {
     if (!same && attributes !== undefined) await assessCharge(attributes);
     if (!confirmed) {
@@ -183,7 +185,8 @@ async function attempt(
       if (current?.modRevision !== record!.modRevision) return { retry: current };
     }
     object.metadata.resourceVersion = String(record!.modRevision);
-    return same ? { object: toObject(resource, record!), record: record!, created: false } : { object, created: false };
+    if (!same) return { object: await dryRunResult(scope, object), created: false };
+    return { object: toObject(resource, record!), record: record!, created: false };
   }
   const outcome = await commit(scope, update, record!, [put], companions, attributes);
   if (!outcome.ok) return again(update, outcome.current);

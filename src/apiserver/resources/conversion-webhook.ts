@@ -1,5 +1,7 @@
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
+import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { validateAnnotations, validateLabels } from '../../machinery/meta/metadata.ts';
+import { MAX_CAUSES } from '../../machinery/status/cause-limit.ts';
 import { plainError } from '../../machinery/status/status.ts';
 import type { RequestContext } from '../context/context.ts';
 import { callHook } from '../context/hook.ts';
@@ -107,7 +109,9 @@ function faultOf(given: KubeObject, converted: JsonValue, apiVersion: string): F
     const [expected, actual] = [given.metadata[key] ?? '', text(metadata[key])];
     if (expected !== actual) return { of: 'identity', why: `must have the same ${called}: ${expected} != ${actual}` };
   }
-  const why = isObject(converted.metadata) ? metadataFault(metadata) : 'missing metadata in converted object';
+  const why = isObject(converted.metadata)
+    ? metadataFault(metadata, given.metadata)
+    : 'missing metadata in converted object';
   return why === undefined ? undefined : { of: 'metadata', why };
 }
 
@@ -117,13 +121,22 @@ const IDENTITY = [
   ['uid', 'UID'],
 ] as const;
 
-function metadataFault(metadata: JsonObject): string | undefined {
-  for (const key of ['labels', 'annotations']) {
+/** What a webhook may change, with the paths of upstream's errors. */
+const CHANGEABLE = [
+  ['labels', 'metadata.labels', validateLabels],
+  ['annotations', 'metadata.annotation', validateAnnotations],
+] as const;
+
+function metadataFault(metadata: JsonObject, given: JsonObject): string | undefined {
+  for (const [key, path, validate] of CHANGEABLE) {
     const field = metadata[key] ?? {};
     if (!isObject(field)) return `invalid metadata.${key} of type ${goType(field)} in converted object`;
     for (const [name, value] of Object.entries(field))
       if (typeof value !== 'string')
         return `metadata.${key}[${name}] must be a string, but is ${goType(value ?? null)} in converted object`;
+    const causes = deepEqual(field, given[key]) ? [] : validate(field, path).slice(0, MAX_CAUSES);
+    const errors = [...new Set(causes.map(({ message }) => `${path}: ${message}`))];
+    if (errors.length > 0) return errors.length === 1 ? errors[0] : `[${errors.join(', ')}]`;
   }
   return undefined;
 }

@@ -1,6 +1,7 @@
 import { objects } from '../../machinery/api/fields.ts';
 import { deepCopy, isObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { encodeStored } from '../../machinery/codec/stored.ts';
 import { coerceEmbedded } from '../../machinery/extensions/embedded.ts';
 import { schemaWarnings } from '../../machinery/extensions/schema-warnings.ts';
 import {
@@ -12,7 +13,9 @@ import {
 } from '../../machinery/meta/structural.ts';
 import { treeSize } from '../../machinery/meta/tree-size.ts';
 import { requestEntityTooLarge } from '../../machinery/status/status.ts';
+import type { RecordMeta } from '../../protocol/keyspace.ts';
 import { isDefinition } from './deletion.ts';
+import { recordMeta } from './meta.ts';
 
 const schemaOf = (resource: Resource) => resource.custom?.schema as Structural | undefined;
 const told = (path: string) => `unknown field "${path}"`;
@@ -101,6 +104,23 @@ export function customToStorage(resource: Resource, object: KubeObject): KubeObj
   const out = deepCopy({ ...object, apiVersion });
   pruneTo(resource, out, resource.custom?.schemas.get(apiVersion) as Structural | undefined);
   return out;
+}
+
+/** Tags a record that lacks defaults of its version. No definition has this generation, so every read applies them. */
+const NO_GENERATION = 2 ** 31 - 1;
+
+/**
+ * The value and metadata of a custom object's record. As upstream, only the defaults of the request are stored. Those of
+ * the storage version, and those of a status that a create drops, are applied on each read; field selectors see them.
+ */
+export function encodeCustom(resource: Resource, object: KubeObject): { value: Uint8Array; meta: RecordMeta } {
+  const { schemas, generation } = resource.custom!;
+  const schema = schemas.get(object.apiVersion ?? '') as Structural | undefined;
+  const isComplete = schema === undefined || defaultsFit(object, schema, 0);
+  const { value, tag } = encodeStored(object, isComplete ? generation : NO_GENERATION);
+  const served = isComplete ? object : deepCopy(object);
+  if (!isComplete) defaultStored(served, schema);
+  return { value, meta: recordMeta(resource, served, tag) };
 }
 
 const STANDARD_FINALIZERS: ReadonlySet<string> = new Set(['orphan', 'foregroundDeletion', 'kubernetes']);

@@ -10,7 +10,7 @@ import { runsWorkloads } from '../config/fields/workloads.ts';
 import type { Attributes, RequestContext } from '../context/context.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { CLUSTERS_PREFIX } from '../tenants/cluster-resource.ts';
-import { customToStorage } from './custom.ts';
+import { customToStorage, encodeCustom } from './custom.ts';
 import { etcdRequestBytes, exceedsEtcdLimit, tooLargeForEtcd } from './etcd-limit.ts';
 import { clusterWork, kubeconfigSecretWork, recordMeta, ttlOf, workOfDelete, workOfPut } from './meta.ts';
 import { workloadWork } from './workload-triggers/index.ts';
@@ -92,8 +92,9 @@ export function attributesOf(
 
 function encode(scope: Scope, object: KubeObject) {
   const { resource } = scope;
-  const stored = resource.custom === undefined ? toStorage(object, resource) : customToStorage(resource, object);
-  const { value, tag } = encodeStored(stored, resource.custom?.generation ?? 0);
+  if (resource.custom !== undefined) return encodeCustom(resource, customToStorage(resource, object));
+  const stored = toStorage(object, resource);
+  const { value, tag } = encodeStored(stored);
   return { value, meta: recordMeta(resource, stored, tag) };
 }
 

@@ -16,13 +16,19 @@ import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts'
 import type { RequestContext } from '../../context/context.ts';
 import { endsOnce } from '../../request/ends-once.ts';
 import { convertCustom } from '../../resources/conversion-webhook.ts';
-import { pruneToVersion, settleStored } from '../../resources/custom.ts';
-import { recordMeta } from '../../resources/meta.ts';
+import { encodeCustom, pruneToVersion, settleStored } from '../../resources/custom.ts';
 
 /** During a webhook call a page also exists as objects, as the request and as the response. */
 const CONVERSION_COPIES = 6;
 
 type Put = Extract<Operation, { type: 'put' }>;
+
+/** The version in which each converted record is stored. */
+const storedVersions = new WeakMap<StoredRecord, string>();
+
+/** Whether a record is in the storage version of its resource. If not, even an update that changes nothing rewrites it. */
+export const isInStorageVersion = ({ storage }: Resource, record: StoredRecord): boolean =>
+  (storedVersions.get(record) ?? record.meta.tag.storageVersion) === storage?.apiVersion;
 
 /**
  * The keyspace of a request for a custom resource whose versions a webhook converts: its records are read, watched and
@@ -103,7 +109,9 @@ class RecordConverter {
       const { value, tag } = encodeStored(pruneToVersion(this.#resource, converted[i]!), this.#generation);
       // These are getters, which a spread would drop.
       const { labels, fields, terms } = record.meta;
-      byRecord.set(record, { ...record, value, meta: { labels, fields, terms, tag } });
+      const served = { ...record, value, meta: { labels, fields, terms, tag } };
+      storedVersions.set(served, record.meta.tag.storageVersion);
+      byRecord.set(record, served);
     }
     return records.map((record) => (byRecord.get(record) as T | undefined) ?? record);
   }
@@ -130,8 +138,7 @@ class RecordConverter {
     const byPut = new Map<Operation, Put>();
     for (const [i, put] of puts.entries()) {
       const object = pruneToVersion(this.#resource, converted[i]!);
-      const { value, tag } = encodeStored(object, this.#generation);
-      byPut.set(put, { ...put, value, meta: recordMeta(this.#resource, object, tag) });
+      byPut.set(put, { ...put, ...encodeCustom(this.#resource, object) });
     }
     return { ...batch, operations: batch.operations.map((operation) => byPut.get(operation) ?? operation) };
   }

@@ -28,7 +28,6 @@ import { pluginsOf } from '../../admission/plugins.ts';
 import { readBody, readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { writeOptions } from '../../request/options.ts';
-import { defaultCustom } from '../../resources/custom.ts';
 import { checkName, createAuthorizer, expectedOf, scopeOf } from '../../resources/endpoint.ts';
 import { keyOf } from '../../resources/keys.ts';
 import { managed } from '../../resources/managers.ts';
@@ -137,7 +136,6 @@ function withReplicas(resource: Resource, parent: KubeObject, scale: KubeObject)
   );
   if (entries.length === 0) delete out.metadata.managedFields;
   else out.metadata.managedFields = entries;
-  if (resource.custom !== undefined) defaultCustom(resource, out);
   return out;
 }
 
