@@ -186,6 +186,31 @@ export function declare(schema: Structural, isResource: boolean, name = 'selfTyp
   }
 }
 
+/** The schema of the items of a list or the values of a map, by the declared type. */
+export function elementSchema(schema: Structural): Structural | undefined {
+  const { type, items, additionalProperties: values } = schema;
+  if (schema['x-kubernetes-int-or-string'] === true) return undefined;
+  if (type === 'array') return items;
+  return type === 'object' && isObject(values) ? (values as Structural) : undefined;
+}
+
+/** The schemas of the fields of a declared object; none for other types. */
+export function fieldSchemas(schema: Structural, isResource: boolean): Readonly<Record<string, Structural>> {
+  const hasFields =
+    schema.type === 'object' && !isObject(schema.additionalProperties) && schema['x-kubernetes-int-or-string'] !== true;
+  return hasFields ? ((isResource ? withTypeMeta(schema) : schema).properties ?? {}) : {};
+}
+
+const COMPLETE_TYPES: ReadonlySet<string | undefined> = new Set(['object', 'string', 'boolean', 'number', 'integer']);
+
+/** Whether {@link declare} gives a result, without building it. */
+export function isDeclarable(schema: Structural): boolean {
+  spend(10);
+  const element = elementSchema(schema);
+  if (element !== undefined) return isDeclarable(element);
+  return schema['x-kubernetes-int-or-string'] === true || COMPLETE_TYPES.has(schema.type);
+}
+
 /** The size of the value at a path that begins with a variable of that declaration. */
 export function declaredSize(root: Declaration, path: readonly string[]): Range | undefined {
   let at: Declaration | undefined = root;

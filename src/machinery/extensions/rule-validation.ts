@@ -1,17 +1,25 @@
+import { ownValue } from '../../util/own.ts';
 import { allocate, spend, temporary } from '../../util/work-meter.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { compiledPerRelease } from '../cel/compiled.ts';
-import { type Declaration, declare, escapeName, withTypeMeta } from '../cel/declarations.ts';
+import {
+  type Declaration,
+  declare,
+  elementSchema,
+  escapeName,
+  fieldSchemas,
+  isDeclarable,
+  withTypeMeta,
+} from '../cel/declarations.ts';
 import { CostExceeded } from '../cel/evaluation.ts';
 import { schemaValue } from '../cel/json-values.ts';
 import { Fault, NONE, Optional, type Value } from '../cel/values.ts';
 import { isFloatAt } from '../codec/floats.ts';
-import { stringifyJson } from '../codec/json.ts';
 import type { Structural, ValidationRule } from '../meta/structural.ts';
-import { meteredEqual } from '../meta/tree-size.ts';
 import { MAX_CAUSES } from '../status/cause-limit.ts';
 import { type StatusCause, shownNumber } from '../status/status.ts';
 import { causes, counted } from './causes.ts';
+import { isTypeMeta, isUnchanged, mapValues, oldItems } from './correlation.ts';
 import { type CompiledRule, compileRules } from './rules.ts';
 
 /** Evaluation of `x-kubernetes-validations` (apiextensions-apiserver, pkg/apiserver/schema/cel). */
@@ -27,14 +35,14 @@ interface RuleNode {
   schema: Structural;
   isResource: boolean;
   rules: CompiledRule[];
+  /** It has rules, but no type to compile them with, such as the `items` of an object. */
+  isUntyped: boolean;
   items?: RuleNode | undefined;
   values?: RuleNode | undefined;
   properties: Map<string, RuleNode>;
 }
 
 const isEmbedded = (schema: Structural) => schema['x-kubernetes-embedded-resource'] === true;
-const mapValues = ({ additionalProperties }: Structural) =>
-  isObject(additionalProperties) ? (additionalProperties as Structural) : undefined;
 
 function hasOwnRules(schema: Structural): boolean {
   if ((schema['x-kubernetes-validations']?.length ?? 0) > 0) return true;
@@ -43,30 +51,42 @@ function hasOwnRules(schema: Structural): boolean {
   return inner.some((one) => one !== undefined && hasOwnRules(one));
 }
 
-function build(schema: Structural, isResource: boolean, declaration: Declaration | undefined): RuleNode | undefined {
-  const own =
-    (schema['x-kubernetes-validations']?.length ?? 0) > 0 ? (declaration ?? declare(schema, isResource)) : undefined;
+/**
+ * `typed`: the schema that gives the value its type in expressions, if any. `declaration`: that type, if a rule above has
+ * needed it. Rules at and below a field without a type never run.
+ */
+function build(
+  schema: Structural,
+  isResource: boolean,
+  typed: Structural | undefined,
+  declaration?: Declaration,
+): RuleNode | undefined {
+  const hasAny = (schema['x-kubernetes-validations']?.length ?? 0) > 0;
+  const own = declaration ?? (hasAny && typed !== undefined ? declare(typed, isResource) : undefined);
   const rules = own === undefined ? [] : compileRules(schema, own, true);
-  const below = declaration ?? own;
-  const child = (inner: Structural | undefined, known: Declaration | undefined) =>
-    inner === undefined ? undefined : build(inner, isEmbedded(inner), known);
+  const fields = typed === undefined ? {} : fieldSchemas(typed, isResource);
   const properties = new Map<string, RuleNode>();
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     spend(100 + name.length);
     const escaped = escapeName(name);
-    const node = child(property, escaped === undefined ? undefined : below?.fields?.get(escaped));
+    const field = escaped === undefined ? property : ownValue(fields, name);
+    if (field === undefined || !isDeclarable(field)) continue;
+    const known = escaped === undefined ? undefined : own?.fields?.get(escaped);
+    const node = build(property, isEmbedded(property), field, known);
     if (node !== undefined) properties.set(name, node);
   }
-  const items = child(schema.items, below?.element);
-  const values = child(mapValues(schema), below?.element);
-  if (rules.length === 0 && properties.size === 0 && items === undefined && values === undefined) return undefined;
+  const [items, values] = [schema.items, mapValues(schema)].map(
+    (inner) => inner && build(inner, isEmbedded(inner), typed && elementSchema(typed), own?.element),
+  );
+  if (!hasAny && properties.size === 0 && items === undefined && values === undefined) return undefined;
   allocate(400);
-  return { schema, isResource, rules, items, values, properties };
+  return { schema, isResource, rules, isUntyped: hasAny && own === undefined, items, values, properties };
 }
 
-const nodeOf = compiledPerRelease((schema: Structural): RuleNode | undefined =>
-  hasOwnRules(schema) ? build(schema, true, undefined) : undefined,
-);
+const buildRoot = (schema: Structural, isResource: boolean): RuleNode | undefined =>
+  hasOwnRules(schema) ? build(schema, isResource, isDeclarable(schema) ? schema : undefined) : undefined;
+
+const nodeOf = compiledPerRelease((schema: Structural): RuleNode | undefined => buildRoot(schema, true));
 
 /** Whether a schema has rules anywhere. */
 export const hasRules = (schema: Structural): boolean => nodeOf(schema) !== undefined;
@@ -80,26 +100,33 @@ interface Correlation {
 interface Pair {
   value: JsonValue;
   old: JsonValue;
+  schema: Structural;
   /** Compared once, however many items below it fail. */
   isUnchanged?: boolean;
 }
 
-function isUnchanged({ current, parent }: Correlation): boolean {
+function isRatcheted({ current, parent }: Correlation): boolean {
   const pair = current ?? parent;
   if (pair === undefined) return false;
-  pair.isUnchanged ??= meteredEqual(pair.value, pair.old);
+  pair.isUnchanged ??= isUnchanged(pair.value, pair.old, pair.schema);
   return pair.isUnchanged;
 }
 
-function descend(correlation: Correlation, value: JsonValue, old: JsonValue | undefined): Correlation {
+function descend(
+  correlation: Correlation,
+  { schema }: RuleNode,
+  value: JsonValue,
+  old: JsonValue | undefined,
+): Correlation {
   if (correlation.current === undefined) return correlation;
-  return { current: old === undefined ? undefined : { value, old }, parent: correlation.current };
+  return { current: old === undefined ? undefined : { value, old, schema }, parent: correlation.current };
 }
 
 const shownRule = ({ rule, message = '' }: ValidationRule) => (message === '' ? rule : message).trim();
 const defaultMessage = (rule: ValidationRule) =>
   (rule.message ?? '') === '' ? `failed rule: ${rule.rule.trim()}` : rule.message!.trim();
 const NO_BUDGET = 'validation failed due to running out of cost budget, no further validation rules will be run';
+const NO_TYPE = 'rule compiler initialization error: failed to convert to declType for CEL validation rules';
 
 /** Ends an evaluation: what was found so far counts. */
 class OutOfBudget {}
@@ -125,6 +152,7 @@ class RuleRun {
   ): void {
     if (value === null || this.faults.length > MAX_CAUSES) return;
     spend(30 + 5 * node.rules.length);
+    if (node.isUntyped) this.faults.push(causes.invalid(path || '<nil>', node.schema.type ?? '', NO_TYPE));
     if (node.rules.length > 0) temporary(() => this.#rules(node, value, old ?? undefined, path, correlation, isFloat));
     if (Array.isArray(value)) this.#list(node, value, old, path, correlation);
     else if (isObject(value)) this.#object(node, value, isObject(old) ? old : undefined, path, correlation);
@@ -136,7 +164,7 @@ class RuleRun {
     const before = oldItems(node.schema, Array.isArray(old) ? old : []);
     for (const [i, item] of list.entries()) {
       const oldItem = before(item);
-      this.visit(items, item, oldItem, `${path}[${i}]`, descend(correlation, item, oldItem), isFloatAt(list, i));
+      this.visit(items, item, oldItem, `${path}[${i}]`, descend(correlation, items, item, oldItem), isFloatAt(list, i));
     }
   }
 
@@ -155,8 +183,8 @@ class RuleRun {
       if (inner === undefined) continue;
       const before = old !== undefined && Object.hasOwn(old, key) ? old[key] : undefined;
       const at = own === undefined ? `${path}[${key}]` : join(path, key);
-      const isTop = node.isResource && correlation.parent === undefined && (key === 'apiVersion' || key === 'kind');
-      const next = isTop ? { current: undefined, parent: undefined } : descend(correlation, value, before);
+      const isTop = node.isResource && correlation.parent === undefined && isTypeMeta(key);
+      const next = isTop ? { current: undefined, parent: undefined } : descend(correlation, inner, value, before);
       this.visit(inner, value, before, at, next, isFloatAt(object, key));
     }
   }
@@ -232,7 +260,7 @@ class RuleRun {
     const field = at === '' ? '<nil>' : at;
     const detail = this.#message(rule, bindings, field, schema) ?? defaultMessage(rule.rule);
     const fault = faultFor(rule.rule.reason, field, schema, value, detail);
-    if (rule.usesOldSelf || !isUnchanged(correlation)) this.faults.push(fault);
+    if (rule.usesOldSelf || !isRatcheted(correlation)) this.faults.push(fault);
     else if (this.#warnings.length < MAX_CAUSES) this.#warnings.push(`${field}: ${fault.message}`);
   }
 
@@ -299,26 +327,12 @@ function faultFor(
   }
 }
 
-/** Finds the old item that is the same as a new one, which only map lists can tell. */
-export function oldItems(schema: Structural, old: readonly JsonValue[]): (item: JsonValue) => JsonValue | undefined {
-  if (schema['x-kubernetes-list-type'] !== 'map' || old.length === 0) return () => undefined;
-  const keys = schema['x-kubernetes-list-map-keys'] ?? [];
-  const keyOf = (item: JsonValue): string => {
-    if (!isObject(item)) return '';
-    const text = stringifyJson(keys.map((key) => (Object.hasOwn(item, key) ? item[key] : undefined) ?? null));
-    spend(50 + 2 * text.length);
-    return text;
-  };
-  const known = new Map(old.map((item) => [keyOf(item), item]));
-  return (item) => known.get(keyOf(item));
-}
-
 /**
  * Causes of a default at a path that breaks rules of its schema: it must do as a change of itself, and as a new value. What
  * refuses it as the one is not looked for as the other.
  */
 export function defaultRuleFaults(schema: Structural, value: JsonValue, at: string): StatusCause[] {
-  const node = hasOwnRules(schema) ? build(schema, isEmbedded(schema), undefined) : undefined;
+  const node = buildRoot(schema, isEmbedded(schema));
   if (node === undefined) return [];
   const check = (old: JsonValue | undefined) =>
     run([], (rules) => rules.visit(node, value, old, at, { current: undefined, parent: undefined }));
@@ -349,6 +363,6 @@ export function validateRules(
 ): StatusCause[] {
   const node = nodeOf(schema);
   if (node === undefined) return [];
-  const current = old === undefined ? undefined : { value: object, old };
+  const current = old === undefined ? undefined : { value: object, old, schema };
   return run(warnings, (rules) => rules.visit(node, object, old, '', { current, parent: undefined }));
 }

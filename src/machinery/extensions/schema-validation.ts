@@ -11,10 +11,10 @@ import { meteredEqual } from '../meta/tree-size.ts';
 import { MAX_CAUSES } from '../status/cause-limit.ts';
 import { quote, type StatusCause, shownNumber } from '../status/status.ts';
 import { causes, counted } from './causes.ts';
+import { isTypeMeta, isUnchanged, oldItems } from './correlation.ts';
 import { secondTimes } from './list-types.ts';
 import { formatOf, isNearlyWhole, matchesOption, numberFaults } from './number-validation.ts';
 import { compilePattern } from './patterns.ts';
-import { oldItems } from './rule-validation.ts';
 
 /** A pattern that does not compile matches everything. */
 function matchesPattern(value: string, pattern: string): boolean {
@@ -62,7 +62,7 @@ function memberFaults(
 ): StatusCause[] {
   const value = (parent as JsonObject)[key]!;
   const { found } = check(value, schema, path, isFloatAt(parent, key), old);
-  return found.length > 0 && old !== undefined && meteredEqual(value, old) ? [] : found;
+  return found.length > 0 && isUnchanged(value, old, schema) ? [] : found;
 }
 
 function check(value: JsonValue, schema: Structural, path: string, isFloat: boolean, old?: JsonValue): Result {
@@ -177,7 +177,7 @@ function stringFaults(value: string, schema: Structural, path: string): StatusCa
 function listFaults(value: JsonValue[], schema: Structural, path: string, old: JsonValue | undefined): StatusCause[] {
   const out: StatusCause[] = [];
   if (schema.items !== undefined) {
-    const before = Array.isArray(old) && schema['x-kubernetes-list-type'] === 'map' ? oldItems(schema, old) : undefined;
+    const before = Array.isArray(old) ? oldItems(schema, old) : undefined;
     for (let i = 0; i < value.length && out.length <= MAX_CAUSES; i++)
       append(out, memberFaults(value, i, schema.items, `${path}[${i}]`, before?.(value[i]!)));
   }
@@ -222,7 +222,8 @@ function objectFaults(value: JsonObject, schema: Structural, path: string, old: 
   const known = schema.properties ?? {};
   const has = (key: string): boolean => Object.hasOwn(value, key) && value[key] !== undefined;
   const member = (key: string, inner: Structural): void => {
-    const before = isObject(old) && Object.hasOwn(old, key) ? old[key] : undefined;
+    const isPaired = isObject(old) && Object.hasOwn(old, key) && !(path === '' && isTypeMeta(key));
+    const before = isPaired ? old[key] : undefined;
     if (out.length <= MAX_CAUSES) append(out, memberFaults(value, key, inner, at(key), before));
   };
   if (isObject(schema.additionalProperties)) {
@@ -235,12 +236,31 @@ function objectFaults(value: JsonObject, schema: Structural, path: string, old: 
   return out;
 }
 
+/** Paths in messages are relative to the validated value. */
+function rootFaults(
+  parent: object,
+  key: string | number,
+  schema: Structural,
+  old: JsonValue | undefined,
+): StatusCause[] {
+  const found = memberFaults(parent, key, schema, '', undefined);
+  // Pairing list items with their old versions is worth its cost only for an invalid object.
+  return found.length === 0 || old === undefined ? found : memberFaults(parent, key, schema, '', old);
+}
+
 /**
  * Validates a custom object against its schema (OpenAPI v3 as kube-apiserver reads it) and returns the causes of a 422
- * in its words. `kind`, `apiVersion` and `metadata` are validated elsewhere. What equals its part of `old` is not reported.
+ * in its words. What equals its part of `old` is not reported.
  */
-export function validateSchema(object: JsonValue, schema: Structural, old?: JsonValue): StatusCause[] {
-  const found = memberFaults([object], 0, schema, '', undefined);
-  // Pairing list items with their old versions is worth its cost only for an invalid object.
-  return found.length === 0 || old === undefined ? found : memberFaults([object], 0, schema, '', old);
+export const validateSchema = (object: JsonValue, schema: Structural, old?: JsonValue): StatusCause[] =>
+  rootFaults([object], 0, schema, old);
+
+/** Like {@link validateSchema}, for an update of the status subresource: it checks only `status`. */
+export function validateStatusSchema(object: JsonObject, schema: Structural, old?: JsonObject): StatusCause[] {
+  const own = schema.properties?.status;
+  if (own === undefined || object.status === undefined) return [];
+  return rootFaults(object, 'status', own, old?.status).map(({ field = '', ...cause }) => ({
+    ...cause,
+    field: field === '' || field === '<nil>' ? 'status' : `status.${field}`,
+  }));
 }

@@ -6,7 +6,7 @@ import { jsonText } from '../codec/json.ts';
 import { embeddedFaults } from '../extensions/embedded.ts';
 import { listTypeFaults } from '../extensions/list-types.ts';
 import { hasRules, validateRules } from '../extensions/rule-validation.ts';
-import { validateSchema } from '../extensions/schema-validation.ts';
+import { validateSchema, validateStatusSchema } from '../extensions/schema-validation.ts';
 import type { Structural } from '../meta/structural.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 
@@ -27,24 +27,37 @@ function at(object: KubeObject, path: string): JsonValue | undefined {
   return current;
 }
 
+function accessorError(path: string, value: JsonValue, expected: string): string {
+  const shown =
+    typeof value === 'object' ? jsonText(value) : typeof value === 'number' ? floatText(value) : String(value);
+  return `${path} accessor error: ${shown} is of the type ${goType(value)}, expected ${expected}`;
+}
+
 function replicasFaults(object: KubeObject, path: string): StatusCause[] {
   const value = at(object, path);
   if (value === undefined) return [];
   const dot = path.lastIndexOf('.');
   if (!isNumeric(value) || isFloatAt(at(object, path.slice(0, dot)) as object, path.slice(dot + 1))) {
-    const shown =
-      typeof value === 'object' ? jsonText(value) : typeof value === 'number' ? floatText(value) : String(value);
-    const why = `${path} accessor error: ${shown} is of the type ${goType(value)}, expected int64`;
-    return [causes.invalid(path, 0, why)];
+    return [causes.invalid(path, 0, accessorError(path, value, 'int64'))];
   }
   if (value < 0) return [causes.invalid(path, value, 'should be a non-negative integer')];
   return value > MAX_INT32 ? [causes.invalid(path, value, `should be less than or equal to ${MAX_INT32}`)] : [];
 }
 
+function selectorFaults(object: KubeObject, path: string | undefined): StatusCause[] {
+  const value = path ? at(object, path) : undefined;
+  if (value === undefined || typeof value === 'string') return [];
+  return [causes.invalid(path!, '', accessorError(path!, value, 'string'))];
+}
+
 /** Causes in the fields that the scale subresource shows. */
-function scaleFaults(object: KubeObject, scale: CustomResource['scale']): StatusCause[] {
+function scaleFaults(object: KubeObject, scale: CustomResource['scale'], isStatus: boolean): StatusCause[] {
   if (scale === undefined) return [];
-  return [...replicasFaults(object, scale.specReplicasPath), ...replicasFaults(object, scale.statusReplicasPath)];
+  return [
+    ...(isStatus ? [] : replicasFaults(object, scale.specReplicasPath)),
+    ...replicasFaults(object, scale.statusReplicasPath),
+    ...selectorFaults(object, scale.labelSelectorPath),
+  ];
 }
 
 /**
@@ -76,17 +89,19 @@ const UNCHECKED =
  */
 export function customFaults(
   custom: CustomResource,
+  subresource: string,
   object: KubeObject,
   old: KubeObject | undefined,
   warnings: string[],
 ): StatusCause[] {
   const schema = custom.schema as Structural | undefined;
-  const scale = scaleFaults(object, custom.scale);
+  const isStatus = subresource === 'status';
+  const scale = scaleFaults(object, custom.scale, isStatus);
   if (schema === undefined) return scale;
   const faults = [
-    ...validateSchema(object, schema, old),
+    ...(isStatus ? validateStatusSchema : validateSchema)(object, schema, old),
     ...scale,
-    ...embeddedFaults(object, schema),
+    ...(isStatus ? [] : embeddedFaults(object, schema)),
     ...listTypeFaults(object, schema, old),
   ];
   if (!hasRules(schema)) return faults;

@@ -91,7 +91,7 @@ function ownFaults(
   old: KubeObject | undefined,
   warnings: string[],
 ): StatusCause[] {
-  if (resource.custom !== undefined) return customFaults(resource.custom, object, old, warnings);
+  if (resource.custom !== undefined) return customFaults(resource.custom, subresource, object, old, warnings);
   const validator = validatorOf(resource, subresource);
   if (old !== undefined && validator?.update !== undefined)
     return validator.update(devicesToV1(object), devicesToV1(old));
