@@ -17,6 +17,8 @@ import { AGGREGATOR, identityHeaders, peerOf } from './peer.ts';
 const FRESH_MS = 60_000;
 const FAILED_MS = 5_000;
 const TIMEOUT_MS = 5_000;
+/** A client's request waits for the server, so one that has failed its availability check gets less time. */
+const UNAVAILABLE_TIMEOUT_MS = 1_000;
 const MAX_DOCUMENTS = 1000;
 const MAX_DOCUMENT_BYTES = 8 << 20;
 const MAX_DOCUMENT_VALUES = 300_000;
@@ -66,7 +68,7 @@ export class AggregatedDocuments {
     this.#runtime = { ...runtime, outbound: queuedOutbound(runtime.outbound) };
   }
 
-  /** Entries of aggregated discovery by group version; of a server that does not answer one without resources. */
+  /** Entries of aggregated discovery by group version, also of unavailable servers; a stale one where there is no response. */
   async discovery(): Promise<ReadonlyMap<string, JsonObject>> {
     const entries = await Promise.all(
       this.#versions.map(async (one): Promise<[string, JsonObject]> => [one.groupVersion, await this.#entry(one)]),
@@ -91,9 +93,7 @@ export class AggregatedDocuments {
   /** Addresses of documents of OpenAPI 3 by name (`apis/group/version`), each with who has it. */
   async openApi(): Promise<ReadonlyMap<string, { address: string; version: AggregatedVersion }>> {
     const found = new Map<string, { address: string; version: AggregatedVersion }>();
-    const answers = await Promise.all(
-      this.#versions.map((one) => this.#ask(one, '/openapi/v3', 'application/json', OPENAPI_USER)),
-    );
+    const answers = await Promise.all(this.#versions.map((one) => this.#askOpenApi(one, '/openapi/v3')));
     for (const [i, answer] of answers.entries()) {
       const paths = isObject(answer?.value) && answer.status === 200 ? answer.value.paths : undefined;
       for (const [name, entry] of Object.entries(isObject(paths) ? paths : {})) {
@@ -106,17 +106,18 @@ export class AggregatedDocuments {
 
   /** Documents of OpenAPI 2, each with the group version that it was asked for. */
   async swagger(): Promise<{ document: JsonObject; version: AggregatedVersion }[]> {
-    const answers = await Promise.all(
-      this.#versions.map((one) => this.#ask(one, '/openapi/v2', 'application/json', OPENAPI_USER)),
-    );
+    const answers = await Promise.all(this.#versions.map((one) => this.#askOpenApi(one, '/openapi/v2')));
     return answers.flatMap((answer, i) =>
       answer?.status === 200 && isObject(answer.value) ? [{ document: answer.value, version: this.#versions[i]! }] : [],
     );
   }
 
+  async #askOpenApi(version: AggregatedVersion, path: string): Promise<Answer | undefined> {
+    return version.available ? this.#ask(version, path, 'application/json', OPENAPI_USER) : undefined;
+  }
+
   /** A document of a server, new enough; undefined where it does not answer. */
   async #ask(version: AggregatedVersion, path: string, accept: string, user: UserInfo): Promise<Answer | undefined> {
-    if (!version.available) return undefined;
     const { cache, now, tenant } = this.#runtime;
     const key = `${tenant} ${version.name} ${path}`;
     const time = now().getTime();
@@ -124,7 +125,9 @@ export class AggregatedDocuments {
     if (kept !== undefined && kept.until > time && kept.version === version) return kept.answer;
     const fetched = await this.#fetch(version, path, accept, user, kept?.answer?.etag ?? '');
     const answer = fetched?.status === 304 ? kept?.answer : fetched;
-    const until = time + (answer === undefined ? FAILED_MS : FRESH_MS);
+    // A silent server that recovers becomes available, which also ends this entry.
+    const isRetriedSoon = answer === undefined ? version.available : answer.status >= 500;
+    const until = time + (isRetriedSoon ? FAILED_MS : FRESH_MS);
     cache.set(key, { until, answer, version }, time);
     return answer;
   }
@@ -137,6 +140,7 @@ export class AggregatedDocuments {
     etag: string,
   ): Promise<Answer | undefined> {
     const { keyspace, config, outbound } = this.#runtime;
+    const timeout = version.available ? TIMEOUT_MS : UNAVAILABLE_TIMEOUT_MS;
     try {
       const { origin, tls } = await peerOf(version, keyspace, config);
       const answer = await outbound({
@@ -145,8 +149,8 @@ export class AggregatedDocuments {
         method: 'GET',
         headers: { accept, ...(etag !== '' && { 'if-none-match': etag }) },
         repeated: identityHeaders(user),
-        timeoutMilliseconds: TIMEOUT_MS,
-        signal: AbortSignal.timeout(2 * TIMEOUT_MS),
+        timeoutMilliseconds: timeout,
+        signal: AbortSignal.timeout(2 * timeout),
       });
       const { status, headers } = answer;
       const told = { status, type: headers.get('content-type') ?? '', etag: headers.get('etag') ?? '' };
