@@ -99,5 +99,6 @@ function protobufEncoding(resource: Resource, form: Negotiated, presenter: Prese
 function directEncoder(resource: Resource, { as }: Negotiated): RecordEncoder | undefined {
   if (resource.custom !== undefined) return undefined;
   if (as === undefined) return recordEncoder(resource.groupVersion, resource.kind);
-  return isMetadataAsStored(resource.kind) ? recordEncoder('meta.k8s.io/v1', 'PartialObjectMetadata') : undefined;
+  const isDirect = as.version === 'v1' && isMetadataAsStored(resource.kind);
+  return isDirect ? recordEncoder('meta.k8s.io/v1', 'PartialObjectMetadata') : undefined;
 }

@@ -71,6 +71,7 @@ const META = 'k8s.io.apimachinery.pkg.apis.meta.v1.';
 const PACKAGES: ReadonlyMap<string, string> = new Map([
   ['v1', 'k8s.io.api.core.v1.'],
   ['meta.k8s.io/v1', META],
+  ['meta.k8s.io/v1beta1', 'k8s.io.apimachinery.pkg.apis.meta.v1beta1.'],
   ['admission.k8s.io/v1', 'k8s.io.api.admission.v1.'],
   ['apidiscovery.k8s.io/v2', 'k8s.io.api.apidiscovery.v2.'],
 ]);
@@ -90,6 +91,8 @@ export function message(name: string, release?: Release): Message {
 
 /** Wire name of the message behind a kind, if the kind has one. */
 export function messageName(groupVersion: string, kind: string, release?: Release): string | undefined {
+  // Only the list has a message of its own in v1beta1.
+  if (groupVersion === 'meta.k8s.io/v1beta1' && kind === 'PartialObjectMetadata') return `${META}${kind}`;
   const published = definitionName(groupVersion, kind, release);
   // of the core types that are not published only the options of connections are kinds
   if (published === undefined && groupVersion === 'v1' && !kind.endsWith('Options')) return undefined;
