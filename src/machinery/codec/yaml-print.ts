@@ -7,7 +7,7 @@ import { utf8Length } from './utf8.ts';
 import { readsAsText } from './yaml-scalars.ts';
 
 /** Longer keys are written as complex ones. */
-const MAX_SIMPLE_KEY_BYTES = 128;
+export const MAX_SIMPLE_KEY_BYTES = 128;
 
 /** YAML with sorted keys, as sigs.k8s.io/yaml prints it: two spaces, lists not indented, text folded at 80 columns. */
 export function stringifyYaml(value: JsonValue): string {
@@ -78,16 +78,25 @@ const UNPRINTABLE = /[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u2028\u2029\ufeff\
 const LEADING_INDICATOR = /^(?:[#,[\]{}&*!|>'"%@`]|[?:-](?:[ \n]|$)|---|\.\.\.)/;
 const INNER_INDICATOR = /:(?:[ \n]|$)|[ \n]#/;
 
+/** How go-yaml writes a string. */
+export function stringStyle(value: string, isKey: boolean): 'double' | 'literal' | 'single' | 'plain' {
+  if (UNPRINTABLE.test(value) || / \n/.test(value)) return 'double';
+  if (value.includes('\n')) return isKey || value.endsWith(' ') ? 'double' : 'literal';
+  if (!readsAsText(value)) return 'double';
+  return /^ | $/.test(value) || LEADING_INDICATOR.test(value) || INNER_INDICATOR.test(value) ? 'single' : 'plain';
+}
+
 function text(value: string, indent: number, column: number, key: boolean): string {
-  if (UNPRINTABLE.test(value) || / \n/.test(value)) return doubleQuoted(value, indent, column, !key);
-  if (value.includes('\n')) {
-    return key || value.endsWith(' ') ? doubleQuoted(value, indent, column, !key) : literal(value, indent);
+  switch (stringStyle(value, key)) {
+    case 'double':
+      return doubleQuoted(value, indent, column, !key);
+    case 'literal':
+      return literal(value, indent);
+    case 'single':
+      return `'${fold(replaceMany(value, "'", "''"), indent, column + 1, !key, true)}'`;
+    default:
+      return fold(value, indent, column, !key, false);
   }
-  if (!readsAsText(value)) return doubleQuoted(value, indent, column, !key);
-  if (/^ | $/.test(value) || LEADING_INDICATOR.test(value) || INNER_INDICATOR.test(value)) {
-    return `'${fold(replaceMany(value, "'", "''"), indent, column + 1, !key, true)}'`;
-  }
-  return fold(value, indent, column, !key, false);
 }
 
 /** Breaks at single spaces past the width; quoted text never at its first or last character. */
@@ -106,8 +115,8 @@ function fold(value: string, indent: number, column: number, allowed: boolean, q
   return out.toString() + value.slice(from);
 }
 
-function literal(value: string, indent: number): string {
-  const hint = /^[ \n]/.test(value) ? '2' : '';
+export function literal(value: string, indent: number, step = 2): string {
+  const hint = /^[ \n]/.test(value) ? step : '';
   const chomp = !value.endsWith('\n') ? '-' : value === '\n' || value.endsWith('\n\n') ? '+' : '';
   const body = value.endsWith('\n') ? value.slice(0, -1) : value;
   const out = new TextBuilder();
@@ -138,7 +147,7 @@ const ESCAPES: ReadonlyMap<number, string> = new Map([
   [0x2029, 'P'],
 ]);
 
-function doubleQuoted(value: string, indent: number, column: number, allowed: boolean): string {
+export function doubleQuoted(value: string, indent: number, column: number, allowed: boolean): string {
   const out = new TextBuilder();
   let from = 0;
   for (let i = 0, at = column + 1; i < value.length; i++) {

@@ -1,8 +1,8 @@
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
-import { jsonText } from '../../../machinery/codec/json.ts';
 import { Writer } from '../../../machinery/codec/wire.ts';
 import { isNumeric } from '../../../util/go-numbers.ts';
 import { ownValue } from '../../../util/own.ts';
+import { gnosticYaml } from './yaml.ts';
 
 /**
  * OpenAPI documents in the protobuf form that gnostic defines (openapi.v2.Document and openapi.v3.Document), made from
@@ -26,10 +26,10 @@ const bool: Field = (writer, number, value) => {
 const int: Field = (writer, number, value) => writer.integer(number, isNumeric(value) ? value : Number(value));
 const double: Field = (writer, number, value) => writer.double(number, Number(value));
 
-/** A value of any shape, as YAML text; JSON is YAML. */
+/** A value of any shape, as YAML text. */
 const any: Field = (writer, number, value) => {
   const mark = writer.mark();
-  writer.string(2, `${jsonText(value)}\n`);
+  writer.string(2, gnosticYaml(value));
   writer.message(number, mark);
 };
 
@@ -100,6 +100,7 @@ const oneOf =
 
 const hasRef = (value: JsonObject) => typeof value.$ref === 'string';
 const reference = message(() => ({ $ref: [1, text], description: [2, text] }));
+const externalDocs = message(() => ({ description: [1, text], url: [2, text] }), 3);
 const booleanOr =
   (field: Field): Field =>
   (writer, number, value) =>
@@ -135,6 +136,7 @@ const schema2: Field = message(
     items: [23, wrapped(1, schema2)],
     allOf: [24, repeated(schema2)],
     properties: [25, named(schema2)],
+    externalDocs: [29, externalDocs],
     example: [30, any],
   }),
   31,
@@ -227,6 +229,8 @@ const default3: Field = (writer, number, value) => {
 const schema3: Field = message(
   () => ({
     nullable: [1, bool],
+    externalDocs: [6, externalDocs],
+    example: [7, any],
     title: [9, text],
     multipleOf: [10, double],
     maximum: [11, double],
