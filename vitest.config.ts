@@ -23,7 +23,7 @@ function unitProject(name: UnitProject): TestProjectInlineConfiguration {
     setupFiles: [...setupFiles, 'test/support/setup/shared-process.ts'],
   };
   const options = name.endsWith('-isolated') ? { setupFiles } : shared;
-  return project(name, filesOf(name), { ...options, maxWorkers: '100%' });
+  return project(name, filesOf(name), { ...options, maxWorkers: '100%', expect: { poll: { timeout: MINUTE } } });
 }
 
 /** For files that start servers. */

@@ -1,17 +1,25 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
-import { migrate, type Sql } from '../../durable-objects/replica/sql.ts';
+import { firstRow, migrate, type Sql } from '../../durable-objects/replica/sql.ts';
 
-const databases = new WeakMap<Sql, DatabaseSync>();
+const opened = new WeakMap<Sql, { database: DatabaseSync; statements: Map<string, StatementSync> }>();
 let migrated: Sql | undefined;
 
 /** A replica's database in memory, with its migrations applied. */
 export function memorySql(): Sql {
+  const sql = emptySql();
+  migrateAll(sql);
+  return sql;
+}
+
+/** An empty database gets a copy of the result, which is much faster. */
+export function migrateAll(sql: Sql): void {
   if (migrated === undefined) {
     migrated = emptySql();
     migrate(migrated, migrations());
   }
-  return copyOf(migrated);
+  if (firstRow(sql, 'SELECT 1 FROM sqlite_schema') === undefined) copy(migrated, sql);
+  else migrate(sql, migrations());
 }
 
 /** A database in memory, as an object has it that nobody ever called. */
@@ -26,14 +34,20 @@ export function emptySql(): Sql {
       return { raw: () => rows as unknown[][] };
     },
   };
-  databases.set(sql, database);
+  opened.set(sql, { database, statements });
   return sql;
 }
 
 export function copyOf(original: Sql): Sql {
   const sql = emptySql();
-  databases.get(sql)!.deserialize(databases.get(original)!.serialize());
+  copy(original, sql);
   return sql;
+}
+
+function copy(from: Sql, to: Sql): void {
+  const { database, statements } = opened.get(to)!;
+  statements.clear();
+  database.deserialize(opened.get(from)!.database.serialize());
 }
 
 /** Runs writes as a whole, as an object's storage does; one such transaction may be within another. */

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IdentityStore } from '../../../durable-objects/replica/identity.ts';
-import { firstRow, migrate, type Sql } from '../../../durable-objects/replica/sql.ts';
+import { firstRow, type Sql } from '../../../durable-objects/replica/sql.ts';
 import { type FoundingStep, found } from '../../../src/keyspace/founding.ts';
 import type { JoinAnswer } from '../../../src/protocol/join.ts';
-import { emptySql, migrations } from '../../support/sqlite.ts';
+import { emptySql, migrateAll } from '../../support/sqlite.ts';
 
 const MEMBERS = [1, 2, 3];
 
@@ -29,9 +29,12 @@ class Disks {
 
   ask(id: number, step: FoundingStep): JoinAnswer {
     const sql = this.get(id);
-    const migrateAll = () => migrate(sql, migrations());
     const request = { ...step, tenant: 't', shard: 'main', id };
-    const answer = new IdentityStore(sql).join(request, migrateAll, () => `token-${++this.#tokens}`);
+    const answer = new IdentityStore(sql).join(
+      request,
+      () => migrateAll(sql),
+      () => `token-${++this.#tokens}`,
+    );
     const life = `${id} ${answer?.token}`;
     if (answer?.state === 'started' && !this.started.includes(life)) this.started.push(life);
     return answer ?? null;

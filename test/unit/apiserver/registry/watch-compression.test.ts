@@ -22,7 +22,7 @@ async function streamList(settings: object): Promise<[string | null, string[]]> 
   return [encoding, added.map(({ object }) => object.metadata.name)];
 }
 
-test.each([
+test.concurrent.each([
   ['1.37', {}, 'gzip'],
   ['1.37', { APIResponseCompression: false }, 'gzip'],
   ['1.37', { WatchListCompression: false }, null],

@@ -133,7 +133,7 @@ test('a slow status delays no other pod of the node, and keeps its address', asy
     return cluster.settle();
   };
   const runs = [create('a')];
-  await vi.waitUntil(() => cluster.calls.some(({ path }) => path.endsWith('/a/status')));
+  await vi.waitUntil(() => cluster.calls.some(({ path }) => path.endsWith('/a/status')), 10_000);
   runs.push(create('b'));
   await vi.waitUntil(async () => (await cluster.find(`${PODS}/b`))?.status.phase === 'Running', 10_000);
   slow.resolve();

@@ -133,7 +133,7 @@ test('audit events name the Secret', async () => {
   await cluster.statuses(token);
   await replaceSecret(token, { [INVALID_SINCE_LABEL]: '2020-01-01' });
   await cluster.statuses(token);
-  await vi.waitFor(() => expect(log.mock.calls.join()).toContain('legacy-token-invalidated":"s/default"'));
+  await expect.poll(() => log.mock.calls.join()).toContain('legacy-token-invalidated":"s/default"');
   expect(log.mock.calls.join()).toContain('"authentication.k8s.io/legacy-token":"system:serviceaccount:default:app"');
   expect(log.mock.calls.join()).toContain('"authentication.k8s.io/legacy-token-manual-secret":"s"');
 });

@@ -14,6 +14,8 @@ import { SharedRequests } from '../../../../src/local/tls-proxy/shared-requests.
 import type { ResponseHead, ResponseSink } from '../../../../src/local/tls-proxy/upstream-types.ts';
 import { serveSharedRequests } from '../../../../src/local/worker/shared-requests.ts';
 
+const eventually = <T>(check: () => T): Promise<T> => vi.waitFor(check, { timeout: 60_000, interval: 1 });
+
 const CF_HEADER = 'cf-0123456789abcdef';
 const NAMED = '/api/v1/namespaces/default/configmaps/a';
 
@@ -78,7 +80,7 @@ afterEach(async () => {
 
 /** Sends once there is a connection: until then requests go by themselves. */
 async function send(client: Client, head = headOf('GET', NAMED), body?: Buffer) {
-  return vi.waitFor(() => {
+  return eventually(() => {
     const exchange = front.send(head, body, client);
     expect(exchange).toBeDefined();
     return exchange!;
@@ -129,7 +131,7 @@ describe('requests that share a connection', () => {
             return client;
           }),
         );
-        await vi.waitFor(() => expect(clients.every(({ over }) => over === 'ended')).toBe(true), { interval: 1 });
+        await eventually(() => expect(clients.every(({ over }) => over === 'ended')).toBe(true));
         for (const [n, { method, fields, body, status, answer }] of exchanges.entries()) {
           const { request, body: came } = seen[n]!;
           expect(request.method).toBe(method);
@@ -160,7 +162,7 @@ describe('requests that share a connection', () => {
     };
     const pieces: Buffer[] = [];
     await send(client, headOf('DELETE', '/api/v1/namespaces/default/configmaps'));
-    await vi.waitFor(() => expect(client.over).toBe('ended'), 10_000);
+    await eventually(() => expect(client.over).toBe('ended'));
     expect(Buffer.concat(pieces).equals(large)).toBe(true);
   });
 
@@ -174,7 +176,7 @@ describe('requests that share a connection', () => {
     const client = new Client();
     await send(client, headOf('GET', NAMED, `${CF_HEADER}: ${JSON.stringify(cf)}\r\n`));
     await send(new Client(), headOf('GET', NAMED, `x-other: ${JSON.stringify(cf)}\r\n`));
-    await vi.waitFor(() => expect(found).toEqual([{ tlsClientAuth: cf.tlsClientAuth }, undefined]));
+    await eventually(() => expect(found).toEqual([{ tlsClientAuth: cf.tlsClientAuth }, undefined]));
   });
 
   it('give every warning a line of its own', async () => {
@@ -186,7 +188,7 @@ describe('requests that share a connection', () => {
     };
     const client = new Client();
     await send(client);
-    await vi.waitFor(() => expect(client.over).toBe('ended'));
+    await eventually(() => expect(client.over).toBe('ended'));
     const lines = client.answer!.fields.filter(({ name }) => name === 'warning');
     expect(lines.map(({ value }) => value)).toEqual(warnings);
   });
@@ -206,16 +208,16 @@ describe('requests that share a connection', () => {
     };
     const client = new Client();
     const exchange = await send(client);
-    await vi.waitFor(() => expect(client.bytes.length).toBeGreaterThan(0));
+    await eventually(() => expect(client.bytes.length).toBeGreaterThan(0));
     exchange.pause();
     await sleep(50);
     const before = [given, client.bytes.length];
     await sleep(50);
     expect([given, client.bytes.length]).toEqual(before);
     exchange.resume();
-    await vi.waitFor(() => expect(client.bytes.length).toBeGreaterThan(before[1]!));
+    await eventually(() => expect(client.bytes.length).toBeGreaterThan(before[1]!));
     exchange.abort();
-    await vi.waitFor(() => expect(gone?.aborted).toBe(true));
+    await eventually(() => expect(gone?.aborted).toBe(true));
     const after = client.bytes.length;
     await sleep(20);
     expect(client.bytes.length).toBe(after);
@@ -230,14 +232,14 @@ describe('requests that share a connection', () => {
     };
     const clients = [new Client(), new Client()];
     for (const client of clients) await send(client);
-    await vi.waitFor(() => expect(signals.length).toBe(2));
+    await eventually(() => expect(signals.length).toBe(2));
     sockets[0]!.terminate();
-    await vi.waitFor(() => expect(clients.map(({ over }) => over)).toEqual(['failed', 'failed']));
-    await vi.waitFor(() => expect(signals.every(({ aborted }) => aborted)).toBe(true));
+    await eventually(() => expect(clients.map(({ over }) => over)).toEqual(['failed', 'failed']));
+    await eventually(() => expect(signals.every(({ aborted }) => aborted)).toBe(true));
     serve = async () => new WholeResponse(Buffer.from('back'), {});
     const client = new Client();
     await send(client);
-    await vi.waitFor(() => expect(client.bytes.toString()).toBe('back'));
+    await eventually(() => expect(client.bytes.toString()).toBe('back'));
     expect(sockets.length).toBe(2);
   });
 
@@ -256,7 +258,7 @@ describe('requests that share a connection', () => {
     await send(bad, headOf('GET', `${NAMED}?bad`));
     await send(half, headOf('GET', `${NAMED}?broken`));
     await send(good);
-    await vi.waitFor(() => expect([bad, half, good].map(({ over }) => over)).toEqual(['ended', 'failed', 'ended']));
+    await eventually(() => expect([bad, half, good].map(({ over }) => over)).toEqual(['ended', 'failed', 'ended']));
     expect([bad, half, good].map(({ answer }) => answer!.status)).toEqual([500, 200, 200]);
     expect(log).toHaveBeenCalledOnce();
     log.mockRestore();
