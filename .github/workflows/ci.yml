@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [unit, scenarios, api, releases, edge, tools]
+        group: [unit, edge, tools, api, releases, scenarios]
     uses: ./.github/workflows/group.yml
     with:
       group: ${{ matrix.group }}

@@ -8,6 +8,7 @@ import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
 import { certificates } from '../upstream/certificates/suite.ts';
+import { integrationSuites } from '../upstream/integration/suites.ts';
 import { permissionsFull, permissionsShort } from '../upstream/permissions/suites.ts';
 import {
   importFromMock,
@@ -56,9 +57,15 @@ function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
   return suites.map((base) => ({ timeoutSeconds: minutes * 60, ...base }));
 }
 
+/** For suites that tolerate a busy machine. Most of them also wait for servers, so three share two cores. */
 function sideBySide(minutes: number, suites: readonly Suite[]): Suite[] {
-  return withTimeout(minutes, suites).map((base) => ({ ...base, cores: 1 }));
+  // Every process would strip the types of the same files and compile them again.
+  const cache = { NODE_COMPILE_CACHE: join(CHECKOUT, 'node_modules/.cache/gunwale/node') };
+  return withTimeout(minutes, suites).map((base) => ({ cores: 2 / 3, ...base, env: { ...cache, ...base.env } }));
 }
+
+const mostlyWaiting = (base: Suite): Suite => ({ ...base, cores: 1 / 3 });
+const computing = (base: Suite): Suite => ({ ...base, cores: 4 / 3 });
 
 /** `--kubernetes-version=RELEASE` among the arguments is for the server. */
 export function transcripts(name: string, args: readonly string[]): Suite {
@@ -83,7 +90,7 @@ export function webConsole(filters: readonly string[] = []): Suite {
 /** `npm test`: needs only Node.js and the checkout. */
 export function quickTier(): Suite[] {
   return sideBySide(30, [
-    suite('unit', vitest(['unit', 'unit-isolated'])),
+    computing(suite('unit', vitest(['unit', 'unit-isolated']))),
     transcripts('transcripts', QUICK_AREAS),
     endToEnd('kubectl', QUICK_E2E),
     edgeSmoke(),
@@ -112,28 +119,9 @@ function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
   );
 }
 
-/** What `.ci/run` adds to `npm test`. */
+/** What `.ci/run` adds to `npm test`. Long suites come first, and last those that can use every core. */
 export function ciTier(): Groups {
   return {
-    scenarios: sideBySide(25, [
-      suite('scenarios', vitest(['scenarios', 'scenarios-isolated'])),
-      ...checks().filter(({ name }) => !QUICK_CHECKS.includes(name)),
-    ]),
-    api: sideBySide(25, [
-      dialing(transcripts('transcripts-slow', slowAreas())),
-      dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
-      suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150')),
-      suite(
-        'simulation-sqlite',
-        node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
-      ),
-      suite('auth', node('test/e2e/auth/run.ts')),
-      ...select(clientSuites, ['client-node', 'python']),
-      suite('sleep', node('test/faults/sleep.ts')),
-      suite('replace', node('test/faults/replace.ts')),
-      suite('testing', vitest('cli', 'testing.e2e')),
-    ]),
-    releases: sideBySide(25, [...laterTranscripts('transcripts', QUICK_AREAS), ...permissionsShort()]),
     edge: sideBySide(25, [
       ...edgeShort(),
       suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
@@ -141,17 +129,37 @@ export function ciTier(): Groups {
       { name: 'package', command: vitest('cli', 'package.e2e') },
     ]),
     tools: sideBySide(25, [
+      nodeShort(),
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
+      ...previewSuites,
+      webConsole(excluding(SLOW_CONSOLE)),
       edgeIsolated(),
       suite('sign-in', vitest('cli', 'sign-in.e2e')),
-      ...previewSuites,
       edgeRollout(),
       importFromMock(),
-      webConsole(excluding(SLOW_CONSOLE)),
       { ...suite('prometheus', vitest('monitoring')), requires: [program('prometheus'), program('promtool')] },
       suite('kill-storage', node('test/faults/kill-storage.ts')),
       suite('growth', node('test/faults/growth/main.ts', '--short')),
-      nodeShort(),
+    ]),
+    api: sideBySide(25, [
+      dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
+      mostlyWaiting(dialing(transcripts('transcripts-slow', slowAreas()))),
+      mostlyWaiting(suite('sleep', node('test/faults/sleep.ts'))),
+      suite('auth', node('test/e2e/auth/run.ts')),
+      ...select(clientSuites, ['client-node', 'python']),
+      suite('replace', node('test/faults/replace.ts')),
+      suite('testing', vitest('cli', 'testing.e2e')),
+    ]),
+    releases: sideBySide(25, [...laterTranscripts('transcripts', QUICK_AREAS), ...permissionsShort()]),
+    scenarios: sideBySide(25, [
+      computing(suite('scenarios', vitest(['scenarios', 'scenarios-isolated']))),
+      computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150'))),
+      suite(
+        'simulation-sqlite',
+        node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
+      ),
+      suite('edits', node('test/faults/check-edits.ts')),
+      ...checks().filter(({ name }) => !QUICK_CHECKS.includes(name)),
     ]),
   };
 }
@@ -213,6 +221,7 @@ export function fullTier(): Groups {
       ...forEachRelease([dialing(upstreamSuite('e2e')), dialing(upstreamSuite('e2e-builtin'))]),
       dialing(upstreamSuite('e2e-beyond')),
     ]),
+    integration: withTimeout(150, integrationSuites()),
     nodes: withTimeout(120, [...nodeClientSuites, ...forEachRelease(nodeConformance()), copyBenchmark()]),
   };
 }
