@@ -84,13 +84,8 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
     tests: ['auth TestLocalSubjectAccessReview', 'auth TestSelfSubjectAccessReview', 'auth TestSubjectAccessReview'],
   },
   {
-    // They switch a gate while the server runs.
-    tests: [
-      'auth TestServiceAccountTokenCreate/feature_gate_(is_)?disabled',
-      'deployment TestTerminatingReplicasDeploymentStatus',
-      'job TestManagedBy/feature_disabled',
-      'replicaset TestTerminatingReplicas',
-    ],
+    // While the server runs, they switch to an older release, or to a gate that Gunwale refuses.
+    tests: ['auth TestServiceAccountTokenCreate/feature_gate_(is_)?disabled', 'job TestManagedBy/feature_disabled'],
   },
   {
     // It expects the server's build information to equal its own.
@@ -186,6 +181,10 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
   {
     manual: { page: 'docs/compatibility.md', says: 'A CRD cannot take the name of the APIService or CRD resource.' },
     tests: ['controlplane TestOpenAPIApiextensionsOverlapProtection'],
+  },
+  {
+    manual: { page: 'docs/compatibility.md', says: 'where kube-apiserver resets the stream' },
+    tests: ['apiserver TestRequestObjectConvertibleToUnstructured'],
   },
   {
     manual: { page: 'docs/flags.md', says: 'label sets are capped already' },

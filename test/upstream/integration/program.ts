@@ -13,7 +13,8 @@ export const INDEX: string = join(WORK, 'tests.json');
 export type TestIndex = Record<string, string[]>;
 
 export function builtTests(): TestIndex {
-  if (![INDEX, PROGRAM].every(existsSync)) throw new Error('The test program is missing. Run test/upstream/integration/prepare.ts.');
+  if (![INDEX, PROGRAM].every(existsSync))
+    throw new Error('The test program is missing. Run test/upstream/integration/prepare.ts.');
   return JSON.parse(readFileSync(INDEX, 'utf8')) as TestIndex;
 }
 

@@ -26,6 +26,7 @@ export interface SessionOptions extends Settings {
 export type Call =
   | { action: 'folder' }
   | { action: 'start'; dir: string; store: string; args: string[] }
+  | { action: 'switch'; args: string[] }
   | { action: 'stop'; id: string }
   | { action: 'release'; lease: Lease }
   | { action: 'hold'; id: string; lease: Lease };
@@ -35,6 +36,7 @@ interface Started extends Server {
   /** How many of the test's controllers each lease stands for now. */
   users: Map<Lease, number>;
   isStopped?: boolean;
+  switchGates(args: readonly string[]): Promise<object>;
 }
 
 const UNSUPPORTED = /feature-gates|emulat|runtime-config|compatibility-version|not supported|not implemented/;
@@ -57,6 +59,7 @@ export class Session {
   async respond(call: Call): Promise<object | undefined> {
     if (call.action === 'folder') return { dir: newServerFolder() };
     if (call.action === 'start') return this.#start(call.dir, call.store, call.args);
+    if (call.action === 'switch') return this.#servers.at(-1)?.switchGates(call.args);
     if (call.action === 'release') return this.#release(call.lease);
     const server = this.#servers[Number(call.id)]!;
     await (call.action === 'stop' ? stop(server) : hold(server, call.lease));
@@ -88,7 +91,13 @@ export class Session {
     const controllers = reference
       ? referenceControllers({ host, folder, flags, log }, builtIn)
       : await builtInControllers(host, builtIn);
-    this.#servers.push({ ...server, controllers, users: new Map() });
+    function switchGates(gates: readonly string[]): Promise<object> {
+      if (store.settings === undefined) throw new Error('Only a cluster of the shared process can switch gates.');
+      const isGate = ([name]: Flag): boolean => name === 'feature-gates';
+      const switched = serverFlags(gates, folder, cwd).filter(isGate);
+      return startCluster([...flags.filter((flag) => !isGate(flag)), ...switched], store, log);
+    }
+    this.#servers.push({ ...server, controllers, users: new Map(), switchGates });
     return { id: String(this.#servers.length - 1), host, token: TOKEN, caFile: join(folder, 'apiserver.crt') };
   }
 

@@ -48,6 +48,13 @@ export const EDITS: readonly Edit[] = [
     'if !$3 { $1 }$2',
   ),
 
+  // These switch a gate while the server runs.
+  ...edit(
+    ['deployment', 'replicaset'],
+    /featuregatetesting\.SetFeatureGateDuringTest\(.*\.DeploymentReplicaSetTerminatingReplicas, \w+\)$/gm,
+    '$&; shim.SwitchGates()',
+  ),
+
   // The test carries a resource version between two servers on one etcd. One server takes both parts.
   ...edit(
     ['apiserver'],

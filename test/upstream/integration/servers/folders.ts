@@ -11,7 +11,9 @@ process.on('exit', () => rmSync(SCRATCH, { recursive: true, force: true, maxRetr
 
 /** The shims know the names of these files. */
 export const KEYS: string = join(SCRATCH, 'keys');
-putPair(join(KEYS, 'apiserver'), await issue('CN=apiserver', { ca: true, names: ['127.0.0.1', 'localhost'] }));
+// Like kube-apiserver's, the key is RSA, which some cipher suites need.
+const serving = await issue('CN=apiserver', { ca: true, names: ['127.0.0.1', 'localhost'], key: newKey('RSA') });
+putPair(join(KEYS, 'apiserver'), serving);
 for (const name of ['client-ca', 'proxy-ca']) putPair(join(KEYS, name), await issue(`CN=${name}`, { ca: true }));
 writeFileSync(join(KEYS, 'sa.key'), pemOf(newKey('P-256'), 'sec1'));
 writeFileSync(join(KEYS, 'tokens.csv'), `${TOKEN},system:apiserver,loopback,system:masters\n`);

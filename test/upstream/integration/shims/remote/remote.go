@@ -91,6 +91,13 @@ func Start(t any, dir, store string, args []string) (*rest.Config, func(), error
 	return config, func() { Call("stop", map[string]any{"id": reply.ID}) }, err
 }
 
+// SwitchGates gives the test's current gates to its latest server, if it has one.
+func SwitchGates() {
+	if reply := Call("switch", map[string]any{"args": gateFlags()}); reply.Error != "" {
+		panic(reply.Error)
+	}
+}
+
 // HasBuiltIn reports whether the server's controllers replace upstream's in this test.
 func HasBuiltIn() bool {
 	return os.Getenv("INTEGRATION_BUILT_IN") != ""
