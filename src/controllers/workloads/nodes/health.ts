@@ -93,7 +93,8 @@ export function planTaints(
   const plan: TaintPlan & { due: number } = { changes: [], zones: [], due: Infinity };
   // Simulated nodes are always Ready, which must not hide that all real ones are cut off.
   for (const [simulated, group] of Map.groupBy(all, (node) => node.simulated)) {
-    const isCutOff = !group.some((node) => node.counts && isHealthy(node));
+    const counted = group.filter(({ counts }) => counts);
+    const isCutOff = counted.length > 0 && !counted.some(isHealthy);
     for (const [id, zone] of Map.groupBy(group, (node) => `${simulated}/${node.zone}`)) {
       const interval = taintInterval(zone);
       let last = lastTurns.get(id) ?? 0;
