@@ -58,13 +58,10 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
     ],
   },
   {
-    // They need several servers on one etcd.
+    // They connect peer servers through options that have no flag.
     tests: [
       'apiserver/discovery TestPeerAggregatedDiscovery',
       'apiserver/discovery TestPeerAggregatedDiscoveryWithCRD',
-      'controlplane TestReconcilerAPIServerLeaseCombined',
-      'controlplane TestReconcilerAPIServerLeaseMultiCombined',
-      'controlplane TestReconcilerAPIServerLeaseMultiMoreAPIServers',
     ],
   },
   {
@@ -98,9 +95,12 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
   {
     // Upstream skips them.
     tests: [
+      'apiserver/httpproxy TestEgressToWebhookWithProxy',
       'apiserver/openapi TestOpenAPIV3ProtoRoundtrip',
       'client TestMultiWatch',
       'controlplane TestUpdateNodeObjects',
+      'servicecidr TestServiceAllocPerformance',
+      'servicecidr TestSkewedAllocatorsRollback',
     ],
   },
   {
@@ -109,6 +109,10 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
       'disruption TestStalePodDisruption/^stale-condition',
       'job TestJobPodFailurePolicy/Ignore_rule_on_pod_conditions',
     ],
+  },
+  {
+    // It needs the node lifecycle controller without taint eviction.
+    tests: ['node TestEvictionForNoExecuteTaintAddedByUser/not_started'],
   },
 ];
 
@@ -135,6 +139,19 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
       'pods TestRelaxedDNSSearchValidation 1.36',
       'scheduler/filters TestPodAffinityMatchLabelKeyEnablement',
       'service Test_ServiceValidation_FeatureGateEnableDisable',
+      'servicecidr TestEnableDisableServiceCIDR',
+      'servicecidr TestSkewAllocatorsRollout',
+    ],
+  },
+  {
+    manual: OLDER_RELEASE,
+    skip: /for --emulated-version/,
+    tests: [
+      'node TestEvictionForNoExecuteTaintAddedByUser',
+      'node TestTaintBasedEvictions',
+      'podgc TestTerminatingOnOutOfServiceNode',
+      'servicecidr TestServiceAllocation',
+      'volume TestPersistentVolumeClaimVolumeAttirbutesClassName',
     ],
   },
   refusedGate('CBORServingAndStorage', [
@@ -189,6 +206,30 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
   {
     manual: { page: 'docs/flags.md', says: 'label sets are capped already' },
     tests: ['metrics TestAPIServerMetricsLabelsWithAllowList'],
+  },
+  {
+    manual: { page: 'docs/operations.md', says: 'There are no `go_*`, `etcd_*` or watch cache series' },
+    tests: ['metrics TestAPIServerMetrics', 'metrics TestWatchCacheConsistencyCheckMetrics'],
+  },
+  {
+    manual: {
+      page: 'docs/compatibility.md',
+      says: 'A CA that leaves the settings leaves `extension-apiserver-authentication` at once',
+    },
+    tests: ['apiserver/certreload TestClientCARecreate', 'apiserver/certreload TestClientCAUpdate'],
+  },
+  {
+    manual: { page: 'docs/flags.md', says: 'all isolates share one address' },
+    tests: [
+      'controlplane TestMultiAPIServerNodePortAllocation',
+      'controlplane TestReconcilerAPIServerLeaseCombined',
+      'controlplane TestReconcilerAPIServerLeaseMultiCombined',
+      'controlplane TestReconcilerAPIServerLeaseMultiMoreAPIServers',
+    ],
+  },
+  {
+    manual: { page: 'docs/compatibility.md', says: 'identity Lease is named after the cluster' },
+    tests: ['controlplane TestCreateLeaseOnStart'],
   },
 ];
 

@@ -1,5 +1,6 @@
 /** Responds to the calls that shims/remote makes for one test. */
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { Settings } from './packages.ts';
 import {
   builtInControllers,
@@ -11,7 +12,7 @@ import {
 } from './servers/controllers.ts';
 import { serverFlags } from './servers/flags.ts';
 import { newServerFolder } from './servers/folders.ts';
-import { type Flag, Rejection, type Server, type StartServer, type Store, TOKEN } from './servers/server.ts';
+import { type Flag, flagOf, Rejection, type Server, type StartServer, type Store, TOKEN } from './servers/server.ts';
 import { startCluster } from './servers/shared.ts';
 import { startOwnProcess, startReference } from './servers/standalone.ts';
 
@@ -32,11 +33,11 @@ export type Call =
   | { action: 'hold'; id: string; lease: Lease };
 
 interface Started extends Server {
+  flags: readonly Flag[];
   controllers: Controllers;
   /** How many of the test's controllers each lease stands for now. */
   users: Map<Lease, number>;
   isStopped?: boolean;
-  switchGates(args: readonly string[]): Promise<object>;
 }
 
 const UNSUPPORTED = /feature-gates|emulat|runtime-config|compatibility-version|not supported|not implemented/;
@@ -59,7 +60,7 @@ export class Session {
   async respond(call: Call): Promise<object | undefined> {
     if (call.action === 'folder') return { dir: newServerFolder() };
     if (call.action === 'start') return this.#start(call.dir, call.store, call.args);
-    if (call.action === 'switch') return this.#servers.at(-1)?.switchGates(call.args);
+    if (call.action === 'switch') return switchGates(this.#servers.at(-1), call.args);
     if (call.action === 'release') return this.#release(call.lease);
     const server = this.#servers[Number(call.id)]!;
     await (call.action === 'stop' ? stop(server) : hold(server, call.lease));
@@ -91,13 +92,7 @@ export class Session {
     const controllers = reference
       ? referenceControllers({ host, folder, flags, log }, builtIn)
       : await builtInControllers(host, builtIn);
-    function switchGates(gates: readonly string[]): Promise<object> {
-      if (store.settings === undefined) throw new Error('Only a cluster of the shared process can switch gates.');
-      const isGate = ([name]: Flag): boolean => name === 'feature-gates';
-      const switched = serverFlags(gates, folder, cwd).filter(isGate);
-      return startCluster([...flags.filter((flag) => !isGate(flag)), ...switched], store, log);
-    }
-    this.#servers.push({ ...server, controllers, users: new Map(), switchGates });
+    this.#servers.push({ ...server, flags, controllers, users: new Map() });
     return { id: String(this.#servers.length - 1), host, token: TOKEN, caFile: join(folder, 'apiserver.crt') };
   }
 
@@ -109,8 +104,9 @@ export class Session {
       const words = error.message.split(/\W+/);
       const kept = flags.filter(([name, value]) => name !== 'feature-gates' || !words.includes(value.split('=')[0]!));
       if (this.#options.dropsGates && kept.length < flags.length) return this.#serve(start, kept, store);
-      // Some flags apply only to a whole process.
-      if (start === startCluster && !UNSUPPORTED.test(error.message)) return this.#serve(startOwnProcess, flags, store);
+      // Some flags apply only to a whole process. That would not have the objects of an earlier server.
+      if (start === startCluster && store.settings === undefined && !UNSUPPORTED.test(error.message))
+        return this.#serve(startOwnProcess, flags, store);
       throw error;
     }
   }
@@ -123,6 +119,15 @@ export class Session {
     if (users.get(lease) === 1) await controllers.start(lease);
     return { id: String(this.#servers.length - 1), builtIn: true };
   }
+}
+
+async function switchGates(server: Started | undefined, args: readonly string[]): Promise<undefined> {
+  if (server === undefined || server.isStopped) return;
+  const isGate = ([name]: Flag): boolean => name === 'feature-gates';
+  const gates = args.map(flagOf).filter(isGate);
+  if (isDeepStrictEqual(gates, server.flags.filter(isGate))) return;
+  server.flags = [...server.flags.filter((flag) => !isGate(flag)), ...gates];
+  await server.reconfigure(server.flags);
 }
 
 /** The test stops a controller. */

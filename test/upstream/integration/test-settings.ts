@@ -25,6 +25,9 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'controlplane TestFlagz',
       'controlplane TestGracefulShutdown',
       'controlplane TestStatusz',
+      'metrics TestAPIServerProcessMetrics',
+      'servicecidr TestMigrateServiceCIDR',
+      'servicecidr TestServiceCIDRMigrationScenarios',
     ],
   },
   {
@@ -34,6 +37,8 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'job TestBackoffLimitPerIndex_JobPodsCreatedWithExponentialBackoff',
       'job TestJobPodsCreatedWithExponentialBackoff',
       'job TestJobRecreationClearsPodExpectations',
+      'podgc TestPodGcForPodsWithDuplicatedFieldKeys',
+      'podgc TestPodGcOrphanedPodsWithFinalizer',
       'scheduler TestMultipleSchedulers',
       'scheduler TestMultipleSchedulingProfiles',
       'scheduler TestReScheduling',
@@ -60,6 +65,7 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'volume TestPodTerminationWithNodeOOSDetach',
       'volume TestPodUpdateWithADC',
       'volume TestPVCBoundWithADC',
+      'volume TestRetroactiveStorageClassAssignment',
     ],
   },
   {

@@ -62,7 +62,7 @@ function failureOf(
   const unlisted = skips.filter(({ message }) => !test.exclusions.some(({ skip }) => skip?.test(message)));
   if (unlisted[0] !== undefined) {
     const reason = unlisted[0].message
-      .match(/^ +\w+\.go:\d+: .*/gm)
+      .match(/^ +\w+\.go:\d+: (?![IWE]\d{4} ).*/gm)
       ?.at(-1)
       ?.trim();
     return `${unlisted.length} skipped, first ${unlisted[0].name}: ${reason}`;

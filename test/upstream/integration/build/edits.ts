@@ -47,11 +47,27 @@ export const EDITS: readonly Edit[] = [
     /(featuregatetesting\.SetFeatureGateEmulationVersionDuringTest\(.*)(\n.*SetFeatureGateDuringTest\(.*, (\w+\.enable\w+|true)\))$/gm,
     'if !$3 { $1 }$2',
   ),
+  ...edit(
+    ['servicecidr'],
+    /"--emulated-version=1\.33"(?=,\n.*tc\.disableDualWriteGate)/g,
+    'map[bool]string{false: $&, true: "--anonymous-auth=true"}[tc.disableDualWriteGate]',
+  ),
 
+  // The test reads its own controller's metrics from the server, with which it expects to share a process.
+  ...edit(
+    ['clustertrustbundles'],
+    /(body, err :=) rc\.Get\(\)\.AbsPath\("\/metrics"\)\.DoRaw\(ctx\)/,
+    '_ = rc; $1 shim.OwnMetrics()',
+  ),
   // These switch a gate while the server runs.
   ...edit(
     ['deployment', 'replicaset'],
     /featuregatetesting\.SetFeatureGateDuringTest\(.*\.DeploymentReplicaSetTerminatingReplicas, \w+\)$/gm,
+    '$&; shim.SwitchGates()',
+  ),
+  ...edit(
+    ['scheduler/preemption/misc', 'scheduler/taint'],
+    /\.(?:ClearingNominatedNodeNameAfterBinding|TaintTolerationComparisonOperators): \w+,\n\t+\}\)$/gm,
     '$&; shim.SwitchGates()',
   ),
 

@@ -1,17 +1,16 @@
 /** Completes a test's flags with those that upstream's test server sets by itself. */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { type Flag, lastValue, withDefaults } from './server.ts';
+import { type Flag, flagOf, lastValue, withDefaults } from './server.ts';
 
 const FILE_FLAG = /-file$|^auth\w+-config$/;
 const REPLACED = ['token-auth-file', 'etcd-servers', 'etcd-prefix', 'emulated-version'];
 
 /** `args` are --NAME=VALUE, with paths relative to `cwd`. The test's tokens are added to the file in `folder`. */
 export function serverFlags(args: readonly string[], folder: string, cwd: string): Flag[] {
-  const given = args.map((arg): Flag => {
-    const [name, value] = [arg.slice(2, arg.indexOf('=')), arg.slice(arg.indexOf('=') + 1)];
-    return [name, value !== '' && FILE_FLAG.test(name) ? resolve(cwd, value) : value];
-  });
+  const given = args
+    .map(flagOf)
+    .map(([name, value]): Flag => [name, value !== '' && FILE_FLAG.test(name) ? resolve(cwd, value) : value]);
   const tokens = lastValue(given, 'token-auth-file');
   if (tokens) appendFileSync(join(folder, 'tokens.csv'), readFileSync(tokens));
   const isIPv6 = lastValue(given, 'service-cluster-ip-range')?.split(',')[0]?.includes(':');

@@ -13,6 +13,8 @@ export type Flag = readonly [name: string, value: string];
 
 export interface Server {
   host: string;
+  /** Keeps the address and the objects. */
+  reconfigure(flags: readonly Flag[]): Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -21,6 +23,8 @@ export interface Store {
   name: string;
   /** The flags that its cluster has now. */
   settings?: string;
+  /** The process that has its data folder open. */
+  owner?: Server;
   remove?(): Promise<unknown>;
 }
 
@@ -30,6 +34,9 @@ export type StartServer = (flags: readonly Flag[], store: Store, log: string) =>
 export class Rejection extends Error {}
 
 export const argsOf = (flags: readonly Flag[]): string[] => flags.map(([name, value]) => `--${name}=${value}`);
+
+/** Reads --NAME=VALUE. */
+export const flagOf = (arg: string): Flag => [arg.slice(2, arg.indexOf('=')), arg.slice(arg.indexOf('=') + 1)];
 
 export const lastValue = (flags: readonly Flag[], name: string): string | undefined =>
   flags.findLast(([other]) => other === name)?.[1];

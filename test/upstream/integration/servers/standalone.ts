@@ -4,30 +4,46 @@ import { join } from 'node:path';
 import { freePort } from '../../../support/ports.ts';
 import { type Child, launchGunwale, launchReference } from './child.ts';
 import { SCRATCH } from './folders.ts';
-import { argsOf, type Server, type StartServer, untilReady } from './server.ts';
+import { argsOf, type Flag, type Server, type StartServer, untilReady } from './server.ts';
 
-/** `start` gets the flags for a free address. */
+/** Starts a program with the flags and those of a free address. `signal` ends it. */
 export async function serve(
-  start: (address: string[]) => Child,
+  start: (args: string[]) => Child,
+  flags: readonly Flag[],
   signal?: NodeJS.Signals,
 ): Promise<Server & { child: Child }> {
   const port = await freePort();
   const host = `https://127.0.0.1:${port}`;
-  const child = start([`--secure-port=${port}`, '--bind-address=127.0.0.1']);
-  try {
-    await untilReady(host, child);
-  } catch (error) {
-    await child.stop(signal);
-    throw error;
+  async function startWith(current: readonly Flag[]): Promise<Child> {
+    const child = start([...argsOf(current), `--secure-port=${port}`, '--bind-address=127.0.0.1']);
+    try {
+      await untilReady(host, child);
+    } catch (error) {
+      await child.stop(signal);
+      throw error;
+    }
+    return child;
   }
-  return { host, child, stop: () => child.stop(signal) };
+  const server = {
+    host,
+    child: await startWith(flags),
+    stop: (): Promise<void> => server.child.stop(signal),
+    async reconfigure(next: readonly Flag[]): Promise<void> {
+      await server.stop();
+      server.child = await startWith(next);
+    },
+  };
+  return server;
 }
 
-export const startOwnProcess: StartServer = (flags, store, log) => {
+/** A data folder takes one process, so a second server on a store replaces the first. */
+export const startOwnProcess: StartServer = async (flags, store, log) => {
+  await store.owner?.stop();
   const data = join(SCRATCH, store.name);
   store.remove ??= () => rm(data, { recursive: true, force: true });
-  const args = ['envtest-kube-apiserver', ...argsOf(flags), `--data=${data}`, '--replicas=1'];
-  return serve((address) => launchGunwale([...args, ...address], log));
+  const args = ['envtest-kube-apiserver', `--data=${data}`, '--replicas=1'];
+  store.owner = await serve((more) => launchGunwale([...args, ...more], log), flags);
+  return store.owner;
 };
 
 let etcd: Promise<string> | undefined;
@@ -44,6 +60,6 @@ async function startEtcd(): Promise<string> {
 /** kube-apiserver, which is killed because it takes long to shut down. */
 export const startReference: StartServer = async (flags, store, log) => {
   etcd ??= startEtcd();
-  const args = [...argsOf(flags), `--etcd-servers=${await etcd}`, `--etcd-prefix=/${store.name}`];
-  return serve((address) => launchReference('kube-apiserver', [...args, ...address], log), 'SIGKILL');
+  const args = [`--etcd-servers=${await etcd}`, `--etcd-prefix=/${store.name}`];
+  return serve((more) => launchReference('kube-apiserver', [...args, ...more], log), flags, 'SIGKILL');
 };

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"sort"
 
@@ -16,6 +17,7 @@ import (
 	"k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/rest"
 	components "k8s.io/component-base/compatibility"
+	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/kubernetes/cmd/kube-apiserver/app/options"
 )
 
@@ -96,6 +98,13 @@ func SwitchGates() {
 	if reply := Call("switch", map[string]any{"args": gateFlags()}); reply.Error != "" {
 		panic(reply.Error)
 	}
+}
+
+// OwnMetrics returns the metrics of the test's process.
+func OwnMetrics() ([]byte, error) {
+	recorder := httptest.NewRecorder()
+	legacyregistry.Handler().ServeHTTP(recorder, httptest.NewRequest("GET", "/metrics", nil))
+	return recorder.Body.Bytes(), nil
 }
 
 // HasBuiltIn reports whether the server's controllers replace upstream's in this test.
