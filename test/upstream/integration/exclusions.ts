@@ -114,6 +114,14 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
     // It needs the node lifecycle controller without taint eviction.
     tests: ['node TestEvictionForNoExecuteTaintAddedByUser/not_started'],
   },
+  {
+    // They expect metrics with a host name that they set in the server's memory.
+    tests: [
+      'apiserver/oidc TestJWKSMetricsCleanupOnIssuerRemoval',
+      'apiserver/oidc TestMultipleJWTAuthenticators',
+      'apiserver/oidc TestStructuredAuthenticationConfigReload',
+    ],
+  },
 ];
 
 const DOCUMENTED: readonly ExclusionGroup[] = [
@@ -150,6 +158,7 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
       'node TestEvictionForNoExecuteTaintAddedByUser',
       'node TestTaintBasedEvictions',
       'podgc TestTerminatingOnOutOfServiceNode',
+      'scheduler/plugins TestPreEnqueuePluginEventsToRegister 1.36',
       'servicecidr TestServiceAllocation',
       'volume TestPersistentVolumeClaimVolumeAttirbutesClassName',
     ],
@@ -176,6 +185,7 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
     'apiserver/cel TestStaticPolicyBlocksAPICreation',
     'apiserver/cel TestStaticPolicyComprehensive',
   ]),
+  refusedGate('NodeDeclaredFeatures', ['scheduler/filters TestNodeDeclaredFeaturesFilter/Feature_gate_disabled']),
   refusedGate('PodCertificateRequest', [
     'kubelet TestPodCertificateManager 1.36',
     'podcertificaterequests TestCleanerController 1.36',
@@ -230,6 +240,10 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
   {
     manual: { page: 'docs/compatibility.md', says: 'identity Lease is named after the cluster' },
     tests: ['controlplane TestCreateLeaseOnStart'],
+  },
+  {
+    manual: { page: 'docs/flags.md', says: 'outbound calls cannot use a Konnectivity proxy' },
+    tests: ['apiserver/oidc TestStructuredAuthenticationConfigCEL/egress_proxy_is_ok'],
   },
 ];
 

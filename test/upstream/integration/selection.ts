@@ -50,7 +50,7 @@ function named(index: TestIndex, args: readonly string[]): Selected[] {
   const special = TEST_SETTINGS.flatMap(({ tests, ...settings }) =>
     tests.flatMap((entry) => parseEntry(entry, index).map((test) => ({ ...test, settings }))),
   );
-  return (args.length > 0 ? args : [Object.keys(index).join()]).flatMap((arg) => {
+  const tests = (args.length > 0 ? args : [Object.keys(index).join()]).flatMap((arg) => {
     const [packageNames = '', ...path] = arg.split(':');
     const [pattern, ...cases] = path.join(':').split('/');
     // regex-dynamic: the caller's own argument
@@ -66,6 +66,7 @@ function named(index: TestIndex, args: readonly string[]): Selected[] {
       return { ...test, settings: Object.assign({}, PACKAGES.get(test.packageName), ...own), exclusions: [] };
     });
   });
+  return [...new Map(tests.map((test) => [[test.packageName, test.name, ...test.cases].join(' '), test])).values()];
 }
 
 export function selectTests(index: TestIndex, args: readonly string[]): Selected[] {

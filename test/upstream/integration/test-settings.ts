@@ -13,9 +13,13 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
     ],
   },
   {
-    // They restart the server, use client certificates, or need the server at the root of its host.
+    // They restart the server, use client certificates, or need the process's own host, limits or metrics.
     ownProcess: true,
     tests: [
+      'apiserver/flowcontrol TestConcurrencyIsolation',
+      'apiserver/flowcontrol TestConditionIsolation',
+      'apiserver/flowcontrol TestConfigConsumerFight',
+      'apiserver/flowcontrol TestPriorityLevelIsolation',
       'apiserver/podlogs TestPodLogsKubeletClientCertReload',
       'auth TestDiscoveryUpgradeBootstrapping',
       'client TestExecPluginRotationViaInformer',
@@ -69,9 +73,13 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
     ],
   },
   {
-    // They need the DaemonSet controller without the node lifecycle controller.
+    // They need one controller without another, and the workload controllers run only together.
     builtIn: [],
-    tests: ['daemonset TestNotReadyNodeDaemonDoesLaunchPod', 'daemonset TestUnschedulableNodeDaemonDoesLaunchPod'],
+    tests: [
+      'daemonset TestNotReadyNodeDaemonDoesLaunchPod',
+      'daemonset TestUnschedulableNodeDaemonDoesLaunchPod',
+      'endpointslice TestEndpointSliceMirroringSelectorTransition',
+    ],
   },
   {
     // They compute upstream's revision hash, and docs/compatibility.md says that Gunwale's differs.
