@@ -2,7 +2,15 @@ import http2, { type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:ht
 import { ClientResponse } from './client-response.ts';
 import type { Connection } from './connections.ts';
 import { Deadline, type Limits } from './deadline.ts';
-import { type Field, fieldsOf, MAX_HEADER_BYTES, passedHead, passedTarget, refusal } from './request-head.ts';
+import {
+  type Field,
+  fieldsOf,
+  MAX_HEADER_BYTES,
+  passedHead,
+  passedTarget,
+  refusal,
+  withoutBlanks,
+} from './request-head.ts';
 import type { UpstreamPool } from './upstream.ts';
 import { UpstreamRequest } from './upstream-request.ts';
 import type { ResponseHead } from './upstream-types.ts';
@@ -58,7 +66,7 @@ export function serveHttp2(
     stream.on('close', () => {
       if (--streams === 0 && !session.destroyed) deadline.set(limits.idle);
     });
-    forward(stream, headers, fieldsOf(rawHeaders), pool, connection);
+    forward(stream, headers, fieldsOf(rawHeaders).map(withoutBlanks), pool, connection);
     if (Math.random() < goAwayChance) connection.closeWhenIdle();
   });
 }

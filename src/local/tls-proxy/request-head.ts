@@ -1,5 +1,6 @@
 import { joinable } from '../../apiserver/request/repeated.ts';
 import type { FanOutOffer } from '../../protocol/fan-out.ts';
+import { trim } from '../../util/go-strings.ts';
 
 /** A header. Its name is in lower case. */
 export interface Field {
@@ -104,6 +105,15 @@ export function passedHead({ method, path, host, fields }: IncomingHead, client:
   if (cookies.length > 0) passed.push({ name: 'cookie', value: cookies.join('; ') });
   return { method: passedMethod(method), path, fields: [...passed, ...client] };
 }
+
+/**
+ * Go's HTTP/2 server keeps blanks around a value, which cannot be passed on. They are dropped where they mean nothing. Any
+ * other header may name an identity, so {@link refusal} rejects it.
+ */
+export const withoutBlanks = ({ name, value }: Field): Field => ({
+  name,
+  value: name === 'authorization' || STANDARD.test(name) ? trim(value, ' \t') : value,
+});
 
 /** RFC 9110, 5.5. */
 const isField = ({ name, value }: Field): boolean =>
