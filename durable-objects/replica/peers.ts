@@ -9,8 +9,11 @@ import { isolateMemory } from '../../src/util/memory-budget.ts';
 import type { CallDepth } from './call-depth.ts';
 import { successorIn } from './fence.ts';
 
-/** An unused connection is closed after this long, or as soon as the replica quiesces. */
-const IDLE_MS = 5_000;
+/**
+ * An unused connection is closed after this long, or as soon as the replica quiesces. A follower needs its own only for
+ * some reads, seconds apart, and each new connection is billed as two requests.
+ */
+const IDLE_MS = 30_000;
 /** Time without calls to an overloaded peer. Raft cannot give up on a member, so calls resume afterwards. */
 const OVERLOAD_PAUSE_MS = 1_000;
 /** Smaller frames are not charged to the memory budget. */

@@ -28,7 +28,7 @@ export class SharedLink implements ReplicaLink {
   call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const now = Date.now();
     const passive = operation.startsWith('peek');
-    if (!passive && now < this.#busyUntil) this.#channel.connect();
+    if (!passive && (now < this.#busyUntil || this.#channel.isOpen)) this.#channel.connect();
     if (!passive) this.#busyUntil = now + BUSY_MS;
     if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
     if (operation === 'peeklist') return this.#burst.call(operation, body, timeoutMs).finally(() => this.#burst.rest());

@@ -37,6 +37,8 @@ export interface ChannelEnds {
 export class Channel {
   readonly #ends: ChannelEnds;
   #connection: Connection | undefined;
+  /** Is about to end, and carries the calls until its successor is open. */
+  #ending: Connection | undefined;
 
   constructor(ends: ChannelEnds) {
     this.#ends = ends;
@@ -44,12 +46,14 @@ export class Channel {
 
   /** Whether a call would leave without waiting for a handshake. */
   get isOpen(): boolean {
-    return this.#connection?.isOpen === true;
+    return this.#ending !== undefined || this.#connection?.isOpen === true;
   }
 
-  /** Starts to connect, unless there is a connection. */
+  /** Starts to connect, unless there is a connection that will still be there for the next call. */
   connect(): void {
-    if (this.#connection === undefined) this.#connect();
+    if (this.#connection?.isOpen && Date.now() >= this.#connection.renewAt) this.#ending = this.#connection;
+    else if (this.#connection !== undefined) return;
+    this.#connect();
   }
 
   /**
@@ -57,7 +61,8 @@ export class Channel {
    * The error keeps the platform's `retryable` and `overloaded` flags.
    */
   async call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const connection = this.#connection ?? this.#connect();
+    if (this.#ending !== undefined && this.#connection?.isOpen) this.#leave(this.#ending);
+    const connection = this.#ending ?? this.#connection ?? this.#connect();
     const { id, response } = connection.call(operation, body);
     try {
       // A timer for each call costs the runtime a good part of the call, but it takes a request for hung that waits for nothing
@@ -72,7 +77,7 @@ export class Channel {
 
   /** Closes the connection, if there is one, as soon as every call on it is answered. */
   rest(): void {
-    if (this.#connection !== undefined) this.#leave(this.#connection);
+    for (const connection of [this.#ending, this.#connection]) if (connection !== undefined) this.#leave(connection);
   }
 
   #connect(): Connection {
@@ -84,6 +89,7 @@ export class Channel {
 
   #leave(connection: Connection): void {
     if (this.#connection === connection) this.#connection = undefined;
+    if (this.#ending === connection) this.#ending = undefined;
     connection.retire();
   }
 }
@@ -97,6 +103,8 @@ class Connection {
   #retired = false;
   #lost = false;
   isOpen = false;
+  /** From this time on, a call may be the last that it can carry. */
+  renewAt: number = Number.POSITIVE_INFINITY;
 
   call(operation: string, body: Uint8Array): { id: number; response: Promise<Uint8Array> } {
     const answer = settledElsewhere<Uint8Array>();
@@ -177,7 +185,9 @@ class Connection {
 
   #watchIdleness({ idleMs = IDLE_MS, lifeMs = LIFE_MS }: ChannelEnds, idle: () => void): () => void {
     const end = Date.now() + lifeMs;
-    let [seen, unused] = [0, 0];
+    this.renewAt = end - idleMs;
+    // Dialling counts as use, or a call that an older connection would carry could find a new one closed.
+    let [seen, unused] = [-1, 0];
     const timer = setInterval(() => {
       unused = seen === this.#last ? unused + 1 : 0;
       if (Date.now() >= end || (unused >= IDLE_CHECKS && this.#waiting.size === 0)) idle();

@@ -1,0 +1,96 @@
+/** Plain calls and handshakes are billed as requests, so steady traffic must need few of them at any pace. */
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { CallDepth } from '../../../durable-objects/replica/call-depth.ts';
+import { Peers } from '../../../durable-objects/replica/peers.ts';
+import { SharedLink } from '../../../src/keyspace/shared-link.ts';
+import { serveChannel } from '../../../src/protocol/channel.ts';
+
+const BODY = new Uint8Array(8);
+const HANDSHAKE_MS = 100;
+
+class End extends EventTarget {
+  other!: End;
+  readonly openedAt = Date.now();
+  closedAt: number | undefined;
+  accept(): void {}
+  send(data: Uint8Array): void {
+    const { buffer } = data.slice();
+    queueMicrotask(() => this.other.dispatchEvent(new MessageEvent('message', { data: buffer })));
+  }
+  close(): void {
+    this.closedAt ??= Date.now();
+  }
+}
+
+class MockReplica {
+  readonly sockets: End[] = [];
+  plainCalls = 0;
+  refusesSockets = false;
+
+  readonly call = async (): Promise<Uint8Array> => {
+    this.plainCalls++;
+    return BODY;
+  };
+
+  readonly upgrade = async (): Promise<Response> => {
+    await new Promise((resolve) => setTimeout(resolve, HANDSHAKE_MS));
+    if (this.refusesSockets) throw new Error('refused');
+    const [client, server] = [new End(), new End()];
+    [client.other, server.other] = [server, client];
+    this.sockets.push(client);
+    serveChannel(server as never, async (_, body) => body, vi.fn());
+    return { status: 101, webSocket: client } as never;
+  };
+}
+
+let replica: MockReplica;
+let link: SharedLink;
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  replica = new MockReplica();
+  link = new SharedLink(() => replica, vi.fn());
+});
+afterEach(() => void vi.useRealTimers());
+
+const propose = (): Promise<Uint8Array> => link.call('propose', BODY, 2_000);
+
+async function repeat(call: () => Promise<Uint8Array>, gapsMs: number[], seconds: number): Promise<void> {
+  for (let [i, end] = [0, Date.now() + seconds * 1000]; Date.now() < end; i++) {
+    expect(await call()).toEqual(BODY);
+    await vi.advanceTimersByTimeAsync(gapsMs[i % gapsMs.length]!);
+  }
+}
+
+it.each([[[40]], [[2_000]], [[2_990]], [[2_000, 3_000]]])(
+  "an isolate's calls, %j ms apart, stay on sockets as those reach the end of their lives",
+  async (gapsMs) => {
+    await repeat(propose, gapsMs, 5);
+    replica.plainCalls = 0;
+    await repeat(propose, gapsMs, 60);
+    expect([replica.plainCalls, replica.sockets.length]).toEqual([0, 4]);
+    await vi.advanceTimersByTimeAsync(3_500);
+    for (const { openedAt, closedAt } of replica.sockets) expect(closedAt! - openedAt).toBeLessThanOrEqual(20_000);
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);
+
+it('a socket whose successor does not open still ends in time, and calls go on without one', async () => {
+  vi.spyOn(console, 'error').mockImplementation(() => undefined);
+  await repeat(propose, [1_000], 5);
+  Object.assign(replica, { plainCalls: 0, refusesSockets: true });
+  await repeat(propose, [1_000], 20);
+  expect(replica.sockets.map(({ openedAt, closedAt }) => closedAt! - openedAt)).toEqual([20_000 - HANDSHAKE_MS]);
+  expect(replica.plainCalls).toBe(4);
+});
+
+it('a follower keeps its socket to the leader between sparse reads, until it quiesces', async () => {
+  const env = { REPLICA: { getByName: () => ({ call: replica.call, fetch: replica.upgrade }) } };
+  const identity = { tenant: 't', shard: 'main', id: 2, token: '', state: 'started' } as const;
+  const peers = new Peers(env as never, identity, new CallDepth(vi.fn()), vi.fn(), vi.fn());
+  await repeat(() => peers.post(1, BODY, 2_000), [6_000, 20_000], 120);
+  expect([replica.plainCalls, replica.sockets.length, peers.isConnected(1)]).toEqual([1, 1, true]);
+  peers.disconnect();
+  await vi.advanceTimersByTimeAsync(0);
+  expect([replica.sockets[0]!.closedAt, vi.getTimerCount()]).toEqual([Date.now(), 0]);
+});
