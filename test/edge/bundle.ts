@@ -1,9 +1,10 @@
 /** Builds what `wrangler deploy` would upload. */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { withLock } from '../../src/local/build/build-lock.mjs';
 import { CHECKOUT } from '../runner/execute.ts';
 import type { InvocationLimits, LogSettings } from './model.ts';
 
@@ -46,6 +47,8 @@ interface UploadMetadata {
 }
 
 export const CACHE = join(CHECKOUT, 'node_modules/.cache/gunwale-edge');
+/** For programs that load wrangler: compiling its 15 MB is a third of its start. */
+export const COMPILE_CACHE = { NODE_COMPILE_CACHE: join(CACHE, 'compiled') };
 
 const ASSETS = 'build/assets';
 const INPUT_FILES = ['wrangler.toml', 'package.json', 'package-lock.json', 'tsconfig.json'];
@@ -62,11 +65,14 @@ const OFFLINE = { WRANGLER_SEND_METRICS: 'false', WRANGLER_SEND_ERROR_REPORTS: '
 export async function buildBundle(project = CHECKOUT, isolatesClusters = false): Promise<Bundle> {
   const folder = join(CACHE, 'bundles', digest([resolve(project), String(isolatesClusters)]));
   const upload = join(folder, `${digest(inputsOf(project))}.upload`);
-  if (!existsSync(upload) || (assetsOf(project) && !existsSync(join(project, ASSETS)))) {
-    mkdirSync(folder, { recursive: true });
+  const isBuilt = (): boolean => existsSync(upload) && (!assetsOf(project) || existsSync(join(project, ASSETS)));
+  const build = async (): Promise<void> => {
+    if (isBuilt()) return;
     for (const name of readdirSync(folder)) if (name.endsWith('.upload')) rmSync(join(folder, name), { force: true });
     await dryRun(project, upload, isolatesClusters ? ['src/isolating-worker.ts'] : []);
-  }
+  };
+  // Suites that start together wait for one build.
+  if (!isBuilt()) await withLock(folder, 'upload', () => undefined, build);
   const body = readFileSync(upload);
   const boundary = body.subarray(2, body.indexOf('\r\n')).toString();
   const headers = { 'content-type': `multipart/form-data; boundary=${boundary}` };
@@ -115,12 +121,13 @@ async function dryRun(project: string, upload: string, entry: string[]): Promise
   const work = mkdtempSync(`${upload}-`);
   const output = join(work, 'upload');
   const wrangler = join(CHECKOUT, 'node_modules/wrangler/bin/wrangler.js');
-  const options = { cwd: project, env: { ...process.env, ...OFFLINE, WRANGLER_LOG_PATH: work, NODE_ENV: undefined } };
+  const env = { ...process.env, ...OFFLINE, ...COMPILE_CACHE, WRANGLER_LOG_PATH: work, NODE_ENV: undefined };
   try {
     await promisify(execFile)(
       process.execPath,
-      [wrangler, 'deploy', ...entry, '--dry-run', '--outfile', output],
-      options,
+      // The rig does not read source maps, which are three quarters of an upload.
+      [wrangler, 'deploy', ...entry, '--dry-run', '--upload-source-maps=false', '--outfile', output],
+      { cwd: project, env },
     );
     renameSync(output, upload);
   } finally {

@@ -20,7 +20,7 @@ import { gunwale, launch, outputOf, type Running } from '../e2e/cli/run.ts';
 import { MockCloudflare } from '../support/cloudflare/api.ts';
 import { CUSTOM_HOST, openZone, WORKERS_HOST, type Zone } from '../support/cloudflare/zone.ts';
 import { releaseFolder } from '../support/release.ts';
-import { buildBundle } from './bundle.ts';
+import { buildBundle, COMPILE_CACHE } from './bundle.ts';
 import { startRig } from './rig.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
@@ -55,7 +55,7 @@ async function errorOf({ ended }: Running): Promise<string> {
 beforeAll(async () => {
   zone = await openZone(join(folder, 'zone'), () => cloudflare.rig!);
   mkdirSync(join(folder, 'tmp'));
-  env = { ...zone.env, ...(await cloudflare.listen()), TMPDIR: join(folder, 'tmp') };
+  env = { ...zone.env, ...(await cloudflare.listen()), ...COMPILE_CACHE, TMPDIR: join(folder, 'tmp') };
   writeFileSync(
     join(folder, 'tokens.csv'),
     Array.from({ length: 500 }, (_, i) => `token-${i},user-${i},${i}\n`).join(''),

@@ -1,0 +1,6 @@
+export function withLock(
+  root: string,
+  name: string,
+  say: (line: string) => void,
+  step: () => Promise<void>,
+): Promise<void>;
