@@ -99,7 +99,9 @@ export class Levels {
     let shares = 0;
     for (const { shares: own } of index.levels.values()) shares += own;
     for (const [name, level] of this.#levels) {
-      if (!index.levels.has(name) && level.executing.size === 0 && level.waiting === 0) this.#levels.delete(name);
+      if (index.levels.has(name) || level.executing.size > 0 || level.waiting > 0) continue;
+      this.#levels.delete(name);
+      this.#metrics.levelRemoved(name);
     }
     for (const [name, config] of index.levels) {
       const level = this.#levels.get(name) ?? new Level(config, queuesOf(config, index));
@@ -171,7 +173,7 @@ export class Levels {
   finish(ticket: Admitted, now: number): boolean {
     const level = this.#levels.get(ticket.classification.level.name);
     if (level === undefined || !level.executing.delete(ticket)) return false;
-    level.take(-ticket.seats, 0);
+    this.#occupy(level, -ticket.seats, now);
     ticket.counts.executing(-1);
     ticket.counts.seatsExecuting(-ticket.seats);
     level.queues?.finish(ticket, now, level.seats);
@@ -196,6 +198,12 @@ export class Levels {
     ticket.counts.rejected(why);
   }
 
+  #occupy(level: Level, seats: number, now: number): void {
+    level.take(seats, 0);
+    const { name, exempt } = level.config;
+    if (!exempt) this.#metrics.seatsUsed(name, level.seatsInUse / Math.max(1, level.seats), now);
+  }
+
   #wait(level: Level, { seats, counts }: Admitted, requests: 1 | -1): void {
     level.take(0, requests * seats);
     counts.inQueue(requests);
@@ -215,7 +223,7 @@ export class Levels {
   #start(level: Level, ticket: Admitted, now: number): void {
     ticket.started = now;
     level.executing.add(ticket);
-    level.take(ticket.seats, 0);
+    this.#occupy(level, ticket.seats, now);
     level.counts.dispatched++;
     ticket.counts.dispatched();
     ticket.counts.executing(1);

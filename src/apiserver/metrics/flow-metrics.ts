@@ -15,6 +15,7 @@ const MAX_CACHED_FLOWS = 200;
 const seconds = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30];
 const seats = [1, 2, 4, 8, 16, 32, 64, 100];
 const lengths = [0, 10, 25, 50, 100, 250, 500, 1000];
+const shares = [0, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1];
 const flow = ['flow_schema', 'priority_level'];
 const name = (rest: string) => `apiserver_flowcontrol_${rest}`;
 const gauge = (rest: string, help: string) => new Series('gauge', name(rest), help, flow);
@@ -48,6 +49,14 @@ export class FlowMetrics {
     seconds,
   );
   readonly #estimates = new Histogram(name('work_estimated_seats'), 'Seats that requests were given.', flow, seats);
+  readonly #utilization = new Histogram(
+    name('priority_level_seat_utilization'),
+    'Share of the seats of a level that is in use, observed every nanosecond.',
+    ['phase', 'priority_level'],
+    shares,
+  );
+  /** By level: the share of its seats in use, and the time in ms up to which that has been observed. */
+  readonly #usage = new Map<string, { share: number; since: number }>();
   readonly #limits: Readonly<Record<keyof LevelSeats, Series>> = {
     current: limit('current_limit_seats', 'Seats of a level now, in this isolate.'),
     lower: limit('lower_limit_seats', 'Seats that a level never lends.'),
@@ -85,6 +94,23 @@ export class FlowMetrics {
     for (const [kind, series] of Object.entries(this.#limits)) series.set([level], limits[kind as keyof LevelSeats]);
   }
 
+  /** Notes the share of a level's seats that is in use from now on. */
+  seatsUsed(level: string, share: number, now: number): void {
+    const last = this.#usage.get(level) ?? { share, since: now };
+    const nanoseconds = Math.round((now - last.since) * 1e6);
+    if (nanoseconds > 0) this.#utilization.observe(['executing', level], last.share, nanoseconds);
+    this.#usage.set(level, { share, since: Math.max(now, last.since) });
+  }
+
+  levelRemoved(level: string): void {
+    this.#usage.delete(level);
+  }
+
+  /** Observes the time since each level's last change. */
+  advance(now: number): void {
+    for (const [level, { share }] of this.#usage) this.seatsUsed(level, share, now);
+  }
+
   families(): (Series | Histogram)[] {
     return [
       this.#executing,
@@ -95,6 +121,7 @@ export class FlowMetrics {
       this.#dispatched,
       this.#limits.lower,
       this.#limits.nominal,
+      this.#utilization,
       this.#rejected,
       this.#runs,
       this.#lengths,

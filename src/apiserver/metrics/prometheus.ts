@@ -118,8 +118,8 @@ export class Histogram implements Family {
     this.#bounds = bounds;
   }
 
-  observe(values: readonly string[], value: number): void {
-    this.#count(this.#bucketsOf(keyOf(values)), value);
+  observe(values: readonly string[], value: number, times = 1): void {
+    this.#count(this.#bucketsOf(keyOf(values)), value, times);
   }
 
   /** Creates a series without observations. */
@@ -144,12 +144,12 @@ export class Histogram implements Family {
     return made;
   }
 
-  #count(buckets: Buckets, value: number): void {
+  #count(buckets: Buckets, value: number, times = 1): void {
     let at = 0;
     while (at < this.#bounds.length && value > this.#bounds[at]!) at++;
-    if (at < this.#bounds.length) buckets.counts[at]!++;
-    buckets.sum += value;
-    buckets.count++;
+    if (at < this.#bounds.length) buckets.counts[at]! += times;
+    buckets.sum += value * times;
+    buckets.count += times;
   }
 
   samples(): Sample[] {

@@ -40,6 +40,7 @@ async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Famil
     sources?.queues(),
     sources?.process(),
   ]);
+  metrics.flows.advance(deps.now().getTime());
   metrics.requests.initialize();
   metrics.admission.podSecurity.initialize();
   metrics.loops.initialize(queues.map(({ name }) => name));
