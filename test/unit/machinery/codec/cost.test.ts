@@ -78,7 +78,8 @@ describe('the limit on values', () => {
   test('holds for an object that grows by patches', async () => {
     const app = await testApp();
     const path = '/api/v1/namespaces/default/serviceaccounts';
-    await app.call('POST', path, { metadata: { name: 'a' }, imagePullSecrets: times(80_000, () => ({})) });
+    // Twice as many still fit the limit on size.
+    await app.call('POST', path, { metadata: { name: 'a' }, imagePullSecrets: times(76_000, () => ({})) });
     const copy = [{ op: 'copy', from: '/imagePullSecrets', path: '/secrets' }];
     const { status, body } = await app.call('PATCH', `${path}/a`, copy, {
       'content-type': 'application/json-patch+json',
