@@ -110,8 +110,10 @@ export class FlowControl {
       if (levels.abandon(ticket, 'cancelled', now())) turn.resolve(false);
       else this.#finish(levels, ticket);
     });
-    if (ticket.started !== undefined || (await this.#wait(levels, ticket, turn))) return { done };
-    return refused(tenant, level.name, now());
+    if (ticket.started !== undefined) return { done };
+    if (!(await this.#wait(levels, ticket, turn))) return refused(tenant, level.name, now());
+    await pollNetwork();
+    return { done };
   }
 
   /** Remembers how large a collection is; `more` objects followed the page that was read. */
@@ -172,6 +174,12 @@ export class FlowControl {
     return made;
   }
 }
+
+/**
+ * The runtime reads the network only when nothing is ready to run. Without this pause, a level whose requests need no
+ * network would empty its whole queue before a request of another level is seen.
+ */
+const pollNetwork = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
 
 /** Counts a refusal of a level; gives the seconds after which its client should try again. */
 function refused({ refusals }: Tenant, level: string, now: number): number {

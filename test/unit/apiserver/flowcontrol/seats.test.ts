@@ -61,3 +61,15 @@ it('seat utilization is weighted by nanoseconds, up to the scrape', async () => 
     ]),
   );
 });
+
+it('a queue of requests that need no I/O lets the event loop run, and a free seat is taken at once', async () => {
+  const { enter } = setUp(() => 0);
+  let served = 0;
+  const servedAtNextTask = new Promise((resolve) => setTimeout(() => resolve(served), 0));
+  const serve = async (): Promise<void> => {
+    (await enter()).done();
+    served++;
+  };
+  await Promise.all(Array.from({ length: 6 }, serve));
+  expect([await servedAtNextTask, served]).toEqual([2, 6]);
+});
