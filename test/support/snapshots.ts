@@ -73,10 +73,10 @@ export class TestCluster implements ManagedCluster {
     return new TestCluster(deployment, await deployment.create(`c${crypto.randomUUID()}`, settings));
   }
 
-  /** GET, or POST with a body. */
-  async api(path: string, body?: object): Promise<KubeObject> {
+  /** GET, or `method` with a body. */
+  async api(path: string, body?: object, method = 'POST'): Promise<KubeObject> {
     const init = body && {
-      method: 'POST',
+      method,
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify(body),
     };

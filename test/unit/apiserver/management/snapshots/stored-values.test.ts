@@ -79,7 +79,20 @@ it('restores a schema that is deeper than a request may be only for a user who m
 it('restores an object whose selectable fields take more than the object', async () => {
   const cluster = await create();
   const involvedObject = { namespace: 'default', name: 'x'.repeat(2_500_000) };
-  await cluster.api(`${CORE}/events`, { metadata: { name: 'a' }, involvedObject });
+  // Only an earlier release could create an object of this size, but the API may still write it.
+  const object = {
+    kind: 'Event',
+    apiVersion: 'v1',
+    metadata: { name: 'a', namespace: 'default', uid: 'a' },
+    involvedObject,
+  };
+  const namespace = { kind: 'Namespace', apiVersion: 'v1', metadata: { name: 'default', uid: 'n' } };
+  const entries = [
+    { resource: 'namespaces', object: namespace },
+    { resource: 'events', object },
+  ];
+  await cluster.restore(fileOf([HEADER, ...entries.map((entry) => JSON.stringify(entry))]));
+  await cluster.api(`${CORE}/events/a`, { ...object, message: 'changed' }, 'PUT');
   const before = await cluster.records();
   await cluster.restore(await cluster.save());
   expect((await cluster.records())['/registry/events/default/a'] === before['/registry/events/default/a']).toBe(true);
