@@ -1,10 +1,11 @@
 /** Lets Node.js load the Worker's modules as the bundler does. Vite's transform would slow every call between modules. */
 import { readFileSync } from 'node:fs';
 import { registerHooks } from 'node:module';
+import { fileURLToPath } from 'node:url';
 import { hasState, withReset } from './module-state.ts';
 
 const CHECKOUT = new URL('../../../', import.meta.url).href;
-const RUNTIME_MODULE = `${CHECKOUT}test/faults/simulation/cloudflare-workers.ts`;
+const RUNTIME_MODULE = import.meta.resolve('../../faults/simulation/cloudflare-workers.ts');
 
 let isRegistered = false;
 
@@ -21,7 +22,7 @@ export function registerLoader(): void {
     },
     load(url, context, next) {
       const file = url.replace(CHECKOUT, '');
-      const text = (): string => readFileSync(new URL(url), 'utf8');
+      const text = (): string => readFileSync(fileURLToPath(url), 'utf8');
       if (hasState(file)) return { format: 'module-typescript', source: withReset(file, text()), shortCircuit: true };
       if (file.endsWith('.sql'))
         return { format: 'module', source: `export default ${JSON.stringify(text())};`, shortCircuit: true };

@@ -28,7 +28,10 @@ export const STATE: Readonly<Record<string, readonly string[]>> = {
   'src/util/watch-quota.ts': ['watchQuota'],
 };
 
-/** In the order of evaluation, so that a cache registers with the new memory budget. */
+/**
+ * In the order of evaluation, so that a cache registers with the new memory budget.
+ * @public Imported by the code that {@link withReset} adds.
+ */
 export const resets: (() => void)[] = [];
 
 export function resetModuleState(): void {

@@ -15,7 +15,11 @@ for (const name of ['setTimeout', 'setInterval'] as const) {
     started.add(timer);
     return timer;
   };
-  Reflect.set(globalThis, name, new Proxy(Reflect.get(globalThis, name), { apply }));
+  Reflect.set(
+    globalThis,
+    name,
+    new Proxy<Parameters<typeof apply>[0]>(Reflect.get(globalThis, name as string), { apply }),
+  );
 }
 
 function cancelTimers(): void {
