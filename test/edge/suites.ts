@@ -2,7 +2,7 @@
 import { LATER_RELEASES } from '../reference/release.ts';
 import type { Command } from '../runner/execute.ts';
 import { networkNamespace, program, type Requirement } from '../runner/requirements.ts';
-import { node, type Suite, vitest } from '../runner/suite.ts';
+import { mostlyWaiting, node, type Suite, vitest } from '../runner/suite.ts';
 import { applyManifests, downloadManifests } from '../upstream/suites.ts';
 import { helmSource, ROLLOUT } from './acceptance/helm.ts';
 
@@ -75,7 +75,7 @@ export const edgeRollout = (): Suite => clients('edge-rollout', [...SHORT_RTT, '
 
 export function edgeShort(): Suite[] {
   return [
-    edgeTests([SMOKE, DEPLOY, DELETION, AGENT, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`)),
+    mostlyWaiting(edgeTests([SMOKE, DEPLOY, DELETION, AGENT, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`))),
     { ...edgeTests([DEPLOY]), name: 'edge-deploy' },
     {
       name: 'egress',
@@ -84,7 +84,7 @@ export function edgeShort(): Suite[] {
       requires: [networkNamespace],
     },
     clients('edge-clients', SHORT_RTT),
-    transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS),
+    mostlyWaiting(transcripts('edge-transcripts', SHORT_RTT, SHORT_TRANSCRIPTS)),
   ];
 }
 

@@ -30,6 +30,11 @@ export const measurement: Pick<Suite, 'parse' | 'verbose'> = {
   verbose: true,
 };
 
+export const mostlyWaiting = (suite: Suite): Suite => ({ ...suite, cores: 1 / 3 });
+
+/** For a suite with a process per core. It leaves room for one that also waits. */
+export const computing = (suite: Suite): Suite => ({ ...suite, cores: 4 / 3 });
+
 /** Runs a file of the checkout in this Node.js. */
 export function node(file: string, ...args: string[]): Command {
   return [process.execPath, join(CHECKOUT, file), ...args];

@@ -21,7 +21,7 @@ import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
 import { CHECKOUT, type Command } from './execute.ts';
 import { networkNamespace, program } from './requirements.ts';
-import { measurement, node, type Suite, select, vitest, withCluster } from './suite.ts';
+import { computing, measurement, mostlyWaiting, node, type Suite, select, vitest, withCluster } from './suite.ts';
 
 /** What `npm test` runs of the checks, transcripts and end-to-end files. The CI tier runs all the others. */
 const QUICK_CHECKS = ['lint', 'types', 'types-console'];
@@ -63,9 +63,6 @@ function sideBySide(minutes: number, suites: readonly Suite[]): Suite[] {
   const cache = { NODE_COMPILE_CACHE: join(CHECKOUT, 'node_modules/.cache/gunwale/node') };
   return withTimeout(minutes, suites).map((base) => ({ cores: 2 / 3, ...base, env: { ...cache, ...base.env } }));
 }
-
-const mostlyWaiting = (base: Suite): Suite => ({ ...base, cores: 1 / 3 });
-const computing = (base: Suite): Suite => ({ ...base, cores: 4 / 3 });
 
 /** `--kubernetes-version=RELEASE` among the arguments is for the server. */
 export function transcripts(name: string, args: readonly string[]): Suite {
