@@ -1,4 +1,4 @@
-import { copyFileSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { checks, formatter } from '../../runner/check.ts';
@@ -33,7 +33,7 @@ function checkout(files: Record<string, string>): string {
     'durable-objects/main.ts': SOURCE,
     ...files,
   });
-  for (const file of CONFIGURATION) copyFileSync(join(CHECKOUT, file), join(root, file));
+  for (const file of CONFIGURATION) cpSync(join(CHECKOUT, file), join(root, file));
   symlinkSync(join(CHECKOUT, 'node_modules'), join(root, 'node_modules'));
   return root;
 }
