@@ -97,7 +97,7 @@ export interface ClusterOptions {
   clusterSigningDuration?: string | undefined;
   /** AuthenticationConfiguration: OpenID issuers and anonymous access */
   authenticationConfig?: string | undefined;
-  /** serve requests without credentials as system:anonymous (true) */
+  /** serve requests without credentials as system:anonymous; off with AlwaysAllow (true) */
   anonymousAuth?: boolean | undefined;
   /** OpenID issuer whose tokens are accepted */
   oidcIssuerUrl?: string | undefined;

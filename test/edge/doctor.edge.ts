@@ -78,7 +78,11 @@ test('Ctrl-C still deletes the test objects', async () => {
 });
 
 test('authentication fails if anyone may read Secrets', async () => {
-  await rig.provision({ authorization: { authorizers: [{ type: 'AlwaysAllow', name: 'alwaysallow' }] } });
+  const conditions = [{ path: '/readyz' }, { path: '/api/v1/namespaces/default/secrets' }];
+  await rig.provision({
+    authentication: { anonymous: { enabled: true, conditions } },
+    authorization: { authorizers: [{ type: 'AlwaysAllow', name: 'alwaysallow' }] },
+  });
   await expect(run(authentication)).rejects.toThrow('an anonymous request may list Secrets');
 });
 

@@ -14,11 +14,14 @@ const anonymousUser = (): UserInfo => ({ name: ANONYMOUS, groups: [UNAUTHENTICAT
 
 /**
  * The user of requests without credentials; what it may see is up to authorization. Throws Unauthorized where the
- * configuration has none, or none for the path.
+ * configuration has none, or none for the path. AlwaysAllow would give it every permission, so it then gets only listed paths.
  */
 export function anonymous({ config, path }: Pick<AuthenticationDeps, 'config' | 'path'>): Authenticated {
   const { enabled, conditions } = config.authentication.anonymous;
-  const allowed = enabled && (conditions.length === 0 || conditions.some((condition) => condition.path === path));
-  if (!allowed) throw unauthorized();
+  const allowed =
+    conditions.length === 0
+      ? !config.authorization.authorizers.some(({ type }) => type === 'AlwaysAllow')
+      : conditions.some((condition) => condition.path === path);
+  if (!enabled || !allowed) throw unauthorized();
   return { user: anonymousUser() };
 }

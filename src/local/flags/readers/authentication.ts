@@ -40,7 +40,11 @@ const requiredClaim = converted(string('KEY=VALUE'), (text): [string, string] =>
 
 export const authenticationFlags = {
   'authentication-config': { type: file, help: 'AuthenticationConfiguration: OpenID issuers and anonymous access' },
-  'anonymous-auth': { type: bool, default: 'true', help: 'serve requests without credentials as system:anonymous' },
+  'anonymous-auth': {
+    type: bool,
+    default: 'true',
+    help: 'serve requests without credentials as system:anonymous; off with AlwaysAllow',
+  },
   'oidc-issuer-url': { type: optional, help: 'OpenID issuer whose tokens are accepted' },
   'oidc-client-id': { type: optional, help: 'audience of its tokens' },
   'oidc-ca-file': { type: file, help: "the issuer's CA, in place of the public roots" },
