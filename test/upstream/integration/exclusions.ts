@@ -44,6 +44,7 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
       'controlplane TestCRDOpenAPI',
       'disruption TestEmptySelector/v1beta1',
       'disruption TestSelectorsForPodsWithoutLabels/v1beta1',
+      'namespace TestUpdateResourceInDeletedNamespace 1.37',
       'pvc Test_UpgradePVC',
       'service Test_UpgradeService',
       'servicecidr TestMigrateService',
@@ -67,7 +68,9 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
   {
     // They put code into the server, call it as a function, or set its variables.
     tests: [
+      'apiserver/admissionwebhook TestWebhookConnectionPoolIPReuse 1.37',
       'apiserver/admissionwebhook TestWebhookLoadBalance',
+      'apiserver/admissionwebhook TestWebhookLoadBalanceAcrossEndpoints 1.37',
       'apiserver/openapi TestEnablingOpenAPIEnumTypes',
       'auth TestConstrainedImpersonation',
       'auth TestGetsSelfAttributes',
@@ -90,7 +93,11 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
   },
   {
     // They start no kube-apiserver.
-    tests: ['apiserver/apply TestAllKnownVersionsAreInMappings', 'controlplane TestGenericControlplaneStartUp'],
+    tests: [
+      'apiserver/apidefinitions TestContainsAll 1.37',
+      'apiserver/apply TestAllKnownVersionsAreInMappings',
+      'controlplane TestGenericControlplaneStartUp',
+    ],
   },
   {
     // Upstream skips them.
@@ -165,6 +172,7 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
   },
   refusedGate('CBORServingAndStorage', [
     'apiextensions TestCBORStorageEnablement',
+    'apiserver TestCBORNonResourceEndpoints 1.37',
     'apiserver TestNondeterministicResponseEncoding',
     'apiserver/admissionwebhook TestWebhookAdmissionWithCBOR',
     'apiserver/apply TestApplyStatusWithCBOR',
@@ -173,12 +181,24 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
     'client TestDynamicClientWatchWithCBOR',
     'controlplane TestFlagz/cbor',
     'controlplane TestStatusz/cbor',
+    'controlplane/audit TestAuditCBORPatch 1.37',
   ]),
   refusedGate('GenericWorkload', [
     'job TestJobAdmissionParallelismUpdate 1.36',
+    'job TestJobDelegatedPodGroup 1.37',
     'job TestJobGangScheduling',
+    'job TestJobGangSchedulingElasticScaling 1.37',
+    'job TestJobGangSchedulingSuspendResume 1.37',
     'scheduler/preemption TestPodGroupPreemption 1.36',
   ]),
+  refusedGate('APIServerWebhookAuthenticationToken', ['auth TestServiceAccountTokenAttestations 1.37']),
+  refusedGate('InPlacePodVerticalScalingSchedulerPreemption', [
+    'scheduler/preemption TestDeferredResizePodPreemption 1.37',
+    'scheduler/preemption TestDeferredResizeQueueingHints 1.37',
+    'scheduler/preemption TestDeferredResizeNodePreemptionPolicy 1.37',
+    'scheduler/preemption TestDeferredResizeQueueingHandlers 1.37',
+  ]),
+  refusedGate('StatefulSetRecreateStrategy', ['statefulset TestRecreateStatefulSetUpdate 1.37']),
   refusedGate('ManifestBasedAdmissionControlConfig', [
     'apiserver/admissionwebhook TestStaticWebhookBlocksAPICreation',
     'apiserver/admissionwebhook TestStaticWebhookComprehensive',

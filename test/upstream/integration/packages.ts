@@ -32,7 +32,9 @@ export const PACKAGES: ReadonlyMap<string, Settings> = new Map([
     events evictions kubelet metrics network podcertificaterequests pods pvc quota scale secrets service serviceaccount
     staleness storageclasses`,
   ),
-  ...each({}, RELEASE === '1.36' ? 'configmap' : 'apiserver/apidefinitions podautoscaler'),
+  ...(RELEASE === '1.36'
+    ? each({}, 'configmap')
+    : [...each({}, 'podautoscaler'), ...each({ dropsGates: true }, 'apiserver/apidefinitions')]),
   // These configure the scheduler, or add plugins to it.
   ...each(
     {},

@@ -49,6 +49,7 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'scheduler/filters TestNodeDeclaredFeaturesFilter',
       'scheduler/filters TestUnschedulablePodBecomesSchedulable',
       'scheduler/preemption TestAsyncPreemption',
+      'scheduler/preemption TestInterPodAffinityPreemption 1.37',
       'scheduler/preemption TestPreemption',
       'scheduler/preemption TestPreemptionRespectsBindingPod',
       'scheduler/preemption TestPreemptionRespectsWaitingPod',

@@ -1,4 +1,5 @@
 /** Changes to the text of upstream's tests. None may remove what a test asserts about the server, or add a line. */
+import { RELEASE } from '../../../reference/release.ts';
 
 export interface Edit {
   folder: string;
@@ -53,6 +54,12 @@ export const EDITS: readonly Edit[] = [
     'map[bool]string{false: $&, true: "--anonymous-auth=true"}[tc.disableDualWriteGate]',
   ),
 
+  // Gates that are set in the test reach the server one by one, so that those which it refuses can be dropped.
+  ...edit(
+    RELEASE === '1.36' ? [] : ['apiserver/apidefinitions'],
+    /(server, err := apiservertesting\.StartTestServer\([\s\S]{0,300}?)"--feature-gates=AllAlpha=true,AllBeta=true",/,
+    'shim.EnableAllGates(t); $1',
+  ),
   // The test reads its own controller's metrics from the server, with which it expects to share a process.
   ...edit(
     ['clustertrustbundles'],

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apiserver/pkg/util/feature"
 	"k8s.io/client-go/rest"
 	components "k8s.io/component-base/compatibility"
+	gatetesting "k8s.io/component-base/featuregate/testing"
 	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/kubernetes/cmd/kube-apiserver/app/options"
 )
@@ -91,6 +92,11 @@ func Start(t any, dir, store string, args []string) (*rest.Config, func(), error
 	config := &rest.Config{Host: reply.Host, BearerToken: reply.Token, QPS: -1, DisableCompression: true}
 	config.CAData, config.ContentType = ca, "application/vnd.kubernetes.protobuf"
 	return config, func() { Call("stop", map[string]any{"id": reply.ID}) }, err
+}
+
+// EnableAllGates turns on the alpha and beta gates until the test ends.
+func EnableAllGates(t gatetesting.TB) {
+	gatetesting.SetFeatureGatesDuringTest(t, feature.DefaultFeatureGate, gatetesting.FeatureOverrides{"AllAlpha": true, "AllBeta": true})
 }
 
 // SwitchGates gives the test's current gates to its latest server, if it has one.
