@@ -68,7 +68,7 @@ async function report(test: Selected): Promise<Result> {
 }
 
 const index = builtTests();
-const queue = excluded ? selectExcluded(index, positionals, reference) : selectTests(index, positionals);
+const tests = excluded ? selectExcluded(index, positionals, reference) : selectTests(index, positionals);
 // Any command brings the bundle up to date.
 const [program, ...args] = node('src/cli/gunwale.mjs', '--help');
 if (!reference) execFileSync(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
@@ -77,10 +77,16 @@ if (!reference) execFileSync(program, args, { stdio: ['ignore', 'ignore', 'inher
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
 
 const results: Result[] = [];
-async function work(): Promise<void> {
+async function work(queue: Selected[]): Promise<void> {
   for (let test = queue.shift(); test !== undefined; test = queue.shift()) results.push(await report(test));
 }
-await Promise.all(Array.from({ length: jobs }, work)).finally(stopAll);
+const { together = [], alone = [] } = Object.groupBy(tests, ({ settings }) => (settings.alone ? 'alone' : 'together'));
+try {
+  await Promise.all(Array.from({ length: jobs }, () => work(together)));
+  await work(alone);
+} finally {
+  await stopAll();
+}
 console.log(`logs: ${logs}`);
 const total = sum(results);
 finish(requireTests({ ...total, notes: [...new Set(total.notes)] }));

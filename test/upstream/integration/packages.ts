@@ -9,6 +9,8 @@ export interface Settings {
   builtIn?: readonly ('workloads' | 'scheduler' | LoopName)[];
   /** For a test that switches many gates at once: the server starts without those that it refuses. */
   dropsGates?: boolean;
+  /** It measures throughput, so no other test runs beside it. */
+  alone?: boolean;
 }
 
 const OWN_PROCESS: Settings = { ownProcess: true };

@@ -12,6 +12,7 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'controlplane TestStatusz',
     ],
   },
+  { alone: true, tests: ['apiserver/flowcontrol TestConcurrencyIsolation', 'apiserver/flowcontrol TestPriorityLevelIsolation'] },
   {
     // They restart the server, use client certificates, or need the process's own host, limits or metrics.
     ownProcess: true,
