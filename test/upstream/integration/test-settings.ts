@@ -12,7 +12,10 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'controlplane TestStatusz',
     ],
   },
-  { alone: true, tests: ['apiserver/flowcontrol TestConcurrencyIsolation', 'apiserver/flowcontrol TestPriorityLevelIsolation'] },
+  {
+    alone: true,
+    tests: ['apiserver/flowcontrol TestConcurrencyIsolation', 'apiserver/flowcontrol TestPriorityLevelIsolation'],
+  },
   {
     // They restart the server, use client certificates, or need the process's own host, limits or metrics.
     ownProcess: true,
