@@ -19,23 +19,7 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
   {
     // They restart the server, use client certificates, or need the process's own host, limits or metrics.
     ownProcess: true,
-    tests: [
-      'apiserver/flowcontrol TestConcurrencyIsolation',
-      'apiserver/flowcontrol TestConditionIsolation',
-      'apiserver/flowcontrol TestConfigConsumerFight',
-      'apiserver/flowcontrol TestPriorityLevelIsolation',
-      'apiserver/podlogs TestPodLogsKubeletClientCertReload',
-      'auth TestDiscoveryUpgradeBootstrapping',
-      'client TestExecPluginRotationViaInformer',
-      'client TestExecPluginViaClient',
-      'client TestExecPluginViaInformer',
-      'clustertrustbundles TestClusterTrustBundlesPublisherController',
-      'controlplane TestFlagz',
-      'controlplane TestGracefulShutdown',
-      'controlplane TestStatusz',
-      'metrics TestAPIServerProcessMetrics',
-      'servicecidr TestMigrateServiceCIDR',
-      'servicecidr TestServiceCIDRMigrationScenarios',
+    tests: ['apiserver TestHSTS', 'apiserver/flowcontrol TestConcurrencyIsolation', 'apiserver/flowcontrol TestConditionIsolation', 'apiserver/flowcontrol TestConfigConsumerFight', 'apiserver/flowcontrol TestPriorityLevelIsolation', 'apiserver/podlogs TestPodLogsKubeletClientCertReload', 'auth TestDiscoveryUpgradeBootstrapping', 'client TestCertRotation', 'client TestExecPluginRotationViaInformer', 'client TestExecPluginViaClient', 'client TestExecPluginViaInformer', 'clustertrustbundles TestClusterTrustBundlesPublisherController', 'controlplane TestFlagz', 'controlplane TestGracefulShutdown', 'controlplane TestStatusz', 'metrics TestAPIServerProcessMetrics', 'servicecidr TestMigrateServiceCIDR', 'servicecidr TestServiceCIDRMigrationScenarios'
     ],
   },
   {

@@ -29,8 +29,8 @@ function rewrite(folder: string, source: string, unmatched: Set<Edit>): string {
 
 function write(folder: string, name: string, content: string | Buffer): void {
   mkdirSync(join(MODULE, 'upstream', folder), { recursive: true });
-  // The module cache drops the mode of scripts.
-  writeFileSync(join(MODULE, 'upstream', folder, name), content, { mode: name.endsWith('.sh') ? 0o755 : 0o644 });
+  // The module cache drops the mode of the client tests' exec plugin.
+  writeFileSync(join(MODULE, 'upstream', folder, name), content, { mode: name.endsWith('plugin.sh') ? 0o755 : 0o644 });
 }
 
 /** Takes the source folders by the prefix of their packages. Throws if an edit or a package is not found. */

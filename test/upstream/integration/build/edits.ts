@@ -44,7 +44,7 @@ export const EDITS: readonly Edit[] = [
 
   // These emulate an older release only to unlock a gate, which a case that leaves it on does not need.
   ...edit(
-    ['pods', 'scheduler/filters', 'scheduler/scoring', 'node'],
+    ['pods', 'node'],
     /(featuregatetesting\.SetFeatureGateEmulationVersionDuringTest\(.*)(\n.*SetFeatureGateDuringTest\(.*, (\w+\.enable\w+|true)\))$/gm,
     'if !$3 { $1 }$2',
   ),
@@ -53,6 +53,9 @@ export const EDITS: readonly Edit[] = [
     /"--emulated-version=1\.33"(?=,\n.*tc\.disableDualWriteGate)/g,
     'map[bool]string{false: $&, true: "--anonymous-auth=true"}[tc.disableDualWriteGate]',
   ),
+  // Here also cases that do not use the gate's feature leave it off.
+  ...edit(['scheduler/filters', 'scheduler/scoring'], /if !\w+\.enableMatchLabelKeysInAffinity \{/g, 'if false {'),
+  ...edit(['scheduler/filters', 'scheduler/scoring'], /if (!tt\.enableNodeInclusionPolicy) \{/g, 'if $1 && tt.name[:12] == "feature gate" {'),
 
   // Gates that are set in the test reach the server one by one, so that those which it refuses can be dropped.
   ...edit(
@@ -60,6 +63,8 @@ export const EDITS: readonly Edit[] = [
     /(server, err := apiservertesting\.StartTestServer\([\s\S]{0,300}?)"--feature-gates=AllAlpha=true,AllBeta=true",/,
     'shim.EnableAllGates(t); $1',
   ),
+  // With every gate on, client-go would send CBOR.
+  ...edit(['apiserver'], /^func TestGetScaleSubresourceAsTableForAllBuiltins\([\s\S]{0,900}?"AllBeta": +true,/m, '$& "ClientsPreferCBOR": false,'),
   // The test reads its own controller's metrics from the server, with which it expects to share a process.
   ...edit(
     ['clustertrustbundles'],

@@ -94,9 +94,9 @@ func Start(t any, dir, store string, args []string) (*rest.Config, func(), error
 	return config, func() { Call("stop", map[string]any{"id": reply.ID}) }, err
 }
 
-// EnableAllGates turns on the alpha and beta gates until the test ends.
+// EnableAllGates turns on the alpha and beta gates until the test ends, but keeps client-go from sending CBOR.
 func EnableAllGates(t gatetesting.TB) {
-	gatetesting.SetFeatureGatesDuringTest(t, feature.DefaultFeatureGate, gatetesting.FeatureOverrides{"AllAlpha": true, "AllBeta": true})
+	gatetesting.SetFeatureGatesDuringTest(t, feature.DefaultFeatureGate, gatetesting.FeatureOverrides{"AllAlpha": true, "AllBeta": true, "ClientsPreferCBOR": false})
 }
 
 // SwitchGates gives the test's current gates to its latest server, if it has one.
