@@ -102,6 +102,7 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
   {
     // Upstream skips them.
     tests: [
+      'apiserver/apply TestApplyStatus/certificates/Resource=certificatesigningrequests',
       'apiserver/httpproxy TestEgressToWebhookWithProxy',
       'apiserver/openapi TestOpenAPIV3ProtoRoundtrip',
       'client TestMultiWatch',
@@ -134,16 +135,65 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
 const DOCUMENTED: readonly ExclusionGroup[] = [
   {
     manual: OLDER_RELEASE,
-    tests: ['apiextensions/external TestFieldSelectorDisablement', 'apiextensions/external TestFieldSelectorDropFields', 'apiextensions/external TestRatchetingDropFields', 'apiserver TestAllowedEmulationVersions', 'apiserver TestDisableEmulationVersion', 'apiserver TestEmulatedStorageVersion', 'apiserver TestEnableEmulationVersion', 'apiserver TestEnableEmulationVersionForwardCompatible', 'apiserver TestEnableRuntimeConfigEmulationVersionForwardCompatible', 'apiserver TestMinCompatibilityStorageVersion', 'apiserver/cel TestPolicyAdmissionV1beta1', 'job TestBackoffLimitPerIndex_Reenabling 1.36', 'job TestDelayTerminalPhaseCondition/disabled|Policy_enabled|ManagedBy', 'job TestJobPodReplacementPolicy/flag_(off|false)', 'job TestJobPodReplacementPolicyFeatureToggling 1.36', 'job TestManagedBy_Reenabling', 'job TestSuccessPolicy_ReEnabling 1.36', 'pods TestPodTopologyLabels_FeatureDisabled', 'pods TestRelaxedDNSSearchValidation 1.36', 'scheduler/filters TestPodAffinityMatchLabelKeyEnablement', 'service Test_ServiceValidation_FeatureGateEnableDisable', 'servicecidr TestEnableDisableServiceCIDR', 'servicecidr TestSkewAllocatorsRollout'
+    tests: [
+      'apiextensions/external TestFieldSelectorDisablement',
+      'apiextensions/external TestFieldSelectorDropFields',
+      'apiextensions/external TestRatchetingDropFields',
+      'apiserver TestAllowedEmulationVersions',
+      'apiserver TestDisableEmulationVersion',
+      'apiserver TestEmulatedStorageVersion',
+      'apiserver TestEnableEmulationVersion',
+      'apiserver TestEnableEmulationVersionForwardCompatible',
+      'apiserver TestEnableRuntimeConfigEmulationVersionForwardCompatible',
+      'apiserver TestMinCompatibilityStorageVersion',
+      'apiserver/cel TestPolicyAdmissionV1beta1',
+      'job TestBackoffLimitPerIndex_Reenabling 1.36',
+      'job TestDelayTerminalPhaseCondition/disabled|Policy_enabled|ManagedBy',
+      'job TestJobPodReplacementPolicy/flag_(off|false)',
+      'job TestJobPodReplacementPolicyFeatureToggling 1.36',
+      'job TestManagedBy_Reenabling',
+      'job TestSuccessPolicy_ReEnabling 1.36',
+      'pods TestPodTopologyLabels_FeatureDisabled',
+      'pods TestRelaxedDNSSearchValidation 1.36',
+      'scheduler/filters TestPodAffinityMatchLabelKeyEnablement',
+      'service Test_ServiceValidation_FeatureGateEnableDisable',
+      'servicecidr TestEnableDisableServiceCIDR',
+      'servicecidr TestSkewAllocatorsRollout',
     ],
   },
   {
     manual: OLDER_RELEASE,
     skip: /for --emulated-version/,
-    tests: ['auth TestGetsSelfAttributesError', 'node TestEvictionForNoExecuteTaintAddedByUser', 'node TestTaintBasedEvictions', 'podgc TestTerminatingOnOutOfServiceNode', 'scheduler/filters TestPodTopologySpreadFilter', 'scheduler/plugins TestPreEnqueuePluginEventsToRegister 1.36', 'servicecidr TestServiceAllocation', 'volume TestPersistentVolumeClaimVolumeAttirbutesClassName'
+    tests: [
+      'auth TestGetsSelfAttributesError',
+      'dualstack TestCreateServiceDualStackIPv4IPv6',
+      'dualstack TestCreateServiceDualStackIPv6IPv4',
+      'dualstack TestCreateServiceSingleStackIPv4',
+      'dualstack TestCreateServiceSingleStackIPv6',
+      'node TestEvictionForNoExecuteTaintAddedByUser',
+      'node TestTaintBasedEvictions',
+      'podgc TestTerminatingOnOutOfServiceNode',
+      'scheduler/filters TestPodTopologySpreadFilter',
+      'scheduler/plugins TestPreEnqueuePluginEventsToRegister 1.36',
+      'servicecidr TestServiceAllocation',
+      'volume TestPersistentVolumeClaimVolumeAttirbutesClassName',
     ],
   },
-  refusedGate('CBORServingAndStorage', ['apiextensions TestCBORStorageEnablement', 'apiserver TestCBORNonResourceEndpoints 1.37', 'apiserver TestNondeterministicResponseEncoding', 'apiserver/admissionwebhook TestWebhookAdmissionWithCBOR', 'apiserver/apply TestApplyStatusWithCBOR', 'apiserver/apply TestPatchVeryLargeObjectCBORApply', 'client TestCBORWithTypedClient', 'client TestClientCBOREnablement/served=true', 'client TestDynamicClientCBOREnablement/serving=true', 'client TestDynamicClientWatchWithCBOR', 'controlplane TestFlagz/cbor', 'controlplane TestStatusz/cbor', 'controlplane/audit TestAuditCBORPatch 1.37'
+  refusedGate('CBORServingAndStorage', [
+    'apiextensions TestCBORServingEnablement/enabled',
+    'apiextensions TestCBORStorageEnablement',
+    'apiserver TestCBORNonResourceEndpoints 1.37',
+    'apiserver TestNondeterministicResponseEncoding',
+    'apiserver/admissionwebhook TestWebhookAdmissionWithCBOR',
+    'apiserver/apply TestApplyStatusWithCBOR',
+    'apiserver/apply TestPatchVeryLargeObjectCBORApply',
+    'client TestCBORWithTypedClient',
+    'client TestClientCBOREnablement/served=true',
+    'client TestDynamicClientCBOREnablement/serving=true',
+    'client TestDynamicClientWatchWithCBOR',
+    'controlplane TestFlagz/cbor',
+    'controlplane TestStatusz/cbor',
+    'controlplane/audit TestAuditCBORPatch 1.37',
   ]),
   refusedGate('GenericWorkload', [
     'job TestJobAdmissionParallelismUpdate 1.36',

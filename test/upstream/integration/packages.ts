@@ -9,7 +9,7 @@ export interface Settings {
   builtIn?: readonly ('workloads' | 'scheduler' | LoopName)[];
   /** For a test that switches many gates at once: the server starts without those that it refuses. */
   dropsGates?: boolean;
-  /** It measures throughput, so no other test runs beside it. */
+  /** It fails on a busy machine, since it measures speed or waits only briefly, so no other test runs beside it. */
   alone?: boolean;
 }
 

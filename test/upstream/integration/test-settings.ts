@@ -14,12 +14,39 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
   },
   {
     alone: true,
-    tests: ['apiserver/flowcontrol TestConcurrencyIsolation', 'apiserver/flowcontrol TestPriorityLevelIsolation'],
+    tests: [
+      'apiextensions/external TestSelectableFields',
+      'apiserver/admissionwebhook TestWebhookAdmissionWithoutWatchCache',
+      'apiserver/admissionwebhook TestWebhookAdmissionWithWatchCache',
+      'apiserver/flowcontrol TestConcurrencyIsolation',
+      'apiserver/flowcontrol TestPriorityLevelIsolation',
+      'apiserver/openapi TestFetchingOpenAPIBeforeReady',
+      'daemonset TestSimpleDaemonSetLaunchesPods',
+    ],
   },
   {
     // They restart the server, use client certificates, or need the process's own host, limits or metrics.
     ownProcess: true,
-    tests: ['apiserver TestHSTS', 'apiserver/flowcontrol TestConcurrencyIsolation', 'apiserver/flowcontrol TestConditionIsolation', 'apiserver/flowcontrol TestConfigConsumerFight', 'apiserver/flowcontrol TestPriorityLevelIsolation', 'apiserver/podlogs TestPodLogsKubeletClientCertReload', 'auth TestDiscoveryUpgradeBootstrapping', 'client TestCertRotation', 'client TestExecPluginRotationViaInformer', 'client TestExecPluginViaClient', 'client TestExecPluginViaInformer', 'clustertrustbundles TestClusterTrustBundlesPublisherController', 'controlplane TestFlagz', 'controlplane TestGracefulShutdown', 'controlplane TestStatusz', 'metrics TestAPIServerProcessMetrics', 'servicecidr TestMigrateServiceCIDR', 'servicecidr TestServiceCIDRMigrationScenarios'
+    tests: [
+      'apiserver TestHSTS',
+      'apiserver/flowcontrol TestConcurrencyIsolation',
+      'apiserver/flowcontrol TestConditionIsolation',
+      'apiserver/flowcontrol TestConfigConsumerFight',
+      'apiserver/flowcontrol TestPriorityLevelIsolation',
+      'apiserver/podlogs TestPodLogsKubeletClientCertReload',
+      'auth TestDiscoveryUpgradeBootstrapping',
+      'client TestCertRotation',
+      'client TestExecPluginRotationViaInformer',
+      'client TestExecPluginViaClient',
+      'client TestExecPluginViaInformer',
+      'clustertrustbundles TestClusterTrustBundlesPublisherController',
+      'controlplane TestFlagz',
+      'controlplane TestGracefulShutdown',
+      'controlplane TestStatusz',
+      'dualstack TestDowngradeServicePreferFromDualStack',
+      'metrics TestAPIServerProcessMetrics',
+      'servicecidr TestMigrateServiceCIDR',
+      'servicecidr TestServiceCIDRMigrationScenarios',
     ],
   },
   {

@@ -54,8 +54,16 @@ export const EDITS: readonly Edit[] = [
     'map[bool]string{false: $&, true: "--anonymous-auth=true"}[tc.disableDualWriteGate]',
   ),
   // Here also cases that do not use the gate's feature leave it off.
-  ...edit(['scheduler/filters', 'scheduler/scoring'], /if !\w+\.enableMatchLabelKeysInAffinity \{/g, 'if false {'),
-  ...edit(['scheduler/filters', 'scheduler/scoring'], /if (!tt\.enableNodeInclusionPolicy) \{/g, 'if $1 && tt.name[:12] == "feature gate" {'),
+  ...edit(
+    RELEASE === '1.36' ? ['scheduler/filters', 'scheduler/scoring'] : ['scheduler/scoring'],
+    /if !\w+\.enableMatchLabelKeysInAffinity \{/g,
+    'if false {',
+  ),
+  ...edit(
+    ['scheduler/filters', 'scheduler/scoring'],
+    /if (!tt\.enableNodeInclusionPolicy) \{/g,
+    'if $1 && tt.name[:12] == "feature gate" {',
+  ),
 
   // Gates that are set in the test reach the server one by one, so that those which it refuses can be dropped.
   ...edit(
@@ -64,7 +72,11 @@ export const EDITS: readonly Edit[] = [
     'shim.EnableAllGates(t); $1',
   ),
   // With every gate on, client-go would send CBOR.
-  ...edit(['apiserver'], /^func TestGetScaleSubresourceAsTableForAllBuiltins\([\s\S]{0,900}?"AllBeta": +true,/m, '$& "ClientsPreferCBOR": false,'),
+  ...edit(
+    ['apiserver'],
+    /^func TestGetScaleSubresourceAsTableForAllBuiltins\([\s\S]{0,900}?"AllBeta": +true,/m,
+    '$& "ClientsPreferCBOR": false,',
+  ),
   // The test reads its own controller's metrics from the server, with which it expects to share a process.
   ...edit(
     ['clustertrustbundles'],
