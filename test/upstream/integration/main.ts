@@ -43,6 +43,8 @@ async function run(test: Selected, stem: string): Promise<Outcome> {
   const common = { ...test.settings, reference, timeoutSeconds };
   const first = await attempt(test, { ...common, ownProcess, stem });
   if (excluded) {
+    if (first.failure?.includes('timed out after'))
+      return { ...first, failure: 'ran out of time, which shows nothing' };
     const isRunnable = first.failure === undefined || (test.cases.length > 0 && first.passedCases > 0);
     return isRunnable ? { ...first, failure: 'is excluded, but passes' } : { passedCases: 0, remark: first.failure };
   }

@@ -53,7 +53,6 @@ function named(index: TestIndex, args: readonly string[]): Selected[] {
   const tests = (args.length > 0 ? args : [Object.keys(index).join()]).flatMap((arg) => {
     const [packageNames = '', ...path] = arg.split(':');
     const [pattern, ...cases] = path.join(':').split('/');
-    // regex-dynamic: the caller's own argument
     const matcher = new RegExp(`^(?:${pattern || '.*'})$`);
     const found = packageNames.split(',').flatMap((packageName) => {
       const names = index[packageName];
