@@ -130,6 +130,22 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
       'apiserver/oidc TestStructuredAuthenticationConfigReload',
     ],
   },
+  {
+    // Upstream skips the resources that have no sample or no status.
+    skip: /no test data for|No conflicting spec data|(fields_wiping|generation|reset_fields|status)_tests\.go:\d+: ?$/m,
+    tests: [
+      'apiserver/apidefinitions TestAllowCreateOnUpdate 1.37',
+      'apiserver/apidefinitions TestAllowUnconditionalUpdate 1.37',
+      'apiserver/apidefinitions TestCheckGracefulDelete 1.37',
+      'apiserver/apidefinitions TestDefaultGarbageCollectionPolicy 1.37',
+      'apiserver/apidefinitions TestFieldsWipingConsistency 1.37',
+      'apiserver/apidefinitions TestGenerateName 1.37',
+      'apiserver/apidefinitions TestGenerationManagement 1.37',
+      'apiserver/apidefinitions TestReturnDeletedObject 1.37',
+      'apiserver/apply TestApplyResetFields 1.37',
+      'apiserver/apply TestApplyStatus 1.37',
+    ],
+  },
 ];
 
 const DOCUMENTED: readonly ExclusionGroup[] = [
@@ -211,6 +227,9 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
     'scheduler/preemption TestDeferredResizeQueueingHandlers 1.37',
   ]),
   refusedGate('StatefulSetRecreateStrategy', ['statefulset TestRecreateStatefulSetUpdate 1.37']),
+  refusedGate('InPlacePodVerticalScalingMemoryBackedVolumes', [
+    'pods TestNodeDeclaredFeatureAdmission/memory_backed 1.37',
+  ]),
   refusedGate('ManifestBasedAdmissionControlConfig', [
     'apiserver/admissionwebhook TestStaticWebhookBlocksAPICreation',
     'apiserver/admissionwebhook TestStaticWebhookComprehensive',

@@ -7,9 +7,12 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
     dropsGates: true,
     tests: [
       'apiserver TestGetScaleSubresourceAsTableForAllBuiltins',
+      'apiserver/apply TestApplyResetFields 1.37',
+      'apiserver/apply TestApplyStatus 1.37',
       'auth TestPodSecurityGAOnly',
       'controlplane TestFlagz',
       'controlplane TestStatusz',
+      'pods TestNodeDeclaredFeatureAdmission 1.37',
     ],
   },
   {

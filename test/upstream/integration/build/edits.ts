@@ -85,6 +85,11 @@ export const EDITS: readonly Edit[] = [
   ),
   // These switch a gate while the server runs.
   ...edit(
+    RELEASE === '1.36' ? [] : ['pods'],
+    /DuringTest\(.*, test\.featureOverrides\)\n\t+\}$/gm,
+    '$&; shim.SwitchGates()',
+  ),
+  ...edit(
     ['deployment', 'replicaset'],
     /featuregatetesting\.SetFeatureGateDuringTest\(.*\.DeploymentReplicaSetTerminatingReplicas, \w+\)$/gm,
     '$&; shim.SwitchGates()',
