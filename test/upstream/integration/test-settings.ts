@@ -21,10 +21,13 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'apiextensions/external TestSelectableFields',
       'apiserver/admissionwebhook TestWebhookAdmissionWithoutWatchCache',
       'apiserver/admissionwebhook TestWebhookAdmissionWithWatchCache',
+      'apiserver/cel TestPolicyAdmission',
       'apiserver/flowcontrol TestConcurrencyIsolation',
       'apiserver/flowcontrol TestPriorityLevelIsolation',
       'apiserver/openapi TestFetchingOpenAPIBeforeReady',
+      'daemonset TestDaemonSetWithNodeSelectorLaunchesPods',
       'daemonset TestSimpleDaemonSetLaunchesPods',
+      'daemonset TestSimpleDaemonSetRestartsPodsOnTerminalPhase',
     ],
   },
   {
