@@ -1,9 +1,9 @@
 /** Runs one test function in a process of its own, so that a panic or a hang costs only that test. */
 import { once } from 'node:events';
-import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { execute } from '../../runner/execute.ts';
 import type { Settings } from './packages.ts';
@@ -52,7 +52,8 @@ export async function attempt(test: Selected, options: AttemptOptions): Promise<
       INTEGRATION_RUNNER: runner.url,
       INTEGRATION_BUILT_IN: builtIn.join(),
       KUBECONFIG: '/dev/null',
-      TMPDIR: SCRATCH,
+      // Some tests write files with fixed names there.
+      TMPDIR: mkdtempSync(join(SCRATCH, 'test-')),
       GOGC: '400',
     },
     timeoutSeconds: timeoutSeconds + 30,

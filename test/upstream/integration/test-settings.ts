@@ -42,6 +42,7 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'apiserver/podlogs TestPodLogsKubeletClientCertReload',
       'auth TestDiscoveryUpgradeBootstrapping',
       'client TestCertRotation',
+      'client TestCertRotationContinuousRequests',
       'client TestExecPluginRotationViaInformer',
       'client TestExecPluginViaClient',
       'client TestExecPluginViaInformer',
