@@ -165,7 +165,7 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
       'apiserver/cel TestPolicyAdmissionV1beta1',
       'job TestBackoffLimitPerIndex_Reenabling 1.36',
       'job TestDelayTerminalPhaseCondition/disabled|Policy_enabled|ManagedBy',
-      'job TestJobPodReplacementPolicy/flag_(off|false)',
+      'job TestJobPodReplacementPolicy/flag_(off|false) 1.36',
       'job TestJobPodReplacementPolicyFeatureToggling 1.36',
       'job TestManagedBy_Reenabling',
       'job TestSuccessPolicy_ReEnabling 1.36',
