@@ -4,14 +4,14 @@ import type { FieldType, KindType } from './kind-type.ts';
 import { mergeValues } from './merge-values.ts';
 import { typeErrors } from './type-errors.ts';
 
-/** Adds the first paths of atomic lists and maps that a configuration mentions. */
+/** Adds the first paths of atomic lists and maps that a configuration mentions. As upstream, only in declared fields. */
 function atomicPaths(type: FieldType, value: JsonValue, path: string, out: string[]): string[] {
   if (out.length >= MAX_FINDINGS) return out;
   if (isObject(value) && type.map !== undefined) {
     if (type.map.atomic) out.push(path.slice(0, MAX_SHOWN_PATH));
     for (const [key, child] of Object.entries(value)) {
-      if (child === undefined) continue;
-      atomicPaths(type.map.fields.get(key)?.type ?? type.map.element ?? {}, child, `${path}.${key}`, out);
+      const field = type.map.fields.get(key);
+      if (child !== undefined && field !== undefined) atomicPaths(field.type, child, `${path}.${key}`, out);
     }
   }
   if (Array.isArray(value) && type.list !== undefined) {
@@ -27,7 +27,7 @@ export type Merged = { value: JsonObject } | { error: string };
 
 /**
  * Merges a configuration into an object without regard to owners (ApplyStructuredMergeDiff of k8s.io/apiserver). What is
- * atomic may not be part of it, since the rest of it would be lost.
+ * declared atomic may not be part of it, since the rest of it would be lost.
  */
 export function mergeConfiguration({ type }: KindType, object: KubeObject, configuration: JsonObject): Merged {
   const wrong = typeErrors(type, configuration);

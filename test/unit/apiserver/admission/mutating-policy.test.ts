@@ -219,6 +219,30 @@ describe('what cannot be made', () => {
     );
   });
 
+  it.each([
+    ['without a schema', { type: 'object', 'x-kubernetes-preserve-unknown-fields': true }],
+    ['in the values of a map', { type: 'object', additionalProperties: { type: 'array', items: { type: 'string' } } }],
+  ])('a configuration may replace a list %s', async (_, spec) => {
+    const schema = { openAPIV3Schema: { type: 'object', properties: { spec } } };
+    const definition = await call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
+      metadata: { name: 'shelves.example.com' },
+      spec: {
+        group: 'example.com',
+        scope: 'Cluster',
+        names: { plural: 'shelves', kind: 'Shelf' },
+        versions: [{ name: 'v1', served: true, storage: true, schema }],
+      },
+    });
+    expect(definition.status).toBe(201);
+    await policy('a', {
+      matchConstraints: rules(['shelves'], ['example.com']),
+      mutations: [apply('Object{spec: Object.spec{books: object.spec.books + ["b"]}}')],
+    });
+    const shelf = { apiVersion: 'example.com/v1', kind: 'Shelf', metadata: { name: 's' }, spec: { books: ['a'] } };
+    const { body } = await call('POST', '/apis/example.com/v1/shelves', shelf);
+    expect(body).toMatchObject({ spec: { books: ['a', 'b'] } });
+  });
+
   it('params that are not there', async () => {
     await policy(
       'a',
