@@ -19,6 +19,9 @@ export type Entry = readonly [key: string, value: JsonValue];
 /** Malformed JSON; the message is Go's (`unexpected end of JSON input`). */
 export class JsonSyntaxError extends Error {}
 
+/** The text may be JSON, but exceeds a limit. */
+export class JsonLimitError extends JsonSyntaxError {}
+
 export interface Limits {
   depth: number;
   values: number;
@@ -42,7 +45,7 @@ export function endOfString(text: string, start: number): number {
   }
 }
 
-const tooDeep = (character: string) => new JsonSyntaxError(`invalid character '${character}' exceeded max depth`);
+const tooDeep = (character: string) => new JsonLimitError(`invalid character '${character}' exceeded max depth`);
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][-+]?\d+)?/y;
 const INTEGER = /^-?\d+$/;
 const ESCAPES: ReadonlySet<string> = new Set('"\\/bfnrt');
@@ -89,7 +92,7 @@ export class Parser {
   }
 
   #value(): JsonValue {
-    if (++this.#values > this.#limits.values) throw new JsonSyntaxError(tooMany(this.#limits.values));
+    if (++this.#values > this.#limits.values) throw new JsonLimitError(tooMany(this.#limits.values));
     this.#space();
     const c = this.#text[this.#at];
     if (c === '{') return this.#nested(() => this.#object());
@@ -126,7 +129,7 @@ export class Parser {
       this.#path.push(key);
       if (Object.hasOwn(out, key)) {
         if (++this.#repeats > this.#limits.duplicates)
-          throw new JsonSyntaxError(`exceeded the limit of ${this.#limits.duplicates} duplicate keys`);
+          throw new JsonLimitError(`exceeded the limit of ${this.#limits.duplicates} duplicate keys`);
         entries ??= keys.map((earlier) => [earlier, out[earlier]!]);
         const path = this.#recordedPath();
         if (this.#duplicates.size < MAX_FINDINGS) this.#duplicates.add(path);
@@ -248,7 +251,7 @@ export class Parser {
       .join('');
     this.#pathCharacters += path.length;
     if (this.#pathCharacters > this.#limits.pathCharacters) {
-      throw new JsonSyntaxError(LONG_PATHS);
+      throw new JsonLimitError(LONG_PATHS);
     }
     return path;
   }

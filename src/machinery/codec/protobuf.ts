@@ -5,6 +5,7 @@ import { canonicalResource, QuantityError } from '../api/quantity.ts';
 import type { Release } from '../api/releases.ts';
 import { RAW_EXTENSION } from './custom.ts';
 import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from './json.ts';
+import { JsonLimitError } from './json-parser.ts';
 import { treeSize } from './limits.ts';
 import type { Field, Message } from './plan.ts';
 import { assemble, message, messageName, zeroElement } from './plan.ts';
@@ -358,6 +359,16 @@ const rawJsonWire = (parse: (text: string) => JsonValue): CustomWire => ({
 
 const jsonWire = rawJsonWire((text) => parseJson(text).value);
 
+/** Malformed managed fields do not fail a write: they become a set that is no valid one, and the field manager drops it. */
+const fieldSetWire: CustomWire = rawJsonWire((text) => {
+  try {
+    return parseJson(text).value;
+  } catch (error) {
+    if (!(error instanceof JsonSyntaxError) || error instanceof JsonLimitError) throw error;
+    return { malformed: {} };
+  }
+});
+
 /** `schema` in field 1, the alternative in field 2 (`allows` of the boolean form is field 1, its schema field 2). */
 function schemaUnionWire(boolean: boolean): CustomWire {
   const [other, schema] = boolean ? [0, 1] : [1, 0];
@@ -392,7 +403,7 @@ const EXTENSIONS = 'k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.';
 const customs: ReadonlyMap<string, CustomWire> = new Map<string, CustomWire>([
   [`${META}Time`, timeWire(false)],
   [`${META}MicroTime`, timeWire(true)],
-  [`${META}FieldsV1`, jsonWire],
+  [`${META}FieldsV1`, fieldSetWire],
   ['k8s.io.apimachinery.pkg.api.resource.Quantity', quantityWire],
   ['k8s.io.apimachinery.pkg.util.intstr.IntOrString', intOrStringWire],
   [RAW_EXTENSION, rawJsonWire((text) => parseRawJson(text, REQUEST_LIMITS))],
