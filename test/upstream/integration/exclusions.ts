@@ -188,7 +188,7 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
       'dualstack TestCreateServiceSingleStackIPv6',
       'node TestEvictionForNoExecuteTaintAddedByUser',
       'node TestTaintBasedEvictions',
-      'podgc TestTerminatingOnOutOfServiceNode',
+      'podgc TestTerminatingOnOutOfServiceNode 1.36',
       'scheduler/filters TestPodTopologySpreadFilter',
       'scheduler/plugins TestPreEnqueuePluginEventsToRegister 1.36',
       'servicecidr TestServiceAllocation',
@@ -219,6 +219,14 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
     'job TestJobGangSchedulingSuspendResume 1.37',
     'scheduler/preemption TestPodGroupPreemption 1.36',
   ]),
+  {
+    ...refusedGate('GenericWorkload', [
+      'scheduler/preemption TestInterPodAffinityPreemption 1.37',
+      'scheduler/preemption TestPreemption 1.37',
+      'scheduler/queueing TestCoreResourceEnqueue 1.37',
+    ]),
+    skip: /not supported: .*GenericWorkload=true/,
+  },
   refusedGate('APIServerWebhookAuthenticationToken', ['auth TestServiceAccountTokenAttestations 1.37']),
   refusedGate('InPlacePodVerticalScalingSchedulerPreemption', [
     'scheduler/preemption TestDeferredResizePodPreemption 1.37',

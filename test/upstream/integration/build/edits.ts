@@ -36,6 +36,14 @@ export const EDITS: readonly Edit[] = [
     'shim.Controller($2, "kube-scheduler", func() { $1 })',
   ),
 
+  // A refused gate would skip the whole test, so each server that needs it is started in a case of its own.
+  ...edit(
+    RELEASE === '1.36' ? [] : ['scheduler/preemption'],
+    /(GenericWorkload: +(fgKey\.genericWorkloadEnabled|genericWorkloadEnabled),\n(?:.*\n){2,3}\t+\}\)\n\t+)(?=sharedAPICtx :=)/g,
+    '$1if $2 { t.Run("GenericWorkload", func(t *testing.T) { testutils.InitTestAPIServer(t, "preemption", nil); ' +
+      't.Error("the gate is supported, so remove this edit") }); continue }; ',
+  ),
+
   // A controller that was never started has no graph and no metrics.
   ...edit(['garbagecollector'], /if (![\w.]+\.GraphHasUID)/g, 'if !shim.HasBuiltIn() && $1'),
   ...edit(['garbagecollector'], /return (!gc\.GraphHasUID)/g, 'time.Sleep(3 * time.Second); return $1'),
