@@ -3,7 +3,7 @@ import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
-import { integerFault } from '../../util/go-numbers.ts';
+import { comparedValueErrors, isComparison } from '../../machinery/validation/pod-scheduling.ts';
 
 const INTEGER = /^[-+]?\d{1,63}$/;
 
@@ -34,15 +34,14 @@ export const selectsNode = (spec: JsonObject, node: KubeObject): boolean =>
   matchesLabelSelector({ matchLabels: spec.nodeSelector }, node.metadata.labels ?? {}) &&
   matchesNodeSelector(at(spec, 'affinity', 'nodeAffinity', 'requiredDuringSchedulingIgnoredDuringExecution'), node);
 
-/** Stricter than for labels: no sign but a minus, and no leading zeros. */
-const isComparable = (value: string): boolean => /^(0|-?[1-9]\d*)$/.test(value) && !integerFault(value, 64);
+const isComparable = (value: string): boolean => comparedValueErrors(value).length === 0;
 
 export function tolerates(toleration: JsonObject, taint: JsonObject, features: Features | undefined): boolean {
   if (text(toleration.effect) !== '' && toleration.effect !== taint.effect) return false;
   if (text(toleration.key) !== '' && toleration.key !== taint.key) return false;
   const operator = text(toleration.operator) || 'Equal';
   const [bound, value] = [text(toleration.value), text(taint.value)];
-  if (operator !== 'Gt' && operator !== 'Lt') return operator === 'Exists' || (operator === 'Equal' && bound === value);
+  if (!isComparison(toleration)) return operator === 'Exists' || (operator === 'Equal' && bound === value);
   if (!isEnabled(features, 'TaintTolerationComparisonOperators') || ![bound, value].every(isComparable)) return false;
   return operator === 'Gt' ? BigInt(value) > BigInt(bound) : BigInt(value) < BigInt(bound);
 }

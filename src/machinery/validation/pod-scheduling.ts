@@ -90,7 +90,8 @@ export function affinityFaults(spec: JsonObject, path: string): StatusCause[] {
 
 export const isComparison = ({ operator }: JsonObject): boolean => operator === 'Lt' || operator === 'Gt';
 
-function comparedValueErrors(value: string): string[] {
+/** Empty for a value that `Gt` and `Lt` can compare. */
+export function comparedValueErrors(value: string): string[] {
   const form = value === '' ? 'must be non-empty' : 'must be a valid decimal integer in canonical form';
   const parseError = integerFault(value, 64);
   return [...(/^(0|-?[1-9]\d*)$/.test(value) ? [] : [form]), ...(parseError === undefined ? [] : [parseError])];
