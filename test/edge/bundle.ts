@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync 
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { withLock } from '../../src/local/build/build-lock.mjs';
-import { CHECKOUT } from '../runner/execute.ts';
+import { CHECKOUT, COMPILE_CACHE } from '../runner/execute.ts';
 import type { InvocationLimits, LogSettings } from './model.ts';
 
 export interface BundleModule {
@@ -47,8 +47,6 @@ interface UploadMetadata {
 }
 
 export const CACHE = join(CHECKOUT, 'node_modules/.cache/gunwale-edge');
-/** For programs that load wrangler: compiling its 15 MB is a third of its start. */
-export const COMPILE_CACHE = { NODE_COMPILE_CACHE: join(CACHE, 'compiled') };
 
 const ASSETS = 'build/assets';
 const INPUT_FILES = ['wrangler.toml', 'package.json', 'package-lock.json', 'tsconfig.json'];

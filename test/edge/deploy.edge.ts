@@ -17,10 +17,11 @@ import { edgeDefaults } from '../../src/cli/deploy/settings.ts';
 import { projectFile } from '../../src/local/project.ts';
 import { wranglerScript } from '../../src/local/wrangler.ts';
 import { gunwale, launch, outputOf, type Running } from '../e2e/cli/run.ts';
+import { COMPILE_CACHE } from '../runner/execute.ts';
 import { MockCloudflare } from '../support/cloudflare/api.ts';
 import { CUSTOM_HOST, openZone, WORKERS_HOST, type Zone } from '../support/cloudflare/zone.ts';
 import { releaseFolder } from '../support/release.ts';
-import { buildBundle, COMPILE_CACHE } from './bundle.ts';
+import { buildBundle } from './bundle.ts';
 import { startRig } from './rig.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));

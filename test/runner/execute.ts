@@ -5,6 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 export const CHECKOUT = join(import.meta.dirname, '../..');
 
+/** With this variable, Node.js processes share the code that they have stripped of types and compiled. */
+export const COMPILE_CACHE: NodeJS.ProcessEnv = {
+  NODE_COMPILE_CACHE: join(CHECKOUT, 'node_modules/.cache/gunwale/node'),
+};
+
 /** A program and its arguments. No shell interprets them. */
 export type Command = readonly [program: string, ...args: string[]];
 

@@ -19,7 +19,7 @@ import {
 } from '../upstream/suites.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
-import { CHECKOUT, type Command } from './execute.ts';
+import { CHECKOUT, COMPILE_CACHE, type Command } from './execute.ts';
 import { networkNamespace, program } from './requirements.ts';
 import { computing, measurement, mostlyWaiting, node, type Suite, select, vitest, withCluster } from './suite.ts';
 
@@ -59,9 +59,11 @@ function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
 
 /** For suites that tolerate a busy machine. Most of them also wait for servers, so three share two cores. */
 function sideBySide(minutes: number, suites: readonly Suite[]): Suite[] {
-  // Every process would strip the types of the same files and compile them again.
-  const cache = { NODE_COMPILE_CACHE: join(CHECKOUT, 'node_modules/.cache/gunwale/node') };
-  return withTimeout(minutes, suites).map((base) => ({ cores: 2 / 3, ...base, env: { ...cache, ...base.env } }));
+  return withTimeout(minutes, suites).map((base) => ({
+    cores: 2 / 3,
+    ...base,
+    env: { ...COMPILE_CACHE, ...base.env },
+  }));
 }
 
 /** `--kubernetes-version=RELEASE` among the arguments is for the server. */

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
+import { shellWord } from '../../src/util/shell.ts';
 import { findProgram, machineFolders } from './find-program.ts';
 import { kubectlPath } from './kubectl.ts';
 
@@ -47,10 +48,8 @@ export function provideTools(programs: readonly string[]): Tools {
   };
 }
 
-const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
-
 const wrapper = (path: string, folders: readonly string[]): string =>
-  `#!/bin/sh\nPATH=$PATH:${quoted(folders.join(delimiter))} exec ${quoted(path)} "$@"\n`;
+  `#!/bin/sh\nPATH=$PATH:${shellWord(folders.join(delimiter))} exec ${shellWord(path)} "$@"\n`;
 
 let machineNode: string | undefined;
 

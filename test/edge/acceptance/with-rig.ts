@@ -1,11 +1,10 @@
-// Runs a command with KUBECONFIG set to a new rig and kubectl on PATH, then prints what Cloudflare would have billed.
+// Runs a command with KUBECONFIG set to a new rig, then prints what Cloudflare would have billed.
 // usage: with-rig.ts [FLAG OF npm run edge]... -- COMMAND...
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { writePrivately } from '../../../src/local/files.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig.ts';
 import { execute } from '../../runner/execute.ts';
-import { kubectlEnvironment } from '../../runner/kubectl.ts';
 import { parseRigFlags } from '../flags.ts';
 import { Monitor } from '../monitor.ts';
 import { startRig } from '../rig.ts';
@@ -14,7 +13,6 @@ const separator = process.argv.indexOf('--');
 const [program, ...args] = process.argv.slice(separator + 1);
 if (separator < 0 || program === undefined) throw new Error('usage: with-rig.ts [FLAG]... -- COMMAND...');
 
-const kubectl = kubectlEnvironment();
 const flags = parseRigFlags(process.argv.slice(2, separator));
 /** Half of Cloudflare's limit, since its exact accounting is not public. An isolate and its gateway add two. */
 const DEPTH_BUDGET = flags.isolateClusters ? 10 : 8;
@@ -32,7 +30,7 @@ try {
   const ADMIN_KUBECONFIG = join(rig.data, 'admin.kubeconfig');
   writePrivately(ADMIN_KUBECONFIG, kubeconfig(rig.url, rig.ca, { token }));
   const monitor = new Monitor(rig);
-  const env = { KUBECONFIG: rig.kubeconfig, KUBECACHEDIR: join(rig.data, 'cache'), ADMIN_KUBECONFIG, ...kubectl };
+  const env = { KUBECONFIG: rig.kubeconfig, KUBECACHEDIR: join(rig.data, 'cache'), ADMIN_KUBECONFIG };
   const { error } = await execute([program, ...args], { env });
   const report = await monitor.stop();
   console.error(`usage: ${JSON.stringify(report)}`);

@@ -1,7 +1,7 @@
 /** Keeps each test's outcome in a file, so that a run can be resumed. */
-import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { CHECKOUT } from '../../runner/execute.ts';
+import { codeVersion } from '../../runner/history.ts';
 import type { Verdict } from './verdict.ts';
 
 export interface Outcome extends Verdict {
@@ -15,9 +15,9 @@ interface Recorded extends Outcome {
   commit: string;
 }
 
-const COMMIT = spawnSync('git', ['rev-parse', 'HEAD'], { cwd: CHECKOUT, encoding: 'utf8' }).stdout?.trim() ?? '';
+const COMMIT: string = codeVersion(CHECKOUT) ?? '';
 
-/** `isStale` marks an outcome that was recorded at another commit. */
+/** `isStale` marks an outcome that was recorded on other code. */
 export async function resumable(
   file: string,
   resume: boolean,

@@ -1,6 +1,7 @@
 /** Starts and stops a server's controllers where a test would start and stop upstream's. */
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { kubeconfig } from '../../../../src/local/kubeconfig.ts';
 import type { Settings } from '../packages.ts';
 import { type Child, launchReference } from './child.ts';
 import { argsOf, type Flag, send, TOKEN } from './server.ts';
@@ -63,18 +64,11 @@ export function referenceControllers(
   server: { host: string; folder: string; flags: readonly Flag[]; log: string },
   builtIn: BuiltIn,
 ): Controllers {
-  const kubeconfig = join(server.folder, 'controllers.kubeconfig');
-  writeFileSync(
-    kubeconfig,
-    JSON.stringify({
-      'current-context': 'test',
-      contexts: [{ name: 'test', context: { cluster: 'test', user: 'test' } }],
-      clusters: [{ name: 'test', cluster: { server: server.host, 'certificate-authority': 'apiserver.crt' } }],
-      users: [{ name: 'test', user: { token: TOKEN } }],
-    }),
-  );
+  const file = join(server.folder, 'controllers.kubeconfig');
+  const ca = readFileSync(join(server.folder, 'apiserver.crt'), 'utf8');
+  writeFileSync(file, kubeconfig(server.host, ca, { token: TOKEN }));
   const common = [
-    ...[`--kubeconfig=${kubeconfig}`, '--leader-elect=false', '--secure-port=0'],
+    ...[`--kubeconfig=${file}`, '--leader-elect=false', '--secure-port=0'],
     ...['--kube-api-qps=1000', '--kube-api-burst=1000'],
     ...argsOf(server.flags.filter(([name]) => name === 'feature-gates' || name === 'emulated-version')),
   ];
