@@ -61,6 +61,29 @@ describe('the condition Dangling of a FlowSchema', () => {
     expect([status!.manager, status!.subresource]).toEqual(['api-priority-and-fairness-config-consumer-v1', 'status']);
     await cluster.settle();
     expect((await cluster.api.get(path)).metadata.resourceVersion).toBe(metadata.resourceVersion);
-    expect(await cluster.keyspace.work(10)).toEqual([]);
+    await cluster.idle(60_000);
+    expect(cluster.notes).toEqual([]);
+  });
+
+  it('is corrected six times a minute against another writer, also across hibernation', async () => {
+    const contradict = (name: string) =>
+      cluster.api.mergePatch(`${ROOT}/flowschemas/${name}/status`, {
+        status: { conditions: [{ type: 'Dangling', status: 'True', reason: 'Other', message: 'other' }] },
+      });
+    await schema('a', 'workload-low');
+    for (let round = 0; round < 10; round++) {
+      await cluster.settle();
+      await cluster.pass(1_000);
+      cluster.evict();
+      await contradict('a');
+    }
+    expect(await said('a')).toEqual(['True', 'Other', 'other']);
+    expect(cluster.calls.filter(({ path }) => path.endsWith('/flowschemas/a/status'))).toHaveLength(6);
+
+    await schema('b', 'workload-low');
+    expect(await said('b')).toEqual(['False', 'Found', '"workload-low" and it exists']);
+    await cluster.pass(50_000);
+    expect(await said('a')).toEqual(['False', 'Found', '"workload-low" and it exists']);
+    await cluster.idle(60_000);
   });
 });

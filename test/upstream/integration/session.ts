@@ -89,10 +89,11 @@ export class Session {
       throw error;
     }
     const { host } = server;
-    const controllers = reference
-      ? referenceControllers({ host, folder, flags, log }, builtIn)
+    const controllers: Controllers = reference
+      ? referenceControllers({ host, folder, flags: () => started.flags, log }, builtIn)
       : await builtInControllers(host, builtIn);
-    this.#servers.push({ ...server, flags, controllers, users: new Map() });
+    const started: Started = { ...server, flags, controllers, users: new Map() };
+    this.#servers.push(started);
     return { id: String(this.#servers.length - 1), host, token: TOKEN, caFile: join(folder, 'apiserver.crt') };
   }
 

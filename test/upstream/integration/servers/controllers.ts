@@ -59,18 +59,18 @@ export async function builtInControllers(host: string, builtIn: BuiltIn): Promis
   return { start: (lease) => change('DELETE', `/${lease}`), stop: hold };
 }
 
-/** The real programs. */
+/** The real programs. Each starts with the server's current gates, which a test may have switched. */
 export function referenceControllers(
-  server: { host: string; folder: string; flags: readonly Flag[]; log: string },
+  server: { host: string; folder: string; flags(): readonly Flag[]; log: string },
   builtIn: BuiltIn,
 ): Controllers {
   const file = join(server.folder, 'controllers.kubeconfig');
   const ca = readFileSync(join(server.folder, 'apiserver.crt'), 'utf8');
   writeFileSync(file, kubeconfig(server.host, ca, { token: TOKEN }));
-  const common = [
+  const common = (): string[] => [
     ...[`--kubeconfig=${file}`, '--leader-elect=false', '--secure-port=0'],
     ...['--kube-api-qps=1000', '--kube-api-burst=1000'],
-    ...argsOf(server.flags.filter(([name]) => name === 'feature-gates' || name === 'emulated-version')),
+    ...argsOf(server.flags().filter(([name]) => name === 'feature-gates' || name === 'emulated-version')),
   ];
   const names = builtIn
     .filter((name) => name !== 'scheduler')
@@ -85,7 +85,7 @@ export function referenceControllers(
   };
   const children = new Map<Lease, Child>();
   return {
-    start: async (lease) => children.set(lease, launchReference(lease, [...common, ...own[lease]], server.log)),
+    start: async (lease) => children.set(lease, launchReference(lease, [...common(), ...own[lease]], server.log)),
     stop: async (lease) => children.get(lease)?.stop('SIGKILL'),
   };
 }
