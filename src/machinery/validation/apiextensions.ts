@@ -157,7 +157,7 @@ function versionsFaults(
 }
 
 /** Parts that are the same in all versions: upstream tells of their faults once, at the top of the spec. */
-function sharedFaults(versions: readonly JsonObject[], shared: ReadonlySet<Shared>): StatusCause[] {
+function sharedFaults(versions: readonly JsonObject[], shared: ReadonlySet<Shared>, old: JsonObject[]): StatusCause[] {
   const [first] = versions;
   if (first === undefined) return [];
   const out: StatusCause[] = [];
@@ -168,7 +168,9 @@ function sharedFaults(versions: readonly JsonObject[], shared: ReadonlySet<Share
   if (shared.has('subresources')) out.push(...subresourceFaults(part(first, 'subresources'), 'spec.subresources'));
   if (shared.has('additionalPrinterColumns')) out.push(...columnFaults(first, 'spec.additionalPrinterColumns'));
   if (shared.has('selectableFields')) {
-    const schema = schemaAt(part(first, 'schema').openAPIV3Schema);
+    // Upstream needs a shared schema for these. A stored definition that lacks one can still be updated.
+    const usesFirst = shared.has('schema') || (isShared(old, 'selectableFields') && !isShared(old, 'schema'));
+    const schema = usesFirst ? schemaAt(part(first, 'schema').openAPIV3Schema) : undefined;
     out.push(...selectableFaults(first, schema, 'spec.selectableFields', NO_SHARED_SCHEMA));
   }
   return out;
@@ -201,7 +203,7 @@ function specFaults(spec: JsonObject, old?: JsonObject): StatusCause[] {
     ...versionsFaults(versions, spec.versions, shared),
     ...NAMES.filter((key) => text(names[key]) === '').map((key) => causes.required(`spec.names.${key}`)),
     ...nameFaults(names, 'spec.names'),
-    ...sharedFaults(versions, shared),
+    ...sharedFaults(versions, shared, parts(old ?? {}, 'versions')),
     ...conversionFaults(spec),
   ];
 }

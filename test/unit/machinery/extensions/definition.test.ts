@@ -86,6 +86,22 @@ describe('a custom resource definition', () => {
       'spec.selectableFields[4].jsonPath',
     ]);
   });
+
+  it('has the same selectable fields in all versions only with the same schema, unless it is stored so', () => {
+    const described = (description: string): KubeObject => {
+      const of = (more: object) => ({
+        schema: { openAPIV3Schema: { type: 'object', properties: { a: { type: 'string' } }, ...more } },
+        selectableFields: [{ jsonPath: '.a' }],
+      });
+      const second = version({ name: 'v2', storage: false, ...of({ description }) });
+      return definition({ versions: [version(of({ description: 'same' })), second] });
+    };
+    const message = 'Invalid value: "": may only be set when validations.schema is included';
+    expect(create!(described('same'))).toEqual([]);
+    expect(create!(described('other'))).toMatchObject([{ field: 'spec.selectableFields', message }]);
+    expect(fields(update!(described('other'), described('same')))).toEqual(['spec.selectableFields']);
+    expect(update!(described('third'), described('other'))).toEqual([]);
+  });
 });
 
 describe('a schema', () => {
