@@ -28,6 +28,8 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'daemonset TestDaemonSetWithNodeSelectorLaunchesPods',
       'daemonset TestSimpleDaemonSetLaunchesPods',
       'daemonset TestSimpleDaemonSetRestartsPodsOnTerminalPhase',
+      // It tries to schedule a pod once, 200 ms after a request whose response the attempt needs.
+      'scheduler/preemption TestAsyncPreemption',
     ],
   },
   {
