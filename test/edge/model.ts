@@ -222,7 +222,7 @@ export interface Commands {
   /** By `objectKey`, the versions of the objects that are in memory. */
   awake(): Record<string, string>;
   restart(object: PlacedObject): Promise<void>;
-  startById(object: PlacedObject): Promise<void>;
+  startById(object: PlacedObject): Promise<number>;
   /** Calls an operation of a replica, exempt from all rules. */
   call(request: { object: PlacedObject; operation: string; body: number[] }): Promise<number[]>;
 }

@@ -24,9 +24,10 @@ async function expectControllers(namespace: string): Promise<void> {
 
 /** One start without the name, and one with it. */
 async function expectOneReset(names: string[], use: () => Promise<unknown>): Promise<void> {
-  for (const name of names) await rig.startById(name);
+  // A peer's call can reset one object while the next is still being started.
+  const before: number[] = [];
+  for (const name of names) before.push(await rig.startById(name));
   const starts = () => Promise.all(names.map((name) => rig.startsOf(name)));
-  const before = await starts();
   await use();
   await expect.poll(starts, EVENTUALLY).toEqual(before.map((count) => count + 1));
 }

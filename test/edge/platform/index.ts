@@ -220,10 +220,10 @@ export class Platform {
     await Promise.all(objects.map((object) => isolates.send(object.isolate, 'restart', object)));
   }
 
-  /** Restarts an object as the dashboard's Data Studio would start it: without its name. */
-  async startById(name: string): Promise<void> {
+  /** Restarts an object as the dashboard's Data Studio would start it: without its name. Returns the start's number. */
+  async startById(name: string): Promise<number> {
     const object = this.directory.named(name);
-    await (await this.isolates()).send(object.isolate, 'startById', object);
+    return (await this.isolates()).send(object.isolate, 'startById', object);
   }
 
   /**

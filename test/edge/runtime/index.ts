@@ -92,7 +92,9 @@ const commands: Commands = {
   async startById(object) {
     await commands.restart(object);
     startsById.add(objectKey(object));
+    const start = (isolate.starts.get(object.name) ?? 0) + 1;
     await hostOf(object).invoke('valueOf', []).catch(tick);
+    return start;
   },
   async call({ object, operation, body }) {
     return [...((await hostOf(object).invoke('call', [operation, Uint8Array.from(body)])) as Uint8Array)];
