@@ -3,31 +3,41 @@ import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
+import { againIn, type Outcome } from './outcome.ts';
 
 const ROOT = '/apis/flowcontrol.apiserver.k8s.io/v1';
 const MANAGER = 'api-priority-and-fairness-config-consumer-v1';
 /** Levels that are in force without an object too. */
 const MANDATORY: ReadonlySet<string> = new Set(['exempt', 'catch-all']);
 
-/** As upstream, so that a writer which disagrees about the condition causes no endless exchange. */
-const MAX_UPDATES = 6;
+/**
+ * Limits the exchange with a writer that disagrees about the condition. Upstream attempts six, but decides from a cache,
+ * so some of them change nothing.
+ */
+const MAX_UPDATES = 5;
 const WINDOW_MS = 60_000;
+/** All levels share one note of bounded size, so nothing has to wake the cluster to remove it. */
+const NOTE = 'flowschema updates';
+const MAX_NOTED = 600;
 
 type Update = [schema: string, at: number];
 
 /** Sets the `Dangling` condition on the FlowSchemas of a priority level. */
 export async function markDangling(level: string, connection: LoopConnection): Promise<Outcome> {
-  const { notes } = connection.run!;
-  const note = `flowschema ${level}`;
-  const now = connection.now().getTime();
-  const recent = ((await notes.get<Update[]>(note)) ?? []).filter(([, at]) => at > now - WINDOW_MS);
-  const bySchema = Map.groupBy(recent, ([schema]) => schema);
   const api = new ApiClient(connection);
   const { names, condition } = await findOutdated(api, level);
+  const { notes } = connection.run!;
+  const recent = (all: Update[] = []): Update[] => all.filter(([, at]) => at > connection.now().getTime() - WINDOW_MS);
+  const earlier = Map.groupBy(recent(await notes.get<Update[]>(NOTE)), ([schema]) => schema);
+  const updates: Update[] = [];
+  let due = Infinity;
   try {
     for (const name of names) {
-      if ((bySchema.get(name)?.length ?? 0) >= MAX_UPDATES) continue;
+      const oldest = earlier.get(name)?.at(-MAX_UPDATES);
+      if (oldest !== undefined) {
+        due = Math.min(due, oldest[1] + WINDOW_MS);
+        continue;
+      }
       await unlessMissing(
         api.apply(`${ROOT}/flowschemas/${encodeURIComponent(name)}/status?fieldManager=${MANAGER}&force=true`, {
           apiVersion: 'flowcontrol.apiserver.k8s.io/v1',
@@ -36,12 +46,12 @@ export async function markDangling(level: string, connection: LoopConnection): P
           status: { conditions: [{ ...condition, lastTransitionTime: formatTime(connection.now()) }] },
         }),
       );
-      recent.push([name, connection.now().getTime()]);
+      updates.push([name, connection.now().getTime()]);
     }
   } finally {
-    await notes.set(note, recent.length > 0 ? recent : undefined);
+    if (updates.length > 0) await notes.update<Update[]>(NOTE, (all) => [...recent(all), ...updates].slice(-MAX_NOTED));
   }
-  return recent.length > 0 ? { again: recent[0]![1] + WINDOW_MS - now } : 'done';
+  return againIn(due - connection.now().getTime());
 }
 
 /** The condition that a level's FlowSchemas should have, and those that lack it. */

@@ -2,6 +2,8 @@ import type { Revision } from '../protocol/keyspace.ts';
 
 type Storage = Pick<DurableObjectStorage, 'get' | 'put' | 'delete'>;
 
+const lastUpdates = new WeakMap<Storage, Promise<void>>();
+
 /**
  * What a controller has observed and no object records, such as when it first saw a taint. Upstream keeps this in memory.
  * Notes survive hibernation and restarts, but not a restore or the loss of this object's disk: without its note a controller
@@ -27,5 +29,13 @@ export class Notes {
     const text = value === undefined ? undefined : JSON.stringify([this.#epoch, value]);
     if (text === (await this.#storage.get<string>(`note ${key}`)) || !this.#mayWrite()) return;
     await (text === undefined ? this.#storage.delete(`note ${key}`) : this.#storage.put(`note ${key}`, text));
+  }
+
+  /** For a note that several items change. Updates take turns, so none is lost. */
+  update<T>(key: string, change: (value: T | undefined) => T | undefined): Promise<void> {
+    const apply = async (): Promise<void> => this.set(key, change(await this.get<T>(key)));
+    const done = (lastUpdates.get(this.#storage) ?? Promise.resolve()).then(apply, apply);
+    lastUpdates.set(this.#storage, done);
+    return done;
   }
 }

@@ -61,29 +61,31 @@ describe('the condition Dangling of a FlowSchema', () => {
     expect([status!.manager, status!.subresource]).toEqual(['api-priority-and-fairness-config-consumer-v1', 'status']);
     await cluster.settle();
     expect((await cluster.api.get(path)).metadata.resourceVersion).toBe(metadata.resourceVersion);
-    await cluster.idle(60_000);
-    expect(cluster.notes).toEqual([]);
+    expect(await cluster.keyspace.work(10)).toEqual([]);
   });
 
-  it('is corrected six times a minute against another writer, also across hibernation', async () => {
+  it('is corrected five times a minute against another writer, also across hibernation', async () => {
     const contradict = (name: string) =>
       cluster.api.mergePatch(`${ROOT}/flowschemas/${name}/status`, {
         status: { conditions: [{ type: 'Dangling', status: 'True', reason: 'Other', message: 'other' }] },
       });
     await schema('a', 'workload-low');
+    await schema('c', 'workload-high');
     for (let round = 0; round < 10; round++) {
       await cluster.settle();
       await cluster.pass(1_000);
       cluster.evict();
       await contradict('a');
+      await contradict('c');
     }
     expect(await said('a')).toEqual(['True', 'Other', 'other']);
-    expect(cluster.calls.filter(({ path }) => path.endsWith('/flowschemas/a/status'))).toHaveLength(6);
+    const writes = (name: string) => cluster.calls.filter(({ path }) => path.endsWith(`/flowschemas/${name}/status`));
+    expect([writes('a').length, writes('c').length]).toEqual([5, 5]);
 
     await schema('b', 'workload-low');
     expect(await said('b')).toEqual(['False', 'Found', '"workload-low" and it exists']);
     await cluster.pass(50_000);
     expect(await said('a')).toEqual(['False', 'Found', '"workload-low" and it exists']);
-    await cluster.idle(60_000);
+    await cluster.idle();
   });
 });
