@@ -30,7 +30,7 @@ export function upstreamSuite(name: string, choice = ''): Suite {
   if (programs === undefined)
     throw new Error(`Unknown suite ${name}. Choose from: manifests, kubectl, e2e, e2e-builtin, e2e-beyond.`);
   const prepare = [downloadSource, buildPrograms(programs)];
-  const requires = ['go', 'curl', 'jq', 'openssl', 'script'].map(program);
+  const requires = ['go', 'curl', 'file', 'jq', 'openssl', 'script'].map(program);
   return { name: `upstream-${name}`, command, isolate: true, prepare, requires };
 }
 

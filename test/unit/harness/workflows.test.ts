@@ -31,7 +31,7 @@ test("the workflow's machine has every program that a suite declares", () => {
   const read = (path: string) => readFileSync(projectFile(path), 'utf8');
   const workflow = read('.github/workflows/group.yml');
   expect(workflow).toContain('image: node:20-bookworm');
-  const inImage = 'apt-get dpkg ldd nsenter openssl python3 setpriv taskset unshare'.split(' ');
+  const inImage = 'apt-get dpkg file ldd nsenter openssl python3 setpriv taskset unshare'.split(' ');
   const fromActions = [...workflow.matchAll(/uses: \S+\/setup-(\w+)@/g)].map((match) => match[1]);
   const installed = [...read('.ci/run').matchAll(/command -v ([\w-]+)/g)].map((match) => match[1]);
   const alternatives = ['helm', 'chromium-browser', 'google-chrome'];
