@@ -1,4 +1,4 @@
-import { danglingCondition } from '../apiserver/flowcontrol/dangling.ts';
+import { conditionsOf, danglingCondition, levelOf } from '../apiserver/flowcontrol/dangling.ts';
 import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
@@ -26,6 +26,7 @@ type Update = [schema: string, at: number];
 export async function markDangling(level: string, connection: LoopConnection): Promise<Outcome> {
   const api = new ApiClient(connection);
   const { names, condition } = await findOutdated(api, level);
+  if (names.length === 0) return 'done';
   const { notes } = connection.run!;
   const recent = (all: Update[] = []): Update[] => all.filter(([, at]) => at > connection.now().getTime() - WINDOW_MS);
   const earlier = Map.groupBy(recent(await notes.get<Update[]>(NOTE)), ([schema]) => schema);
@@ -57,14 +58,12 @@ export async function markDangling(level: string, connection: LoopConnection): P
 /** The condition that a level's FlowSchemas should have, and those that lack it. */
 async function findOutdated(api: ApiClient, level: string): Promise<{ names: string[]; condition?: JsonObject }> {
   const schemas = objects((await unlessMissing(api.get(`${ROOT}/flowschemas`)))?.items);
-  const own = schemas.filter(({ spec }) => text(mapOf(mapOf(spec).priorityLevelConfiguration).name) === level);
+  const own = schemas.filter((schema) => levelOf(schema) === level);
   if (own.length === 0) return { names: [] };
   const path = `${ROOT}/prioritylevelconfigurations/${encodeURIComponent(level)}`;
   const exists = MANDATORY.has(level) || (await unlessMissing(api.get(path))) !== undefined;
   const condition = danglingCondition(level, exists);
-  const outdated = own.filter(
-    ({ status }) => !objects(mapOf(status).conditions).some((known) => says(known, condition)),
-  );
+  const outdated = own.filter((schema) => !conditionsOf(schema).some((known) => says(known, condition)));
   return { names: outdated.map(({ metadata }) => text(mapOf(metadata).name)), condition };
 }
 

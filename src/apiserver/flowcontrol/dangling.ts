@@ -13,8 +13,8 @@ export const danglingCondition = (level: string, exists: boolean): JsonObject & 
 });
 
 const levelTerm = (level: string) => `priority-level:${level}`;
-const levelOf = ({ spec }: KubeObject) => text(mapOf(mapOf(spec).priorityLevelConfiguration).name);
-const conditionsOf = ({ status }: KubeObject) => objects(mapOf(status).conditions);
+export const levelOf = ({ spec }: JsonObject): string => text(mapOf(mapOf(spec).priorityLevelConfiguration).name);
+export const conditionsOf = ({ status }: JsonObject): JsonObject[] => objects(mapOf(status).conditions);
 
 /** By what FlowSchemas are found: the priority level that they name. */
 export const flowSchemaTerms = (object: KubeObject): string[] =>
