@@ -1,69 +1,110 @@
+/** Joins the rules of the roles that an aggregation rule selects into its role. */
+import { builtinRow } from '../apiserver/admission/lookup.ts';
 import { AGGREGATION_MANAGER } from '../apiserver/bootstrap/aggregated-roles.ts';
-import { recordsOf } from '../keyspace/pages.ts';
-import { objects } from '../machinery/api/fields.ts';
-import { requirementsOf } from '../machinery/api/label-selector.ts';
-import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../machinery/api/object.ts';
+import { PAGE_BYTES } from '../keyspace/pages.ts';
+import { at, list, objects } from '../machinery/api/fields.ts';
+import { matchesLabelSelector, requirementsOf } from '../machinery/api/label-selector.ts';
+import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../machinery/api/object.ts';
+import type { Resource } from '../machinery/api/resource.ts';
+import { MAX_BODY_BYTES } from '../machinery/codec/limits.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { ListRequest, Requirement } from '../protocol/keyspace.ts';
-import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
+import { Cluster } from './cluster.ts';
+import { type LoopConnection, pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
+import { type Sliced, StepMeter } from './step-meter.ts';
+import { readView } from './views.ts';
 
-const PREFIX = '/registry/clusterroles/';
-const PATH = '/apis/rbac.authorization.k8s.io/v1/clusterroles';
 /** Roles may aggregate aggregated roles (view into edit into admin): so many turns at most. */
 const MAX_TURNS = 10;
 
-function selectorsOf(role: KubeObject): JsonObject[] {
-  const rule = isObject(role.aggregationRule) ? role.aggregationRule : {};
-  return objects(rule.clusterRoleSelectors);
+const clusterRoles = (): Resource => builtinRow('rbac.authorization.k8s.io/v1', 'clusterroles');
+
+interface Role {
+  name: string;
+  labels: Readonly<Record<string, string>>;
+  aggregates: boolean;
+  bytes: number;
 }
 
-const rulesOf = (role: KubeObject): JsonValue[] => (Array.isArray(role.rules) ? role.rules : []);
+/** By storage key. */
+type Roles = ReadonlyMap<string, Role>;
 
-/** Cluster role aggregation: joins the rules of the roles that an aggregation rule selects into the role. */
+const selectorsOf = (role: KubeObject): JsonObject[] => objects(at(role, 'aggregationRule', 'clusterRoleSelectors'));
+
+const summarize = (role: KubeObject): Role => ({
+  name: role.metadata.name ?? '',
+  labels: role.metadata.labels ?? {},
+  aggregates: selectorsOf(role).length > 0,
+  bytes: JSON.stringify(role).length,
+});
+
+/** The keys of the selected roles in the order of their first selector, in batches of a page's size. */
+function* selectedKeys(role: KubeObject, roles: Roles): Sliced<string[][]> {
+  const unselected = new Map([...roles].filter(([, { name }]) => name !== role.metadata.name));
+  const batches: string[][] = [];
+  let room = 0;
+  for (const selector of selectorsOf(role)) {
+    for (const [key, { labels, bytes }] of unselected) {
+      yield;
+      if (!matchesLabelSelector(selector, labels)) continue;
+      unselected.delete(key);
+      if (bytes > room) {
+        batches.push([]);
+        room = PAGE_BYTES;
+      }
+      batches.at(-1)!.push(key);
+      room -= bytes;
+    }
+  }
+  return batches;
+}
+
+/** The distinct rules. It stops once they exceed a request's size, so that the write is rejected as all of them would be. */
+async function selectedRules(cluster: Cluster, role: KubeObject, roles: Roles): Promise<JsonValue[]> {
+  const rules = new Map<string, JsonValue>();
+  let bytes = 0;
+  for (const keys of await new StepMeter(() => undefined).run(selectedKeys(role, roles))) {
+    const { records } = await cluster.connection.keyspace.get(keys, { type: 'linearizable' });
+    for (const rule of records.flatMap((record) => (record ? list(decodeStored(record).rules) : []))) {
+      // Stored fields have a fixed order.
+      const key = JSON.stringify(rule);
+      if (!rules.has(key)) bytes += key.length;
+      rules.set(key, rule);
+    }
+    if (bytes > MAX_BODY_BYTES) break;
+  }
+  return [...rules.values()];
+}
+
+/** Returns whether the role changed. */
+async function aggregate(cluster: Cluster, name: string, roles: Roles): Promise<boolean> {
+  const role = await cluster.get(clusterRoles(), '', name);
+  if (role === undefined) return false;
+  const selectors = selectorsOf(role);
+  if (selectors.length === 0 || selectors.some((selector) => requirementsOf(selector) === undefined)) return false;
+  const rules = await selectedRules(cluster, role, roles);
+  if (deepEqual(rules, list(role.rules))) return false;
+  const applied = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: { name }, rules };
+  const path = `${pathOf(clusterRoles(), '', name)}?fieldManager=${AGGREGATION_MANAGER}&force=true`;
+  await unlessMissing(cluster.api.apply(path, applied));
+  return true;
+}
+
+export async function aggregateClusterRoles(cluster: Cluster): Promise<Outcome> {
+  for (let turn = 0; turn < MAX_TURNS; turn++) {
+    const roles = await readView(cluster, { name: 'aggregation', resource: clusterRoles(), filter: {}, summarize });
+    let changed = false;
+    for (const { name, aggregates } of roles.values())
+      if (aggregates && (await aggregate(cluster, name, roles))) changed = true;
+    if (!changed) return 'done';
+  }
+  return 'later';
+}
+
 export class ClusterRoleAggregation {
-  readonly #connection: LoopConnection;
-  readonly #api: ApiClient;
+  readonly handle: () => Promise<Outcome>;
 
   constructor(connection: LoopConnection) {
-    this.#connection = connection;
-    this.#api = new ApiClient(connection);
-  }
-
-  /** Brings all aggregated roles up to date. */
-  async handle(): Promise<Outcome> {
-    for (let turn = 0; turn < MAX_TURNS; turn++) {
-      let changed = false;
-      const aggregated: KubeObject[] = [];
-      for await (const role of this.#list([])) if (selectorsOf(role).length > 0) aggregated.push(role);
-      for (const role of aggregated) if (await this.#update(role)) changed = true;
-      if (!changed) return 'done';
-    }
-    return 'later';
-  }
-
-  async *#list(labels: Requirement[]): AsyncGenerator<KubeObject, void> {
-    const selector = { labels, fields: [] };
-    const request: ListRequest = { prefix: PREFIX, limit: 0, consistency: { type: 'linearizable' }, selector };
-    for await (const record of recordsOf(this.#connection.keyspace, request)) yield decodeStored(record);
-  }
-
-  async #update(role: KubeObject): Promise<boolean> {
-    const rules: JsonValue[] = [];
-    for (const selector of selectorsOf(role)) {
-      const labels = requirementsOf(selector);
-      if (labels === undefined) return false;
-      for await (const other of this.#list(labels)) {
-        if (other.metadata.name === role.metadata.name) continue;
-        for (const rule of rulesOf(other)) if (!rules.some((r) => deepEqual(r, rule))) rules.push(rule);
-      }
-    }
-    if (deepEqual(rules, rulesOf(role))) return false;
-    const { name = '' } = role.metadata;
-    const applied = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: { name }, rules };
-    await unlessMissing(
-      this.#api.apply(`${PATH}/${encodeURIComponent(name)}?fieldManager=${AGGREGATION_MANAGER}&force=true`, applied),
-    );
-    return true;
+    this.handle = () => aggregateClusterRoles(new Cluster(connection, async () => undefined));
   }
 }
